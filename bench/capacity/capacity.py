@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Sizes and prices a cluster from what one namespace takes of a real process. docs/capacity.md explains the model.
+"""Sizes and prices a cluster from what one namespace takes of a real process. docs/guides/sizing.md explains the model.
 
 `measure` needs Linux; SILTSTONE_PROGRAM names the program. `plan` needs only what `measure` printed.
 """

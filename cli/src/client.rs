@@ -33,9 +33,7 @@ fn failure_of(error: &ClientError) -> Failure {
         ClientError::Token => Failure::usage("invalid --token: a token may only contain printable ASCII characters"),
         ClientError::Address { address, reason } => Failure::usage(format!("invalid --server {address:?}: {reason}; expected HOST:PORT")),
         ClientError::NoPort { address, right } => Failure::usage(format!("invalid --server {address:?}: missing port; use {right}")),
-        ClientError::TokenFile { reason } => {
-            Failure::usage(format!("{reason}\n  help: --token-file must be a file that contains only the token"))
-        }
+        ClientError::TokenFile { reason } => Failure::usage(format!("{reason}\n  help: --token-file must be a file that contains only the token")),
         ClientError::Trust { reason } => {
             Failure::usage(format!("{reason}\n  help: --ca must be a PEM file with the certificate of the CA that signed the server's certificate"))
         }

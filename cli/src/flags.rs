@@ -36,7 +36,7 @@ pub(crate) fn told(message: &str, code: &str, fields: &str) -> String {
         "unknown_model" => text + "; `siltstone model list` shows the available models",
         "no_model" => text + ", see `siltstone model list`",
         "near_without_order" => text + " (`siltstone patterns --near` shows ids with --output json)",
-        "collapse_without_near" => text.replace("ask for the patterns", "`siltstone patterns` shows the patterns"),
+        "collapse_without_near" => text + " with `siltstone patterns`",
         _ => text,
     }
 }

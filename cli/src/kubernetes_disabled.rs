@@ -4,7 +4,7 @@ use crate::args::{AccessArg, Cli};
 use crate::failure::Failure;
 use crate::output::Screen;
 use clap::Args;
-use siltstone_core::{Clock, left_out};
+use siltstone_core::{Clock, feature_disabled};
 use siltstone_node::Authenticator;
 use std::ffi::OsString;
 use std::sync::Arc;
@@ -25,13 +25,13 @@ pub(crate) const fn plugin() -> Option<Cli> {
 }
 
 pub(crate) async fn access(_: AccessArg) -> Result<Arc<dyn Authenticator>, Failure> {
-    Err(Failure::usage(format!("cannot use Kubernetes access control: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot use Kubernetes access control: {}", feature_disabled("Kubernetes"))))
 }
 
 pub(crate) async fn operator(_: OperatorArgs) -> Result<(), Failure> {
-    Err(Failure::usage(format!("cannot run the operator: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot run the operator: {}", feature_disabled("Kubernetes"))))
 }
 
 pub(crate) async fn kubectl(_: KubectlArgs, _: &dyn Clock, _: &mut Screen) -> Result<(), Failure> {
-    Err(Failure::usage(format!("cannot search through Kubernetes: {}", left_out("Kubernetes"))))
+    Err(Failure::usage(format!("cannot search through Kubernetes: {}", feature_disabled("Kubernetes"))))
 }

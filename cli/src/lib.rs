@@ -8,12 +8,12 @@ mod flags;
 #[cfg(feature = "kubernetes")]
 mod kubernetes;
 #[cfg(not(feature = "kubernetes"))]
-#[path = "kubernetes_left_out.rs"]
+#[path = "kubernetes_disabled.rs"]
 mod kubernetes;
 #[cfg(feature = "metadata")]
 pub mod metadata;
 #[cfg(not(feature = "metadata"))]
-#[path = "metadata_left_out.rs"]
+#[path = "metadata_disabled.rs"]
 mod metadata;
 mod output;
 mod similar;
@@ -26,7 +26,7 @@ use std::io::IsTerminal;
 use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
 
-/// Queries run on many threads, which must be able to reuse each other's freed memory: `docs/decisions/0020-allocator.md`. The allocator options
+/// Queries run on many threads, which must be able to reuse each other's freed memory: `docs/internals/decisions/0020-allocator.md`. The allocator options
 /// are in `.cargo/config.toml`.
 #[cfg(feature = "jemalloc")]
 #[global_allocator]

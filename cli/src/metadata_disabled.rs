@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use clap::{Args, Parser, Subcommand};
-use siltstone_core::left_out;
+use siltstone_core::feature_disabled;
 use siltstone_tls::ClientTls;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -26,7 +26,7 @@ impl MetadataCommand {
 pub(crate) async fn metadata(command: &MetadataCommand) -> Result<(), Failure> {
     let MetadataCommand::Any(words) = command;
     let word = words.first().map_or_else(String::new, |word| format!(" {}", word.display()));
-    Err(Failure::usage(format!("cannot run metadata{word}: {}", left_out(PART))))
+    Err(Failure::usage(format!("cannot run metadata{word}: {}", feature_disabled(PART))))
 }
 
 /// Same as [`Parser::parse_from`]. This build never runs in a pod, so it does not treat empty environment variables as unset.
@@ -50,6 +50,6 @@ pub(crate) struct TlsArgs {
 impl TlsArgs {
     pub(crate) fn client(&self) -> Result<Option<ClientTls>, String> {
         let given = [&self.tls_ca, &self.tls_cert, &self.tls_key];
-        if given.iter().any(|file| file.is_some()) || self.tls_name.is_some() { Err(left_out(PART)) } else { Ok(None) }
+        if given.iter().any(|file| file.is_some()) || self.tls_name.is_some() { Err(feature_disabled(PART)) } else { Ok(None) }
     }
 }

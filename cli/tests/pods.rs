@@ -96,7 +96,7 @@ fn every_metric_of_the_page_is_served_and_counts_what_happens() {
     ] {
         assert!(told.lines().any(|told| told == line), "no {line} in\n{told}");
     }
-    let page = include_str!("../../docs/metrics.md");
+    let page = include_str!("../../docs/reference/metrics.md");
     let named: Vec<&str> = page.split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();
     assert!(named.len() > 20, "{named:?}");
     // An event that never happened has no sample, and a labelled metric then does not appear at all.

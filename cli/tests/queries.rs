@@ -8,7 +8,7 @@ use crate::support::indexers::Indexers;
 use crate::support::{Server, count, rows, settle};
 use serde_json::Value;
 use siltstone_proto::v1::Order;
-use siltstone_testkit::{Line, TextSearchOracle, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries, tokens, write_ndjson};
+use siltstone_testkit::{Line, TextQuery, TextSearchOracle, ascii_tokens, own_lines, own_queries, real_lines, real_queries, tokens, write_ndjson};
 use std::collections::BTreeSet;
 
 /// Larger match sets are compared by count only.

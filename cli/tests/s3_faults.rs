@@ -4,7 +4,7 @@ use crate::support::{PATIENCE, Server, get, rows, settle};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, Order, WriteRequest};
 use siltstone_store::SeaweedServer;
-use siltstone_testkit::s3_proxy::{ProxyFaults, Outage, S3Proxy};
+use siltstone_testkit::s3_proxy::{Outage, ProxyFaults, S3Proxy};
 use std::time::{Duration, Instant};
 use tonic::{Code, Status};
 
@@ -67,7 +67,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
     let server = Server::start_with(data.path(), &[&arguments[..], &["--seal-wait-ms-max", "3600000"]].concat(), &variables);
     let metrics = server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap();
     let told = get(metrics, "/metrics");
-    let named: Vec<_> = include_str!("../../docs/caches.md").split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();
+    let named: Vec<_> = include_str!("../../docs/guides/sizing.md").split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();
     assert!(named.len() >= 5 && named.iter().all(|name| told.contains(name)), "{named:?} in {told}");
     assert!(told.contains("\nsiltstone_indexer_disk_cache_bytes_max 67108864\n"), "{told}");
 

@@ -14,7 +14,7 @@ pub enum EmbedError {
         detail: String,
     },
     /// The binary was built without support for this kind of model.
-    #[error("failed to load model {name}: {}", siltstone_core::left_out("transformers"))]
+    #[error("failed to load model {name}: {}", siltstone_core::feature_disabled("transformers"))]
     LeftOut {
         /// The model.
         name: String,

@@ -8,7 +8,7 @@ mod static_model;
 #[cfg(feature = "transformer")]
 mod transformer;
 #[cfg(not(feature = "transformer"))]
-#[path = "transformer_left_out.rs"]
+#[path = "transformer_disabled.rs"]
 mod transformer;
 mod wordpiece;
 

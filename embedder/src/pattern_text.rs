@@ -5,7 +5,7 @@
 //! becomes `ISR State`, and `become_leader` becomes `become leader`. The text depends only on the pattern's bytes.
 //!
 //! Typed placeholders (`<ip>`, `<duration>`, …) measured worse: variables carry nothing that operators search for, and every placeholder dilutes
-//! the mean (`docs/decisions/0007-pattern-text.md`).
+//! the mean (`docs/internals/decisions/0007-pattern-text.md`).
 //!
 //! Not handled here: extracting the pattern from a body (`siltstone_core::pattern`).
 

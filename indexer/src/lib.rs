@@ -12,7 +12,7 @@ pub use config::{IndexerConfig, LiveConfig, RequestConfig};
 pub use error::IndexerError;
 pub use metrics::CallMetrics;
 pub use node::Indexer;
-pub use siltstone_runtime::retry_policy::RetryPolicy;
 pub use siltstone_runtime::problems::BackgroundErrors;
+pub use siltstone_runtime::retry_policy::RetryPolicy;
 pub use siltstone_runtime::roles::{Role, RoleError, Roles};
 pub use siltstone_runtime::storage::{CacheConfig, CacheDirectory};

@@ -15,13 +15,13 @@ use siltstone_metrics::{MetricFamilies, MetricFamily};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, PeerPort};
 use siltstone_runtime::costs::CostTracker;
+use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::metrics::PREFIX;
 use siltstone_runtime::models::ModelCache;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::LiveRows;
-use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::roles::{Role, RoleError, Roles};
-use siltstone_runtime::storage::{CacheDirectory, DiskCache, StoreProber, ReadStore, StorageHealth};
+use siltstone_runtime::storage::{CacheDirectory, DiskCache, ReadStore, StorageHealth, StoreProber};
 use siltstone_runtime::usage::UsageTracker;
 use siltstone_search::gpu::{GpuBatcher, GpuPool, GpuWorker};
 use siltstone_search::view::Views;
@@ -232,11 +232,7 @@ impl Indexer {
         if let Some(cache) = runtime.readers.packs.disk_cache() {
             cache.families(&mut families);
         }
-        families.gauge(
-            "problems",
-            "Unresolved background errors. Run siltstone status to list them.",
-            runtime.problems.latest().len() as f64,
-        );
+        families.gauge("problems", "Unresolved background errors. Run siltstone status to list them.", runtime.problems.latest().len() as f64);
         if let Some(embedder) = embedder {
             families.gauge("patterns_waiting", "Patterns not yet embedded by at least one model.", embedder.patterns_waiting() as f64);
         }

@@ -9,7 +9,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{QuerySpec, SearchRequest, TailRequest};
-use siltstone_search::answer::{QueryResponse, SearchError, SearchEngine, SearchRequest, HistogramParams, PageParams, PartSize, RowsRequest};
+use siltstone_search::native::{HistogramParams, PageParams, PartSize, QueryResponse, RowsRequest, SearchEngine, SearchError, SearchRequest};
 use siltstone_search::query::{FoundRow, Histogram, Order};
 use siltstone_store::MemoryStore;
 use std::net::SocketAddr;
@@ -274,14 +274,15 @@ async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_noth
     let bed = Bed::start().await;
     bed.write((0..200).map(|at| entry(&"order ".repeat(100), at * SECOND_NS, &[])).collect()).await;
     let search = || RowsRequest { order: Order::Newest, limit: 150, ..RowsRequest::from(ask("*")) };
-    let first = bed.answers.search_page(&reader(None), search(), PageParams { after: None, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
+    let first =
+        bed.answers.search_page(&reader(None), search(), PageParams { after: None, size: SMALL, is_limit_per_page: false }).await.unwrap().found;
     bed.write(vec![entry("newer", 1_000 * SECOND_NS, &[])]).await;
     let other = SearchEngine::new(bed.indexer.views().clone(), bed.indexer.models().clone(), bed.clock.clone());
     let rest = PageParams { after: first.next, size: PartSize::ALL, is_limit_per_page: false };
     let second = other.search_page(&reader(None), search(), rest).await.unwrap().found;
     let times: Vec<i64> = first.rows.iter().chain(&second.rows).map(|row| (row.entry.timestamp_ns.unwrap() - MONDAY_NS) / SECOND_NS).collect();
     assert_eq!(times, (50..200).rev().collect::<Vec<_>>());
-    assert!("1-1.0".parse::<siltstone_search::answer::PageToken>().is_err_and(|error| matches!(error, SearchError::Page)));
+    assert!("1-1.0".parse::<siltstone_search::native::PageToken>().is_err_and(|error| matches!(error, SearchError::Page)));
 }
 
 /// Serves the test fixture until it is stopped.

@@ -11,7 +11,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_search::answer::{SearchEngine, SearchRequest};
+use siltstone_search::native::{SearchEngine, SearchRequest};
 use siltstone_search::query::{self, FoundRow, Order, RowFilter};
 use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError};
 use std::ops::Range;

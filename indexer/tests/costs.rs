@@ -6,7 +6,7 @@ use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, StoreOperation, StoreMetrics, list_all};
+use siltstone_store::{CountingStore, MemoryStore, ObjectKey, ObjectStore, StoreMetrics, StoreOperation, list_all};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,7 +54,8 @@ async fn the_report_equals_an_independent_count_to_the_last_millionth() {
             bed.group.put_setting(&key, value, None).await.unwrap();
         }
         let (indexer, seen) = bed.start(Roles::ALL).await;
-        let entry = |namespace: &str| IncomingEntry::from(Entry { namespace: namespace.to_owned(), body: b"order 17 placed".to_vec(), ..Entry::default() });
+        let entry =
+            |namespace: &str| IncomingEntry::from(Entry { namespace: namespace.to_owned(), body: b"order 17 placed".to_vec(), ..Entry::default() });
         indexer.ingest().unwrap().write(&scope, None, ["shop", "bank", "shop"].into_iter().map(entry)).await.unwrap();
         indexer.settle().await.unwrap();
         indexer.costs().save().await.unwrap();

@@ -13,7 +13,7 @@ use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::LiveRows;
 use siltstone_search::gpu::GpuPool;
-use siltstone_search::query::{EntryVectorQuery, VectorSource, RowFilter, VectorSearchMode, explain_entry_vectors, search_entry_vectors};
+use siltstone_search::query::{EntryVectorQuery, RowFilter, VectorSearchMode, VectorSource, explain_entry_vectors, search_entry_vectors};
 use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{MemoryStore, ObjectKey, ObjectStore};
@@ -162,7 +162,8 @@ const LITTLE: u64 = 1;
 async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
     let bed = Bed::new(&[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
+    let (sound, exact) =
+        (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     assert_eq!((sound.0.len(), &sound), (LIMIT, &exact), "an index without a graph is exact");
     let is_read = |at: usize| stored.ranges().iter().any(|range| range.contains(&at));
     let (mut noticed, mut harmless) = (0, 0);
@@ -185,7 +186,8 @@ async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
 async fn damage_of_a_graph_is_found_or_without_effect() {
     let bed = Bed::new(&[("shop", GRAPH_ROWS_MIN + 100)]).await;
     let stored = bed.index_of("shop").await;
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
+    let (sound, exact) =
+        (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     let plan = explain(&bed.views(WHOLE), "shop").await;
     assert!(plan.contains("a graph") && sound.0.len() == LIMIT && sound.1.is_empty(), "{plan}");
     let [addresses, index] = stored.ranges();
@@ -213,7 +215,8 @@ async fn damage_of_a_graph_is_found_or_without_effect() {
 async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
     let bed = Bed::new(&[("shop", 60), ("bank", 60)]).await;
     let (stored, other) = (bed.index_of("shop").await, bed.index_of("bank").await);
-    let (sound, exact) = (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
+    let (sound, exact) =
+        (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
     assert!(is_noticed(&bed, &stored, other.bytes.clone(), WHOLE, &sound, &exact, "the other namespace's object").await);
     // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header differs.
     let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());

@@ -8,7 +8,7 @@ use siltstone_format::command::{CommandBody, Reply};
 use siltstone_format::manifest::Manifest;
 use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
 use siltstone_ingest::IncomingEntry;
-use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
+use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_store::MemoryStore;
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@
 
 use siltstone_core::{CallerScope, Entry, Incarnation, ManualClock, NamespaceSet, Principal, WriterId};
 use siltstone_indexer::{Indexer, IndexerConfig, Role};
-use siltstone_ingest::{IncomingEntry, IngestError, WriteReceipt, RequestKey};
+use siltstone_ingest::{IncomingEntry, IngestError, RequestKey, WriteReceipt};
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::PeerPort;
@@ -86,7 +86,8 @@ impl Bed {
 impl Process {
     async fn write(&self, namespaces: &[&str], sequence: Option<u64>) -> Result<WriteReceipt, IngestError> {
         let scope = CallerScope::from_authenticator(Principal("test".to_owned()), NamespaceSet::All, NamespaceSet::All, NamespaceSet::All);
-        let entry = |namespace: &&str| IncomingEntry::from(Entry { namespace: (*namespace).to_owned(), body: b"a line".to_vec(), ..Entry::default() });
+        let entry =
+            |namespace: &&str| IncomingEntry::from(Entry { namespace: (*namespace).to_owned(), body: b"a line".to_vec(), ..Entry::default() });
         let key = sequence.map(|sequence| RequestKey { producer: "till".to_owned(), sequence, is_in_order: true });
         self.indexer.ingest().unwrap().write(&scope, key, namespaces.iter().map(entry)).await
     }

@@ -5,9 +5,11 @@ use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::Manifest;
 use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
 use siltstone_ingest::{IncomingEntry, RequestKey};
-use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
+use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, Publisher, request_backup, backups_of, claim_first, claim_next, load_backup, remove_backup};
+use siltstone_metadata_publish::{
+    PublishConfig, Publisher, PublisherLeadership, backups_of, claim_first, claim_next, load_backup, remove_backup, request_backup,
+};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::query::RowFilter;
 use siltstone_store::paths::{ObjectPath, PathKind, incarnation_prefix, kind_prefix};

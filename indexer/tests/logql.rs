@@ -2,8 +2,8 @@
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
-use siltstone_logql::{MetricResult, Direction, Query, parse, parse_selector};
-use siltstone_search::logql::{LogQlResult, LogQlEngine};
+use siltstone_logql::{Direction, MetricResult, Query, parse, parse_selector};
+use siltstone_search::logql::{LogQlEngine, LogQlResult};
 use std::fmt::Debug;
 
 pub(crate) const ENTRIES: i64 = 1_200;

@@ -7,8 +7,8 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_logql::{MetricResult, Direction, parse};
-use siltstone_search::logql::{LogQlResult, LogQlEngine};
+use siltstone_logql::{Direction, MetricResult, parse};
+use siltstone_search::logql::{LogQlEngine, LogQlResult};
 
 /// The time span of the entries in seconds. There are more entries than that, so many share a timestamp.
 const SPAN_S: i64 = 600;

@@ -13,13 +13,13 @@ use siltstone_core::{CallerScope, Incarnation, ManualClock, NamespaceSet, Princi
 use siltstone_format::command::CommandBody;
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_metadata_client::MetadataClient;
-use siltstone_metadata_client::local::{ProposalFault as GroupFault, LocalMetadata};
+use siltstone_metadata_client::local::{LocalMetadata, ProposalFault as GroupFault};
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Attribute, LogEntry, Order, QuerySpec, RefusedEntries, Row, SearchRequest, StatusRequest, Value, WriteRequest};
-use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, StoreOperation};
+use siltstone_store::{FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreFault, StoreOperation};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -339,7 +339,10 @@ async fn a_request_that_would_wait_too_long_is_refused_before_anything_of_it_is_
             assert!(begun.elapsed() < BOUND);
             // The first requests may still reach the writer. Do not wait for those.
             if let Ok(Err(status)) = timeout(Duration::from_millis(100), bed.export("agent", shop("2"))).await {
-                assert!(status.code() == Code::Unavailable && status.message().contains("earlier requests are taking too long; no entries were stored"), "{status}");
+                assert!(
+                    status.code() == Code::Unavailable && status.message().contains("earlier requests are taking too long; no entries were stored"),
+                    "{status}"
+                );
                 refused += 1;
             }
         }

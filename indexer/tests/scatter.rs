@@ -10,8 +10,8 @@ use siltstone_logql::{Direction, parse};
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::{PeerMethod, PeerPort};
-use siltstone_search::answer::{SearchEngine, SearchRequest, HistogramParams, PatternsParams, RowsRequest};
 use siltstone_search::logql::LogQlEngine;
+use siltstone_search::native::{HistogramParams, PatternsParams, RowsRequest, SearchEngine, SearchRequest};
 use siltstone_search::query::Order;
 use siltstone_search::view::{SearchStats, ViewConfig};
 use siltstone_store::MemoryStore;
@@ -117,7 +117,12 @@ impl Bed {
 }
 
 fn ask(query: &str) -> SearchRequest {
-    SearchRequest { namespaces: ["shop", "bank", "shop-test"].map(str::to_owned).into(), query: query.to_owned(), wait_pattern_vectors: true, ..SearchRequest::default() }
+    SearchRequest {
+        namespaces: ["shop", "bank", "shop-test"].map(str::to_owned).into(),
+        query: query.to_owned(),
+        wait_pattern_vectors: true,
+        ..SearchRequest::default()
+    }
 }
 
 fn never_small() -> ViewConfig {

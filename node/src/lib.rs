@@ -15,10 +15,10 @@ mod error;
 mod group;
 mod memory;
 mod node;
-mod startup_wait;
 mod peers;
 mod process;
 mod report;
+mod startup_wait;
 mod unknown;
 
 pub use config::{ConfigError, NodeConfig, NodeParts};

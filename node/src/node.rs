@@ -1,16 +1,16 @@
 //! Running roles that share one object store and one metadata group.
 
 use crate::group::{self, NodeMetadataGroup};
+use crate::report::RunningServices;
 use crate::startup_wait::StartupWait;
-use crate::report::Running;
 use crate::unknown;
-use crate::{NodeConfig, FatalNodeError, NodeError, NodeParts, Roles};
+use crate::{FatalNodeError, NodeConfig, NodeError, NodeParts, Roles};
 use siltstone_core::Clock;
 use siltstone_disk::create_dir_durable;
 use siltstone_indexer::{CacheDirectory, Indexer, IndexerConfig};
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metadata_publish::{OwnerError, claim_first, fresh_incarnation};
-use siltstone_raft::{Blocking, MetadataNode, NoPeers, NodeParts as MemberParts};
+use siltstone_raft::{BlockingMode, MetadataNode, NoPeers, NodeParts as MemberParts};
 use siltstone_runtime::cluster::PeerPort;
 use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreError, StoreMetrics, StoreOptions};
 use std::pin::Pin;
@@ -72,7 +72,7 @@ impl Node {
                     transport: Arc::new(NoPeers),
                     incarnation: fresh_incarnation(random),
                     seed: random,
-                    blocking: Blocking::Threads,
+                    blocking: BlockingMode::Threads,
                     on_fatal: Arc::new(move |error: &_| on_fatal(FatalNodeError::Storage { cause: format!("{error}") })),
                 };
                 NodeMetadataGroup::Own(MetadataNode::start(config.metadata, member_parts).await?)
@@ -131,12 +131,12 @@ impl Node {
     }
 
     /// Returns the handles that metrics and health checks need.
-    pub(crate) fn running(&self) -> Running {
+    pub(crate) fn running(&self) -> RunningServices {
         let remote = match &self.group {
             NodeMetadataGroup::Own(_) => None,
             NodeMetadataGroup::Remote(remote) => Some(remote.clone()),
         };
-        Running { indexer: self.indexer.clone(), store: self.store_metrics.clone(), remote }
+        RunningServices { indexer: self.indexer.clone(), store: self.store_metrics.clone(), remote }
     }
 
     /// The object store.

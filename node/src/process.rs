@@ -2,8 +2,10 @@
 
 use crate::descriptors;
 use crate::report::Reporting;
-use crate::{Node, NodeConfig, FatalNodeError, NodeError, NodeParts, PeerConfig};
-use siltstone_api::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens};
+use crate::{FatalNodeError, Node, NodeConfig, NodeError, NodeParts, PeerConfig};
+use siltstone_api::{
+    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
+};
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
 use siltstone_tls::{ServerFiles, ServerTls, TlsError};

@@ -10,13 +10,13 @@ use parking_lot::Mutex;
 use siltstone_indexer::Indexer;
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metrics::{MetricFamilies, MetricFamily, MetricsSource};
-use siltstone_store::{StoreOperation, OperationCounts, StoreMetrics};
+use siltstone_store::{OperationCounts, StoreMetrics, StoreOperation};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
 /// Handles to the running roles.
-pub(crate) struct Running {
+pub(crate) struct RunningServices {
     pub(crate) indexer: Indexer,
     pub(crate) store: Arc<StoreMetrics>,
     /// The metadata group, if it is external.
@@ -54,7 +54,7 @@ impl Reporting {
     }
 
     /// Reports that the roles are running.
-    pub(crate) fn begin(&self, running: Running) {
+    pub(crate) fn begin(&self, running: RunningServices) {
         *self.report.state.lock() = State::Running(running);
     }
 
@@ -67,7 +67,7 @@ impl Reporting {
 enum State {
     /// The roles are not running, for this reason.
     Waiting(String),
-    Running(Running),
+    Running(RunningServices),
 }
 
 struct ProcessReport {
@@ -84,7 +84,7 @@ impl MetricsSource for ProcessReport {
             families.gauge("memory_limit_bytes", "Memory limit that this process is sized for.", bytes as f64);
         }
         let state = self.state.lock();
-        let State::Running(Running { indexer, store, remote }) = &*state else { return families.into_vec() };
+        let State::Running(RunningServices { indexer, store, remote }) = &*state else { return families.into_vec() };
         store_families(&mut families, store);
         if let Some(remote) = remote {
             let follow = remote.metrics();
@@ -99,7 +99,7 @@ impl MetricsSource for ProcessReport {
     async fn not_ready(&self) -> Option<String> {
         match &*self.state.lock() {
             State::Waiting(reason) => Some(reason.clone()),
-            State::Running(Running { indexer, .. }) => trouble_of(indexer.roles(), || Some(indexer.ingest().ok()?.trouble()?.cause)),
+            State::Running(RunningServices { indexer, .. }) => trouble_of(indexer.roles(), || Some(indexer.ingest().ok()?.trouble()?.cause)),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The operator's Prometheus metrics and health checks.
 
 use crate::cluster::Kind;
-use crate::cluster::names::Names;
+use crate::cluster::names::ResourceNames;
 use async_trait::async_trait;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -35,10 +35,8 @@ impl Metrics {
             registry.register(Box::new(gauge.clone()))?;
             Ok::<_, prometheus::Error>(gauge)
         };
-        let look_seconds = Histogram::with_opts(HistogramOpts::new(
-            "siltstone_operator_reconcile_seconds",
-            "Duration of one reconciliation, including its writes",
-        ))?;
+        let look_seconds =
+            Histogram::with_opts(HistogramOpts::new("siltstone_operator_reconcile_seconds", "Duration of one reconciliation, including its writes"))?;
         registry.register(Box::new(look_seconds.clone()))?;
         let help = "Earliest expiry of a certificate in use, in seconds since the Unix epoch";
         let certificates = GaugeVec::new(Opts::new("siltstone_operator_certificate_expiry_timestamp_seconds", help), &["namespace", "cluster"])?;
@@ -80,13 +78,13 @@ impl Metrics {
         self.leads.set(1.0);
     }
 
-    pub(crate) fn certificate(&self, names: &Names, expires: Option<Timestamp>) {
+    pub(crate) fn certificate(&self, names: &ResourceNames, expires: Option<Timestamp>) {
         if let Some(expires) = expires {
             self.certificates.with_label_values(&[&names.namespace, &names.cluster]).set(expires.as_second() as f64);
         }
     }
 
-    pub(crate) fn forget(&self, names: &Names) {
+    pub(crate) fn forget(&self, names: &ResourceNames) {
         // An error means that the series did not exist.
         let _ = self.certificates.remove_label_values(&[&names.namespace, &names.cluster]);
     }

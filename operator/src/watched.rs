@@ -3,7 +3,7 @@
 //!
 //! Secrets are not watched. The operator reads a cluster's Secrets by name and caches no others (`cluster::certify`).
 
-use crate::cluster::names::{NAMESPACE, Names, SELECTOR};
+use crate::cluster::names::{NAMESPACE, ResourceNames, SELECTOR};
 use crate::crd::{LogNamespace, SearchCluster};
 use crate::metrics::Metrics;
 use futures::StreamExt;
@@ -118,7 +118,7 @@ impl WatchCaches {
 }
 
 fn has_former<K: Resource<DynamicType = ()> + Clone + 'static>(objects: &Store<K>, cluster: &SearchCluster) -> bool {
-    of_cluster(objects, &Names::of(cluster)).iter().any(|object| is_of_former(object.owner_references(), cluster))
+    of_cluster(objects, &ResourceNames::of(cluster)).iter().any(|object| is_of_former(object.owner_references(), cluster))
 }
 
 /// Whether an object with these owners belongs to a deleted cluster with the same name.
@@ -185,13 +185,13 @@ fn cluster_of<K: Resource<DynamicType = ()>>(object: &K) -> Vec<ObjectRef<Search
 }
 
 /// Returns the names of the cluster that an object belongs to.
-fn names_of<K: Resource<DynamicType = ()>>(object: &K) -> Option<Names> {
+fn names_of<K: Resource<DynamicType = ()>>(object: &K) -> Option<ResourceNames> {
     let cluster = object.labels().get("app.kubernetes.io/instance")?.clone();
     let namespace = object.namespace().or_else(|| object.labels().get(NAMESPACE).cloned())?;
-    Some(Names { namespace, cluster })
+    Some(ResourceNames { namespace, cluster })
 }
 
 /// Returns the cached objects of a cluster.
-pub(crate) fn of_cluster<K: Resource<DynamicType = ()> + Clone + 'static>(objects: &Store<K>, names: &Names) -> Vec<Arc<K>> {
+pub(crate) fn of_cluster<K: Resource<DynamicType = ()> + Clone + 'static>(objects: &Store<K>, names: &ResourceNames) -> Vec<Arc<K>> {
     objects.state_filter(|object| names_of(object).as_ref() == Some(names))
 }

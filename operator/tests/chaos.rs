@@ -13,7 +13,7 @@ use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use serde_json::json;
-use siltstone_testkit::s3_proxy::{ProxyFaults, Outage, S3Proxy};
+use siltstone_testkit::s3_proxy::{Outage, ProxyFaults, S3Proxy};
 use siltstone_testkit::{all_real_lines, own_lines};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,7 +1,7 @@
 //! Connects Siltstone's client to a cluster, either through its Service or directly to every indexer.
 
-use crate::tunnel::ServiceTunnel;
 use crate::failure::{Context, Failure, Result};
+use crate::tunnel::ServiceTunnel;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{Api, ListParams};
 use parking_lot::Mutex;

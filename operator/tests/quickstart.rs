@@ -1,10 +1,10 @@
 //! A black-box view of the quickstart: the operator, the SearchCluster, its pods, and their status.
 
 use crate::connection::{GRPC_PORT, Route, Server};
-use crate::tunnel::ServiceTunnel;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images;
 use crate::nodes::{Nodes, said};
+use crate::tunnel::ServiceTunnel;
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,15 +7,15 @@
 
 mod line;
 mod npy;
-mod queries;
 mod oracle;
+mod queries;
 pub mod s3_proxy;
 mod shared;
 mod words;
 
 pub use line::{Line, RealLines, all_real_lines, own_lines, real_lines, write_ndjson};
 pub use npy::{halves, singles};
-pub use queries::{QueryKind, TextQuery, own_queries, real_queries};
 pub use oracle::{TextSearchOracle, Tokenize, ascii_tokens, tokens};
+pub use queries::{QueryKind, TextQuery, own_queries, real_queries};
 pub use shared::{find_shared_data, shared_data, skip};
 pub use words::words;

@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt};
 use serde_json::{Map, Value, json};
 use siltstone_client::neighbours;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
-use siltstone_query::is_semantic_query;
+use siltstone_query::{is_semantic_query, unknown_namespace_hint};
 use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
 
 const LIMIT_DEFAULT: u32 = 20;
@@ -44,7 +44,7 @@ fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError
 
 fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
     let AnswerInfo { view, view_age_ms, elapsed_ms, mut hints, unknown_namespaces, degraded, patterns_waiting, .. } = info.unwrap_or_default();
-    for unknown in unknown_namespaces.iter().map(|name| format!("there is no namespace {name:?}")) {
+    for unknown in unknown_namespaces.iter().map(|name| unknown_namespace_hint(name)) {
         if !hints.iter().any(|hint| hint.starts_with(&unknown)) {
             hints.push(unknown);
         }

@@ -10,7 +10,7 @@ mod http;
 #[cfg(feature = "mcp")]
 mod mcp;
 #[cfg(not(feature = "mcp"))]
-#[path = "mcp/left_out.rs"]
+#[path = "mcp/disabled.rs"]
 mod mcp;
 mod page;
 mod params;

@@ -72,11 +72,6 @@ where
     }
     let rate = chosen.len() as f64 / started.elapsed().as_secs_f64();
     let seconds = splitting.as_secs_f64() + texts.len() as f64 / rate;
-    println!(
-        "{}: {rate:.0} patterns/s ({} embedded); end to end {seconds:.1} s, {:.0} lines/s",
-        model.id(),
-        chosen.len(),
-        lines as f64 / seconds
-    );
+    println!("{}: {rate:.0} patterns/s ({} embedded); end to end {seconds:.1} s, {:.0} lines/s", model.id(), chosen.len(), lines as f64 / seconds);
     Ok(())
 }

@@ -159,7 +159,8 @@ where
 
 /// Returns DuckDB's result for each query.
 fn with_duckdb(path: &Path) -> anyhow::Result<Vec<Value>> {
-    let installed = Command::new("bench/peers/bench-duckdb.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-duckdb.sh")?;
+    let installed =
+        Command::new("bench/peers/bench-duckdb.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-duckdb.sh")?;
     ensure!(installed.status.success(), "failed to install DuckDB with bench/peers/bench-duckdb.sh");
     let python = String::from_utf8(installed.stdout)?;
     let questions = QUESTIONS.iter().flat_map(|(_, question)| question);

@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity, analyze};
 use siltstone_format::{EntryRef, RowsBuilder};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScoringTerms, SegmentBuilder, SegmentReader, SegmentSource, RowSource, TimeOrder};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, RowSource, ScoringTerms, SegmentBuilder, SegmentReader, SegmentSource, TimeOrder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufRead, BufReader};

@@ -1,5 +1,5 @@
 # Recording and alerting rules for Prometheus. The chart installs them as a PrometheusRule (alerts.enabled); otherwise use rule_files.
-# Each alert has a runbook section in docs/monitoring.md. Tests: cli/tests/monitoring/rules_test.yaml.
+# Each alert has a runbook section in docs/guides/troubleshooting.md. Tests: cli/tests/monitoring/rules_test.yaml.
 groups:
   - name: siltstone
     rules:
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: No indexer of {{ $labels.namespace }}/{{ $labels.search_cluster }} is ready
           description: Ingestion and search are unavailable. Senders buffer their logs and retry.
-          runbook_url: docs/monitoring.md#siltstoneindexeraway
+          runbook_url: docs/guides/troubleshooting.md#siltstoneindexeraway
 
       - alert: SiltstoneGroupWithoutLeader
         expr: |
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} has no leader or is not responding
           description: Ingestion has stopped. Searches continue on the last known state.
-          runbook_url: docs/monitoring.md#siltstonegroupwithoutleader
+          runbook_url: docs/guides/troubleshooting.md#siltstonegroupwithoutleader
 
       - alert: SiltstoneWritesFail
         expr: search_cluster:siltstone_write_failures:ratio_rate5m > 0.05
@@ -49,7 +49,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of writes to {{ $labels.namespace }}/{{ $labels.search_cluster }} are failing"
           description: Senders buffer their entries and retry until their queues are full.
-          runbook_url: docs/monitoring.md#siltstonewritesfail
+          runbook_url: docs/guides/troubleshooting.md#siltstonewritesfail
 
       - alert: SiltstoneSearchesFail
         expr: search_cluster:siltstone_search_failures:ratio_rate5m > 0.05
@@ -58,7 +58,7 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of searches in {{ $labels.namespace }}/{{ $labels.search_cluster }} are failing"
           description: Invalid queries and permission errors are not counted.
-          runbook_url: docs/monitoring.md#siltstonesearchesfail
+          runbook_url: docs/guides/troubleshooting.md#siltstonesearchesfail
 
       - alert: SiltstoneProblemsLast
         expr: max by (namespace, search_cluster) (siltstone_indexer_problems) > 0
@@ -67,7 +67,7 @@ groups:
         annotations:
           summary: Background jobs in {{ $labels.namespace }}/{{ $labels.search_cluster }} have been failing for 15 minutes
           description: "Active problems: {{ $value }}. Run siltstone status for details."
-          runbook_url: docs/monitoring.md#siltstoneproblemslast
+          runbook_url: docs/guides/troubleshooting.md#siltstoneproblemslast
 
       - alert: SiltstoneMemberAway
         expr: |
@@ -78,7 +78,7 @@ groups:
         annotations:
           summary: A member of the metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} is unavailable
           description: Ingestion continues while a majority of the members is available.
-          runbook_url: docs/monitoring.md#siltstonememberaway
+          runbook_url: docs/guides/troubleshooting.md#siltstonememberaway
 
       - alert: SiltstoneDiskSlow
         expr: |
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.pod }} ({{ $labels.instance }}) takes {{ $value | humanizeDuration }} to sync
           description: While this member is the leader, writes to {{ $labels.namespace }}/{{ $labels.search_cluster }} are acknowledged slowly.
-          runbook_url: docs/monitoring.md#siltstonediskslow
+          runbook_url: docs/guides/troubleshooting.md#siltstonediskslow
 
       - alert: SiltstoneStateNotPublished
         expr: sum by (namespace, search_cluster) (increase(siltstone_metadata_publish_failures_total[10m])) > 0
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: The metadata group of {{ $labels.namespace }}/{{ $labels.search_cluster }} cannot write to its object store
           description: If all members were lost now, changes since the last published snapshot would be lost.
-          runbook_url: docs/monitoring.md#siltstonestatenotpublished
+          runbook_url: docs/guides/troubleshooting.md#siltstonestatenotpublished
 
       - alert: SiltstoneCertificateEnds
         # The operator renews the certificates that it issued 30 days before they expire.
@@ -109,7 +109,7 @@ groups:
         annotations:
           summary: A certificate of {{ $labels.namespace }}/{{ $labels.search_cluster }} expires in {{ $value | humanizeDuration }}
           description: After it expires, the cluster's pods, senders and users cannot connect.
-          runbook_url: docs/monitoring.md#siltstonecertificateends
+          runbook_url: docs/guides/troubleshooting.md#siltstonecertificateends
 
       - alert: SiltstoneOperatorAway
         # Fires only if an operator was running within the last day.
@@ -119,4 +119,4 @@ groups:
         annotations:
           summary: No Siltstone operator is active
           description: Clusters keep running, but lost members are not replaced and certificates are not renewed. They may expire within a month.
-          runbook_url: docs/monitoring.md#siltstoneoperatoraway
+          runbook_url: docs/guides/troubleshooting.md#siltstoneoperatoraway

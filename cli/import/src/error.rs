@@ -108,7 +108,7 @@ pub enum ImportError {
         detail: String,
     },
     /// The binary was built without Parquet support.
-    #[error("failed to read {source_name}: {}", siltstone_core::left_out("Parquet"))]
+    #[error("failed to read {source_name}: {}", siltstone_core::feature_disabled("Parquet"))]
     LeftOut {
         /// The source's name.
         source_name: String,

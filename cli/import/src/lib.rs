@@ -44,17 +44,17 @@ mod options;
 #[cfg(feature = "parquet")]
 mod parquet;
 #[cfg(not(feature = "parquet"))]
-#[path = "parquet_left_out.rs"]
+#[path = "parquet_disabled.rs"]
 mod parquet;
 mod reader;
 mod source;
 
-pub use batch::{Batch, AfterBatch, RejectedLine, LineRejectionReason, RejectedLines, SourceSummary};
+pub use batch::{AfterBatch, Batch, LineRejectionReason, RejectedLine, RejectedLines, SourceSummary};
 pub use error::{ImportError, MappingError};
-pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceMetadata, SourceId, decompressed};
+pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceId, SourceMetadata, decompressed};
 pub use kind::LineKind;
 pub use limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, LINE_BYTES_MAX, PARQUET_READER_VERSION, READER_VERSION};
-pub use log::{AnySource, BatchEnd, StoredRejections, BatchLedger, LogSource, ResumeOutcome, RejectionCounts, add_rejection_counts};
+pub use log::{AnySource, BatchEnd, BatchLedger, LogSource, RejectionCounts, ResumeOutcome, StoredRejections, add_rejection_counts};
 pub use mapping::{Field, Mapping};
 pub use npy::{NpyRows, VectorsFile, read_vector};
 pub use options::ImportOptions;

@@ -1,6 +1,6 @@
 //! Reads a source as a sequence of batches.
 
-use crate::batch::{Batch, AfterBatch, RejectedLine, SourceSummary};
+use crate::batch::{AfterBatch, Batch, RejectedLine, SourceSummary};
 use crate::entry::{ParsedEntry, RecordRejection};
 use crate::error::ImportError;
 use crate::input::{self, Compression, Format, HashProgress, Input, OpenedSource, Pause, fault_to_error, open, producer_of, released_producer};

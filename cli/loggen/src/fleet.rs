@@ -1,6 +1,6 @@
 //! Pod lifetimes, and the lines written when pods start and stop.
 
-use crate::catalog::{WorkloadKind, ScriptLines, Section, ServiceId, ServiceSpec, service_id, services};
+use crate::catalog::{ScriptLines, Section, ServiceId, ServiceSpec, WorkloadKind, service_id, services};
 use crate::incident::PlacedIncident;
 use crate::rng::Rng;
 use crate::template::{PodInfo, push_base32};

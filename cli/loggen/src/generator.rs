@@ -3,7 +3,7 @@
 //! A spawn is a housekeeping line, a line of a wave, or a request with all its lines. Later lines wait in a heap until they are due. The load
 //! model schedules the next spawn by line count, so a request that writes five lines advances it by five.
 
-use crate::catalog::{WorkloadKind, RequestSpec, ScriptLines, Section, WorkloadMessages, ServiceId, requests, services};
+use crate::catalog::{RequestSpec, ScriptLines, Section, ServiceId, WorkloadKind, WorkloadMessages, requests, services};
 use crate::config::Config;
 use crate::entry::{AttributeValue, LogEntry};
 use crate::event::{Event, RequestEvent};
@@ -12,7 +12,7 @@ use crate::incident::{Incident, PlacedIncident};
 use crate::load::Load;
 use crate::rng::{Rng, mix};
 use crate::stamp::TimestampFormatter;
-use crate::template::{RunConstants, Request, RenderContext, push_trace};
+use crate::template::{RenderContext, Request, RunConstants, push_trace};
 use std::collections::BinaryHeap;
 
 /// The baseline request failure rate, per mille.
@@ -75,7 +75,8 @@ impl Generator {
             .collect();
         let certificate = incidents.iter().find(|incident| incident.spec.name == "payment-certificate-expired");
         let certificate_end_us = certificate.map_or(start_us, |incident| incident.start_us);
-        let facts = RunConstants { bad_node: fleet.bad_node.clone(), certificate_end_us, certificate_new_us: certificate_end_us + 90 * 86_400 * 1_000_000 };
+        let facts =
+            RunConstants { bad_node: fleet.bad_node.clone(), certificate_end_us, certificate_new_us: certificate_end_us + 90 * 86_400 * 1_000_000 };
         let mut generator = Self {
             rng: Rng::fork(config.seed, 4),
             end_us,

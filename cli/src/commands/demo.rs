@@ -1,7 +1,9 @@
 //! `siltstone demo`: generates and imports sample logs, runs example queries of each kind, and keeps serving.
 
 use super::dev;
-use super::import::{SourceResult, ImportRetryPolicy, ImportProgress, SERVER_WAIT_TIMEOUT, WriteTotals, StopSignal, SendOptions, connect_with_retries, send_source};
+use super::import::{
+    ImportProgress, ImportRetryPolicy, SERVER_WAIT_TIMEOUT, SendOptions, SourceResult, StopSignal, WriteTotals, connect_with_retries, send_source,
+};
 use super::query;
 use crate::args::{
     CollapseArg, CountArgs, DemoArgs, DevArgs, HistogramArgs, OrderArg, Output, PatternsArgs, QueryArgs, RowArgs, SearchArgs, ServerArgs, StatusArgs,
@@ -100,7 +102,11 @@ async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Sc
     let path = args.data.join(format!("sample-{}.ndjson", args.lines));
     let generator_config = *config;
     let file = path.clone();
-    screen.line(&format!("sample   {} covering one day of a Kubernetes cluster, written to {}", counted(args.lines, "line", "lines"), path.display()))?;
+    screen.line(&format!(
+        "sample   {} covering one day of a Kubernetes cluster, written to {}",
+        counted(args.lines, "line", "lines"),
+        path.display()
+    ))?;
     screen.flush()?;
     let written = tokio::task::spawn_blocking(move || write_sample(&generator_config, &file)).await;
     written.map_err(|error| Failure::failed(format!("failed to write the sample logs: {error}")))??;
@@ -204,7 +210,14 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     heading(screen, shell, "Semantic search, one entry per pattern", "search --limit 5 --collapse pattern", MEANT, &namespaces)?;
     let meant = SearchArgs { collapse: Some(CollapseArg::Pattern), ..search(MEANT, &namespaces, None, 5) };
     query::search(&meant, clock, screen).await?;
-    heading(screen, shell, "Full-text search, best matches first", "search --limit 5 --order best", "connection AND (timeout OR refused) -debug", &namespaces)?;
+    heading(
+        screen,
+        shell,
+        "Full-text search, best matches first",
+        "search --limit 5 --order best",
+        "connection AND (timeout OR refused) -debug",
+        &namespaces,
+    )?;
     query::search(&search("connection AND (timeout OR refused) -debug", &namespaces, Some(OrderArg::Best), 5), clock, screen).await?;
     let slow = "latency_ms:>1000";
     heading(screen, shell, "Filter by attribute", "search --limit 3", slow, &namespaces)?;

@@ -10,7 +10,7 @@ use crate::output::{Screen, printable};
 use clap::builder::Resettable;
 use clap::{Arg, Args, Parser, Subcommand};
 use siltstone_core::{Clock, ErrorKind};
-use siltstone_operator::kubectl::{Forward, KubectlError, Kubernetes, KubernetesArgs, ForwardedCluster};
+use siltstone_operator::kubectl::{Forward, ForwardedCluster, KubectlError, Kubernetes, KubernetesArgs};
 use siltstone_tls::{Authorities, ClientFiles};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;

@@ -10,9 +10,9 @@ pub(crate) mod indexer;
 #[cfg(feature = "kubernetes")]
 pub(crate) mod kubectl;
 pub(crate) mod load;
+mod location;
 pub(crate) mod mcp;
 pub(crate) mod model;
-mod location;
 pub(crate) mod query;
 pub(crate) mod retention;
 pub(crate) mod shard;

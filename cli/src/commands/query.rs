@@ -5,7 +5,7 @@ use super::{spec_of, spec_with_vectors, time_of};
 use crate::args::{CountArgs, CountByArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
 use crate::client::{Client, connect};
 use crate::failure::Failure;
-use crate::output::table::{TableItem, Table};
+use crate::output::table::{Table, TableItem};
 use crate::output::{self, Screen};
 use crate::similar::similar;
 use siltstone_core::Clock;
@@ -147,7 +147,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
 pub(super) async fn suggest_namespaces(client: &Client, output: Output, info: Option<&mut AnswerInfo>) {
     let Some(info) = info.filter(|_| output != Output::Json) else { return };
     // Newer servers add this hint themselves.
-    info.unknown_namespaces.retain(|name| !info.hints.iter().any(|hint| hint.starts_with(&format!("there is no namespace {name:?}:"))));
+    info.unknown_namespaces.retain(|name| !info.hints.iter().any(|hint| hint.starts_with(&siltstone_query::unknown_namespace_hint(name))));
     if info.unknown_namespaces.is_empty() {
         return;
     }

@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use siltstone_import::decompressed;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Order, QuerySpec, Row, SearchRequest, VectorQuery};
-use siltstone_store::{ForeignUri, ForeignObjectReader};
+use siltstone_store::{ForeignObjectReader, ForeignUri};
 use std::fs::File;
 use std::io::{self, BufWriter, Cursor, Read, Write};
 use std::os::fd::AsFd;
@@ -84,7 +84,8 @@ fn address_of(text: &str) -> Option<u64> {
 /// Looks up the URI of an entry's shard.
 async fn uri_at(args: &ShardGetArgs, address: u64) -> Result<ForeignUri, Failure> {
     let namespace = args.namespace.clone();
-    let namespace = namespace.ok_or_else(|| Failure::usage(format!("cannot look up entry {}: specify its namespace with --namespace NS", args.shard)))?;
+    let namespace =
+        namespace.ok_or_else(|| Failure::usage(format!("cannot look up entry {}: specify its namespace with --namespace NS", args.shard)))?;
     let client = connect(&args.server).await?;
     let like = VectorQuery { like: Some(address), ..VectorQuery::default() };
     // An entry is its own nearest neighbour. If it has no vector, search the newest shards instead.

@@ -5,7 +5,7 @@ use super::spec_of;
 use crate::args::{Output, TailArgs};
 use crate::client::{Client, connect, try_connect};
 use crate::failure::Failure;
-use crate::output::table::{TableItem, Table};
+use crate::output::table::{Table, TableItem};
 use crate::output::{self, Screen};
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_proto::v1::{ExplainRequest, Order, QuerySpec, Row, SearchRequest, TailRequest, TailResponse};
@@ -57,7 +57,9 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
             Err(status) if is_away(&status) => status.message().to_owned(),
             Err(status) => return Err(status.into()),
         };
-        shower.screen.note(&format!("note: the server is unavailable ({}); the tail will resume when it is back", output::printable(reason.as_bytes())));
+        shower
+            .screen
+            .note(&format!("note: the server is unavailable ({}); the tail will resume when it is back", output::printable(reason.as_bytes())));
         // After a restart, earlier acknowledged writes are either visible or never will be, so drop the commit token.
         let spec = QuerySpec { min_commit: String::new(), ..spec.clone() };
         stream = tokio::select! {
@@ -73,7 +75,10 @@ async fn resume(args: &TailArgs, spec: &QuerySpec, shower: &mut TailPrinter<'_>)
         match missed(args, spec, &shower.shown).await? {
             Some((stream, mut rows)) => {
                 if rows.len() as u32 == LIMIT_MAX && rows.last().is_some_and(|oldest| !shower.shown.rows.contains_key(&oldest.address)) {
-                    shower.screen.note(&format!("note: more than {} entries arrived while disconnected; the oldest are omitted", output::grouped(LIMIT_MAX.into())));
+                    shower.screen.note(&format!(
+                        "note: more than {} entries arrived while disconnected; the oldest are omitted",
+                        output::grouped(LIMIT_MAX.into())
+                    ));
                 }
                 rows.reverse();
                 shower.show(&rows, 0)?;

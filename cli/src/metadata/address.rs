@@ -7,7 +7,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// Validates a member's address. The error describes the problem and the expected format.
 pub(crate) fn member_address(text: &str) -> Result<String, String> {
-    let wrong = |what: &str| Err(format!("{what}; use the HOST:PORT at which the member is reachable, such as 10.0.0.1:7401 or metadata-1.example:7401"));
+    let wrong =
+        |what: &str| Err(format!("{what}; use the HOST:PORT at which the member is reachable, such as 10.0.0.1:7401 or metadata-1.example:7401"));
     if text.contains("://") {
         return wrong("unexpected URL scheme");
     }

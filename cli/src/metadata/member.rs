@@ -10,7 +10,7 @@ use siltstone_core::{SystemClock, with_causes};
 use siltstone_disk::{DelayedDisk, Disk, RealDisk, create_dir_durable, lock_dir};
 use siltstone_metadata_publish::{PublishConfig, PublishMonitor, fresh_incarnation};
 use siltstone_raft::serve::{GrpcTransport, ServeConfig, serve as serve_node};
-use siltstone_raft::{Blocking, FatalError, check_empty};
+use siltstone_raft::{BlockingMode, FatalError, check_empty};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use siltstone_store::ObjectStoreConfig;
 use std::collections::BTreeMap;
@@ -68,7 +68,7 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
         transport: transport.clone(),
         incarnation: fresh_incarnation(random),
         seed: random,
-        blocking: Blocking::Threads,
+        blocking: BlockingMode::Threads,
         on_fatal: Arc::new(exit_on_fatal_error),
     };
     let node = MetadataNode::start(config(args.id, members, &args.times), parts).await?;

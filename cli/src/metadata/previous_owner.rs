@@ -5,7 +5,7 @@ use crate::metadata::error::CommandError;
 use crate::metadata::first_member::ago;
 use siltstone_core::Incarnation;
 use siltstone_format::manifest::Manifest;
-use siltstone_metadata_publish::{StoreClaim, StoreOwner, OwnerError, PublishConfig, find_owner, newest_change};
+use siltstone_metadata_publish::{OwnerError, PublishConfig, StoreClaim, StoreOwner, find_owner, newest_change};
 use siltstone_store::ObjectStore;
 use std::io::Write;
 

@@ -1,7 +1,7 @@
 //! A member's publisher. It starts when the member first becomes leader, and retries while the object store is unavailable.
 
-use siltstone_core::{SystemClock, FailureLogLimiter};
-use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, PublishMonitor, Publisher};
+use siltstone_core::{FailureLogLimiter, SystemClock};
+use siltstone_metadata_publish::{PublishConfig, PublishMonitor, Publisher, PublisherLeadership};
 use siltstone_raft::MetadataNode;
 use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreOptions};
 use std::sync::Arc;

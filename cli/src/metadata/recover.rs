@@ -101,10 +101,7 @@ fn tell(survivor: &SurvivingMember, now_ms: i64, out: &mut (dyn Write + Send)) -
             others.join(", "),
             ago(now_ms - manifest.state_time_ms)
         )?;
-        writeln!(
-            out,
-            "there may have been later ones. If another member's directory is still readable, compare them first and use the one with"
-        )?;
+        writeln!(out, "there may have been later ones. If another member's directory is still readable, compare them first and use the one with")?;
         writeln!(out, "the higher term or, for equal terms, the higher position")?;
     }
     Ok(out.flush()?)

@@ -149,7 +149,10 @@ const OLD_VIEW_MS: u64 = 10_000;
 /// Reports why a query took a slower path than usual or may lack the newest entries. Printed for every output format.
 pub(crate) fn degraded(screen: &mut Screen, info: &AnswerInfo) {
     if info.view_age_ms >= OLD_VIEW_MS {
-        screen.note(&format!("degraded: the server has had no contact with the metadata group for {} s; newer entries are missing", info.view_age_ms / 1_000));
+        screen.note(&format!(
+            "degraded: the server has had no contact with the metadata group for {} s; newer entries are missing",
+            info.view_age_ms / 1_000
+        ));
     }
     for reason in &info.degraded {
         screen.note(&format!("degraded: {}", printable(reason.as_bytes())));

@@ -1,7 +1,7 @@
 //! Prints entries in the requested output format.
 
 use super::Screen;
-use super::table::{TableItem, Table};
+use super::table::{Table, TableItem};
 use crate::args::Output;
 use crate::failure::Failure;
 use serde_json::json;

@@ -117,7 +117,8 @@ fn what_is_no_screen_gets_each_entry_whole_on_one_line() {
 fn colours_are_those_of_severities_and_none_of_the_lines_own() {
     let look = TerminalStyle { width: Some(80), height: 24, is_coloured: true };
     let rows = rows();
-    let lines = Table::new(look, 1, Vec::new()).lines(&[TableItem::Match(&rows[2]), TableItem::Near(&rows[3]), TableItem::Gap, TableItem::Match(&rows[1])], 4);
+    let lines = Table::new(look, 1, Vec::new())
+        .lines(&[TableItem::Match(&rows[2]), TableItem::Near(&rows[3]), TableItem::Gap, TableItem::Match(&rows[1])], 4);
     let expected = r#"
 ^[1m> ^[0m^[2m01-09 21:00:33Z ^[0m^[33mwarn  ^[0m^[36mweb     ^[0mWARN 日本語のログ: cache is nearly full
 ^[2m  ^[0m^[2m01-09 21:00:34Z ^[0m^[2minfo  ^[0m^[2mcart    ^[0m^[2mcart opened^[0m

@@ -63,7 +63,7 @@ async fn metrics_health_status_and_dump_tell_of_the_same_group() {
         assert!(text.lines().any(is_there), "no {line} in\n{text}");
     }
     assert!(get(&addr, "/elsewhere").await.contains("404 Not Found"));
-    let page = include_str!("../../../docs/metadata-operate.md");
+    let page = include_str!("../../../docs/reference/metrics.md");
     let named: Vec<&str> = page.split('`').filter(|word| word.starts_with("siltstone_metadata_")).collect();
     assert!(named.len() > 4, "{named:?}");
     named.iter().for_each(|name| assert!(text.contains(name), "the page names {name}, which is not served"));

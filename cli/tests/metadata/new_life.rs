@@ -5,8 +5,8 @@ use siltstone::metadata::{CommandError, MetadataCommand, run};
 use siltstone_core::{Incarnation, SystemClock};
 use siltstone_disk::{Disk, RealDisk};
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, Publisher, claim_first, claim_next, find_owner};
-use siltstone_raft::{Blocking, DirectoryBuilder, FatalError, NoPeers};
+use siltstone_metadata_publish::{PublishConfig, Publisher, PublisherLeadership, claim_first, claim_next, find_owner};
+use siltstone_raft::{BlockingMode, DirectoryBuilder, FatalError, NoPeers};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use siltstone_store::{DirectoryStore, ObjectStore};
 use std::path::{Path, PathBuf};
@@ -63,7 +63,7 @@ impl Lost {
             transport: Arc::new(NoPeers),
             incarnation: LIFE,
             seed: 1,
-            blocking: Blocking::Threads,
+            blocking: BlockingMode::Threads,
             on_fatal: Arc::new(|error: &FatalError| panic!("{error}")),
         };
         MetadataNode::start(NodeConfig::single(), parts).await.unwrap().shutdown().await;

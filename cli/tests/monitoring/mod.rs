@@ -47,7 +47,7 @@ fn every_alert_is_tested_both_ways_and_says_what_to_do() {
     for alert in alerts {
         let is_silent = RULES_TEST.contains(&format!("- {{alertname: {alert}, eval_time: 3h}}\n"));
         assert!(is_silent && RULES_TEST.contains(&format!("- alertname: {alert}\n")), "{alert} is not tested both ways");
-        let heading = format!("runbook_url: docs/monitoring.md#{}\n", alert.to_lowercase());
+        let heading = format!("runbook_url: docs/guides/troubleshooting.md#{}\n", alert.to_lowercase());
         assert!(RULES.contains(&heading) && PAGE.contains(&format!("# {alert}\n")), "the page does not say what to do about {alert}");
     }
 }

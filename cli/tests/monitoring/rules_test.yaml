@@ -66,7 +66,7 @@ tests:
             exp_annotations:
               summary: No indexer of obs/logs is ready
               description: Ingestion and search are unavailable. Senders buffer their logs and retry.
-              runbook_url: docs/monitoring.md#siltstoneindexeraway
+              runbook_url: docs/guides/troubleshooting.md#siltstoneindexeraway
 
   - name: two of three members are unavailable
     interval: 30s
@@ -83,7 +83,7 @@ tests:
         exp_alerts: [&leaderless {exp_labels: {severity: critical, namespace: obs, search_cluster: logs}, exp_annotations: {
           summary: 'The metadata group of obs/logs has no leader or is not responding',
           description: Ingestion has stopped. Searches continue on the last known state.,
-          runbook_url: 'docs/monitoring.md#siltstonegroupwithoutleader'}}]
+          runbook_url: 'docs/guides/troubleshooting.md#siltstonegroupwithoutleader'}}]
       - {alertname: SiltstoneMemberAway, eval_time: 10m}
       - alertname: SiltstoneMemberAway
         eval_time: 20m
@@ -92,7 +92,7 @@ tests:
             exp_annotations:
               summary: A member of the metadata group of obs/logs is unavailable
               description: Ingestion continues while a majority of the members is available.
-              runbook_url: docs/monitoring.md#siltstonememberaway
+              runbook_url: docs/guides/troubleshooting.md#siltstonememberaway
 
   - name: all members are down, so only the indexer reports the outage
     interval: 30s
@@ -120,7 +120,7 @@ tests:
             exp_annotations:
               summary: 50% of writes to obs/logs are failing
               description: Senders buffer their entries and retry until their queues are full.
-              runbook_url: docs/monitoring.md#siltstonewritesfail
+              runbook_url: docs/guides/troubleshooting.md#siltstonewritesfail
       - {alertname: SiltstoneSearchesFail, eval_time: 10m}
       - alertname: SiltstoneSearchesFail
         eval_time: 15m
@@ -129,7 +129,7 @@ tests:
             exp_annotations:
               summary: 10% of searches in obs/logs are failing
               description: Invalid queries and permission errors are not counted.
-              runbook_url: docs/monitoring.md#siltstonesearchesfail
+              runbook_url: docs/guides/troubleshooting.md#siltstonesearchesfail
       - {alertname: SiltstoneProblemsLast, eval_time: 14m}
       - alertname: SiltstoneProblemsLast
         eval_time: 16m
@@ -138,7 +138,7 @@ tests:
             exp_annotations:
               summary: Background jobs in obs/logs have been failing for 15 minutes
               description: 'Active problems: 2. Run siltstone status for details.'
-              runbook_url: docs/monitoring.md#siltstoneproblemslast
+              runbook_url: docs/guides/troubleshooting.md#siltstoneproblemslast
       - {alertname: SiltstoneStateNotPublished, eval_time: 29m}
       - alertname: SiltstoneStateNotPublished
         eval_time: 35m
@@ -147,7 +147,7 @@ tests:
             exp_annotations:
               summary: The metadata group of obs/logs cannot write to its object store
               description: If all members were lost now, changes since the last published snapshot would be lost.
-              runbook_url: docs/monitoring.md#siltstonestatenotpublished
+              runbook_url: docs/guides/troubleshooting.md#siltstonestatenotpublished
 
   - name: one sync in ten takes more than 100 ms
     interval: 30s
@@ -167,7 +167,7 @@ tests:
             exp_annotations:
               summary: The disk of m1 (a) takes 370ms to sync
               description: While this member is the leader, writes to obs/logs are acknowledged slowly.
-              runbook_url: docs/monitoring.md#siltstonediskslow
+              runbook_url: docs/guides/troubleshooting.md#siltstonediskslow
 
   - name: a certificate is not renewed
     interval: 30s
@@ -183,7 +183,7 @@ tests:
             exp_annotations:
               summary: A certificate of obs/logs expires in 19d 22h 0m 0s
               description: After it expires, the cluster's pods, senders and users cannot connect.
-              runbook_url: docs/monitoring.md#siltstonecertificateends
+              runbook_url: docs/guides/troubleshooting.md#siltstonecertificateends
 
   - name: the operator is down
     interval: 30s
@@ -198,4 +198,4 @@ tests:
             exp_annotations:
               summary: No Siltstone operator is active
               description: Clusters keep running, but lost members are not replaced and certificates are not renewed. They may expire within a month.
-              runbook_url: docs/monitoring.md#siltstoneoperatoraway
+              runbook_url: docs/guides/troubleshooting.md#siltstoneoperatoraway

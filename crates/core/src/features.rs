@@ -3,6 +3,6 @@
 
 /// Returns the error message for a feature that is not compiled in. `part` is its display name, such as "S3".
 #[must_use]
-pub fn left_out(part: &str) -> String {
+pub fn feature_disabled(part: &str) -> String {
     format!("this binary was built without {part}; run `cargo install --path cli` to build with all features")
 }

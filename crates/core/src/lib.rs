@@ -10,13 +10,13 @@ pub mod clock;
 pub mod entry;
 mod entry_vector;
 pub mod error;
+mod failure_log;
+mod features;
 pub mod ids;
 pub mod model;
-mod features;
 pub mod pattern;
 pub mod scope;
 mod severity;
-mod failure_log;
 pub mod varint;
 
 pub use address::{CHUNK_ROWS_MAX, RowAddress};
@@ -24,11 +24,11 @@ pub use clock::{Clock, ManualClock, SystemClock};
 pub use entry::{Entry, EntryFlags, Value};
 pub use entry_vector::{EntryVector, VECTOR_DIMENSION_MAX, VectorFault};
 pub use error::{ErrorKind, text_with_causes, with_causes};
+pub use failure_log::FailureLogLimiter;
+pub use features::feature_disabled;
 pub use ids::{
     BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId,
 };
 pub use model::{ModelId, ModelIdError};
-pub use features::left_out;
 pub use scope::{CallerScope, NamespaceSet, Principal, ScopeError};
 pub use severity::Severity;
-pub use failure_log::FailureLogLimiter;

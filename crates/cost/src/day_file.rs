@@ -1,4 +1,4 @@
-//! The stored format of one process's records for one day (docs/formats/usage.md).
+//! The stored format of one process's records for one day (docs/internals/formats/usage.md).
 
 use crate::HOUR_MS;
 use crate::record::Record;

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{DayFileError, GIB, Meter, PodGroup, MeterSettings, WorkUsage};
+use crate::{DayFileError, GIB, Meter, MeterSettings, PodGroup, WorkUsage};
 use proptest::prelude::*;
 
 const ALWAYS: Period = Period { start_ms: i64::MIN, end_ms: i64::MAX };

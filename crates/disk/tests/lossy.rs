@@ -1,7 +1,7 @@
 //! Tests the simulator: it keeps synced data, loses the rest deterministically by seed, and injects faults as configured.
 
 use proptest::prelude::*;
-use siltstone_disk::{Disk, DiskFile, DiskFault, DiskFaultKind, LossyDisk, create_dir_durable};
+use siltstone_disk::{Disk, DiskFault, DiskFaultKind, DiskFile, LossyDisk, create_dir_durable};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -90,7 +90,8 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
             let range = ByteRange { offset: 0, len: pack.bytes.len() as u32 };
             let reader = PackReader::open(&pack.bytes[pack.footer.offset as usize..], &pack.footer, &range).expect("freshly encoded data decodes");
             let patterns = reader.patterns_range();
-            let patterns = reader.decode_patterns(&pack.bytes[patterns.offset as usize..][..patterns.len as usize]).expect("freshly encoded data decodes");
+            let patterns =
+                reader.decode_patterns(&pack.bytes[patterns.offset as usize..][..patterns.len as usize]).expect("freshly encoded data decodes");
             (&pack.bytes, reader, patterns)
         })
         .collect::<Vec<_>>();

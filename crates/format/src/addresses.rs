@@ -32,7 +32,8 @@ pub fn decode_addresses(bytes: &[u8], range: &CheckedRange) -> Result<Vec<RowAdd
     let mut before = 0_u64;
     for at in 0..count {
         let distance = reader.varint()?;
-        before = before.checked_add(distance).filter(|_| at == 0 || distance != 0).ok_or_else(|| reader.corrupt("the addresses are not ascending"))?;
+        before =
+            before.checked_add(distance).filter(|_| at == 0 || distance != 0).ok_or_else(|| reader.corrupt("the addresses are not ascending"))?;
         addresses.push(RowAddress::from_u64(before));
     }
     reader.end()?;

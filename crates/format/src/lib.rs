@@ -1,6 +1,6 @@
 //! Siltstone's storage formats: batches, packs, objects, segment envelopes, manifests, commands and snapshots.
 //!
-//! Each format has a version, a checksum per block and a page in `docs/formats/`. Not handled here: I/O, and the contents of segments
+//! Each format has a version, a checksum per block and a page in `docs/internals/formats/`. Not handled here: I/O, and the contents of segments
 //! (`siltstone-segment`).
 
 pub mod addresses;

@@ -1,4 +1,4 @@
-//! Sets of pattern vectors, stored by the embedder per namespace (NS-1) and model. See `docs/formats/pattern-vectors.md`.
+//! Sets of pattern vectors, stored by the embedder per namespace (NS-1) and model. See `docs/internals/formats/pattern-vectors.md`.
 //!
 //! Vectors are quantized to 8-bit integers with a scale. This takes a quarter of the space and changes the cosine of unit vectors by about 0.003.
 //! Not handled here: entry vectors (`siltstone-vector`), models, and similarity search over patterns.

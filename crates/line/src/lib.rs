@@ -18,7 +18,7 @@ mod value_syntax;
 
 pub use json::{json_fields, object_in};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
-pub use message::{ERROR_KEYS, MESSAGE_KEYS, LineMessage, message};
+pub use message::{ERROR_KEYS, LineMessage, MESSAGE_KEYS, message};
 pub use pattern::{FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate, names_of_pattern};
 pub use value_syntax::ValueSyntax;
 

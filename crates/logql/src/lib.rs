@@ -25,18 +25,19 @@ mod units;
 mod generate;
 
 pub use engine::{
-    ColumnPlan, ColumnRun, Count, CountBy, LabelPushdown, LabelOrigin, PushdownFilters, RecordId, Records, SlotParser, SlotTemplate, ColumnVerdict, WantedLabels,
+    ColumnPlan, ColumnRun, ColumnVerdict, Count, CountBy, LabelOrigin, LabelPushdown, PushdownFilters, RecordId, Records, SlotParser, SlotTemplate,
+    WantedLabels,
 };
 pub use entry::{Direction, Entry, LogLine, Stream, StreamForm, StreamLine, streams};
 pub use labels::Labels;
 pub use line::{ERROR_DETAILS_LABEL, ERROR_LABEL, IpRange, JsonPath, LinePattern};
-pub use metric::{MetricResult, EvalError, MetricLimits, MetricEvaluator, Sample, Series, SeriesValue, Steps, evaluate, write_number};
+pub use metric::{EvalError, MetricEvaluator, MetricLimits, MetricResult, Sample, Series, SeriesValue, Steps, evaluate, write_number};
 pub use parse::{ParseError, TEXT_BYTES_MAX, parse, parse_selector};
 pub use query::{
     Binary, BinaryOp, Comparison, Conversion, Grouping, LabelFilter, LabelFormat, LabelPick, LabelReplace, LabelSource, LabelTest, LineFilter,
     LineTest, LogQuery, LogfmtOptions, Matcher, Matching, Metric, Parser, Pipeline, Query, RangeAggregation, RangeOp, Selector, Side, Stage,
     TextTest, UnselectiveSelector, Unwrap, VectorAggregation, VectorOp,
 };
-pub use regex::{LiteralAlternatives, RequiredLiteral, Regex};
+pub use regex::{LiteralAlternatives, Regex, RequiredLiteral};
 pub use template::Template;
 pub use units::{parse_bytes, parse_duration_ns};

@@ -1,7 +1,7 @@
 //! Compares results with those recorded from a Loki server, if the test data is available.
 
 use serde_json::{Map, Value};
-use siltstone_logql::{MetricResult, Direction, Entry, Labels, MetricLimits, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
+use siltstone_logql::{Direction, Entry, Labels, MetricLimits, MetricResult, Query, Steps, StreamForm, evaluate, parse, streams, write_number};
 use siltstone_testkit::{shared_data, skip};
 use std::collections::BTreeMap;
 use std::sync::Arc;

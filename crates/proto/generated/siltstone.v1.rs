@@ -42,7 +42,7 @@ pub struct QuerySpec {
     /// At least one. There is no default. A name with * stands for those that match it and that the caller may read.
     #[prost(string, repeated, tag = "1")]
     pub namespaces: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The query string, as docs/query-language.md describes it. Empty is the same as "\*".
+    /// The query string, as docs/reference/query-language.md describes it. Empty is the same as "\*".
     #[prost(string, tag = "2")]
     pub query: ::prost::alloc::string::String,
     /// Nanoseconds since the Unix epoch, included. Unset: no bound.
@@ -3425,7 +3425,7 @@ pub struct GetCostsResponse {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfigureCostsRequest {
-    /// An object with any of `prices`, `pods` and `teams`, as docs/costs.md describes it. What it leaves out stays.
+    /// An object with any of `prices`, `pods` and `teams`, as docs/guides/costs.md describes it. What it leaves out stays.
     #[prost(string, tag = "1")]
     pub settings_json: ::prost::alloc::string::String,
 }

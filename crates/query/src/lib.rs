@@ -9,22 +9,22 @@
 mod display;
 pub mod expr;
 mod fingerprint;
-mod semantic;
 pub mod names;
 mod needle;
 mod number;
 pub mod parse;
 mod question;
 mod reserved;
+mod semantic;
 mod serial;
 mod simplify;
 pub mod time;
 mod words;
 
 pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
-pub use semantic::{is_semantic_query, near_query};
-pub use names::{MissingFields, NameUse, NameSyntax, similar_name};
+pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
 pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, parse};
 pub use question::question_words;
+pub use semantic::{is_semantic_query, near_query};
 pub use time::{TimeError, parse_time, parse_time_span};

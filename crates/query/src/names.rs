@@ -172,7 +172,14 @@ pub(crate) fn read_into(name: &str) -> Option<ReservedField> {
 
 /// Suggests the field that an unknown name was probably meant to be.
 fn meant_name<'a>(name: &str, known: &'a BTreeSet<String>) -> Option<&'a str> {
-    own_name(name).or_else(|| similar_name(name, ReservedField::NAMES.into_iter().chain(known.iter().map(String::as_str).filter(|known| *known != name))))
+    own_name(name)
+        .or_else(|| similar_name(name, ReservedField::NAMES.into_iter().chain(known.iter().map(String::as_str).filter(|known| *known != name))))
+}
+
+/// The start of every hint about an unknown namespace. Clients use it to avoid repeating a hint that the server has already given.
+#[must_use]
+pub fn unknown_namespace_hint(name: &str) -> String {
+    format!("there is no namespace {name:?}")
 }
 
 /// Suggests a similar known name: another spelling (`userId`, `user_id`), a longer name with this suffix (`server.port` for `port`), or one

@@ -151,7 +151,11 @@ pub(crate) fn check_bucket(bucket: &str) -> Result<(), String> {
     if bucket.ends_with("--x-s3") {
         return Err(format!("{bucket:?} is a directory bucket, which does not list its objects in order; use a general purpose bucket"));
     }
-    if fits { Ok(()) } else { Err(format!("invalid bucket name {bucket:?}: expected 3 to 63 characters from a-z 0-9 . -, alphanumeric at both ends")) }
+    if fits {
+        Ok(())
+    } else {
+        Err(format!("invalid bucket name {bucket:?}: expected 3 to 63 characters from a-z 0-9 . -, alphanumeric at both ends"))
+    }
 }
 
 pub(crate) fn checked_endpoint(endpoint: String) -> Result<String, String> {

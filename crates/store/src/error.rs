@@ -205,7 +205,9 @@ impl StoreFault {
                 Self::AccessDenied { place, detail, check: "that this user may read and write the directory and that it is not mounted read-only" }
             }
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Self::Full { place, detail },
-            io::ErrorKind::NotADirectory => Self::Invalid { detail: format!("{place} is not a directory, or contains a file where a directory is required") },
+            io::ErrorKind::NotADirectory => {
+                Self::Invalid { detail: format!("{place} is not a directory, or contains a file where a directory is required") }
+            }
             io::ErrorKind::TimedOut => Self::Unavailable { detail },
             _ => Self::Other { detail },
         }

@@ -4,7 +4,7 @@
 
 use crate::bucket::S3Config;
 use crate::config::{StoreConfigError, StoreOptions, check_bucket, checked_endpoint, checked_region};
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::ObjectKey;
 use crate::object_store::ObjectStore;
 use bytes::Bytes;

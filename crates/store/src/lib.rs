@@ -26,17 +26,17 @@ pub mod paths;
 #[cfg(feature = "s3")]
 mod s3;
 #[cfg(not(feature = "s3"))]
-#[path = "s3_left_out.rs"]
+#[path = "s3_disabled.rs"]
 mod s3;
 
 pub use bucket::{S3Config, S3Credentials, S3Timeouts};
-pub use config::{StoreConfigError, ObjectStoreConfig, StoreOptions};
+pub use config::{ObjectStoreConfig, StoreConfigError, StoreOptions};
 pub use decorate::{CountingStore, OperationCounts, PrefixStore, RetryPolicy, RetryStore, StoreMetrics};
 #[cfg(any(test, feature = "internals"))]
 pub use decorate::{FaultEffect, FaultRule, FaultyStore};
 pub use directory::DirectoryStore;
-pub use error::{StoreFault, StoreOperation, StoreError};
-pub use foreign::{ForeignBucket, ForeignObject, ForeignPage, ForeignUri, ForeignObjectReader};
+pub use error::{StoreError, StoreFault, StoreOperation};
+pub use foreign::{ForeignBucket, ForeignObject, ForeignObjectReader, ForeignPage, ForeignUri};
 pub use key::{InvalidKey, ObjectKey};
 pub use memory::MemoryStore;
 pub use object_store::{ListPage, ObjectMeta, ObjectStore, list_all};

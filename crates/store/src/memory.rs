@@ -1,6 +1,6 @@
 //! Objects in memory, for tests. Nothing survives the process.
 
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::{ObjectKey, check_prefix};
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
 use async_trait::async_trait;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_store::{
-    StoreFault, ObjectKey, ObjectStore, ObjectStoreConfig, PrefixStore, S3Config, S3Store, SeaweedServer, StoreOptions, conformance, list_all,
+    ObjectKey, ObjectStore, ObjectStoreConfig, PrefixStore, S3Config, S3Store, SeaweedServer, StoreFault, StoreOptions, conformance, list_all,
 };
 use std::net::TcpListener;
 use std::process::Command;

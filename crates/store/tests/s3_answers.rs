@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
-use siltstone_store::{StoreFault, ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreOptions};
+use siltstone_store::{ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreFault, StoreOptions};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::time::Duration;

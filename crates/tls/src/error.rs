@@ -50,6 +50,6 @@ pub enum TlsError {
     #[error("failed to set up TLS: {0}")]
     Library(#[from] tokio_rustls::rustls::Error),
     /// The binary was built without TLS.
-    #[error("failed to set up TLS: {}", siltstone_core::left_out("TLS"))]
+    #[error("failed to set up TLS: {}", siltstone_core::feature_disabled("TLS"))]
     LeftOut,
 }

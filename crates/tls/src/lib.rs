@@ -13,7 +13,7 @@ pub mod reread;
 #[cfg(feature = "rustls")]
 mod secure;
 #[cfg(not(feature = "rustls"))]
-#[path = "secure_left_out.rs"]
+#[path = "secure_disabled.rs"]
 mod secure;
 mod stream;
 

@@ -1,7 +1,7 @@
 //! Mismatched TLS configurations, and how each failure is classified.
 
 use crate::support::{Authority, ask, client_of, endpoint, serve, server_of};
-use siltstone_tls::{Authorities, ClientFiles, ClientTls, TlsFault, Protocol};
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, Protocol, TlsFault};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -21,9 +21,7 @@ pub enum AuthError {
         reason: String,
     },
     /// The listen address is reachable from other hosts, but authentication is not configured.
-    #[error(
-        "cannot listen on {addr} without authentication: other hosts could read every namespace; use --tokens FILE, or listen on 127.0.0.1"
-    )]
+    #[error("cannot listen on {addr} without authentication: other hosts could read every namespace; use --tokens FILE, or listen on 127.0.0.1")]
     OpenWithoutTokens {
         /// The requested address.
         addr: SocketAddr,

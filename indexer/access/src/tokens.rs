@@ -115,11 +115,21 @@ mod tests {
     async fn a_token_gives_its_own_scope_and_no_other() {
         let dir = tempfile::tempdir().expect("a directory");
         let tokens = StaticTokens::from_file(&written(&dir, TOKENS)).expect("tokens");
-        let alice =
-            tokens.identify(&bearer("aaaaaaaaaaaaaaaaaaaa")).await.expect("alice").scope(Permission::Read, AccessTarget::Everything).await.expect("a scope");
+        let alice = tokens
+            .identify(&bearer("aaaaaaaaaaaaaaaaaaaa"))
+            .await
+            .expect("alice")
+            .scope(Permission::Read, AccessTarget::Everything)
+            .await
+            .expect("a scope");
         assert!(alice.may_read("shop") && !alice.may_read("bank"));
-        let agent =
-            tokens.identify(&bearer("bbbbbbbbbbbbbbbbbbbb")).await.expect("agent").scope(Permission::Write, AccessTarget::Everything).await.expect("a scope");
+        let agent = tokens
+            .identify(&bearer("bbbbbbbbbbbbbbbbbbbb"))
+            .await
+            .expect("agent")
+            .scope(Permission::Write, AccessTarget::Everything)
+            .await
+            .expect("a scope");
         assert!(agent.may_write("bank") && !agent.may_read("bank"));
         assert!(matches!(tokens.identify(&bearer("cccccccccccccccccccc")).await.map(|_| ()), Err(AuthError::UnknownToken)));
         assert!(matches!(tokens.identify(&Credentials::default()).await.map(|_| ()), Err(AuthError::NoToken)));

@@ -15,7 +15,7 @@ use siltstone_proto::v1::{
     UseModelResponse,
 };
 use siltstone_runtime::cluster::Member;
-use siltstone_search::answer::{SearchEngine, NamespaceStatus, StoreStatus, not_administered};
+use siltstone_search::native::{NamespaceStatus, SearchEngine, StoreStatus, not_administered};
 use siltstone_tls::ServerTls;
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -123,7 +123,12 @@ mod tests {
         assert!(scope.may_read("shop") && !scope.may_read("bank") && !scope.may_read("secret"));
         assert_eq!(*directory.0.lock(), [names(&["shop"])]);
         let all = AllowAllOnLoopback::for_binds(&[]).expect("no address is open");
-        let scope = AuthenticatedCaller::new(&all, &narrowed).await.expect("everybody").scope(Permission::Write, AccessTarget::Everything).await.expect("a scope");
+        let scope = AuthenticatedCaller::new(&all, &narrowed)
+            .await
+            .expect("everybody")
+            .scope(Permission::Write, AccessTarget::Everything)
+            .await
+            .expect("a scope");
         assert!(scope.may_write("bank") && !scope.may_write("secret"), "what is known as a whole is narrowed, too");
     }
 

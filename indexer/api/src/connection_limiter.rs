@@ -62,7 +62,11 @@ impl ConnectionLimiter {
                         Some((tls, protocol)) => tls.accept(stream, *protocol),
                         None => ServerStream::plain(stream),
                     };
-                    return LimitedConnection { stream, hello: Some((Box::pin(tokio::time::sleep(self.hello.wait)), self.hello.bytes)), _place: place };
+                    return LimitedConnection {
+                        stream,
+                        hello: Some((Box::pin(tokio::time::sleep(self.hello.wait)), self.hello.bytes)),
+                        _place: place,
+                    };
                 }
                 Err(error) => {
                     tracing::warn!(%error, "failed to accept a connection");

@@ -3,8 +3,8 @@
 use siltstone_core::pattern::{PatternPiece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
-use siltstone_search::answer::{QueryResponse, ResponseInfo, Comparison, TailFrame};
 use siltstone_search::changes::{BASELINE_PARTS, ChangeKind, Revision};
+use siltstone_search::native::{Comparison, QueryResponse, ResponseInfo, TailFrame};
 use siltstone_search::query::{FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts};
 use siltstone_search::view::SearchStats;
 

@@ -9,7 +9,7 @@ use siltstone_format::manifest::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, is_
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{ConfigureCostsRequest, ConfigureCostsResponse, CostRow, GetCostsRequest, GetCostsResponse, costs_server};
 use siltstone_runtime::costs::{CostTracker, settings};
-use siltstone_search::answer::{SearchError, NAMESPACES_MAX};
+use siltstone_search::native::{NAMESPACES_MAX, SearchError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tonic::{Request, Response, Status, async_trait};
@@ -57,9 +57,13 @@ impl costs_server::Costs for CostsService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         if !scope.administers_all() {
-            return Err(Status::permission_denied(format!("permission denied: cannot configure costs: {} does not administer all namespaces", scope.principal())));
+            return Err(Status::permission_denied(format!(
+                "permission denied: cannot configure costs: {} does not administer all namespaces",
+                scope.principal()
+            )));
         }
-        let changes = checked(&request.get_ref().settings_json).map_err(|reason| Status::invalid_argument(format!("invalid cost settings: {reason}")))?;
+        let changes =
+            checked(&request.get_ref().settings_json).map_err(|reason| Status::invalid_argument(format!("invalid cost settings: {reason}")))?;
         for (key, value) in changes.encode() {
             self.metadata.put_setting(&key, value, None).await.map_err(|error| status_of(error.kind(), &error))?;
         }

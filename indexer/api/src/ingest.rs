@@ -7,7 +7,7 @@ use super::rejection_log::{RejectionLog, agent_of};
 use super::status::status_of;
 use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::Principal;
-use siltstone_ingest::{AcceptedPart, Ingest, IngestError, WriteReceipt, RequestKey};
+use siltstone_ingest::{AcceptedPart, Ingest, IngestError, RequestKey, WriteReceipt};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_proto::v1::ingest_server;
 use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
@@ -71,7 +71,10 @@ impl ingest_server::Ingest for IngestService {
         let names = request.namespaces.iter().cloned().collect();
         let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         if !names.iter().any(|name| scope.may_write(name)) {
-            return Err(Status::permission_denied(format!("permission denied: cannot save a read position: {} cannot write to any of its namespaces", scope.principal())));
+            return Err(Status::permission_denied(format!(
+                "permission denied: cannot save a read position: {} cannot write to any of its namespaces",
+                scope.principal()
+            )));
         }
         Ok(Response::new(read_positions::put(self.metadata.as_ref(), scope.principal(), request).await?))
     }

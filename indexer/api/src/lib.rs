@@ -3,22 +3,22 @@
 //! An [`Authenticator`] identifies the caller first, and determines its permissions once the call's namespaces are known. Not handled here: query
 //! execution (`answer`) and ingestion (`ingest`).
 
-mod missing_role;
 mod admin;
-mod request;
 mod caller;
+mod connection_limiter;
 mod convert;
 mod costs;
-mod connection_limiter;
 mod health;
 mod http1;
 mod ingest;
 mod loki;
 mod meter;
+mod missing_role;
 mod models;
 mod otlp;
 mod read_positions;
 mod rejection_log;
+mod request;
 mod retention;
 mod revoked;
 mod search;
@@ -29,16 +29,16 @@ pub use otlp::OtlpMapping;
 pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, StaticTokens};
 pub use startup::Startup;
 
-use missing_role::MissingRoleService;
 use admin::AdminService;
 use axum::Router;
 use axum::middleware::from_fn_with_state;
-use costs::CostsService;
 use connection_limiter::{ConnectionLimiter, FirstBytesTimeout};
+use costs::CostsService;
 use futures::future::BoxFuture;
 use ingest::IngestService;
 use loki::Loki;
 use meter::{RequestMeter, measure};
+use missing_role::MissingRoleService;
 use otlp::{OtlpReceiver, OtlpService};
 use rejection_log::RejectionLog;
 use search::SearchService;
@@ -49,8 +49,8 @@ use siltstone_proto::v1::costs_server::CostsServer;
 use siltstone_proto::v1::ingest_server::IngestServer;
 use siltstone_proto::v1::search_server::SearchServer;
 use siltstone_runtime::roles::Role;
-use siltstone_search::answer::SearchEngine;
 use siltstone_search::logql::LogQlEngine;
+use siltstone_search::native::SearchEngine;
 use siltstone_tls::{Protocol, ServerTls};
 use startup::LateRoutes;
 use std::net::SocketAddr;
@@ -159,7 +159,8 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
     let router = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30))).add_routes(routes);
     let places = Arc::new(Semaphore::new(connections_max));
     let mut grpc_stop = stop.clone();
-    let grpc = ConnectionLimiter::new(grpc, places.clone(), FirstBytesTimeout { bytes: HTTP2_PREFACE_BYTES, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http2);
+    let grpc = ConnectionLimiter::new(grpc, places.clone(), FirstBytesTimeout { bytes: HTTP2_PREFACE_BYTES, wait: HELLO_WAIT })
+        .with_tls(tls.as_ref(), Protocol::Http2);
     let http = ConnectionLimiter::new(http, places, FirstBytesTimeout { bytes: 1, wait: HELLO_WAIT }).with_tls(tls.as_ref(), Protocol::Http1);
     let guests = futures::stream::unfold(grpc, |mut door| async move {
         let guest = door.accept().await;
@@ -230,7 +231,9 @@ fn services(
             (routes.add_service(service).add_service(OtlpService(otlp)), http)
         }
         Err(reason) => {
-            let routes = routes.add_service(MissingRoleService::<IngestServer<IngestService>>::new(&reason)).add_service(MissingRoleService::<OtlpService>::new(&reason));
+            let routes = routes
+                .add_service(MissingRoleService::<IngestServer<IngestService>>::new(&reason))
+                .add_service(MissingRoleService::<OtlpService>::new(&reason));
             (routes, otlp::routes_without_ingest(&reason).merge(loki::routes(asks, Err(reason))))
         }
     }

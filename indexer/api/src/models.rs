@@ -9,7 +9,7 @@ use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_proto::v1::ModelStatus;
 use siltstone_runtime::models::open as open_model;
 use siltstone_runtime::roles::Role;
-use siltstone_search::answer::not_administered;
+use siltstone_search::native::not_administered;
 use std::path::{Path, PathBuf};
 use tonic::Status;
 
@@ -18,13 +18,17 @@ use tonic::Status;
 pub(super) fn check_administers_all(scope: &CallerScope, manifest: &Manifest, what: &str) -> Result<(), Status> {
     match not_administered(scope, manifest) {
         // If no namespace exists yet, every caller would pass the check.
-        None if !scope.is_administrator() => Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer any namespace", scope.principal()))),
+        None if !scope.is_administrator() => {
+            Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer any namespace", scope.principal())))
+        }
         None => Ok(()),
         Some(name) if scope.may_read(name) => {
             Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer namespace {name:?}", scope.principal())))
         }
         // Do not reveal the name of a namespace that the caller cannot read.
-        Some(_) => Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer all namespaces", scope.principal()))),
+        Some(_) => {
+            Err(Status::permission_denied(format!("permission denied: cannot {what}: {} does not administer all namespaces", scope.principal())))
+        }
     }
 }
 

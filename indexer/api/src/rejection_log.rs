@@ -146,8 +146,9 @@ impl RejectionLogState {
         known.unlogged += new.entries.max(1);
 
         let is_recent = |ms: &i64| now_ms - *ms < MINUTE_MS;
-        let is_alike =
-            |known: &RejectionRecord| (&known.told.reason, &known.told.principal, &known.told.user_agent) == (&new.reason, &new.principal, &new.user_agent);
+        let is_alike = |known: &RejectionRecord| {
+            (&known.told.reason, &known.told.principal, &known.told.user_agent) == (&new.reason, &new.principal, &new.user_agent)
+        };
         self.lines_ms.retain(is_recent);
         let was_logged = self.refusals.iter().any(|known| is_alike(known) && known.logged_ms.as_ref().is_some_and(is_recent));
         if was_logged || self.lines_ms.len() >= LINES_MAX {
@@ -213,7 +214,8 @@ mod tests {
 
         fn note(&self, principal: &str, agent: &str, namespaces: &[&str]) {
             let refusal = |(index, namespace): (usize, &&str)| {
-                let reason = if namespace.is_empty() { RejectReason::MissingNamespace } else { RejectReason::UnknownNamespace((*namespace).to_owned()) };
+                let reason =
+                    if namespace.is_empty() { RejectReason::MissingNamespace } else { RejectReason::UnknownNamespace((*namespace).to_owned()) };
                 RejectedEntry { index, reason, namespace: (*namespace).to_owned(), deployment: "web".to_owned() }
             };
             self.refused.note(&Principal(principal.to_owned()), agent, &namespaces.iter().enumerate().map(refusal).collect::<Vec<_>>());

@@ -2,7 +2,7 @@
 
 use super::convert::row_bytes;
 use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
-use siltstone_search::answer::{SearchError, SearchRequest, PageParams, PartSize, RowsRequest, commit_token_of, like_of, model_id_of};
+use siltstone_search::native::{PageParams, PartSize, RowsRequest, SearchError, SearchRequest, commit_token_of, like_of, model_id_of};
 use siltstone_search::query::{EntryVectorQuery, Order, VectorSearchMode};
 use siltstone_vector::Metric;
 

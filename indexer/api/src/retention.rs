@@ -29,7 +29,10 @@ pub(super) async fn set(metadata: &dyn MetadataClient, scope: &CallerScope, requ
     let namespace = Some(request.namespace.as_str()).filter(|name| !name.is_empty());
     match namespace {
         Some(name) if !scope.may_administer(name) => {
-            return Err(Status::permission_denied(format!("permission denied: cannot set the retention: {} does not administer namespace {name:?}", scope.principal())));
+            return Err(Status::permission_denied(format!(
+                "permission denied: cannot set the retention: {} does not administer namespace {name:?}",
+                scope.principal()
+            )));
         }
         Some(name) if !is_namespace_name(name) => {
             return Err(Status::invalid_argument(format!("failed to set the retention: {name:?} is not a valid namespace name")));
@@ -37,7 +40,9 @@ pub(super) async fn set(metadata: &dyn MetadataClient, scope: &CallerScope, requ
         // The default also applies to namespaces created later.
         None if !scope.administers_all() => {
             let who = scope.principal();
-            return Err(Status::permission_denied(format!("permission denied: cannot set the default retention: {who} does not administer all current and future namespaces")));
+            return Err(Status::permission_denied(format!(
+                "permission denied: cannot set the default retention: {who} does not administer all current and future namespaces"
+            )));
         }
         _ => {}
     }

@@ -1,8 +1,8 @@
 //! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `answer`.
 
-use super::request::{STREAM_PART, search_request_of, page_params_of, rows_request_of};
 use super::caller::{identify, status_of_auth};
 use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
+use super::request::{STREAM_PART, page_params_of, rows_request_of, search_request_of};
 use super::revoked::while_allowed;
 use super::status::status_of_answer;
 use super::stopped;
@@ -16,7 +16,10 @@ use siltstone_proto::v1::{
     PatternsResponse, QuerySpec, SearchRequest, SearchResponse, TailRequest, TailResponse,
 };
 use siltstone_runtime::costs::CostEstimate;
-use siltstone_search::answer::{QueryResponse, SearchError, SearchEngine, SearchRequest, ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, TailParams, expand_globs};
+use siltstone_search::native::{
+    ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, QueryResponse, SearchEngine, SearchError, SearchRequest, TailParams,
+    expand_globs,
+};
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -76,7 +79,11 @@ impl search_server::Search for SearchService {
         let ask = rows_request_of(ask, &message);
         let QueryResponse { found, info } = match page_params_of(&message).map_err(status_of_answer)? {
             Some(page) => self.answers.search_page(&scope, ask, page).await,
-            None => self.answers.search(&scope, ask).await.map(|QueryResponse { found, info }| QueryResponse { found: Page { rows: found, next: None }, info }),
+            None => self
+                .answers
+                .search(&scope, ask)
+                .await
+                .map(|QueryResponse { found, info }| QueryResponse { found: Page { rows: found, next: None }, info }),
         }
         .map_err(status_of_answer)?;
         let next_page = found.next.map_or_else(String::new, |next| next.to_string());

@@ -2,7 +2,7 @@
 
 use siltstone_core::ErrorKind;
 use siltstone_runtime::log_throttle::LogThrottle;
-use siltstone_search::answer::SearchError;
+use siltstone_search::native::SearchError;
 use std::fmt::Display;
 use tonic::{Code, Status};
 

@@ -2,8 +2,8 @@
 //!
 //! Not handled here: write limits by node, index and shard, truncating oversized entries (`fit`), and appending.
 
-use super::truncate::fit;
 use super::rejection::{RejectReason, RejectedEntry, shown};
+use super::truncate::fit;
 use rustc_hash::FxHashSet;
 use siltstone_core::{CallerScope, Entry, EntryFlags, EntryVector, Value, VectorFault};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};

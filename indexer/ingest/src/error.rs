@@ -16,7 +16,9 @@ pub enum IngestError {
     #[error("write failed: {0}; no entries were stored, so retry the request")]
     StoreAway(#[from] StoreUnavailable),
     /// The object store is responding, but the upload timed out.
-    #[error("failed to write a batch to the object store: {bytes} bytes timed out after {waited_ms} ms; no entries were stored, so retry the request")]
+    #[error(
+        "failed to write a batch to the object store: {bytes} bytes timed out after {waited_ms} ms; no entries were stored, so retry the request"
+    )]
     StoreLate {
         /// The size of the batch.
         bytes: usize,

@@ -15,8 +15,8 @@ use siltstone_format::command::{ClientKey, CommitBatch, Rejection, SliceCommit, 
 use siltstone_format::manifest::{BatchRecord, CheckedRange};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::keys;
-use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::read::LiveRows;
+use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::storage::StorageHealth;
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_store::{ObjectKey, ObjectStore};

@@ -4,7 +4,7 @@ use super::append::{ClientBatch, row_of};
 use super::error::IngestError;
 use super::group::GroupHealth;
 use super::pending_writes::PendingWrites;
-use super::writer::{WriterMessage, ForwardTracking, WriteJob, WriteOutcome};
+use super::writer::{ForwardTracking, WriteJob, WriteOutcome, WriterMessage};
 use siltstone_core::CommitToken;
 use siltstone_runtime::storage::{StorageHealth, StorageOutage};
 use std::sync::Arc;
@@ -80,7 +80,10 @@ impl WriterInbox {
         let handed_over = async {
             let permit = self.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::Stopping)?;
             let wait = self.pace.begin();
-            self.messages.send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking })).await.map_err(|_| IngestError::Stopping)?;
+            self.messages
+                .send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking }))
+                .await
+                .map_err(|_| IngestError::Stopping)?;
             Ok::<_, IngestError>(wait)
         };
         let _wait = tokio::select! {

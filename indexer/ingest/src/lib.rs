@@ -6,7 +6,6 @@
 mod admit;
 mod append;
 mod error;
-mod truncate;
 mod flush;
 mod forward;
 mod group;
@@ -18,14 +17,15 @@ mod push;
 mod rejection;
 mod router;
 mod service;
+mod truncate;
 mod writer;
 
-pub use admit::{AdmittedEntry, IncomingEntry, FUTURE_NS_MAX};
+pub use admit::{AdmittedEntry, FUTURE_NS_MAX, IncomingEntry};
 pub use error::IngestError;
 pub use metrics::IngestMetrics;
 pub use placement::writer_of;
 pub use push::receive_slices;
 pub use rejection::{RejectReason, RejectedEntry};
 pub use service::REQUEST_BYTES_MAX;
-pub use service::{AcceptedPart, Ingest, IngestConfig, WriteReceipt, RequestKey};
-pub use writer::{WriterConfig, WriteOutcome};
+pub use service::{AcceptedPart, Ingest, IngestConfig, RequestKey, WriteReceipt};
+pub use writer::{WriteOutcome, WriterConfig};

@@ -10,7 +10,7 @@ use siltstone_format::batch::decode_slice;
 use siltstone_format::command::CommitBatch;
 use siltstone_format::manifest::CheckedRange;
 use siltstone_runtime::assignment::candidates;
-use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod, PeerError};
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerError, PeerMethod};
 use siltstone_runtime::peer_handler::{refused, serve_with};
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::roles::Role;

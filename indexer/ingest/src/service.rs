@@ -12,7 +12,7 @@ use super::placement::writer_of;
 use super::push::SlicePusher;
 use super::rejection::{RejectReason, RejectedEntry};
 use super::router::WriteRouter;
-use super::writer::{COMMAND_BYTES, Writer, WriterConfig, WriterParts, WriteOutcome};
+use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
 use crate::metrics::IngestMetrics;
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
@@ -255,7 +255,8 @@ impl Ingest {
         for part in parts.iter().filter(|part| written.dropped.contains(&part.namespace)) {
             let reason = RejectReason::NamespaceDropped(part.accepted.namespace.clone());
             let namespace = &part.accepted.namespace;
-            let refusal = |index: &usize| RejectedEntry { index: *index, reason: reason.clone(), namespace: namespace.clone(), deployment: String::new() };
+            let refusal =
+                |index: &usize| RejectedEntry { index: *index, reason: reason.clone(), namespace: namespace.clone(), deployment: String::new() };
             refusals.extend(part.positions.iter().map(refusal));
         }
         refusals.sort_by_key(|refusal| refusal.index);

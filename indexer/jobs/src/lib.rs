@@ -14,5 +14,5 @@ mod metrics;
 pub mod seal;
 pub mod vector_index;
 
-pub use build::{BuildJobs, BuildConfig, BuildError};
+pub use build::{BuildConfig, BuildError, BuildJobs};
 pub use metrics::JobMetrics;

@@ -5,15 +5,15 @@
 pub mod assignment;
 pub mod cluster;
 pub mod costs;
+pub mod duplicate_writers;
 pub mod keys;
+pub mod log_throttle;
 pub mod metrics;
 pub mod models;
-pub mod retry_policy;
 pub mod peer_handler;
 pub mod problems;
 pub mod read;
-pub mod log_throttle;
-pub mod duplicate_writers;
+pub mod retry_policy;
 pub mod roles;
 mod runtime;
 pub mod storage;

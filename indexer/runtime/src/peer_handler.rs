@@ -1,6 +1,6 @@
 //! Helpers for serving calls from other members.
 
-use crate::cluster::{Cluster, PeerMethod, PeerError};
+use crate::cluster::{Cluster, PeerError, PeerMethod};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use std::fmt::Display;

@@ -1,10 +1,10 @@
 //! The process-wide services that roles are started with.
 
 use crate::cluster::Cluster;
-use crate::retry_policy::RetryPolicy;
+use crate::duplicate_writers::DuplicateWriterDetector;
 use crate::problems::BackgroundErrors;
 use crate::read::Readers;
-use crate::duplicate_writers::DuplicateWriterDetector;
+use crate::retry_policy::RetryPolicy;
 use crate::storage::StorageHealth;
 use crate::usage::UsageTracker;
 use siltstone_core::Clock;

@@ -34,12 +34,12 @@ impl From<JoinError> for TaskError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::ViewError;
+    use crate::read::ReadError;
     use crate::usage;
 
     #[tokio::test]
     async fn a_panic_is_an_internal_error_that_hides_its_message() {
-        let error = ViewError::from(usage::spawn_blocking(|| panic!("secret")).await.unwrap_err());
+        let error = ReadError::from(usage::spawn_blocking(|| panic!("secret")).await.unwrap_err());
         assert_eq!(error.kind(), ErrorKind::Internal);
         let message = error.to_string();
         assert!(message.starts_with("internal error") && !message.contains("secret"), "{message}");
@@ -49,7 +49,7 @@ mod tests {
     async fn a_cancelled_task_is_a_retryable_shutdown() {
         let task = usage::spawn(std::future::pending::<()>());
         task.abort();
-        let error = ViewError::from(task.await.unwrap_err());
+        let error = ReadError::from(task.await.unwrap_err());
         assert_eq!((error.kind(), error.to_string().as_str()), (ErrorKind::Unavailable, "the server is shutting down"));
     }
 }

@@ -1,11 +1,11 @@
-//! The read path. `view` pins a manifest version and opens its data, `query` evaluates an expression on a view, and `answer` (native queries) and
+//! The read path. `view` pins a manifest version and opens its data, `query` evaluates an expression on a view, and `native` (native queries) and
 //! `logql` turn a request and the caller's scope into a result. `gpu` sends expensive vector searches to the GPU pool.
 //!
 //! Transports are in `siltstone-api`.
 
-pub mod answer;
 pub mod changes;
 pub mod gpu;
 pub mod logql;
+pub mod native;
 pub mod query;
 pub mod view;

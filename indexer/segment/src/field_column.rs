@@ -213,7 +213,9 @@ fn wanted_numbers(predicate: &Predicate) -> IntegerFilter<'_> {
 
 fn wanted_texts(predicate: &Predicate) -> IntegerFilter<'_> {
     match predicate {
-        Predicate::Equals(literal) => whole_number(literal.text.as_bytes()).map_or(IntegerFilter::None, |number| IntegerFilter::Between(number, number)),
+        Predicate::Equals(literal) => {
+            whole_number(literal.text.as_bytes()).map_or(IntegerFilter::None, |number| IntegerFilter::Between(number, number))
+        }
         Predicate::Prefix(prefix) => IntegerFilter::Prefix(prefix),
         _ => wanted_numbers(predicate),
     }

@@ -15,6 +15,7 @@ mod key;
 mod layout;
 mod merge;
 mod needle;
+mod needle_cache;
 mod parsed_column;
 mod pattern_tokens;
 mod patterns;
@@ -25,20 +26,19 @@ mod rank;
 mod reader;
 mod scan;
 mod source;
-mod needle_cache;
 mod wire;
 mod words;
 
 pub use build::SegmentBuilder;
 pub use error::{FetchError, SegmentError};
 pub use fetch::{ChunkFetcher, ChunkRows};
-pub use field_column::{ChunkField, FieldColumn, ChunkVariables};
+pub use field_column::{ChunkField, ChunkVariables, FieldColumn};
 pub use merge::merge;
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, SegmentReader};
 pub use scan::scan_matches;
 pub use source::{
-    GroupColumn, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows, SourcePlan, RowPosition, ScanSlice,
-    ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets,
-    TimeOrder,
+    ColumnSelection, GroupColumn, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows,
+    RowPosition, RowSource, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, SourcePatterns, SourcePlan,
+    TextStatistics, TimeBuckets, TimeOrder,
 };

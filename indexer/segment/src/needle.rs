@@ -153,7 +153,10 @@ mod tests {
         let of = |text: &str| NeedleParts::of(&needle(text, false));
         assert_eq!(of("refused"), NeedleParts::Any(vec![part("refused", false, false)]));
         assert_eq!(of("Connection was refused"), NeedleParts::Any(vec![part("connection", false, true), part("refused", true, false)]));
-        assert_eq!(of("10.0.0.A1"), NeedleParts::All(vec![part("10", false, true), part("0", true, true), part("0", true, true), part("a1", true, false)]));
+        assert_eq!(
+            of("10.0.0.A1"),
+            NeedleParts::All(vec![part("10", false, true), part("0", true, true), part("0", true, true), part("a1", true, false)])
+        );
         assert_eq!(of(" = "), NeedleParts::Any(Vec::new()));
     }
 }

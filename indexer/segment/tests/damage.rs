@@ -7,11 +7,11 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::{ErrorKind, Severity};
 use siltstone_query::{Expr, Field, Needle, Predicate, Text, TimeRange};
-use siltstone_segment::{GroupColumn, GroupCounts, ScoringTerms, SegmentReader, RowSource, TimeBuckets, TimeOrder, merge};
+use siltstone_segment::{GroupColumn, GroupCounts, RowSource, ScoringTerms, SegmentReader, TimeBuckets, TimeOrder, merge};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The sizes of the header, a directory entry and the trailer: `docs/formats/segment.md`.
+/// The sizes of the header, a directory entry and the trailer: `docs/internals/formats/segment.md`.
 const HEADER_BYTES: usize = 16;
 const ENTRY_BYTES: usize = 16;
 const TRAILER_BYTES: usize = 24;
@@ -99,7 +99,13 @@ fn ask_all(memory: &Memory, reader: SegmentReader) {
             found.rows.iter().for_each(|pattern| drop(found.lookup.pattern(pattern.number)));
         }
         let _ = source.histogram(&expr, &mut TimeBuckets::new(3_000_000_000, 4));
-        let columns = vec![GroupColumn::Pod, GroupColumn::Severity, GroupColumn::Attribute("code".to_owned()), GroupColumn::InBody("code".to_owned()), GroupColumn::Pattern];
+        let columns = vec![
+            GroupColumn::Pod,
+            GroupColumn::Severity,
+            GroupColumn::Attribute("code".to_owned()),
+            GroupColumn::InBody("code".to_owned()),
+            GroupColumn::Pattern,
+        ];
         let _ = source.count_groups(&expr, &mut GroupCounts::new(columns, vec![0, 3_000_000_000, i64::MAX], 1_000));
         let _ = source.explain(&expr);
         if let Ok(statistics) = source.statistics(&terms) {

@@ -4,7 +4,7 @@ use crate::common::generate::{Case, ChunkOfEntries, case};
 use crate::common::referee;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use siltstone_segment::{OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, RowSource, TextStatistics, TimeBuckets, TimeOrder};
+use siltstone_segment::{OutdatedSegment, PatternCount, RowPosition, RowSource, ScoredRow, ScoringTerms, TextStatistics, TimeBuckets, TimeOrder};
 use std::sync::Arc;
 
 /// Returns different source layouts of the same rows.

@@ -7,7 +7,7 @@ use siltstone_core::{ChunkId, Value};
 use siltstone_format::manifest::{ByteRange, CheckedRange};
 use siltstone_format::pack::{PackColumn, PackPatterns, PackReader, PackWriter};
 use siltstone_query::{Expr, Field, Number, ParseOptions, Predicate, parse};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, SegmentSource, RowSource};
+use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, RowSource, SegmentSource};
 use std::ops::Bound;
 use std::sync::Arc;
 

@@ -4,7 +4,7 @@ use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
 use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Literal, Number, Predicate, Text};
-use siltstone_segment::{SegmentSource, RowSource};
+use siltstone_segment::{RowSource, SegmentSource};
 use std::ops::Bound;
 use std::path::PathBuf;
 

@@ -5,8 +5,8 @@ use crate::common::Memory;
 use bytes::Bytes;
 use siltstone_core::{RowAddress, analyze};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{SegmentReader, RowSource, merge};
-use siltstone_testkit::{Line, QueryKind, TextSearchOracle, TextQuery, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
+use siltstone_segment::{RowSource, SegmentReader, merge};
+use siltstone_testkit::{Line, QueryKind, TextQuery, TextSearchOracle, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
 
 const FIRST_CHUNK: u64 = 40;
 

@@ -4,7 +4,7 @@ use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
 use siltstone_core::{ChunkId, RowAddress, Severity};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, PatternCount, SegmentSource, RowSource};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, PatternCount, RowSource, SegmentSource};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 

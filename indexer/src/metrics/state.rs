@@ -3,7 +3,7 @@
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_format::manifest::{ChunkState, Manifest};
 use siltstone_metrics::MetricFamilies;
-use siltstone_runtime::read::Held;
+use siltstone_runtime::read::MemoryUsage;
 
 /// Totals over unsealed chunks.
 #[derive(Default)]
@@ -50,8 +50,8 @@ pub(crate) fn row_families(families: &mut MetricFamilies, manifest: &Manifest, n
 }
 
 /// Adds the gauges for memory usage and limits.
-pub(crate) fn memory_families(families: &mut MetricFamilies, held: &[(&'static str, Held)]) {
-    let values = |of: fn(&Held) -> u64| held.iter().map(move |(name, held)| (*name, of(held) as f64));
+pub(crate) fn memory_families(families: &mut MetricFamilies, held: &[(&'static str, MemoryUsage)]) {
+    let values = |of: fn(&MemoryUsage) -> u64| held.iter().map(move |(name, held)| (*name, of(held) as f64));
     families.gauges("held_bytes", "Bytes held in memory, by purpose. For queries, the data that they hold open.", "of", values(|held| held.bytes));
     families.gauges("held_bytes_max", "Limit on the bytes held in memory, by purpose.", "of", values(|held| held.bytes_max));
 }

@@ -33,10 +33,11 @@ pub use format::{ByteRange, IndexKind};
 pub use full::Precision;
 pub use graph::{BuildOptions, DEGREE_MAX};
 pub use index::{
-    ExactIndex, GRAPH_ROWS_MIN, HnswIndex, MergeInput, IndexOpener, OpenStep, Residency, VectorIndex, merge, open_bytes, write, write_exact, write_hnsw,
+    ExactIndex, GRAPH_ROWS_MIN, HnswIndex, IndexOpener, MergeInput, OpenStep, Residency, VectorIndex, merge, open_bytes, write, write_exact,
+    write_hnsw,
 };
-pub use plan::{VectorPlan, Strategy};
-pub use request::{VectorSearchResult, Hit, VectorIndexRequest, VectorSearchStats};
+pub use plan::{Strategy, VectorPlan};
+pub use request::{Hit, VectorIndexRequest, VectorSearchResult, VectorSearchStats};
 pub use search::{CodeTable, Cutoff, Search, Shortlist, VectorSearchStep, run};
 pub use space::{DIMENSION_MAX, Metric, SOURCE_BYTES_MAX, VectorSpace};
 pub use vectors::{ROWS_MAX, Vectors};

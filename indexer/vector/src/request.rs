@@ -1,7 +1,7 @@
 //! Search requests and results.
 
 use crate::filter::Filter;
-use crate::plan::{VectorPlan, Strategy};
+use crate::plan::{Strategy, VectorPlan};
 
 /// A search for the nearest rows, the rows within a distance, or the nearest of those.
 #[derive(Clone, Copy, Debug)]

@@ -4,11 +4,11 @@ use crate::common::{Random, ask, set};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_vector::{
-    BuildOptions, Filter, Metric, IndexOpener, OpenStep, VectorIndexRequest, Residency, Strategy, VectorError, open_bytes, write_exact, write_hnsw,
+    BuildOptions, Filter, IndexOpener, Metric, OpenStep, Residency, Strategy, VectorError, VectorIndexRequest, open_bytes, write_exact, write_hnsw,
 };
 
 const DIMENSION: usize = 5;
-/// The offset of the source name in the header: `docs/formats/vectors.md`.
+/// The offset of the source name in the header: `docs/internals/formats/vectors.md`.
 const NAME_AT: usize = 52;
 
 /// An index with one block of each kind and several levels. Several blocks of each kind would need thousands of rows.
@@ -133,7 +133,8 @@ fn an_index_of_no_rows_is_read_and_finds_none() {
     for bytes in [write_exact(&set(3, Metric::Cosine, &[])), write_hnsw(&set(3, Metric::Cosine, &[]), &BuildOptions::default())] {
         let bytes = Bytes::from(bytes);
         let index = open_bytes(&bytes, Residency::HEAD).expect("an index");
-        let answer = ask(index.as_ref(), &bytes, &VectorIndexRequest { count: true, ..VectorIndexRequest::nearest(&[1.0, 0.0, 0.0], 3) }).expect("an answer");
+        let answer =
+            ask(index.as_ref(), &bytes, &VectorIndexRequest { count: true, ..VectorIndexRequest::nearest(&[1.0, 0.0, 0.0], 3) }).expect("an answer");
         assert_eq!((answer.hits.len(), answer.count, answer.plan.strategy), (0, Some(0), Strategy::Empty));
     }
 }

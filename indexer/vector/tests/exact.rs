@@ -6,7 +6,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use siltstone_core::bitmap::RowSet;
 use siltstone_vector::{
-    VectorSearchResult, Filter, InvalidVectorReason, Metric, Precision, VectorIndexRequest, Residency, Strategy as Way, VectorError, Vectors, open_bytes, write_exact,
+    Filter, InvalidVectorReason, Metric, Precision, Residency, Strategy as Way, VectorError, VectorIndexRequest, VectorSearchResult, Vectors,
+    open_bytes, write_exact,
 };
 
 const METRICS: [Metric; 3] = [Metric::Cosine, Metric::InnerProduct, Metric::L2];
@@ -98,8 +99,10 @@ fn a_set_of_rows_filters_as_its_list_does() {
     for step in [2, 300] {
         let chosen = rows_where(5_000, |row| row % step == 1);
         let rows = RowSet::from_sorted(chosen.iter().map(|row| u64::from(*row))).expect("rows");
-        let by_list = set.search(&VectorIndexRequest { filter: Filter::Rows(&chosen), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
-        let by_set = set.search(&VectorIndexRequest { filter: Filter::Set(&rows), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
+        let by_list =
+            set.search(&VectorIndexRequest { filter: Filter::Rows(&chosen), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
+        let by_set =
+            set.search(&VectorIndexRequest { filter: Filter::Set(&rows), ..VectorIndexRequest::nearest(&vectors[3], 20) }).expect("an answer");
         assert_eq!(by_list, by_set);
     }
 }
@@ -141,7 +144,10 @@ fn a_graph_that_is_not_there_is_an_error() {
     let set = set(2, Metric::L2, &[vec![1.0, 2.0]]);
     let request = VectorIndexRequest { strategy: Some(Way::GraphUnderBitmap), ..VectorIndexRequest::nearest(&[1.0, 1.0], 1) };
     assert!(matches!(set.search(&request), Err(VectorError::Request { .. })));
-    assert!(matches!(set.search(&VectorIndexRequest { within: Some(f32::NAN), ..VectorIndexRequest::nearest(&[1.0, 1.0], 1) }), Err(VectorError::Request { .. })));
+    assert!(matches!(
+        set.search(&VectorIndexRequest { within: Some(f32::NAN), ..VectorIndexRequest::nearest(&[1.0, 1.0], 1) }),
+        Err(VectorError::Request { .. })
+    ));
 }
 
 proptest! {

@@ -2,7 +2,9 @@
 
 use crate::common::{Random, ask, set};
 use bytes::Bytes;
-use siltstone_vector::{BuildOptions, IndexKind, Metric, Precision, VectorIndexRequest, Residency, Strategy, Vectors, open_bytes, write_exact, write_hnsw};
+use siltstone_vector::{
+    BuildOptions, IndexKind, Metric, Precision, Residency, Strategy, VectorIndexRequest, Vectors, open_bytes, write_exact, write_hnsw,
+};
 use std::path::PathBuf;
 
 const DIMENSION: usize = 20;

@@ -5,7 +5,7 @@ use crate::common::{Random, ask, filter, set};
 use bytes::Bytes;
 use siltstone_embedder::{Embedder, StaticModel};
 use siltstone_testkit::{Line, halves, own_lines, real_lines, singles};
-use siltstone_vector::{BuildOptions, Metric, VectorIndexRequest, Residency, Strategy, open_bytes, write_hnsw};
+use siltstone_vector::{BuildOptions, Metric, Residency, Strategy, VectorIndexRequest, open_bytes, write_hnsw};
 
 const LIMIT: usize = 10;
 /// The required recall.

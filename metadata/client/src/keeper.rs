@@ -3,7 +3,7 @@
 //! Not handled here: reacting to an ended epoch (the holder registers again when it has work), and lease expiry (the leader tracks it).
 
 use crate::lease::{LEASE, RENEWALS_A_LEASE};
-use crate::{MetadataClient, LeaseRenewal};
+use crate::{LeaseRenewal, MetadataClient};
 use parking_lot::Mutex;
 use siltstone_core::Epoch;
 use std::collections::BTreeMap;

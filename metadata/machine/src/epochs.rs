@@ -4,7 +4,7 @@ use super::{batch::close_chunk, draft};
 use siltstone_core::{ChunkId, Epoch, WriterId};
 use siltstone_format::{
     command::{ALLOCATION_MAX, NAME_LEN_MAX, Rejection, Reply},
-    manifest::{IdCounters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map},
+    manifest::{EpochOwner, EpochRecord, IdBlocks, IdCounters, Manifest, Map},
 };
 use std::sync::Arc;
 

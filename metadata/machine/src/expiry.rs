@@ -9,7 +9,7 @@ use super::retire;
 use siltstone_core::{ChunkId, CommitIndex, ObjectId};
 use siltstone_format::{
     command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry, Rejection, Reply},
-    manifest::{Manifest, NamespaceManifest, ManifestTotals, retention_key},
+    manifest::{Manifest, ManifestTotals, NamespaceManifest, retention_key},
 };
 use std::collections::BTreeSet;
 

@@ -5,7 +5,7 @@ use super::parts;
 use siltstone_core::{ChunkId, ObjectId};
 use siltstone_format::{
     command::{CommitMerge, NamespaceMerge, Rejection, Reply},
-    manifest::{Manifest, NamespaceManifest, PackChunk, PackRecord, SegmentRecord, ManifestTotals},
+    manifest::{Manifest, ManifestTotals, NamespaceManifest, PackChunk, PackRecord, SegmentRecord},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

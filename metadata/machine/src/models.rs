@@ -5,7 +5,7 @@ use super::retire;
 use siltstone_core::{ModelId, NamespaceId, VectorSetId};
 use siltstone_format::{
     command::{Rejection, Reply},
-    manifest::{Manifest, ModelRecord, ModelState, NamespaceManifest, ManifestTotals},
+    manifest::{Manifest, ManifestTotals, ModelRecord, ModelState, NamespaceManifest},
     vectors::DIMENSION_MAX,
 };
 use std::sync::Arc;

@@ -4,8 +4,8 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::ChunkId;
 use siltstone_format::{
-    command::{CommitSeal, Rejection, Reply, NamespaceSeal},
-    manifest::{ChunkState, Manifest, NamespaceManifest, PackChunk, ManifestTotals},
+    command::{CommitSeal, NamespaceSeal, Rejection, Reply},
+    manifest::{ChunkState, Manifest, ManifestTotals, NamespaceManifest, PackChunk},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

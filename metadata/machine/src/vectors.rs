@@ -4,8 +4,8 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::{ModelId, ObjectId};
 use siltstone_format::{
-    command::{CommitVectors, Rejection, Reply, NamespaceVectorChange},
-    manifest::{Manifest, Map, ModelRecord, NamespaceManifest, ManifestTotals, VectorSetRecord},
+    command::{CommitVectors, NamespaceVectorChange, Rejection, Reply},
+    manifest::{Manifest, ManifestTotals, Map, ModelRecord, NamespaceManifest, VectorSetRecord},
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;

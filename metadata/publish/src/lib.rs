@@ -14,7 +14,9 @@ mod load;
 mod owner;
 mod publisher;
 
-pub use backup::{BackupError, request_backup, backups_of, remove_backup};
+pub use backup::{BackupError, backups_of, remove_backup, request_backup};
 pub use load::{BackupInfo, BackupSize, LoadError, RootKey, list_backups, load_backup, newest_change};
-pub use owner::{StoreClaim, StoreOwner, OwnerError, check_claimed, check_owner, claim_after, claim_first, claim_next, find_owner, fresh_incarnation};
-pub use publisher::{PublisherLeadership, PUBLISHER_JOB, PublishConfig, PublishError, PublishMonitor, PublishState, Publisher};
+pub use owner::{
+    OwnerError, StoreClaim, StoreOwner, check_claimed, check_owner, claim_after, claim_first, claim_next, find_owner, fresh_incarnation,
+};
+pub use publisher::{PUBLISHER_JOB, PublishConfig, PublishError, PublishMonitor, PublishState, Publisher, PublisherLeadership};

@@ -1,6 +1,6 @@
 //! Runs blocking disk I/O on threads, or inline in a simulation.
 
-use siltstone_wal::{WalRecovery, Stepper, Wal, WalError, WalParts};
+use siltstone_wal::{Stepper, Wal, WalError, WalParts, WalRecovery};
 use std::io;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// Where blocking disk I/O runs.
 #[derive(Clone, Default)]
-pub enum Blocking {
+pub enum BlockingMode {
     /// On threads: a dedicated one for the log, and the runtime's blocking pool.
     #[default]
     Threads,
@@ -25,7 +25,7 @@ pub struct SteppedLog {
     pub on_work: Arc<dyn Fn() + Send + Sync>,
 }
 
-impl Blocking {
+impl BlockingMode {
     /// Runs `work` and waits for it.
     ///
     /// # Errors

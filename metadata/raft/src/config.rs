@@ -1,6 +1,6 @@
 //! A member's configuration and dependencies.
 
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::error::{FatalError, StartError};
 use crate::feed::FeedBounds;
 use crate::network::Transport;
@@ -96,10 +96,7 @@ impl NodeConfig {
                 self.election_ms_min > 2 * self.heartbeat_ms,
                 "the minimum election timeout must be more than two heartbeats, or one lost message starts an election",
             ),
-            (
-                self.election_ms_max > self.election_ms_min,
-                "the maximum election timeout must be greater than the minimum, or split votes repeat",
-            ),
+            (self.election_ms_max > self.election_ms_min, "the maximum election timeout must be greater than the minimum, or split votes repeat"),
             (self.stall_ms_yield > self.heartbeat_ms, "the disk stall limit for leadership must be longer than a heartbeat"),
             (self.stall_ms_yield <= self.election_ms_min, "the disk stall limit for leadership must not exceed the minimum election timeout"),
             (self.stall_ms_fatal > self.election_ms_max, "the fatal disk stall limit must be longer than the maximum election timeout"),
@@ -171,7 +168,7 @@ pub struct NodeParts {
     /// The seed for randomized election timeouts. Members of a group need different seeds.
     pub seed: u64,
     /// Where blocking disk I/O runs.
-    pub blocking: Blocking,
+    pub blocking: BlockingMode,
     /// Terminates the process.
     pub on_fatal: OnFatal,
 }

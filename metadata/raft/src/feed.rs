@@ -75,7 +75,7 @@ struct Ring {
 }
 
 /// A watcher's cursor into the feed.
-pub struct Deltas {
+pub struct DeltaCursor {
     feed: Feed,
     position: CommitIndex,
 }
@@ -127,16 +127,16 @@ impl FeedWriter {
 
 impl Feed {
     /// Returns a cursor at this index. A cursor that is ahead of this member waits until the member catches up.
-    pub(crate) fn deltas_from(&self, position: CommitIndex) -> Result<Deltas, FeedError> {
+    pub(crate) fn deltas_from(&self, position: CommitIndex) -> Result<DeltaCursor, FeedError> {
         let kept_after = self.ring.lock().kept_after;
         if position < kept_after {
             return Err(FeedError::TooFarBehind { position, kept_after });
         }
-        Ok(Deltas { feed: self.clone(), position })
+        Ok(DeltaCursor { feed: self.clone(), position })
     }
 }
 
-impl Deltas {
+impl DeltaCursor {
     /// Returns the last index that this watcher has received.
     #[must_use]
     pub const fn position(&self) -> CommitIndex {

@@ -26,13 +26,13 @@ pub mod serve;
 mod storage;
 mod types;
 
-pub use blocking::{Blocking, SteppedLog};
+pub use blocking::{BlockingMode, SteppedLog};
 pub use config::{NodeConfig, NodeParts, OnFatal};
 pub use error::{FatalError, StartError};
-pub use feed::{Delta, Deltas, FeedError};
-pub use membership::{MembershipError, BootstrapPhase};
+pub use feed::{Delta, DeltaCursor, FeedError};
+pub use membership::{BootstrapPhase, MembershipError};
 pub use metrics::{NodeMetrics, NodeMetricsSnapshot, PROPOSAL_BUCKETS_MS};
-pub use network::{Candidate, Hello, NoPeers, Peer, PeerError, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport, TransportError};
+pub use network::{Candidate, NoPeers, Peer, PeerError, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport, TransportError};
 pub use network::{InProcessNetwork, MemberTransport, WireLogId, WireRequest, WireResponse, WireVote};
 pub use node::{GroupStatus, MemberStatus, MetadataNode, RaftRole};
 pub use recovery::{DirectoryBuilder, DirectoryError, FirstMember, SurvivingMember, check_empty, earlier_attempt, read_surviving_member};

@@ -149,7 +149,10 @@ fn every_flipped_bit_and_cut_of_a_value_in_the_log_is_refused() {
             *values.each().nth(which).unwrap().1 = changed.into();
             let error = shown(&disk_with(&values.write(&sample.files))).err().unwrap_or_else(|| panic!("change {number} of {name} was not noticed"));
             let text = text(&error);
-            assert!(text.contains("checksum") || text.contains("truncated at") || text.contains("version") || text.contains("magic"), "{name}: {text}");
+            assert!(
+                text.contains("checksum") || text.contains("truncated at") || text.contains("version") || text.contains("magic"),
+                "{name}: {text}"
+            );
             assert!(
                 name != "Snapshot" || (error.kind() == ErrorKind::Corrupt || error.kind() == ErrorKind::Unsupported) && text.contains("/wal"),
                 "{text}"

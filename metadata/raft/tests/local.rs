@@ -5,7 +5,7 @@
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, ErrorKind, Incarnation, ManualClock, NamespaceId, WriterId};
 use siltstone_format::command::{ClientKey, CommandBody, CommitBatch, Rejection, SliceCommit, SliceOutcome};
 use siltstone_format::manifest::{BatchRecord, CheckedRange};
-use siltstone_metadata_client::local::{ProposalFault, LocalMetadata};
+use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use std::sync::Arc;
 

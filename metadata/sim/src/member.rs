@@ -11,7 +11,7 @@ use crate::world::{Member, MembershipStatus, World};
 use siltstone_core::Incarnation;
 use siltstone_disk::LossyDisk;
 use siltstone_format::command::COMMAND_VERSION;
-use siltstone_raft::{Blocking, FatalError, SteppedLog};
+use siltstone_raft::{BlockingMode, FatalError, SteppedLog};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use siltstone_wal::Stepper;
 use std::sync::Arc;
@@ -187,7 +187,7 @@ fn parts(
         transport: Arc::new(SimTransport::new(world, life.clone())),
         incarnation: Incarnation(world.seed | 1),
         seed,
-        blocking: Blocking::Inline(SteppedLog { on_open: Arc::new(on_open), on_work: Arc::new(move || work.notify_one()) }),
+        blocking: BlockingMode::Inline(SteppedLog { on_open: Arc::new(on_open), on_work: Arc::new(move || work.notify_one()) }),
         on_fatal,
     }
 }

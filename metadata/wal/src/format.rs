@@ -1,4 +1,4 @@
-//! The format of a segment file: one header, then records. See `docs/formats/wal.md`.
+//! The format of a segment file: one header, then records. See `docs/internals/formats/wal.md`.
 //!
 //! All integers are little-endian. Every byte, including padding, is covered by a checksum. A record's checksum is seeded with that of its
 //! segment header, so a record is only valid in the segment it was written to.

@@ -5,7 +5,7 @@
 //! idle, and batches the operations that arrive during a sync. So an operation waits for at most one earlier sync, and an idle log adds no delay.
 //!
 //! Invariant WA-1: an operation is reported as done only after its record, and every record before it, is durable. The format is described in
-//! `docs/formats/wal.md`.
+//! `docs/internals/formats/wal.md`.
 //!
 //! Not handled here: Raft (payloads are opaque), async (completion is a callback on the log's thread), and eviction (all unpurged entries stay in
 //! memory, so the owner must bound them with snapshots).
@@ -31,7 +31,7 @@ pub use config::WalConfig;
 pub use dump::{DumpedHeader, DumpedRecord, DumpedSegment, RecordState, dump};
 pub use error::WalError;
 pub use log::{LogSpan, Slot};
-pub use metrics::{LATENCY_BUCKETS_MS, WalMetricsSnapshot, WalMetrics};
+pub use metrics::{LATENCY_BUCKETS_MS, WalMetrics, WalMetricsSnapshot};
 pub use parts::{MonotonicClock, OnFatal, WalParts};
 pub use queue::CompletionCallback;
 pub use read::ReadLog;

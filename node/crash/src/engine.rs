@@ -1,9 +1,9 @@
 //! An in-process node, called without a network.
 
 use crate::ledger::{Acknowledged, Request};
-use crate::observation::{QueryObservation, NamespaceObservation, ObservationRequest, SeenRow};
+use crate::observation::{NamespaceObservation, ObservationRequest, QueryObservation, SeenRow};
 use crate::question::Question;
-use crate::target::{TargetStats, Target};
+use crate::target::{Target, TargetStats};
 use async_trait::async_trait;
 use siltstone_core::{CallerScope, CommitToken, NamespaceSet, Principal};
 use siltstone_indexer::Indexer;

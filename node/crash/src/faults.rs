@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use siltstone_core::{Incarnation, ManualClock};
 use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
 use siltstone_metadata_client::local::LocalMetadata;
-use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, ObjectStore, StoreOperation};
+use siltstone_store::{FaultEffect, FaultRule, FaultyStore, MemoryStore, ObjectStore, StoreFault, StoreOperation};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -130,7 +130,8 @@ impl Campaign {
     fn inject(&mut self, store: &FaultyStore) {
         for _ in 0..self.rng.below(6) {
             let fault = StoreFault::Other { detail: "injected".to_owned() };
-            let operation = *self.rng.choose(&[StoreOperation::Put, StoreOperation::Put, StoreOperation::GetRange, StoreOperation::List, StoreOperation::Delete]);
+            let operation =
+                *self.rng.choose(&[StoreOperation::Put, StoreOperation::Put, StoreOperation::GetRange, StoreOperation::List, StoreOperation::Delete]);
             let effect = match self.rng.below(4) {
                 0 => FaultEffect::Fail(fault),
                 1 | 2 => FaultEffect::FailAfter(fault),

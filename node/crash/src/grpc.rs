@@ -1,9 +1,9 @@
 //! A server in another process, called through the gRPC client.
 
 use crate::ledger::{Acknowledged, Request};
-use crate::observation::{QueryObservation, NamespaceObservation, ObservationRequest, SeenRow};
+use crate::observation::{NamespaceObservation, ObservationRequest, QueryObservation, SeenRow};
 use crate::question::Question;
-use crate::target::{TargetStats, Target};
+use crate::target::{Target, TargetStats};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_client::{Client, ClientConfig};

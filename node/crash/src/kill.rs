@@ -9,7 +9,7 @@ use crate::observation::Violation;
 use crate::process::Process;
 use crate::rng::Rng;
 use crate::summary::{Failure, Summary};
-use crate::target::{TargetStats, Target};
+use crate::target::{Target, TargetStats};
 use crate::traffic::{SharedLedger, glance, observe_all_namespaces, write_all_unknown, write_some};
 use parking_lot::Mutex;
 use std::path::PathBuf;

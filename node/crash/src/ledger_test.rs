@@ -113,7 +113,10 @@ fn counts_that_do_not_agree_with_rows_are_found() {
     let mut ledger = filled(40);
     let honest = honest_look(&ledger, "bank");
     let question = crate::question::Question::Own(ledger.by_body[&honest.rows[0].entry.body]);
-    let answered = |count, addresses| NamespaceObservation { answers: vec![QueryObservation { question: question.clone(), count, addresses }], ..honest.clone() };
+    let answered = |count, addresses| NamespaceObservation {
+        answers: vec![QueryObservation { question: question.clone(), count, addresses }],
+        ..honest.clone()
+    };
     assert_eq!(ids(&mut ledger, &answered(1, Some(vec![honest.rows[0].address]))), Vec::<&str>::new());
     assert_eq!(ids(&mut ledger, &answered(2, None)), ["CT-1"]);
     assert_eq!(ids(&mut ledger, &answered(1, Some(vec![honest.rows[1].address]))), ["CT-1"]);

@@ -4,8 +4,8 @@
 //! loss ([`power`]), kills ([`kill`]), and calls that fail or arrive late ([`faults`]). All share the [`ledger`]. Not handled here: the fault
 //! mechanisms themselves (`siltstone_disk::LossyDisk`, signals).
 
-mod engine;
 mod ending;
+mod engine;
 pub mod faults;
 mod group;
 mod grpc;
@@ -13,8 +13,8 @@ mod harness;
 pub mod kill;
 pub mod ledger;
 mod leftovers;
-pub mod observation;
 mod lying;
+pub mod observation;
 mod panics;
 pub mod power;
 mod process;
@@ -30,4 +30,4 @@ pub use ending::NodeEnding;
 pub use question::Question;
 pub use rng::Rng;
 pub use summary::{Failure, Summary};
-pub use target::{TargetStats, Target};
+pub use target::{Target, TargetStats};

@@ -5,7 +5,7 @@ use crate::leftovers;
 use crate::observation::Violation;
 use crate::rng::Rng;
 use crate::summary::Summary;
-use crate::target::{TargetStats, Target};
+use crate::target::{Target, TargetStats};
 use crate::traffic::{SharedLedger, glance, observe_all_namespaces, write_all_unknown};
 use siltstone_core::ManualClock;
 use siltstone_indexer::Indexer;

@@ -19,9 +19,9 @@ mod access_test;
 
 pub use reviews::{KubernetesReviews, ReviewError, Reviews, User};
 
-use review_cache::{ReviewCache, ApiServer};
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
+use review_cache::{ApiServer, ReviewCache};
 use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, Permission};
 use siltstone_core::{CallerScope, NamespaceSet, Principal};
 use std::collections::BTreeSet;

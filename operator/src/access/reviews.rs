@@ -95,7 +95,8 @@ fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
 fn explain(error: kube::Error) -> ReviewError {
     match error {
         kube::Error::Api(status) if status.code == 401 || status.code == 403 => {
-            let reason = "permission denied by the Kubernetes API server; allow this process's ServiceAccount to create tokenreviews and subjectaccessreviews";
+            let reason =
+                "permission denied by the Kubernetes API server; allow this process's ServiceAccount to create tokenreviews and subjectaccessreviews";
             ReviewError::Away { reason: format!("{reason}: {}", status.message) }
         }
         kube::Error::Api(status) if (400..500).contains(&status.code) && status.code != 429 => {

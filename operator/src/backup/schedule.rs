@@ -33,7 +33,8 @@ impl Schedule {
         let wrong = |what: String| ScheduleError { text: text.to_owned(), what };
         let [minutes, hours, days, months, weekdays] = fields[..] else { return Err(wrong(format!("{} fields instead of 5", fields.len()))) };
         let read = |field: &str, name: &str, first: u32, last: u32| {
-            numbers(field, first, last).ok_or_else(|| wrong(format!("{field:?} is not a valid {name} (numbers from {first} to {last}, with * , - and /)")))
+            numbers(field, first, last)
+                .ok_or_else(|| wrong(format!("{field:?} is not a valid {name} (numbers from {first} to {last}, with * , - and /)")))
         };
         let mut weekday = read(weekdays, "weekday", 0, 7)?;
         // Both 0 and 7 mean Sunday.

@@ -133,7 +133,10 @@ fn replace_lost(leaf: Option<Leaf>, now: Timestamp) -> Result<CertificateStep, C
     let new = sign::authority(now)?;
     let issuer = Issuer { name: new.name, made: now };
     let Some(Leaf { data, marks }) = leaf else {
-        return Ok(CertificateStep::WriteAuthority(marks::data(&AuthorityMarks { signs: issuer, next: None }, [(TRUSTED, new.certificate), (SIGNS, new.key)])));
+        return Ok(CertificateStep::WriteAuthority(marks::data(
+            &AuthorityMarks { signs: issuer, next: None },
+            [(TRUSTED, new.certificate), (SIGNS, new.key)],
+        )));
     };
     let marks = AuthorityMarks { signs: Issuer { name: marks.issuer, made: marks.made }, next: Some(issuer) };
     Ok(CertificateStep::WriteAuthority(marks::data(&marks, [(TRUSTED, text(data, TRUSTED)), (NEXT, new.certificate), (NEXT_KEY, new.key)])))
@@ -180,7 +183,10 @@ impl Authority<'_> {
         {
             let made = sign::leaf(names, &signer, now)?;
             let marks = LeafMarks { names: names.clone(), issuer: self.marks.signs.name.clone(), made: now, trusted_since };
-            return Ok(CertificateStep::WriteCertificate(marks::data(&marks, [(TRUSTED, trusted), (CERTIFICATE, made.certificate), (KEY, made.key)])));
+            return Ok(CertificateStep::WriteCertificate(marks::data(
+                &marks,
+                [(TRUSTED, trusted), (CERTIFICATE, made.certificate), (KEY, made.key)],
+            )));
         }
         // Without a signer there is a next CA, which signs immediately if no certificate is in use.
         let Some(Leaf { data, marks }) = leaf else { return self.announce_next(now) };
@@ -223,7 +229,10 @@ impl Authority<'_> {
 
     fn let_next_sign(&self, next: &Issuer) -> CertificateStep {
         let [certificate, key, old] = [NEXT, NEXT_KEY, TRUSTED].map(|key| text(self.data, key));
-        CertificateStep::WriteAuthority(marks::data(&AuthorityMarks { signs: next.clone(), next: None }, [(TRUSTED, certificate), (SIGNS, key), (OLD, old)]))
+        CertificateStep::WriteAuthority(marks::data(
+            &AuthorityMarks { signs: next.clone(), next: None },
+            [(TRUSTED, certificate), (SIGNS, key), (OLD, old)],
+        ))
     }
 
     fn texts<const N: usize>(&self, keys: [&'static str; N]) -> [(&'static str, String); N] {

@@ -3,9 +3,9 @@
 use super::apply::{ApplyError, Writer};
 use super::build::{self, Kind};
 use super::dereference::ClusterObservation;
-use super::names::{CHANGED_AT, Component, LEFT, Names, RESTORING};
+use super::names::{CHANGED_AT, Component, LEFT, RESTORING, ResourceNames};
 use super::observed::{BootstrapMode, Volume};
-use super::plan::{ReconcileStep, DesiredCluster};
+use super::plan::{DesiredCluster, ReconcileStep};
 use crate::crd::SearchCluster;
 use jiff::Timestamp;
 use serde_json::json;
@@ -30,7 +30,7 @@ pub(crate) enum StepError {
 /// The inputs for executing a step.
 pub(crate) struct StepExecutor<'a> {
     pub(crate) cluster: &'a SearchCluster,
-    pub(crate) names: &'a Names,
+    pub(crate) names: &'a ResourceNames,
     pub(crate) seen: &'a ClusterObservation,
     pub(crate) wanted: &'a DesiredCluster,
     pub(crate) image: &'a str,
@@ -90,7 +90,9 @@ impl StepExecutor<'_> {
             ReconcileStep::SetVoters(voters) => {
                 group(format!("make metadata members {voters:?} the voters"), members.change_voters(voters).await.map(drop)).await?
             }
-            ReconcileStep::Dismiss(number) => group(format!("remove metadata member {number}"), members.remove_member(*number).await.map(drop)).await?,
+            ReconcileStep::Dismiss(number) => {
+                group(format!("remove metadata member {number}"), members.remove_member(*number).await.map(drop)).await?
+            }
             ReconcileStep::HandOver(number) => {
                 group(format!("transfer leadership from metadata member {number}"), members.transfer_lead().await.map(drop)).await?
             }

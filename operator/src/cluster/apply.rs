@@ -3,7 +3,7 @@
 //! Not handled here: deciding whether a write is needed, which the caller does.
 
 use super::build::{Kind, Object};
-use super::names::{MANAGER, Names};
+use super::names::{MANAGER, ResourceNames};
 use crate::metrics::Metrics;
 use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams};
 use kube::{Api, Client};
@@ -37,7 +37,7 @@ pub(crate) struct Writer {
 }
 
 impl Writer {
-    fn api(&self, names: &Names, kind: Kind) -> Api<DynamicObject> {
+    fn api(&self, names: &ResourceNames, kind: Kind) -> Api<DynamicObject> {
         let resource = kind.resource();
         match kind.is_namespaced() {
             true => Api::namespaced_with(self.client.clone(), &names.namespace, &resource),
@@ -46,21 +46,21 @@ impl Writer {
     }
 
     /// Applies an object, taking ownership of the fields that the operator manages.
-    pub(crate) async fn apply(&self, names: &Names, object: &Object) -> Result<(), ApplyError> {
+    pub(crate) async fn apply(&self, names: &ResourceNames, object: &Object) -> Result<(), ApplyError> {
         let params = PatchParams::apply(MANAGER).force();
         let written = self.api(names, object.kind).patch(&object.name, &params, &Patch::Apply(&object.body)).await;
         self.done("apply", object.kind, &object.name, written.map(drop))
     }
 
     /// Patches some fields of an object; null removes a field. Does nothing if the object does not exist.
-    pub(crate) async fn change(&self, names: &Names, kind: Kind, name: &str, fields: &Value) -> Result<(), ApplyError> {
+    pub(crate) async fn change(&self, names: &ResourceNames, kind: Kind, name: &str, fields: &Value) -> Result<(), ApplyError> {
         let params = PatchParams { field_manager: Some(MANAGER.to_owned()), ..PatchParams::default() };
         let written = self.api(names, kind).patch(name, &params, &Patch::Merge(fields)).await;
         self.done("patch", kind, name, missing_is_fine(written.map(drop)))
     }
 
     /// Deletes an object and its dependents.
-    pub(crate) async fn delete(&self, names: &Names, kind: Kind, name: &str) -> Result<(), ApplyError> {
+    pub(crate) async fn delete(&self, names: &ResourceNames, kind: Kind, name: &str) -> Result<(), ApplyError> {
         let deleted = self.api(names, kind).delete(name, &DeleteParams::background()).await;
         self.done("delete", kind, name, missing_is_fine(deleted.map(drop)))
     }

@@ -5,8 +5,8 @@
 
 use super::apply::{ApplyError, Writer, told};
 use super::build::Kind;
-use super::names::{Component, Names};
-use crate::certificates::{CERTIFICATE, CertificateError, KEY, SecretData, CertificateStep, TRUSTED, next_step};
+use super::names::{Component, ResourceNames};
+use crate::certificates::{CERTIFICATE, CertificateError, CertificateStep, KEY, SecretData, TRUSTED, next_step};
 use crate::crd::SearchCluster;
 use crate::watched::is_of_former;
 use jiff::{SignedDuration, Timestamp};
@@ -69,7 +69,7 @@ pub(crate) struct Certified {
 
 /// Reads a cluster's Secrets and performs any writes that are due.
 pub(crate) async fn certify(cluster: &SearchCluster, writer: &Writer, now: Timestamp) -> Result<Certified, CertifyError> {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let secrets: Api<Secret> = Api::namespaced(writer.client.clone(), &names.namespace);
     let read = async |name: String| match secrets.get_opt(&name).await {
         // The Secret of a deleted cluster with the same name is about to be garbage-collected.
@@ -111,7 +111,7 @@ fn later(now: Timestamp) -> Timestamp {
     now.saturating_add(KEPT).unwrap_or(Timestamp::MAX)
 }
 
-fn certified(names: &Names, data: Option<&SecretData>, until: Timestamp, expires: Option<Timestamp>) -> Result<Certified, CertifyError> {
+fn certified(names: &ResourceNames, data: Option<&SecretData>, until: Timestamp, expires: Option<Timestamp>) -> Result<Certified, CertifyError> {
     let bytes = |key: &str| data.and_then(|data| data.get(key)).map(|value| value.0.clone()).unwrap_or_default();
     // Members are dialled by pod IP, and verified against the name that all of the cluster's certificates contain.
     let tls = ClientTls::from_pem(bytes(TRUSTED), bytes(CERTIFICATE), bytes(KEY), Some(names.host()));
@@ -119,17 +119,13 @@ fn certified(names: &Names, data: Option<&SecretData>, until: Timestamp, expires
 }
 
 /// Publishes the CA certificates in a `ConfigMap`, because most users cannot read Secrets. A failure does not block the cluster.
-async fn publish(cluster: &SearchCluster, writer: &Writer, names: &Names, data: Option<&SecretData>) {
+async fn publish(cluster: &SearchCluster, writer: &Writer, names: &ResourceNames, data: Option<&SecretData>) {
     let trusted = data.and_then(|data| data.get(TRUSTED)).map(|value| String::from_utf8_lossy(&value.0).into_owned());
     let maps: Api<ConfigMap> = Api::namespaced(writer.client.clone(), &names.namespace);
     let published = match maps.get_opt(&names.authority()).await {
         Ok(map) => map.and_then(|map| map.data?.remove(TRUSTED)),
         Err(error) => {
-            tracing::warn!(
-                error = told(&error),
-                name = names.authority(),
-                "failed to read the CA ConfigMap; retrying in a few minutes"
-            );
+            tracing::warn!(error = told(&error), name = names.authority(), "failed to read the CA ConfigMap; retrying in a few minutes");
             return;
         }
     };
@@ -141,11 +137,18 @@ async fn publish(cluster: &SearchCluster, writer: &Writer, names: &Names, data: 
     }
 }
 
-async fn write(cluster: &SearchCluster, writer: &Writer, names: &Names, name: &str, data: &SecretData) -> Result<(), ApplyError> {
+async fn write(cluster: &SearchCluster, writer: &Writer, names: &ResourceNames, name: &str, data: &SecretData) -> Result<(), ApplyError> {
     write_object(cluster, writer, names, Kind::Secret, name, json!(data)).await
 }
 
-async fn write_object(cluster: &SearchCluster, writer: &Writer, names: &Names, kind: Kind, name: &str, data: Value) -> Result<(), ApplyError> {
+async fn write_object(
+    cluster: &SearchCluster,
+    writer: &Writer,
+    names: &ResourceNames,
+    kind: Kind,
+    name: &str,
+    data: Value,
+) -> Result<(), ApplyError> {
     let body = json!({
         "apiVersion": "v1",
         "kind": kind.resource().kind,

@@ -3,8 +3,8 @@
 //! No decisions are made here.
 
 use super::build::{Kind, KnownVolume};
-use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, Names, PEER_PORT_NAME, RESTORING};
-use super::observed::{ObservedGroup, Member, Observed, Pool, Restore, RestorePhase, ReportedMemberState, BootstrapMode, Volume, Workload};
+use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, PEER_PORT_NAME, RESTORING, ResourceNames};
+use super::observed::{BootstrapMode, Member, ObservedCluster, ObservedGroup, Pool, ReportedMemberState, Restore, RestorePhase, Volume, Workload};
 use super::pod::{has_failed, is_ready, runs_since, termination_text, trouble, unready_for};
 use crate::crd::SearchCluster;
 use crate::watched::{WatchCaches, of_cluster};
@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// Everything observed about a cluster.
 pub(crate) struct ClusterObservation {
     /// The input to planning.
-    pub(crate) observed: Observed,
+    pub(crate) observed: ObservedCluster,
     /// The members' status responses, by member ID.
     pub(crate) answers: BTreeMap<u64, StatusResponse>,
     /// A client for the group, using the addresses at which the operator reaches its members.
@@ -39,7 +39,7 @@ pub(crate) struct ClusterObservation {
 
 /// Collects the observed state of a cluster.
 pub(crate) async fn dereference(cluster: &SearchCluster, watched: &WatchCaches, tls: Option<ClientTls>, now: Timestamp) -> ClusterObservation {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let pods = of_cluster(&watched.pods, &names);
     let member_pods: BTreeMap<u64, Arc<Pod>> = pods.iter().filter(|pod| is_of(pod.as_ref(), Component::Metadata)).filter_map(numbered).collect();
     let (members, reached) = members_of(&names, &member_pods, tls);
@@ -49,7 +49,7 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &WatchCaches, 
     let claims: BTreeMap<u64, Arc<PersistentVolumeClaim>> = of_cluster(&watched.claims, &names).iter().filter_map(numbered).collect();
     let status = cluster.status.as_ref();
     let known_life = status.and_then(|status| status.metadata.as_ref()?.incarnation.clone());
-    let mut observed = Observed {
+    let mut observed = ObservedCluster {
         group: group_of(&answers, &member_pods, known_life.as_deref(), now),
         start: of_cluster(&watched.config_maps, &names)
             .iter()
@@ -78,20 +78,20 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &WatchCaches, 
 }
 
 /// Returns a group client that uses pod IPs, because the operator may run where cluster DNS names do not resolve.
-fn members_of(names: &Names, pods: &BTreeMap<u64, Arc<Pod>>, tls: Option<ClientTls>) -> (Members, BTreeMap<u64, String>) {
+fn members_of(names: &ResourceNames, pods: &BTreeMap<u64, Arc<Pod>>, tls: Option<ClientTls>) -> (Members, BTreeMap<u64, String>) {
     let reached: BTreeMap<u64, String> = pods.iter().filter_map(|(number, pod)| Some((*number, address(pod)?))).collect();
     let by_name = reached.iter().map(|(number, address)| (names.member_address(*number), address.clone())).collect();
     (Members::new(reached.values().cloned().collect(), tls).reached_at(by_name), reached)
 }
 
 /// Returns a group client, for callers that need no other state.
-pub(super) fn members(watched: &WatchCaches, names: &Names, tls: Option<ClientTls>) -> Members {
+pub(super) fn members(watched: &WatchCaches, names: &ResourceNames, tls: Option<ClientTls>) -> Members {
     let pods = of_cluster(&watched.pods, names);
     members_of(names, &pods.iter().filter(|pod| is_of(pod.as_ref(), Component::Metadata)).filter_map(numbered).collect(), tls).0
 }
 
 /// Whether a pod is scheduled but still pending, which may mean that a Secret is missing. Unscheduled pods do not count.
-pub(super) fn is_starting_on_node(watched: &WatchCaches, names: &Names) -> bool {
+pub(super) fn is_starting_on_node(watched: &WatchCaches, names: &ResourceNames) -> bool {
     let is_pending = |pod: &Pod| pod.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending");
     let has_node = |pod: &Pod| pod.spec.as_ref().is_some_and(|spec| spec.node_name.is_some());
     of_cluster(&watched.pods, names).iter().any(|pod| is_pending(pod) && has_node(pod))
@@ -160,7 +160,9 @@ fn says(answer: Option<&StatusResponse>, pod: Option<&Pod>, now: Timestamp) -> R
         Some(answer) if answer.members.is_empty() || answer.incarnation == 0 => {
             ReportedMemberState::Empty { since_ms: pod.and_then(|pod| runs_since(pod, now)).unwrap_or(0) }
         }
-        Some(answer) => ReportedMemberState::Part { incarnation: answer.incarnation, not_ready: answer.not_ready.clone(), applied: answer.applied_index },
+        Some(answer) => {
+            ReportedMemberState::Part { incarnation: answer.incarnation, not_ready: answer.not_ready.clone(), applied: answer.applied_index }
+        }
     }
 }
 
@@ -224,7 +226,7 @@ fn is_rolled(set: &StatefulSet, pod: Option<&Pod>) -> bool {
         && is_ready(pod)
 }
 
-fn pool(watched: &WatchCaches, names: &Names, component: Component, pods: &[Arc<Pod>]) -> Option<Pool> {
+fn pool(watched: &WatchCaches, names: &ResourceNames, component: Component, pods: &[Arc<Pod>]) -> Option<Pool> {
     let name = names.of_component(component);
     let all = of_cluster(&watched.deployments, names);
     let deployment: &Deployment = all.iter().find(|deployment| deployment.name_any() == name)?;
@@ -238,7 +240,7 @@ fn pool(watched: &WatchCaches, names: &Names, component: Component, pods: &[Arc<
     Some(Pool { workload, replicas, ready, has_peer_port })
 }
 
-fn parts_of(watched: &WatchCaches, names: &Names) -> BTreeMap<(Kind, String), String> {
+fn parts_of(watched: &WatchCaches, names: &ResourceNames) -> BTreeMap<(Kind, String), String> {
     let mut parts = BTreeMap::new();
     add_parts(&mut parts, &watched.services, names, Kind::Service);
     add_parts(&mut parts, &watched.accounts, names, Kind::ServiceAccount);
@@ -247,7 +249,7 @@ fn parts_of(watched: &WatchCaches, names: &Names) -> BTreeMap<(Kind, String), St
     parts
 }
 
-fn add_parts<K>(parts: &mut BTreeMap<(Kind, String), String>, store: &Store<K>, names: &Names, kind: Kind)
+fn add_parts<K>(parts: &mut BTreeMap<(Kind, String), String>, store: &Store<K>, names: &ResourceNames, kind: Kind)
 where
     K: Resource<DynamicType = ()> + Clone + 'static,
 {

@@ -11,7 +11,6 @@
 mod act;
 mod amounts;
 mod apply;
-mod spec_digests;
 mod build;
 mod certify;
 mod dereference;
@@ -23,6 +22,7 @@ mod plan;
 mod pod;
 mod reconcile;
 mod retention;
+mod spec_digests;
 mod update_status;
 mod validate;
 mod volumes;

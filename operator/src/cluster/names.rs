@@ -64,14 +64,14 @@ impl Component {
 
 /// A cluster's name and Kubernetes namespace, from which all other names are derived.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Names {
+pub struct ResourceNames {
     /// The Kubernetes namespace.
     pub namespace: String,
     /// The name of the SearchCluster.
     pub cluster: String,
 }
 
-impl Names {
+impl ResourceNames {
     /// Returns the names for a cluster.
     #[must_use]
     pub fn of(cluster: &SearchCluster) -> Self {

@@ -2,7 +2,7 @@
 
 use super::apply::told;
 use super::dereference::ClusterObservation;
-use super::names::{MANAGER, Names};
+use super::names::{MANAGER, ResourceNames};
 use super::observed::BootstrapMode;
 use super::reconcile::Context;
 use super::retention::{AppliedRetention, apply, wanted};
@@ -17,7 +17,13 @@ use std::sync::Arc;
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
 
 /// Syncs the group's retention settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
-pub(super) async fn sync_retention(cluster: &SearchCluster, names: &Names, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
+pub(super) async fn sync_retention(
+    cluster: &SearchCluster,
+    names: &ResourceNames,
+    context: &Context,
+    seen: &ClusterObservation,
+    failures: &mut Vec<String>,
+) {
     let group = seen.observed.group.as_ref().filter(|group| group.is_live && group.refusal.is_none());
     if group.is_none() || seen.observed.start != Some(BootstrapMode::Join) {
         return;
@@ -32,8 +38,7 @@ pub(super) async fn sync_retention(cluster: &SearchCluster, names: &Names, conte
     if known.is_some_and(|(until, known)| until > now && known.settings == settings && known.failure.is_none()) {
         return tell(context, &namespaces).await;
     }
-    let failure =
-        apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("failed to set retention: {error}"));
+    let failure = apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("failed to set retention: {error}"));
     failures.extend(failure.clone());
     let until = now.saturating_add(KEPT).unwrap_or(now);
     context.kept.lock().entry(names.clone()).or_default().told = Some((until, AppliedRetention { settings, failure }));
@@ -45,7 +50,7 @@ async fn tell(context: &Context, namespaces: &[Arc<LogNamespace>]) {
     let clusters = context.watched.clusters.state();
     let failure = {
         let kept = context.kept.lock();
-        let told: Option<Vec<_>> = clusters.iter().map(|cluster| kept.get(&Names::of(cluster))?.told.clone()).collect();
+        let told: Option<Vec<_>> = clusters.iter().map(|cluster| kept.get(&ResourceNames::of(cluster))?.told.clone()).collect();
         let Some(told) = told else { return };
         told.into_iter().find_map(|(_, told)| told.failure)
     };

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The observed state of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Observed {
+pub(crate) struct ObservedCluster {
     /// Members that have a workload or a volume, by ID.
     pub members: BTreeMap<u64, Member>,
     /// The group as seen by the best-informed member, or `None` if no member belongs to one.
@@ -183,7 +183,7 @@ impl ObservedGroup {
     }
 }
 
-impl Observed {
+impl ObservedCluster {
     /// Whether a member is up and has caught up with the group.
     #[must_use]
     pub(crate) fn has_caught_up(&self, number: u64) -> bool {

@@ -5,7 +5,7 @@ use super::apply::{Writer, told};
 use super::build::{Kind, parts};
 use super::certify::{Certified, certify};
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
-use super::names::{MANAGER, Names};
+use super::names::{MANAGER, ResourceNames};
 use super::namespaces::sync_retention;
 use super::plan::{ReconcileStep, next_step};
 use super::retention::AppliedRetention;
@@ -54,7 +54,7 @@ pub(crate) struct Context {
     pub(crate) clock: Arc<dyn Clock>,
     /// The Kubernetes namespace to manage, or `None` for all.
     pub(crate) namespace: Option<String>,
-    pub(crate) kept: Mutex<HashMap<Names, ClusterCache>>,
+    pub(crate) kept: Mutex<HashMap<ResourceNames, ClusterCache>>,
     /// The last status written for each LogNamespace, by Kubernetes namespace, with the resource version that it replaced.
     pub(crate) written: Mutex<HashMap<String, (Option<String>, LogNamespaceStatus)>>,
 }
@@ -96,7 +96,7 @@ impl Context {
     }
 
     /// Returns a cluster's certificate, from the cache if it is recent.
-    async fn certified(&self, cluster: &SearchCluster, names: &Names, failures: &mut Vec<String>) -> Option<Certified> {
+    async fn certified(&self, cluster: &SearchCluster, names: &ResourceNames, failures: &mut Vec<String>) -> Option<Certified> {
         let now = self.now();
         let known = self.kept.lock().get(names).and_then(|kept| kept.certified.clone());
         if let Some(known) = known.as_ref().filter(|known| known.until > now) {
@@ -116,7 +116,7 @@ impl Context {
     }
 
     /// Expires the cached certificate soon, because pods may be waiting for a deleted Secret.
-    fn doubt_certificate(&self, names: &Names) {
+    fn doubt_certificate(&self, names: &ResourceNames) {
         let soon = self.now().saturating_add(DOUBTED).unwrap_or(Timestamp::MAX);
         if let Some(certified) = self.kept.lock().get_mut(names).and_then(|kept| kept.certified.as_mut()) {
             certified.until = certified.until.min(soon);
@@ -125,23 +125,23 @@ impl Context {
 
     /// Returns a client for a cluster's metadata group.
     pub(crate) async fn members(&self, cluster: &SearchCluster) -> GroupAdmin {
-        let names = Names::of(cluster);
+        let names = ResourceNames::of(cluster);
         let certified = self.certified(cluster, &names, &mut Vec::new()).await;
         members(&self.watched, &names, certified.map(|certified| certified.tls))
     }
 
     /// Returns the cached certificate, for tasks that must not issue one concurrently with a reconciliation.
-    pub(crate) fn known_tls(&self, names: &Names) -> Option<ClientTls> {
+    pub(crate) fn known_tls(&self, names: &ResourceNames) -> Option<ClientTls> {
         Some(self.kept.lock().get(names)?.certified.as_ref()?.tls.clone())
     }
 
     /// Returns a client for the metadata group that uses the cached certificate.
-    pub(crate) fn known_members(&self, names: &Names) -> Option<GroupAdmin> {
+    pub(crate) fn known_members(&self, names: &ResourceNames) -> Option<GroupAdmin> {
         Some(members(&self.watched, names, Some(self.known_tls(names)?)))
     }
 
     /// Discards the cache of a deleted cluster with the same name.
-    fn keep_for(&self, cluster: &SearchCluster, names: &Names) {
+    fn keep_for(&self, cluster: &SearchCluster, names: &ResourceNames) {
         let uid = cluster.uid();
         let mut all = self.kept.lock();
         if all.get(names).is_none_or(|kept| kept.uid != uid) {
@@ -150,7 +150,7 @@ impl Context {
     }
 
     /// Whether the amounts in the status are due for a refresh.
-    fn counts(&self, names: &Names, seen: &ClusterObservation) -> bool {
+    fn counts(&self, names: &ResourceNames, seen: &ClusterObservation) -> bool {
         let now = self.now();
         let mut all = self.kept.lock();
         let kept = all.entry(names.clone()).or_default();
@@ -161,7 +161,7 @@ impl Context {
     }
 
     /// Returns the cluster with its latest status, which the watch may not have delivered yet.
-    fn newest(&self, cluster: &SearchCluster, names: &Names) -> SearchCluster {
+    fn newest(&self, cluster: &SearchCluster, names: &ResourceNames) -> SearchCluster {
         let mut cluster = cluster.clone();
         if let Some((replaced, status)) = self.kept.lock().get(names).and_then(|kept| kept.written.clone())
             && replaced == cluster.resource_version()
@@ -182,7 +182,7 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     if context.watched.has_former(&cluster) {
         return Ok(Action::requeue(WHILE_WAITING));
     }
-    let names = Names::of(&cluster);
+    let names = ResourceNames::of(&cluster);
     context.keep_for(&cluster, &names);
     let cluster = context.newest(&cluster, &names);
     let mut failures = Vec::new();
@@ -203,7 +203,8 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     if is_starting_on_node(&context.watched, &names) {
         context.doubt_certificate(&names);
     }
-    let act = StepExecutor { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
+    let act =
+        StepExecutor { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
     let gpu_pool = act.gpu_pool(&context.watched, &mut failures).await;
     // Without a certificate, pods cannot start and members appear unreachable.
     if certified.is_some() {
@@ -224,7 +225,7 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
 }
 
 /// Writes the supporting objects. A failure for one does not block the others.
-async fn write_parts(cluster: &SearchCluster, names: &Names, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
+async fn write_parts(cluster: &SearchCluster, names: &ResourceNames, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
     for part in parts(cluster) {
         if seen.parts.get(&(part.kind, part.name.clone())) != Some(&part.asked) {
             failures.extend(context.writer.apply(names, &part).await.err().map(|error| error.to_string()));
@@ -246,7 +247,7 @@ fn refused(cluster: &SearchCluster, message: &str, now: Timestamp) -> SearchClus
     SearchClusterStatus { message: message.to_owned(), conditions: conditions.into(), ..before }
 }
 
-async fn write_status(cluster: &SearchCluster, names: &Names, context: &Context, status: SearchClusterStatus) -> Result<(), ReconcileError> {
+async fn write_status(cluster: &SearchCluster, names: &ResourceNames, context: &Context, status: SearchClusterStatus) -> Result<(), ReconcileError> {
     if cluster.status.as_ref() == Some(&status) {
         return Ok(());
     }
@@ -275,7 +276,7 @@ async fn write_status(cluster: &SearchCluster, names: &Names, context: &Context,
 }
 
 /// Cleans up the cluster-scoped objects of a deleted cluster.
-pub(crate) async fn forget(names: &Names, context: &Context) {
+pub(crate) async fn forget(names: &ResourceNames, context: &Context) {
     // Bindings are watched cluster-wide. Skip those of clusters that another operator manages.
     if context.namespace.as_ref().is_some_and(|namespace| *namespace != names.namespace) {
         return;

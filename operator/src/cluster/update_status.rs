@@ -4,7 +4,7 @@
 
 use super::amounts::refreshed;
 use super::dereference::{ClusterObservation, format_incarnation};
-use super::observed::{Observed, Pool, RestorePhase, ReportedMemberState, BootstrapMode, Workload};
+use super::observed::{BootstrapMode, ObservedCluster, Pool, ReportedMemberState, RestorePhase, Workload};
 use super::plan::ReconcileStep;
 use crate::crd::{Condition, LeftVolume, MemberState, MetadataState, SearchCluster, SearchClusterStatus};
 use jiff::{SignedDuration, Timestamp};
@@ -66,7 +66,7 @@ fn ready_pods(pool: Option<&Pool>, wanted: i32) -> Option<String> {
 }
 
 /// Returns the Ready condition: whether the cluster is usable.
-fn ready(observed: &Observed, step: &ReconcileStep, generation: Option<i64>) -> Condition {
+fn ready(observed: &ObservedCluster, step: &ReconcileStep, generation: Option<i64>) -> Condition {
     let no = |reason: &str, message: &str| Condition::new("Ready", false, reason, message, generation);
     let why = |workload: &Workload| workload.trouble.clone().unwrap_or_else(|| "an indexer is starting".to_owned());
     match (observed.indexer.as_ref().map(|pool| &pool.workload), step) {
@@ -81,7 +81,7 @@ fn ready(observed: &Observed, step: &ReconcileStep, generation: Option<i64>) -> 
 }
 
 /// Whether a majority is up. For members that the operator cannot reach, pod readiness is used.
-fn has_quorum(observed: &Observed) -> bool {
+fn has_quorum(observed: &ObservedCluster) -> bool {
     match &observed.group {
         Some(group) => group.voters().filter(|number| is_up(observed, *number)).count() >= group.majority(),
         // No member has reported the membership.
@@ -89,7 +89,7 @@ fn has_quorum(observed: &Observed) -> bool {
     }
 }
 
-fn is_up(observed: &Observed, number: u64) -> bool {
+fn is_up(observed: &ObservedCluster, number: u64) -> bool {
     let is_ready = || observed.members.get(&number).and_then(|member| member.workload.as_ref()).is_some_and(|workload| workload.is_available);
     observed.has_caught_up(number) || is_ready()
 }
@@ -122,13 +122,13 @@ fn doing(step: &ReconcileStep) -> String {
     }
 }
 
-fn sick(observed: &Observed) -> Option<String> {
+fn sick(observed: &ObservedCluster) -> Option<String> {
     let group = observed.group.as_ref()?;
     let number = group.voters().find(|number| !is_up(observed, *number))?;
     Some(format!("metadata member {number}: {}", state_of(observed, number)))
 }
 
-fn metadata(observed: &Observed) -> Option<MetadataState> {
+fn metadata(observed: &ObservedCluster) -> Option<MetadataState> {
     let group = observed.group.as_ref()?;
     let up = group.voters().filter(|number| is_up(observed, *number)).count();
     let members = group.members.iter().map(|(number, votes)| MemberState {
@@ -143,7 +143,7 @@ fn metadata(observed: &Observed) -> Option<MetadataState> {
 }
 
 /// Returns the last known state of the group, for when no member responds.
-fn unknown(observed: &Observed, mut before: MetadataState) -> Option<MetadataState> {
+fn unknown(observed: &ObservedCluster, mut before: MetadataState) -> Option<MetadataState> {
     let is_known_up = |member: &&MemberState| u64::try_from(member.number).is_ok_and(|number| is_up(observed, number));
     let voters = || before.members.iter().filter(|member| member.votes);
     before.quorum = format!("{}/{}", voters().filter(is_known_up).count(), voters().count());
@@ -153,7 +153,7 @@ fn unknown(observed: &Observed, mut before: MetadataState) -> Option<MetadataSta
     Some(before)
 }
 
-fn state_of(observed: &Observed, number: u64) -> String {
+fn state_of(observed: &ObservedCluster, number: u64) -> String {
     let Some(member) = observed.members.get(&number) else { return "no pod".to_owned() };
     let trouble = member.workload.as_ref().and_then(|workload| workload.trouble.clone());
     match &member.says {
@@ -167,7 +167,7 @@ fn state_of(observed: &Observed, number: u64) -> String {
 }
 
 /// Returns the restored backup, which is recorded for as long as the spec names it.
-fn restored_from(cluster: &SearchCluster, observed: &Observed) -> Option<String> {
+fn restored_from(cluster: &SearchCluster, observed: &ObservedCluster) -> Option<String> {
     let asked = &cluster.spec.restore_from.as_ref()?.backup;
     let is_live = observed.group.as_ref().is_some_and(|group| group.is_live);
     let done = observed.restore.as_ref().filter(|restore| restore.phase == RestorePhase::Done && is_live).map(|restore| restore.backup.clone());

@@ -1,5 +1,5 @@
 use super::*;
-use crate::cluster::observed::{ObservedGroup, Member, Volume};
+use crate::cluster::observed::{Member, ObservedGroup, Volume};
 use crate::cluster::plan::Wait;
 use serde_json::json;
 use siltstone_metadata_client::admin::GroupAdmin as Members;
@@ -20,12 +20,12 @@ fn seen() -> ClusterObservation {
     let member = || Member { workload: Some(up()), volume: Volume::Used, says: says(), is_sick: false };
     let members = BTreeMap::from([(1, true), (2, true), (3, true)]);
     let group = ObservedGroup { incarnation: 0x5f, leader: Some(1), is_live: true, owns_store: true, end: 9, members, ..ObservedGroup::default() };
-    let observed = Observed {
+    let observed = ObservedCluster {
         members: (1..4).map(|number| (number, member())).collect(),
         group: Some(group),
         start: Some(BootstrapMode::Join),
         indexer: Some(Pool { workload: up(), replicas: 1, ready: 1, has_peer_port: true }),
-        ..Observed::default()
+        ..ObservedCluster::default()
     };
     let answer =
         StatusResponse { incarnation: 0x5f, entries: 1_234, stored_bytes: 5_000_000, version: "0.1.0".to_owned(), ..StatusResponse::default() };

@@ -1,7 +1,7 @@
 //! Derives the desired state from a spec, filling in defaults. The API server has already rejected invalid specs.
 
-use super::spec_digests::{SpecDigests, digest};
 use super::plan::{DesiredCluster, DesiredRestore};
+use super::spec_digests::{SpecDigests, digest};
 use crate::crd::SearchCluster;
 
 /// Why a spec cannot be applied.

@@ -27,7 +27,8 @@ pub(super) fn changes<'a>(
     let policy = |set: &StatefulSet| set.spec.persistent_volume_claim_retention_policy.as_ref()?.when_deleted.clone();
     let other = sets.filter(|set| policy(set).as_deref().unwrap_or("Retain") != when_deleted);
     let fields = json!({ "spec": { "persistentVolumeClaimRetentionPolicy": { "whenDeleted": when_deleted } } });
-    let mut changes: Vec<ObjectPatch> = other.map(|set| ObjectPatch { kind: Kind::StatefulSet, name: set.name_any(), fields: fields.clone() }).collect();
+    let mut changes: Vec<ObjectPatch> =
+        other.map(|set| ObjectPatch { kind: Kind::StatefulSet, name: set.name_any(), fields: fields.clone() }).collect();
 
     let size = cluster.spec.storage();
     let asked = |claim: &PersistentVolumeClaim| Some(claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()?.get("storage")?.0.clone());
@@ -38,7 +39,8 @@ pub(super) fn changes<'a>(
         !is_pending && !claim.labels().contains_key(LEFT) && known.is_some_and(|(known, wanted)| known < wanted)
     };
     let fields = json!({ "spec": { "resources": { "requests": { "storage": size } } } });
-    let grown = claims.filter(is_smaller).map(|claim| ObjectPatch { kind: Kind::PersistentVolumeClaim, name: claim.name_any(), fields: fields.clone() });
+    let grown =
+        claims.filter(is_smaller).map(|claim| ObjectPatch { kind: Kind::PersistentVolumeClaim, name: claim.name_any(), fields: fields.clone() });
     changes.extend(grown);
     changes
 }

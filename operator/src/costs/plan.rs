@@ -11,7 +11,8 @@ const OPEN: &str = "Open";
 const FINAL: &str = "Final";
 
 pub(super) fn period(report: &CostReport) -> Result<Period, String> {
-    let time_ms = |text: &String| text.parse::<Timestamp>().map(|time| time.as_millisecond()).map_err(|error| format!("invalid time {text:?}: {error}"));
+    let time_ms =
+        |text: &String| text.parse::<Timestamp>().map(|time| time.as_millisecond()).map_err(|error| format!("invalid time {text:?}: {error}"));
     let (since_ms, until_ms) = (report.spec.since.as_ref().map(time_ms).transpose()?, report.spec.until.as_ref().map(time_ms).transpose()?);
     let made_ms = report.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_millisecond());
     let month = Period::month_of(since_ms.or(until_ms.map(|until_ms| until_ms - 1)).unwrap_or(made_ms));

@@ -3,7 +3,7 @@
 //! The operator calls an indexer's peer port with the cluster's certificate, so it needs no permission to read logs.
 
 use super::{component_of, is_ready, plan};
-use crate::cluster::names::{Component, MANAGER, Names};
+use crate::cluster::names::{Component, MANAGER, ResourceNames};
 use crate::cluster::{Context, PEER_PORT, told};
 use crate::crd::{CostReport, SearchCluster};
 use crate::watched::of_cluster;
@@ -75,7 +75,7 @@ async fn reconcile(report: &CostReport, context: &Context) -> kube::Result<Actio
 
 /// Requests the summary from an indexer. The error becomes the status message.
 async fn ask(report: &CostReport, period: Period, context: &Context) -> Result<Summary, String> {
-    let names = Names { namespace: report.namespace().unwrap_or_default(), cluster: report.spec.cluster.clone() };
+    let names = ResourceNames { namespace: report.namespace().unwrap_or_default(), cluster: report.spec.cluster.clone() };
     let cluster = context.watched.clusters.get(&ObjectRef::<SearchCluster>::new(&names.cluster).within(&names.namespace));
     cluster.ok_or_else(|| format!("SearchCluster {} not found in namespace {}", names.cluster, names.namespace))?;
     let pods = of_cluster(&context.watched.pods, &names);

@@ -3,7 +3,7 @@
 //! This runs separately from cluster reconciliation: pods change exactly when a group is slow to respond, and no rollout step should wait for it.
 
 use super::{component_of, is_ready};
-use crate::cluster::names::{Component, Names};
+use crate::cluster::names::{Component, ResourceNames};
 use crate::cluster::{Context, bytes_of};
 use crate::crd::{LogNamespace, SearchCluster};
 use crate::watched::of_cluster;
@@ -43,7 +43,7 @@ pub(super) async fn run(context: &Context) {
 
 /// Syncs a cluster's cost settings. Returns the settings that the group is known to have.
 async fn tell(cluster: &SearchCluster, before: Option<AppliedCostSettings>, context: &Context) -> Option<AppliedCostSettings> {
-    let pods = of_cluster(&context.watched.pods, &Names::of(cluster));
+    let pods = of_cluster(&context.watched.pods, &ResourceNames::of(cluster));
     // A group that is still being bootstrapped or restored has no indexers.
     let has_indexer = pods.iter().any(|pod| component_of(pod) == Component::Indexer.as_str());
     if cluster.metadata.deletion_timestamp.is_some() || !has_indexer || !pods.iter().any(|pod| component_of(pod) == METADATA_POOL && is_ready(pod)) {
@@ -53,7 +53,7 @@ async fn tell(cluster: &SearchCluster, before: Option<AppliedCostSettings>, cont
     if before.as_ref().is_some_and(|(settings, at)| *settings == wanted && at.elapsed() < KEPT) {
         return before;
     }
-    let group = context.known_members(&Names::of(cluster))?;
+    let group = context.known_members(&ResourceNames::of(cluster))?;
     let applied = tokio::time::timeout(GROUP_WAIT, apply(&group, &wanted)).await.ok()?;
     applied.inspect_err(|error| tracing::warn!(%error, cluster = cluster.name_any(), "failed to update cost settings; retrying")).ok()?;
     Some((wanted, Instant::now()))

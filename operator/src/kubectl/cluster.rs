@@ -1,8 +1,8 @@
 //! Selects a SearchCluster.
 
 use crate::crd::SearchCluster;
-use crate::kubectl::{Forward, KubectlError, Kubernetes, NamespacedName, ForwardedCluster};
-use crate::names::Names;
+use crate::kubectl::{Forward, ForwardedCluster, KubectlError, Kubernetes, NamespacedName};
+use crate::names::ResourceNames;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
 
@@ -10,7 +10,7 @@ impl Kubernetes {
     /// Opens a port forward to the selected cluster.
     pub async fn open(&self) -> Result<ForwardedCluster, KubectlError> {
         let cluster = self.choose().await?;
-        let names = Names { namespace: cluster.namespace.clone(), cluster: cluster.name.clone() };
+        let names = ResourceNames { namespace: cluster.namespace.clone(), cluster: cluster.name.clone() };
         let authorities = self.authorities(&names).await?;
         Ok(ForwardedCluster { forward: Forward::open(&self.client, cluster).await?, authorities, tls_name: names.host() })
     }
@@ -32,7 +32,9 @@ impl Kubernetes {
     pub(crate) async fn clusters(&self) -> Result<Vec<SearchCluster>, KubectlError> {
         if let Some(NamespacedName { namespace, name }) = &self.args.cluster {
             let found = Api::namespaced(self.client.clone(), namespace).get(name).await;
-            return found.map(|cluster| vec![cluster]).map_err(|error| KubectlError::api(format!("failed to read SearchCluster {namespace}/{name}"), &error));
+            return found
+                .map(|cluster| vec![cluster])
+                .map_err(|error| KubectlError::api(format!("failed to read SearchCluster {namespace}/{name}"), &error));
         }
         let found = Api::<SearchCluster>::all(self.client.clone()).list(&ListParams::default()).await;
         found.map(|list| list.items).map_err(|error| match error {

@@ -35,8 +35,8 @@ impl Kubernetes {
         let mut config = config_of(args).await?;
         if let (None, Some(path)) = (&config.auth_info.token, &config.auth_info.token_file) {
             // The library would send the file's trailing newline, which is invalid in a header.
-            let text =
-                std::fs::read_to_string(path).map_err(|error| KubectlError::Kubeconfig { reason: format!("cannot read token file {path:?}: {error}") })?;
+            let text = std::fs::read_to_string(path)
+                .map_err(|error| KubectlError::Kubeconfig { reason: format!("cannot read token file {path:?}: {error}") })?;
             config.auth_info.token = Some(text.trim().to_owned().into());
         }
         let token = match config.auth_layer().map_err(|error| failed(&error))? {

@@ -12,7 +12,7 @@ mod timeline;
 use crate::connection::{Connection, Server};
 use crate::failure::{Result, ensure};
 use crate::nodes::Nodes;
-use crate::people::{READ, WRITE, somebody};
+use crate::users::{READ, WRITE, somebody};
 use crate::wait::{LONG, until};
 use checks::{Violation, WINDOW_MAX};
 use parking_lot::Mutex;

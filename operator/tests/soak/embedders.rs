@@ -2,7 +2,7 @@
 
 use super::{ROLL, Soak};
 use crate::failure::{Result, ensure};
-use crate::people::{READ, WRITE, somebody};
+use crate::users::{READ, WRITE, somebody};
 use crate::wait::{LONG, until};
 use serde_json::json;
 use siltstone_proto::v1::{LogEntry, QuerySpec, SearchRequest, WriteRequest};

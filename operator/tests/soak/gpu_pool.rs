@@ -3,7 +3,7 @@
 
 use super::Soak;
 use crate::failure::{Context, Result, ensure};
-use crate::people::{READ, WRITE, somebody};
+use crate::users::{READ, WRITE, somebody};
 use crate::wait::{LONG, until};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};

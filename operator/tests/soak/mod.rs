@@ -10,7 +10,7 @@ use crate::connection::{CALL_TIMEOUT, Server};
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{NEW, OLD};
 use crate::nodes::Nodes;
-use crate::oracle::{Load, Oracle, ClientImpact};
+use crate::oracle::{ClientImpact, Load, Oracle};
 use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Quickstart};
 use crate::rest::IdleCheck;
 use crate::story::{ProgressReporter, begin};

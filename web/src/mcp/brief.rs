@@ -104,7 +104,10 @@ pub(super) fn count(answer: &Value, arguments: &Value) -> Value {
             scope = narrowed(arguments, &Expr::Field(Field::Deployment, Predicate::Equals(Literal::bare(first.to_owned()))).to_string());
         }
     }
-    let next = [call("patterns", "summarize the matching lines", scope.clone(), &Value::Null), call("histogram", "see when they occurred", scope, &Value::Null)];
+    let next = [
+        call("patterns", "summarize the matching lines", scope.clone(), &Value::Null),
+        call("histogram", "see when they occurred", scope, &Value::Null),
+    ];
     merged(brief, &json!({"next": if answer["count"] == 0 { &[] } else { next.as_slice() }}))
 }
 

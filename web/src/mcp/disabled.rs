@@ -5,15 +5,15 @@ use crate::backend::Backend;
 use axum::Router;
 use siltstone_client::Client;
 
-fn left_out() -> WebError {
-    WebError::Mcp(siltstone_core::left_out("MCP"))
+fn feature_disabled() -> WebError {
+    WebError::Mcp(siltstone_core::feature_disabled("MCP"))
 }
 
 pub(crate) fn routes(_: Backend) -> Router {
-    Router::new().route("/mcp", axum::routing::any(async || left_out()))
+    Router::new().route("/mcp", axum::routing::any(async || feature_disabled()))
 }
 
 /// Always fails, because this build has no MCP support.
 pub async fn serve_stdio(_: &Client) -> Result<(), WebError> {
-    Err(left_out())
+    Err(feature_disabled())
 }

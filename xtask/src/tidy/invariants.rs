@@ -4,7 +4,7 @@
 use super::{Problem, Tree};
 use std::collections::BTreeMap;
 
-const CATALOGUE: &str = "docs/invariants.md";
+const CATALOGUE: &str = "docs/internals/invariants.md";
 
 /// What stands in the place of code until there is some.
 const NOT_BUILT: &str = "not built";
@@ -63,7 +63,7 @@ mod tests {
         assert_eq!(check_catalogue(page, &good), Vec::new());
         let bad = BTreeMap::from([("a.rs", "// BB-3\n")]);
         let whats: Vec<_> = check_catalogue(page, &bad).into_iter().map(|problem| problem.what).collect();
-        assert_eq!(whats, ["a.rs does not quote AA-1", "BB-3 is not in docs/invariants.md"]);
+        assert_eq!(whats, ["a.rs does not quote AA-1", "BB-3 is not in docs/internals/invariants.md"]);
         assert_eq!(check_catalogue("| CC-1 | z | |\n", &BTreeMap::new()).len(), 1);
     }
 }

@@ -3,7 +3,7 @@
 use super::{Problem, Tree};
 
 /// The page that walks through the tree.
-const WALK: &str = "docs/architecture.md";
+const WALK: &str = "docs/internals/code-map.md";
 
 pub(super) fn check(tree: &Tree) -> Vec<Problem> {
     let mut problems = Vec::new();

@@ -1,6 +1,6 @@
 //! One measurement: client processes on one group, for one warm-up and one window.
 
-use crate::client::{ClientPlan, ClientOutcome};
+use crate::client::{ClientOutcome, ClientPlan};
 use crate::cluster::Cluster;
 use crate::histogram::Histogram;
 use crate::machine::{CpuTime, cores};

@@ -6,7 +6,8 @@ use crate::table::Engine;
 use anyhow::bail;
 use bytes::Bytes;
 use siltstone_vector::{
-    BuildOptions, GRAPH_ROWS_MIN, VectorIndexRequest, Residency, Strategy, VectorError, VectorIndex, Vectors, kernels, open_bytes, plan, run, write_hnsw,
+    BuildOptions, GRAPH_ROWS_MIN, Residency, Strategy, VectorError, VectorIndex, VectorIndexRequest, Vectors, kernels, open_bytes, plan, run,
+    write_hnsw,
 };
 use std::time::Instant;
 
@@ -47,7 +48,8 @@ fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> 
         (hits, visited) = (0, 0);
         let started = Instant::now();
         for (query, bar) in data.queries.iter().zip(bars) {
-            let request = VectorIndexRequest { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..VectorIndexRequest::nearest(query, LIMIT) };
+            let request =
+                VectorIndexRequest { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..VectorIndexRequest::nearest(query, LIMIT) };
             let answer = run::<VectorError, _>(index.search(&request)?.as_mut(), |_| Err(VectorError::Fetched { reason: "unexpected fetch" }))?;
             hits += answer.hits.iter().filter(|hit| 1.0 - hit.distance >= bar - TOLERANCE).count();
             visited += answer.work.rows_visited;

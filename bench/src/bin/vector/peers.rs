@@ -14,7 +14,8 @@ pub(crate) const EFFORT_BUILD: usize = 200;
 
 /// Runs the Python engines on the same vectors.
 pub(crate) fn python(data: &Data, bars: &[f32]) -> anyhow::Result<Vec<Engine>> {
-    let installed = Command::new("bench/peers/bench-peers.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-peers.sh")?;
+    let installed =
+        Command::new("bench/peers/bench-peers.sh").stderr(Stdio::inherit()).output().context("failed to run bench/peers/bench-peers.sh")?;
     if !installed.status.success() {
         bail!("failed to install the Python engines with bench/peers/bench-peers.sh");
     }

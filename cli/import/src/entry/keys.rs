@@ -1,7 +1,7 @@
 //! The keys that fill entry fields: first those of the mapping, then those used by common loggers and shippers.
 
-use super::source_value::{SourceValue, bytes_of_list};
 use super::shard;
+use super::source_value::{SourceValue, bytes_of_list};
 use crate::mapping::{Field, MappedKey};
 use crate::options::ImportOptions;
 use siltstone_core::Severity;

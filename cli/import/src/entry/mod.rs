@@ -1,15 +1,15 @@
 //! Builds an entry from the keys and values of one line or row. The mapping, logger conventions, defaults and rejection rules are shared by all
 //! formats.
 
-mod source_value;
 mod keys;
 mod parsed_entry;
 mod shard;
+mod source_value;
 mod tags;
 
-pub(crate) use source_value::{SourceValue, text_or_hexadecimal};
 pub(crate) use keys::{KeyMatch, is_near};
-pub(crate) use parsed_entry::{ParsedEntry, ParseNotes, LineEnvelope};
+pub(crate) use parsed_entry::{LineEnvelope, ParseNotes, ParsedEntry};
+pub(crate) use source_value::{SourceValue, text_or_hexadecimal};
 
 use crate::batch::LineRejectionReason;
 use crate::input::SourceMetadata;
@@ -334,7 +334,10 @@ impl<'a> RecordBuilder<'a> {
 
 fn within_limit(made: ParsedEntry) -> EntryResult {
     if made.bytes > ENTRY_BYTES_MAX {
-        return Err(RecordRejection { reason: LineRejectionReason::EntryTooLarge, detail: format!("{} bytes exceed the limit of {ENTRY_BYTES_MAX}", made.bytes) });
+        return Err(RecordRejection {
+            reason: LineRejectionReason::EntryTooLarge,
+            detail: format!("{} bytes exceed the limit of {ENTRY_BYTES_MAX}", made.bytes),
+        });
     }
     Ok(made)
 }

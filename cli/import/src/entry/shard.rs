@@ -3,9 +3,9 @@
 //!
 //! The shards themselves are never opened.
 
-use super::source_value::SourceValue;
 use super::keys::KnownKey;
-use super::parsed_entry::{ParsedEntry, ParseNotes};
+use super::parsed_entry::{ParseNotes, ParsedEntry};
+use super::source_value::SourceValue;
 use super::{RecordRejection, keep_last_of_each_name};
 use crate::batch::LineRejectionReason;
 use crate::mapping::{Field, MappedKey, Mapping};

@@ -15,8 +15,8 @@ pub use identity::{HashProgress, PRODUCER_PREFIX, SourceId};
 pub use pause::Pause;
 
 pub(crate) use compression::Decompressed;
-pub(crate) use identity::{ContentId, SourceIdentity, LogLocation, hash_content, key_of, producer_of};
-pub(crate) use open::{SampledStream, Content, OpenedSource, open, open_file};
+pub(crate) use identity::{ContentId, LogLocation, SourceIdentity, hash_content, key_of, producer_of};
+pub(crate) use open::{Content, OpenedSource, SampledStream, open, open_file};
 pub(crate) use pause::is_pause;
 pub(crate) use raw::{RawReader, ReadFault, fault_to_error};
 pub(crate) use released::{End as ReleasedEnd, FirstReleaseReader, released_producer};

@@ -6,7 +6,7 @@ use crate::input::detect::{Format, PARQUET_MAGIC, SAMPLE_BYTES, format_of};
 use crate::input::identity::{ContentId, HashProgress, SourceIdentity, hash_content};
 use crate::input::pause::is_pause;
 use crate::input::raw::{RawReader, fault_to_error};
-use crate::input::{Input, SourceMetadata, SourceId};
+use crate::input::{Input, SourceId, SourceMetadata};
 use crate::options::ImportOptions;
 use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};

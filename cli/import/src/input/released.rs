@@ -4,7 +4,7 @@
 //! This code must never change. Not reproduced here: Parquet batching, which is unchanged, and the exact size of a nested JSON entry. That size
 //! affects a batch only when lines exceed 500 bytes, and matters only if the import was interrupted there.
 
-use crate::input::identity::{SourceIdentity, SourceId, chosen_keys};
+use crate::input::identity::{SourceId, SourceIdentity, chosen_keys};
 use crate::input::{Format, is_pause};
 use crate::lines::{Line, Lines};
 use crate::mapping::{Field, MappedKey, Mapping};
@@ -29,7 +29,12 @@ enum Kind {
 }
 
 /// Returns the producer name that the first release used for a source.
-pub(crate) fn released_producer(identity: &SourceIdentity, options: &ImportOptions, format: Format, vectors: Option<(&str, &blake3::Hash)>) -> String {
+pub(crate) fn released_producer(
+    identity: &SourceIdentity,
+    options: &ImportOptions,
+    format: Format,
+    vectors: Option<(&str, &blake3::Hash)>,
+) -> String {
     let kind = match format {
         Format::Text => Kind::Text,
         Format::Ndjson => Kind::Ndjson,

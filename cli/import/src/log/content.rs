@@ -1,6 +1,6 @@
 //! Reads a log from a stored position, after verifying that the position belongs to this log.
 
-use crate::input::{Compression, Decompressed, Follow, RawReader, ReadFault, FirstReleaseReader, ReleasedEnd, is_pause};
+use crate::input::{Compression, Decompressed, FirstReleaseReader, Follow, RawReader, ReadFault, ReleasedEnd, is_pause};
 use crate::lines::{LineReadStart, Lines, TAIL_BYTES};
 use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::fs::File;

@@ -8,7 +8,7 @@
 //! Not handled here: sending batches and storing positions. The caller must send a batch only after a [`BatchLedger::position`] that includes its end
 //! has been stored, and never 64 or more sequence numbers ahead of an unacknowledged batch.
 
-use super::rejections::{StoredRejections, RejectionCounts, add_rejection_counts};
+use super::rejections::{RejectionCounts, StoredRejections, add_rejection_counts};
 use crate::batch::{Batch, LineRejectionReason};
 use siltstone_format::manifest::{FileFingerprint, ReadPosition, SEQUENCE_WINDOW};
 use std::collections::VecDeque;

@@ -8,12 +8,12 @@ mod ledger;
 mod rejections;
 
 pub use ledger::{BatchEnd, BatchLedger};
-pub use rejections::{StoredRejections, RejectionCounts, add_rejection_counts};
+pub use rejections::{RejectionCounts, StoredRejections, add_rejection_counts};
 
 use crate::error::ImportError;
 use crate::input::{
-    SampledStream, Compression, Format, HashProgress, SourceIdentity, Input, LogLocation, RawReader, FirstReleaseReader, SourceMetadata, SourceId, fault_to_error, hash_content, key_of,
-    open_file,
+    Compression, FirstReleaseReader, Format, HashProgress, Input, LogLocation, RawReader, SampledStream, SourceId, SourceIdentity, SourceMetadata,
+    fault_to_error, hash_content, key_of, open_file,
 };
 use crate::lines::Lines;
 use crate::options::ImportOptions;

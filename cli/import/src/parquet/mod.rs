@@ -11,7 +11,7 @@ mod column;
 mod nested;
 
 use crate::batch::LineRejectionReason;
-use crate::entry::{EntryFactory, EntryResult, RecordText, RecordRejection};
+use crate::entry::{EntryFactory, EntryResult, RecordRejection, RecordText};
 use crate::error::ImportError;
 use crate::input::{ContentId, HashProgress, fault_to_error, hash_content};
 use crate::limits::LINE_BYTES_MAX;

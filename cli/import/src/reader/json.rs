@@ -4,7 +4,7 @@
 //! arrays are not parsed, and no tree is built.
 
 use crate::batch::LineRejectionReason;
-use crate::entry::{EntryFactory, FLATTENED_LEVELS_MAX, RecordBuilder, SourceValue, EntryResult, RecordText, RecordRejection};
+use crate::entry::{EntryFactory, EntryResult, FLATTENED_LEVELS_MAX, RecordBuilder, RecordRejection, RecordText, SourceValue};
 use serde::de::{DeserializeSeed, Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use std::borrow::Cow;
@@ -12,13 +12,17 @@ use std::fmt;
 
 /// Builds an entry from a line. `written_ns` is its write time, if known.
 pub(crate) fn entry_from_json(line: &[u8], maker: &EntryFactory, written_ns: Option<i64>) -> EntryResult {
-    let text = std::str::from_utf8(line)
-        .map_err(|error| RecordRejection { reason: LineRejectionReason::InvalidUtf8, detail: format!("invalid byte at column {}", error.valid_up_to() + 1) })?;
+    let text = std::str::from_utf8(line).map_err(|error| RecordRejection {
+        reason: LineRejectionReason::InvalidUtf8,
+        detail: format!("invalid byte at column {}", error.valid_up_to() + 1),
+    })?;
     let read = |object_text: &str| {
         let mut object = Object { line: object_text, gather: maker.gather(written_ns), path: String::new(), levels: 0, refused: None };
         match object.read(object_text) {
             Ok(()) => object.gather.finish(RecordText::Object(text)),
-            Err(error) => Err(object.refused.unwrap_or_else(|| RecordRejection { reason: LineRejectionReason::InvalidJson, detail: error.to_string() })),
+            Err(error) => {
+                Err(object.refused.unwrap_or_else(|| RecordRejection { reason: LineRejectionReason::InvalidJson, detail: error.to_string() }))
+            }
         }
     };
     let outcome = read(text);

@@ -177,7 +177,8 @@ fn lines_that_are_no_objects_are_refused_with_the_column() {
         assert_eq!(refused.reason, LineRejectionReason::InvalidJson, "{line}");
         assert!(refused.detail.ends_with(&format!("at column {column}")), "{line}: {}", refused.detail);
     }
-    let refused = entry_from_json(b"{\"body\":\"a\xff\"}", &EntryFactory::new(&ImportOptions::default(), &SourceMetadata::default()), None).unwrap_err();
+    let refused =
+        entry_from_json(b"{\"body\":\"a\xff\"}", &EntryFactory::new(&ImportOptions::default(), &SourceMetadata::default()), None).unwrap_err();
     assert_eq!((refused.reason, refused.detail.as_str()), (LineRejectionReason::InvalidUtf8, "invalid byte at column 11"));
 }
 

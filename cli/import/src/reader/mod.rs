@@ -5,22 +5,22 @@
 //! The output depends on the lines, the options and the source metadata, but not on how the bytes arrive.
 
 mod container;
-mod pending;
 mod json;
+mod pending;
 mod table;
 mod text;
 mod trace;
 
 use crate::batch::LineRejectionReason;
-use crate::entry::{EntryFactory, ParsedEntry, EntryResult, LineEnvelope, RecordRejection};
+use crate::entry::{EntryFactory, EntryResult, LineEnvelope, ParsedEntry, RecordRejection};
 use crate::input::{Format, SourceMetadata};
 use crate::kind::LineKind;
 use crate::limits::LINE_BYTES_MAX;
 use crate::lines::{Line, LineSpan};
 use crate::options::ImportOptions;
 use container::{ContainerLine, json_after_timestamp};
-use pending::{PendingQueue, PartialRecord, ContinuationKind, OutputStream};
 use json::LineContinuation;
+use pending::{ContinuationKind, OutputStream, PartialRecord, PendingQueue};
 use siltstone_line::plain::UncoloredPrefix;
 use siltstone_line::severity;
 use siltstone_line::timestamp::iso_timestamp_at_start;
@@ -266,7 +266,15 @@ impl LineReader {
     }
 
     /// Parses a continuation line of a row or an object.
-    fn read_further(&mut self, mut part: PartialRecord, before: LineSpan, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
+    fn read_further(
+        &mut self,
+        mut part: PartialRecord,
+        before: LineSpan,
+        line: &[u8],
+        outer: &mut LineEnvelope,
+        stream: OutputStream,
+        place: LineSpan,
+    ) {
         let further = match &self.frame {
             SourceStructure::Table(table) if table.is_open_after(line, true) => LineContinuation::Within,
             SourceStructure::Table(_) => LineContinuation::Last,

@@ -172,7 +172,14 @@ impl PendingQueue {
     }
 
     /// Inserts an item after all items that start before it.
-    fn push(&mut self, outcome: Option<EntryResult>, open: Option<OpenEntry>, part: Option<Box<PartialRecord>>, stream: OutputStream, place: &LineSpan) {
+    fn push(
+        &mut self,
+        outcome: Option<EntryResult>,
+        open: Option<OpenEntry>,
+        part: Option<Box<PartialRecord>>,
+        stream: OutputStream,
+        place: &LineSpan,
+    ) {
         let behind = self.items.iter().rev().take_while(|other| other.step.place.number > place.number).count();
         let item = match self.spare.take() {
             Some(mut item) => {

@@ -1,7 +1,7 @@
 //! CSV tables as exported by spreadsheets and consoles: a header, then one record per row. Source: RFC 4180. Semicolons and tabs are accepted
 //! too, because spreadsheets use them in locales with a decimal comma.
 
-use crate::entry::{EntryFactory, SourceValue, EntryResult, RecordText};
+use crate::entry::{EntryFactory, EntryResult, RecordText, SourceValue};
 use crate::mapping::Field;
 use std::borrow::Cow;
 

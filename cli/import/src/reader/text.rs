@@ -1,6 +1,6 @@
 //! Extracts the timestamp and level from a plain text line. The body remains the line, byte for byte.
 
-use crate::entry::{EntryFactory, SourceValue, ParseNotes, LineEnvelope, is_near};
+use crate::entry::{EntryFactory, LineEnvelope, ParseNotes, SourceValue, is_near};
 use crate::kind::LineKind;
 use siltstone_core::Severity;
 use siltstone_line::plain::UncoloredPrefix;

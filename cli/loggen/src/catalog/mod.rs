@@ -8,7 +8,7 @@ mod services;
 pub(crate) use incidents::{IncidentSpec, ScriptLines, incidents};
 pub(crate) use messages::{Section, WorkloadMessages};
 pub(crate) use requests::{RequestSpec, requests};
-pub(crate) use services::{WorkloadKind, NODES, ServiceSpec, services};
+pub(crate) use services::{NODES, ServiceSpec, WorkloadKind, services};
 
 /// An index into [`services()`].
 pub(crate) type ServiceId = usize;

@@ -7,7 +7,7 @@ mod parse;
 mod render;
 mod words;
 
-pub(crate) use render::{RunConstants, PodInfo, Request, RenderContext, push_base32, push_trace};
+pub(crate) use render::{PodInfo, RenderContext, Request, RunConstants, push_base32, push_trace};
 
 use crate::stamp::TimeFormat;
 

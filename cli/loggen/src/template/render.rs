@@ -3,7 +3,7 @@
 use super::words::{AGENTS, BOTS, COUNTRIES, COUPONS, CURRENCIES, FIRST_NAMES, LAST_NAMES, MAIL_HOSTS, REFERERS, TOPICS};
 use super::{Entity, Part, PlaceSlot, RequestSlot, Slot, Template};
 use crate::rng::{Rng, mix};
-use crate::stamp::{TimestampFormatter, TimeFormat, push_number};
+use crate::stamp::{TimeFormat, TimestampFormatter, push_number};
 
 /// The alphabet of Kubernetes' generated names: no vowels and no look-alike characters.
 pub(crate) const NAME_ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";

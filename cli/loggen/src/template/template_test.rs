@@ -1,4 +1,4 @@
-use super::render::{RunConstants, PodInfo, Request, RenderContext};
+use super::render::{PodInfo, RenderContext, Request, RunConstants};
 use super::*;
 use crate::rng::Rng;
 use crate::stamp::TimestampFormatter;

@@ -25,7 +25,8 @@ pub(super) enum FocusValue {
 
 /// Returns the column names and values of a row.
 pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, FocusValue)> {
-    let (text, cost, month) = (|text: &str| FocusValue::Text(text.to_owned()), || FocusValue::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
+    let (text, cost, month) =
+        (|text: &str| FocusValue::Text(text.to_owned()), || FocusValue::Money(Micros(row.cost_micros)), Period::month_of(row.hour_ms));
     let (service, category, subcategory, unit) = match row.resource.as_str() {
         name if name == Resource::Pods.as_str() => ("Siltstone pods", "Compute", "Containers", "Hours"),
         name if name == Resource::StoredBytes.as_str() => ("Siltstone object store", "Storage", "Object Storage", "GiB-Hours"),

@@ -65,7 +65,8 @@ enum CostOutput {
 
 pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     if let Some(file) = &args.settings {
-        let read = |path: &PathBuf| std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read {}: {error}", path.display())));
+        let read =
+            |path: &PathBuf| std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read {}: {error}", path.display())));
         let request = ConfigureCostsRequest { settings_json: file.as_ref().map_or_else(|| Ok("{}".to_owned()), read)? };
         return screen.line(&connect(&args.server).await?.costs().configure_costs(request).await?.into_inner().settings_json);
     }
@@ -97,13 +98,15 @@ pub(crate) async fn cost(args: &CostArgs, clock: &dyn Clock, screen: &mut Screen
 fn export_of(args: &CostArgs, screen: &Screen) -> Result<Option<Box<dyn CostExport>>, Failure> {
     match args.output {
         CostOutput::Table | CostOutput::Json => Ok(None),
-        _ if !args.by.is_empty() => Err(Failure::usage("--by does not apply to CSV and Parquet, which contain every row; use --output table or json")),
+        _ if !args.by.is_empty() => {
+            Err(Failure::usage("--by does not apply to CSV and Parquet, which contain every row; use --output table or json"))
+        }
         CostOutput::Csv => Ok(Some(Box::new(focus::Csv::new(&args.account)))),
         CostOutput::Parquet if screen.look.width.is_some() => Err(Failure::usage("cannot write Parquet to a terminal; add > costs.parquet")),
         #[cfg(feature = "parquet")]
         CostOutput::Parquet => Ok(Some(Box::new(parquet::Parquet::new(&args.account)?))),
         #[cfg(not(feature = "parquet"))]
-        CostOutput::Parquet => Err(Failure::usage(siltstone_core::left_out("Parquet"))),
+        CostOutput::Parquet => Err(Failure::usage(siltstone_core::feature_disabled("Parquet"))),
     }
 }
 

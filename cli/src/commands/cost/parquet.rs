@@ -1,6 +1,6 @@
 //! FOCUS rows as Parquet: money as decimals, times as timestamps in UTC.
 
-use super::focus::{FocusValue, CostExport, cells, columns};
+use super::focus::{CostExport, FocusValue, cells, columns};
 use crate::failure::Failure;
 use parquet::basic::Compression;
 use parquet::data_type::{ByteArrayType, DoubleType, Int64Type};

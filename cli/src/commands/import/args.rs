@@ -93,7 +93,8 @@ impl ImportArgs {
         let mut mapping = match &self.mapping {
             None => Mapping::default(),
             Some(path) => {
-                let text = std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read --mapping {}: {error}", path.display())))?;
+                let text =
+                    std::fs::read_to_string(path).map_err(|error| Failure::usage(format!("failed to read --mapping {}: {error}", path.display())))?;
                 Mapping::from_text(&text).map_err(|error| Failure::usage(format!("invalid --mapping {}: {error}", path.display())))?
             }
         };

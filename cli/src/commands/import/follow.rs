@@ -67,7 +67,9 @@ async fn follow_one(importer: Importer, path: PathBuf) -> FollowResult {
             }
         };
         match ended {
-            None => _ = former.spawn(async { current.await.unwrap_or_else(|error| (ImportOutcome::default(), Err(Failure::failed(error.to_string())))) }),
+            None => {
+                _ = former.spawn(async { current.await.unwrap_or_else(|error| (ImportOutcome::default(), Err(Failure::failed(error.to_string())))) })
+            }
             Some(done) => {
                 if let Err(failure) = outcome.join(done) {
                     return (outcome, Err(failure));

@@ -2,19 +2,19 @@
 
 mod args;
 mod follow;
-mod retry;
 mod positions;
 mod progress;
 mod report;
+mod retry;
 mod send;
 mod shards;
 mod source;
 mod streams;
 
 pub(crate) use args::ImportArgs;
-pub(crate) use retry::{ImportRetryPolicy, StopSignal};
 pub(crate) use progress::ImportProgress;
-pub(crate) use send::{SourceResult, WriteTotals, SendOptions, send_source, wire_entry};
+pub(crate) use retry::{ImportRetryPolicy, StopSignal};
+pub(crate) use send::{SendOptions, SourceResult, WriteTotals, send_source, wire_entry};
 pub(crate) use shards::ImportCommand;
 
 use crate::args::ServerArgs;
@@ -210,7 +210,9 @@ async fn wait_until_visible(client: &Client, sent: &WriteTotals) -> Result<(), F
         match client.search().count(CountRequest { spec: Some(spec) }).await {
             // A writer may lack read permission, and an ingest-only server does not run queries. The acknowledgement is then sufficient.
             Err(status) if matches!(status.code(), Code::PermissionDenied | Code::Unimplemented) => {}
-            Err(status) => return Err(Failure::failed(format!("failed to verify that the import is visible: {}", Failure::from_status(&status).message))),
+            Err(status) => {
+                return Err(Failure::failed(format!("failed to verify that the import is visible: {}", Failure::from_status(&status).message)));
+            }
             Ok(_) => {}
         }
     }
@@ -220,7 +222,8 @@ async fn wait_until_visible(client: &Client, sent: &WriteTotals) -> Result<(), F
 impl ImportOutcome {
     /// Merges the result of another source.
     fn join(&mut self, done: Result<(Self, Result<(), Failure>), JoinError>) -> Result<(), Failure> {
-        let (Self { sent, read, refused_earlier, remarks }, ended) = done.map_err(|error| Failure::failed(format!("failed to import a source: {error}")))?;
+        let (Self { sent, read, refused_earlier, remarks }, ended) =
+            done.map_err(|error| Failure::failed(format!("failed to import a source: {error}")))?;
         self.sent.add(sent);
         self.read.extend(read);
         add_rejection_counts(&mut self.refused_earlier, &refused_earlier);

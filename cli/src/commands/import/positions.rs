@@ -4,7 +4,7 @@ use super::retry::ImportRetryPolicy;
 use crate::client::Client;
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
-use siltstone_import::{Batch, StoredRejections, BatchLedger};
+use siltstone_import::{Batch, BatchLedger, StoredRejections};
 use siltstone_proto::v1::{self, GetReadPositionsRequest, PutReadPositionRequest};
 use std::collections::BTreeSet;
 use tonic::Code;
@@ -136,7 +136,9 @@ impl PositionWriter {
             }
             Err(status) => {
                 let message = Failure::from_status(&status).message;
-                return Err(Failure::failed(format!("failed to save the read position: {message}\n  help: repeat the import; it creates no duplicates")));
+                return Err(Failure::failed(format!(
+                    "failed to save the read position: {message}\n  help: repeat the import; it creates no duplicates"
+                )));
             }
         }
         self.value = value;

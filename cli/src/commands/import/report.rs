@@ -13,7 +13,13 @@ use std::time::Duration;
 const SAMPLES_SHOWN: usize = 5;
 
 /// Prints the summary. The JSON form is printed even if the import failed.
-pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &ImportOutcome, failure: Option<&Failure>, elapsed: Duration) -> Result<(), Failure> {
+pub(super) fn report(
+    args: &ImportArgs,
+    screen: &mut Screen,
+    outcome: &ImportOutcome,
+    failure: Option<&Failure>,
+    elapsed: Duration,
+) -> Result<(), Failure> {
     if args.json {
         return screen.json(&json_of(outcome, failure, elapsed));
     }
@@ -43,18 +49,15 @@ pub(super) fn report(args: &ImportArgs, screen: &mut Screen, outcome: &ImportOut
     }
     let (unreadable, zones) = (outcome.sum(|summary| summary.timestamps_unreadable), outcome.sum(|summary| summary.zones_unknown));
     if unreadable > 0 {
-        let zones = if zones > 0 {
-            format!(" ({} with an unknown or ambiguous time zone)", grouped(zones))
-        } else {
-            String::new()
-        };
+        let zones = if zones > 0 { format!(" ({} with an unknown or ambiguous time zone)", grouped(zones)) } else { String::new() };
         screen.line(&format!("{} an unrecognized timestamp{zones}", counted(unreadable, "line had", "lines had")))?;
     }
     let ahead = outcome.sum(|summary| summary.timestamps_ahead);
     if ahead > 0 {
         let what = counted(ahead, "entry is", "entries are");
-        screen
-            .line(&format!("{what} dated more than a day after the input was last modified; a timestamp without a year gets the year closest to that time"))?;
+        screen.line(&format!(
+            "{what} dated more than a day after the input was last modified; a timestamp without a year gets the year closest to that time"
+        ))?;
     }
     let severities = outcome.sum(|summary| summary.severities_unreadable);
     if severities > 0 {
@@ -103,8 +106,9 @@ fn remarks(remarks: &ImportWarnings) -> Vec<String> {
     }
     if remarks.positions_forgotten > 0 {
         let what = counted(remarks.positions_forgotten, "log", "logs");
-        lines
-            .push(format!("the server evicted the read positions of {what} (least recently updated first); importing those again creates duplicates"));
+        lines.push(format!(
+            "the server evicted the read positions of {what} (least recently updated first); importing those again creates duplicates"
+        ));
     }
     lines
 }
@@ -171,14 +175,14 @@ pub(super) fn advice(outcome: &ImportOutcome) -> &'static str {
         "namespace_missing" | "missing_namespace" => {
             "specify the namespace: --namespace NAME for all entries, or --map namespace=KEY to read it from a key"
         }
-        "not_allowed" => "the token needs write permission for that namespace (docs/guides/permissions.md): use another --token, or contact an administrator",
+        "not_allowed" => {
+            "the token needs write permission for that namespace (docs/guides/permissions.md): use another --token, or contact an administrator"
+        }
         "invalid_namespace" => {
             "a namespace name may only contain a-z, 0-9, '-', '.' and '_': map another key with --map namespace=KEY, or use --namespace NAME"
         }
         "unknown_namespace" => "this server does not create namespaces automatically: ask an administrator to create the namespace",
-        "invalid_json" if is_array() => {
-            "a line contains a JSON array: convert it to one element per line with jq -c '.[]' FILE | siltstone import -"
-        }
+        "invalid_json" if is_array() => "a line contains a JSON array: convert it to one element per line with jq -c '.[]' FILE | siltstone import -",
         "invalid_json" => "each line must be one JSON object: convert the file with jq -c . FILE, or import it as plain text with --format text",
         "uri_missing" => "specify the column that contains the shard's URI: --map uri=COLUMN",
         "body_missing" => "specify the key that contains the log message: --map body=KEY",

@@ -1,12 +1,12 @@
 //! Sends the batches of a source concurrently, retrying each until it is acknowledged.
 
 use super::ImportProgress;
+use super::positions::{PositionWrite, PositionWriter};
 use super::retry::{ImportRetryPolicy, StopSignal};
-use super::positions::{PositionWriter, PositionWrite};
 use crate::client::Client;
 use crate::failure::Failure;
 use siltstone_core::{Entry, Value};
-use siltstone_import::{Batch, AfterBatch, ImportError, ImportSource, RejectionCounts, SourceSummary};
+use siltstone_import::{AfterBatch, Batch, ImportError, ImportSource, RejectionCounts, SourceSummary};
 use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -130,7 +130,13 @@ fn newest(left: Option<String>, right: Option<String>) -> Option<String> {
 
 /// Sends a whole source. Returns when every batch is acknowledged, a batch cannot be delivered, or reading fails. `sent` always reflects what has
 /// been acknowledged, and `keeper` saves the read position on the server.
-pub(crate) async fn send_source(way: &SendOptions, source: ImportSource, mut keeper: Option<&mut PositionWriter>, progress: ImportProgress, sent: &mut WriteTotals) -> SourceResult {
+pub(crate) async fn send_source(
+    way: &SendOptions,
+    source: ImportSource,
+    mut keeper: Option<&mut PositionWriter>,
+    progress: ImportProgress,
+    sent: &mut WriteTotals,
+) -> SourceResult {
     let (producer, total) = (source.producer().to_owned(), source.raw_bytes_total());
     let (batches, inbox) = mpsc::channel::<Batch>(READ_AHEAD);
     let stop = way.stop.clone();

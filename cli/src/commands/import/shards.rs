@@ -247,7 +247,9 @@ impl BucketTables {
     }
 
     async fn copy(&self, key: &str, size: u64) -> Result<NamedTempFile, Failure> {
-        let failure = |error: io::Error| Failure::failed(format!("failed to copy {key} to a temporary file: {error}\n  help: set TMPDIR to use another directory"));
+        let failure = |error: io::Error| {
+            Failure::failed(format!("failed to copy {key} to a temporary file: {error}\n  help: set TMPDIR to use another directory"))
+        };
         let copy = NamedTempFile::new().map_err(failure)?;
         let mut file = tokio::fs::File::from_std(copy.reopen().map_err(failure)?);
         let mut pieces = self.bucket.read(key, size);

@@ -1,14 +1,14 @@
 //! Imports one source: looks up its read position and resumes from there.
 
-use super::retry::StopSignal;
 use super::positions::{PositionWriter, StoredPositions};
-use super::send::{SourceResult, SendOptions, send_source};
+use super::retry::StopSignal;
+use super::send::{SendOptions, SourceResult, send_source};
 use super::streams::StdinStream;
 use super::{ImportOutcome, ImportProgress};
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
 use siltstone_import::{
-    AnySource, ImportError, ImportOptions, ImportSource, Input, StoredRejections, LogSource, PRODUCER_PREFIX, ResumeOutcome, SourceId, VectorsFile,
+    AnySource, ImportError, ImportOptions, ImportSource, Input, LogSource, PRODUCER_PREFIX, ResumeOutcome, SourceId, StoredRejections, VectorsFile,
     add_rejection_counts,
 };
 use siltstone_proto::v1::{GetProducerRequest, GetProducerResponse};
@@ -139,7 +139,9 @@ impl Importer {
             log = back;
             match position {
                 Some(position) => {
-                    if let ResumeOutcome::Known(_, source) = self.blocking(name, move |_, _| log.read_on(&[(position, StoredRejections::default())])).await?.0 {
+                    if let ResumeOutcome::Known(_, source) =
+                        self.blocking(name, move |_, _| log.read_on(&[(position, StoredRejections::default())])).await?.0
+                    {
                         let keeper = known.new_keeper(file, source.position());
                         return Ok((*source, keeper));
                     }

@@ -13,12 +13,12 @@ use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::Screen;
 use clap::{ArgGroup, Args, ValueEnum};
-use reads::Reads;
+use reads::ReadLoad;
 use siltstone_core::Clock;
 use std::path::PathBuf;
 use std::time::Duration;
-use step::{StepMeasurement, StepSchedule, LoadStep};
-use writes::Writes;
+use step::{LoadStep, StepMeasurement, StepSchedule};
+use writes::WriteLoad;
 
 /// Four steps double the rate.
 const GROWTH: f64 = 1.19;
@@ -94,8 +94,8 @@ fn parse_length(text: &str) -> Result<Duration, String> {
 }
 
 pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
-    let mut reads = args.reads.as_deref().map(|path| Reads::open(path, &args.namespace, clock.now_ns())).transpose()?;
-    let mut writes = args.writes.as_deref().map(|path| Writes::open(path, &args.namespace, args.batch.into(), clock.now_ns())).transpose()?;
+    let mut reads = args.reads.as_deref().map(|path| ReadLoad::open(path, &args.namespace, clock.now_ns())).transpose()?;
+    let mut writes = args.writes.as_deref().map(|path| WriteLoad::open(path, &args.namespace, args.batch.into(), clock.now_ns())).transpose()?;
     let client = connect(&args.server).await?;
     let mut run = async |rate: f64, length: Duration| {
         let of_reads = StepSchedule { rate, length, timeout: args.timeout, p99_max: args.p99 };

@@ -54,14 +54,14 @@ struct WeightedRead {
     sent: usize,
 }
 
-pub(super) struct Reads {
+pub(super) struct ReadLoad {
     lines: Vec<WeightedRead>,
     weights: u64,
     namespaces: Vec<String>,
     phase: u64,
 }
 
-impl Reads {
+impl ReadLoad {
     pub(super) fn open(path: &Path, namespaces: &[String], now_ns: i64) -> Result<Self, Failure> {
         let mut text = String::new();
         let read = match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_string(&mut text)) {
@@ -150,7 +150,7 @@ mod tests {
     #[test]
     fn queries_come_by_their_weights_and_namespaces_take_turns() {
         let text = "# a remark\ntimeout\n\n{\"call\": \"count\", \"namespaces\": [\"bank\"], \"weight\": 4}";
-        let mut reads = Reads::parse(text, &["a".to_owned(), "b".to_owned()], 0).unwrap();
+        let mut reads = ReadLoad::parse(text, &["a".to_owned(), "b".to_owned()], 0).unwrap();
         let asked: Vec<String> = (0..100).flat_map(|_| reads.next_read().namespaces).collect();
         for (name, share) in [("a", 10), ("b", 10), ("bank", 80)] {
             assert!(asked.iter().filter(|asked| *asked == name).count().abs_diff(share) <= 2, "{name}: {asked:?}");
@@ -160,9 +160,9 @@ mod tests {
     #[test]
     fn a_wrong_line_is_named() {
         for line in ["(open", "{", r#"{"call": "tail"}"#, r#"{"weight": 0}"#, r#"{"since": "soon"}"#, r#"{"qurey": "x"}"#] {
-            let refused = Reads::parse(&format!("fine\n{line}"), &["shop".to_owned()], 0).err();
+            let refused = ReadLoad::parse(&format!("fine\n{line}"), &["shop".to_owned()], 0).err();
             assert!(refused.is_some_and(|reason| reason.starts_with("line 2: ")), "{line}");
         }
-        assert!(Reads::parse("fine", &[], 0).is_err() && Reads::parse("\n", &[], 0).is_err());
+        assert!(ReadLoad::parse("fine", &[], 0).is_err() && ReadLoad::parse("\n", &[], 0).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! Latency by request rate: printed one line per step during the run, or as JSON at the end.
 
-use super::step::{StepMeasurement, LoadStep};
+use super::step::{LoadStep, StepMeasurement};
 use crate::failure::Failure;
 use crate::output::Screen;
 use serde_json::{Value, json};
@@ -32,7 +32,10 @@ pub(super) fn print_step(screen: &mut Screen, step: &LoadStep, is_first: bool) -
         screen.note(&format!("note: first error: {error}"));
     }
     if !step.holds() && rising.send_lag_max > rising.schedule.p99_max / 2 {
-        screen.note(&format!("note: requests were sent up to {:.0} ms late; the load generator's machine may be the bottleneck", ms(rising.send_lag_max)));
+        screen.note(&format!(
+            "note: requests were sent up to {:.0} ms late; the load generator's machine may be the bottleneck",
+            ms(rising.send_lag_max)
+        ));
     }
     screen.flush()
 }

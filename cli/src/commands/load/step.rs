@@ -59,7 +59,8 @@ impl StepMeasurement {
                 continue;
             }
             let call = timeout_at(due + timeout, next_call());
-            calls.spawn(async move { (call.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response within --timeout"))), due.elapsed()) });
+            calls
+                .spawn(async move { (call.await.unwrap_or_else(|_| Err(Status::deadline_exceeded("no response within --timeout"))), due.elapsed()) });
         }
         while let Some(ended) = calls.join_next().await {
             measured.record(ended);

@@ -20,7 +20,7 @@ const PRODUCERS: u64 = 32;
 /// Placeholder for a missing namespace, replaced when the entry is sent. It is not a valid namespace name.
 const UNNAMED: &str = "--namespace";
 
-pub(super) struct Writes {
+pub(super) struct WriteLoad {
     entries: Vec<LogEntry>,
     namespaces: Vec<String>,
     batch: usize,
@@ -31,7 +31,7 @@ pub(super) struct Writes {
     batch_bytes: u32,
 }
 
-impl Writes {
+impl WriteLoad {
     pub(super) fn open(path: &Path, namespaces: &[String], batch: usize, now_ns: i64) -> Result<Self, Failure> {
         let wrong = |reason: &dyn std::fmt::Display| Failure::usage(format!("invalid --writes {}: {reason}", path.display()));
         let options = ImportOptions { namespace: UNNAMED.to_owned(), now_ns: Some(now_ns), ..ImportOptions::default() };

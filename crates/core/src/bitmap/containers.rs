@@ -1,6 +1,6 @@
 //! The lower-level containers of a set, stored in arenas. A chunk costs a 16-byte head plus its items and needs no allocation of its own.
 
-use super::{Block, OffsetsForm, LIST_MAX, Offsets, RUNS_MAX, Run};
+use super::{Block, LIST_MAX, Offsets, OffsetsForm, RUNS_MAX, Run};
 use std::slice;
 
 #[derive(Clone, Copy, Debug)]
@@ -188,7 +188,9 @@ impl ContainerArena {
         let count: u32 = runs.iter().map(|run| run.len()).sum();
         match canonical(count as usize, runs.len()) {
             CanonicalForm::Empty => return false,
-            CanonicalForm::Runs if runs.len() > 1 => return self.head(ContainerKind::Runs, count, Run { start: (self.runs.len() - at) as u16, last: 0 }, at),
+            CanonicalForm::Runs if runs.len() > 1 => {
+                return self.head(ContainerKind::Runs, count, Run { start: (self.runs.len() - at) as u16, last: 0 }, at);
+            }
             CanonicalForm::Runs => {
                 let run = runs[0];
                 self.push_run(run);

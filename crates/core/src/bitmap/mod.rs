@@ -13,9 +13,9 @@
 
 mod block;
 mod builder;
+mod containers;
 mod error;
 pub mod kernels;
-mod containers;
 mod many;
 mod offsets;
 mod ops;
@@ -26,7 +26,7 @@ mod upper;
 pub use block::{BLOCK_WORDS, Block, BlockIter};
 pub use builder::RowSetBuilder;
 pub use error::BitmapError;
-pub use offsets::{OffsetsForm, LIST_MAX, Offsets, OffsetsIter, RUNS_MAX, Run};
+pub use offsets::{LIST_MAX, Offsets, OffsetsForm, OffsetsIter, RUNS_MAX, Run};
 pub use row_set::RowSet;
 
 #[cfg(test)]

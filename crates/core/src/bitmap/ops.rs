@@ -1,8 +1,8 @@
 //! AND, OR, AND NOT and their counts over two sets: the upper levels first, then only the containers that both sides have.
 
 use super::RowSet;
-use super::kernels::{self, Kernels};
 use super::containers::ContainerArena;
+use super::kernels::{self, Kernels};
 use super::pair;
 use super::upper::{Page, PageBuilder, walk};
 use std::cmp::Ordering;

@@ -2,9 +2,9 @@
 //!
 //! A list stays a list and runs stay runs where the result can be one; a block is made only where the result may need one.
 
-use super::kernels::{Kernels, LIST_SLACK};
 use super::containers::ContainerArena;
-use super::{Block, OffsetsForm, LIST_MAX, Offsets, RUNS_MAX, Run};
+use super::kernels::{Kernels, LIST_SLACK};
+use super::{Block, LIST_MAX, Offsets, OffsetsForm, RUNS_MAX, Run};
 
 /// How many rows are in both.
 #[inline]
@@ -12,13 +12,17 @@ pub(super) fn and_count(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>) -> u3
     match (a.form, b.form) {
         (OffsetsForm::List(a), OffsetsForm::List(b)) => kernels.list_and_count(a, b),
         (OffsetsForm::List(list), OffsetsForm::Runs(runs)) | (OffsetsForm::Runs(runs), OffsetsForm::List(list)) => count_list_in_runs(list, runs),
-        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => kernels.probe_count(list, block),
+        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => {
+            kernels.probe_count(list, block)
+        }
         (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) => {
             let mut count = 0;
             meet(a, b, |run| count += run.len());
             count
         }
-        (OffsetsForm::Runs(runs), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs(runs)) => kernels.count_runs(block, runs),
+        (OffsetsForm::Runs(runs), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs(runs)) => {
+            kernels.count_runs(block, runs)
+        }
         (OffsetsForm::Block(a), OffsetsForm::Block(b)) => kernels.and_count(a, b),
     }
 }
@@ -28,8 +32,12 @@ pub(super) fn and_count(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>) -> u3
 pub(super) fn and(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut ContainerArena) -> bool {
     match (a.form, b.form) {
         (OffsetsForm::List(a), OffsetsForm::List(b)) => out.push_list_with(a.len().min(b.len()) + LIST_SLACK, |out| kernels.list_and(a, b, out)),
-        (OffsetsForm::List(list), OffsetsForm::Runs(runs)) | (OffsetsForm::Runs(runs), OffsetsForm::List(list)) => filter_by_runs(list, runs, true, out),
-        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => probe(kernels, list, block, true, out),
+        (OffsetsForm::List(list), OffsetsForm::Runs(runs)) | (OffsetsForm::Runs(runs), OffsetsForm::List(list)) => {
+            filter_by_runs(list, runs, true, out)
+        }
+        (OffsetsForm::List(list), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::List(list)) => {
+            probe(kernels, list, block, true, out)
+        }
         (OffsetsForm::Runs(a), OffsetsForm::Runs(b)) => out.push_runs_with(|out| meet(a, b, |run| out.push(run))),
         (OffsetsForm::Runs([run]), OffsetsForm::Block(block)) | (OffsetsForm::Block(block), OffsetsForm::Runs([run])) if covers(*run, block) => {
             out.push(if matches!(a.form, OffsetsForm::Block(_)) { a } else { b });
@@ -58,7 +66,9 @@ pub(super) fn or(kernels: &Kernels, a: Offsets<'_>, b: Offsets<'_>, out: &mut Co
         (OffsetsForm::Runs(x), OffsetsForm::Runs(y)) if x.len() + y.len() < RUNS_MAX => {
             out.push_runs_with(|out| join(x.iter().copied(), y.iter().copied(), out));
         }
-        (OffsetsForm::Runs(runs), OffsetsForm::List(list)) | (OffsetsForm::List(list), OffsetsForm::Runs(runs)) if runs.len() + list.len() < RUNS_MAX => {
+        (OffsetsForm::Runs(runs), OffsetsForm::List(list)) | (OffsetsForm::List(list), OffsetsForm::Runs(runs))
+            if runs.len() + list.len() < RUNS_MAX =>
+        {
             let singles = list.iter().map(|offset| Run { start: *offset, last: *offset });
             out.push_runs_with(|out| join(runs.iter().copied(), singles, out));
         }

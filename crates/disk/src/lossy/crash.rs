@@ -3,7 +3,7 @@
 //! The seed first selects one of four crash modes, so that a sweep over seeds covers both the extreme and the mixed cases. Not simulated: bit rot
 //! in synced data, and stale disk contents appearing in a file.
 
-use super::node::{FileChange, DirNode, FileNode, DiskNode, WriteDurability, write_at};
+use super::node::{DirNode, DiskNode, FileChange, FileNode, WriteDurability, write_at};
 use crate::rng::Rng;
 use parking_lot::Mutex;
 use std::collections::HashMap;

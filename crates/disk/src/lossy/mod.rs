@@ -11,7 +11,7 @@ mod node;
 use crate::{DirEntry, Disk, DiskFile};
 use crash::Crash;
 use file::LossyFile;
-use node::{DirNode, FileNode, NameChange, DiskNode};
+use node::{DirNode, DiskNode, FileNode, NameChange};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::io::Errno;
 use std::io;

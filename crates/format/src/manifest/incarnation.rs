@@ -43,9 +43,12 @@ impl IdLane {
         let number = self.number as u64;
         match self.number {
             0 => IdCounters { epoch: 1, namespace: 1, chunk: 1, id: 1 },
-            _ => {
-                IdCounters { epoch: number << EPOCH_BITS, namespace: self.number << NAMESPACE_BITS, chunk: number << CHUNK_BITS, id: number << ID_BITS }
-            }
+            _ => IdCounters {
+                epoch: number << EPOCH_BITS,
+                namespace: self.number << NAMESPACE_BITS,
+                chunk: number << CHUNK_BITS,
+                id: number << ID_BITS,
+            },
         }
     }
 

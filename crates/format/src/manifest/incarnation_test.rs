@@ -43,7 +43,11 @@ fn an_epoch_is_that_of_the_last_life_that_had_begun() {
 #[test]
 fn numbers_of_lives_rise_and_end() {
     let life = |number| FormerIncarnation { incarnation: Incarnation(1), number, until: CommitIndex(9) };
-    assert!(IncarnationHistory::new(1, &[life(1)]).is_none() && IncarnationHistory::new(3, &[life(2), life(1)]).is_none() && IncarnationHistory::new(INCARNATIONS_MAX, &[]).is_none());
+    assert!(
+        IncarnationHistory::new(1, &[life(1)]).is_none()
+            && IncarnationHistory::new(3, &[life(2), life(1)]).is_none()
+            && IncarnationHistory::new(INCARNATIONS_MAX, &[]).is_none()
+    );
     let second = IncarnationHistory::default().followed_by(3, Incarnation(7), CommitIndex(40)).unwrap();
     assert_eq!((second.number(), second.former()), (3, &[FormerIncarnation { incarnation: Incarnation(7), number: 0, until: CommitIndex(40) }][..]));
     assert!(second.followed_by(3, Incarnation(8), CommitIndex(50)).is_none());

@@ -21,12 +21,12 @@ mod setting;
 mod small_map;
 mod vectors;
 
-pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupRecord, BackupRoot, BackupPins, backup_key, is_backup_name};
+pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupPins, BackupRecord, BackupRoot, backup_key, is_backup_name};
 pub use chunk::{ChunkRecord, ChunkState, SliceList, SliceRef};
 pub use entry_vectors::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord};
 pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
-pub use incarnation::{IdCounters, FormerIncarnation, INCARNATIONS_MAX, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
-pub use namespace::{NAMESPACE_NAME_LEN_MAX, NamespaceManifest, ManifestTotals, is_namespace_name};
+pub use incarnation::{FormerIncarnation, INCARNATIONS_MAX, IdCounters, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
+pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
 pub use producer::{ProducerKey, ProducerState, SEQUENCE_WINDOW};
 pub use read_position::{FileFingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};

@@ -1,7 +1,7 @@
 //! Decodes the bodies of a chunk, for all rows or a subset.
 
 use super::body::COLUMN_ROWS_MIN;
-use super::cells::{Affixes, CellColumn, CellArena};
+use super::cells::{Affixes, CellArena, CellColumn};
 use super::column_reader::{get_column, skip_texts};
 use super::patterns::PackPatterns;
 use super::streams::{RawStreams, StreamReaders};
@@ -113,7 +113,13 @@ impl ChunkBodies {
         Self { patterns: Vec::new(), pattern_ids: Vec::new(), indexes: Vec::new(), columns: Vec::new(), cells: CellArena::default() }
     }
 
-    fn get_pattern(&mut self, readers: &mut StreamReaders<'_>, pattern: usize, rows: usize, wanted: &SlotSelection) -> Result<PatternColumns, DecodeError> {
+    fn get_pattern(
+        &mut self,
+        readers: &mut StreamReaders<'_>,
+        pattern: usize,
+        rows: usize,
+        wanted: &SlotSelection,
+    ) -> Result<PatternColumns, DecodeError> {
         let slots = self.patterns[pattern].slots;
         let is_none_wanted = *wanted == SlotSelection::These(Vec::new());
         if rows < COLUMN_ROWS_MIN {

@@ -1,6 +1,6 @@
 //! Writing one column of variables: the values of one slot of one pattern in a chunk.
 //!
-//! A head byte describes the encoding: the low four bits are the layout and the higher bits are modifiers. See `docs/formats/pack.md`.
+//! A head byte describes the encoding: the low four bits are the layout and the higher bits are modifiers. See `docs/internals/formats/pack.md`.
 
 use super::shape::{ValueShape, common_affixes, parse_decimal, shape_of};
 use super::streams::BodyStreams;

@@ -1,6 +1,6 @@
 //! Reads or skips one column of variables.
 
-use super::cells::{Affixes, CellColumn, CellArena};
+use super::cells::{Affixes, CellArena, CellColumn};
 use super::column::{
     CONSTANT, DECIMAL, DECIMAL_DELTA, DIGITS, DIGITS_DELTA, HEX_LOWER, HEX_UPPER, LAYOUT_MASK, SAME, TEXT, TEXT_FIXED, WITH_AFFIXES, WITH_DICTIONARY,
 };

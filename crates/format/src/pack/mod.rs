@@ -1,4 +1,4 @@
-//! A pack holds the columns of chunks of one namespace (NS-1), as a byte range of an object. See `docs/formats/pack.md` for the layout.
+//! A pack holds the columns of chunks of one namespace (NS-1), as a byte range of an object. See `docs/internals/formats/pack.md` for the layout.
 //!
 //! The footer records the location of every block and the summaries that queries use to skip chunks. A chunk has three blocks: bodies, meta
 //! (timestamps, severities, flags, tags) and attributes, plus two more if rows have vectors. Patterns shared by several chunks are stored once

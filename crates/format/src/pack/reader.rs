@@ -1,6 +1,6 @@
 //! Reads a pack: the footer provides byte ranges, and the reader decodes the bytes that the caller fetches for them.
 
-use super::bodies::{ChunkBodies, BodySelection};
+use super::bodies::{BodySelection, ChunkBodies};
 use super::footer::{BLOCK, ChunkEntry, PackColumn, PackFooter};
 use super::meta::{ChunkMeta, get_meta, get_meta_timestamps};
 use super::patterns::PackPatterns;
@@ -61,7 +61,13 @@ impl PackReader {
     }
 
     /// Reads the bodies of a chunk from the bytes of its body block: all of them, or of `wanted` rows.
-    pub fn decode_bodies(&self, entry: &ChunkEntry, patterns: &PackPatterns, bytes: &[u8], wanted: Option<&[usize]>) -> Result<ChunkBodies, DecodeError> {
+    pub fn decode_bodies(
+        &self,
+        entry: &ChunkEntry,
+        patterns: &PackPatterns,
+        bytes: &[u8],
+        wanted: Option<&[usize]>,
+    ) -> Result<ChunkBodies, DecodeError> {
         check_range("a pack's body block", bytes, &entry.range(PackColumn::Body))?;
         ChunkBodies::decode(bytes, patterns, entry.rows as usize, wanted.map_or(BodySelection::All, BodySelection::Rows))
     }

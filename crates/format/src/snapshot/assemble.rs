@@ -7,8 +7,8 @@ use super::stored::{
 };
 use super::{ID_SHARD_BITS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
 use crate::manifest::{
-    BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map, ModelRecord, ModelState, NamespaceManifest,
-    ObjectState, RetiredBatch, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord, VectorSetRecord, is_namespace_name,
+    BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map, ModelRecord, ModelState,
+    NamespaceManifest, ObjectState, RetiredBatch, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord, VectorSetRecord, is_namespace_name,
 };
 use crate::vectors::DIMENSION_MAX;
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, address::CHUNK_ID_MAX};
@@ -316,9 +316,8 @@ impl ManifestAssembler {
 
 /// Builds the incarnation history. The counters must be in the current lane, and incarnation ids must increase with their numbers.
 fn lives(root: &StoredRoot) -> Result<IncarnationHistory, SnapshotError> {
-    let bad = || SnapshotError::Inconsistent {
-        detail: format!("RA-1: incarnation {} of the group has an invalid history or invalid counters", root.life),
-    };
+    let bad =
+        || SnapshotError::Inconsistent { detail: format!("RA-1: incarnation {} of the group has an invalid history or invalid counters", root.life) };
     let lives = IncarnationHistory::new(root.life, &root.former_lives).ok_or_else(bad)?;
     let incarnations = lives.former().iter().map(|life| life.incarnation).chain([root.incarnation]);
     let until = lives.former().iter().map(|life| life.until).chain([root.version]);

@@ -7,7 +7,7 @@ use crate::manifest::{
     NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, SettingRecord, SliceRef, VectorSetRecord,
 };
 use crate::snapshot::stored::StoredShard;
-use crate::snapshot::{DIRECTORY_NAMESPACES_MIN, EncodedSnapshot, EncodedShard, assemble, encode, encode_changed};
+use crate::snapshot::{DIRECTORY_NAMESPACES_MIN, EncodedShard, EncodedSnapshot, assemble, encode, encode_changed};
 use crate::snapshot::{ID_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError};
 use siltstone_core::{BatchId, ObjectId};
 use siltstone_core::{ChunkId, CommitIndex, Epoch, Incarnation, ModelId, PackId, VectorSetId, WriterId};

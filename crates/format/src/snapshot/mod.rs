@@ -18,7 +18,7 @@ mod stored;
 pub use assemble::assemble;
 pub use blob::{decode_blob, encode_blob};
 pub use directory::DIRECTORY_NAMESPACES_MIN;
-pub use encode::{EncodedSnapshot, EncodedShard, encode, encode_changed};
+pub use encode::{EncodedShard, EncodedSnapshot, encode, encode_changed};
 pub use published::{PublishedRoot, ShardOrigin};
 
 use crate::envelope::{EnvelopeError, EnvelopeKind};

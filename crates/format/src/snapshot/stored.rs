@@ -1,10 +1,10 @@
-//! The payloads of root (version 3) and shards (version 1), in postcard. See `docs/formats/snapshot.md`.
+//! The payloads of root (version 3) and shards (version 1), in postcard. See `docs/internals/formats/snapshot.md`.
 
 use super::ShardRef;
 use super::directory::StoredDirectory;
 use crate::manifest::{
-    BatchRecord, ChunkState, IdCounters, EpochOwner, FormerIncarnation, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState, SegmentRecord,
-    SettingRecord, SliceRef, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
+    BatchRecord, ChunkState, EpochOwner, FormerIncarnation, IdCounters, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState,
+    SegmentRecord, SettingRecord, SliceRef, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, WriterId};

@@ -6,7 +6,7 @@ mod sample;
 use sample::{NAMESPACE, chunks, chunks_with_vectors, offsets};
 use siltstone_core::ChunkId;
 use siltstone_format::batch::{BatchWriter, decode_slice};
-use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectWriter, ObjectSection, SectionKind, verify};
+use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectSection, ObjectWriter, SectionKind, verify};
 use siltstone_format::manifest::{ByteRange, CheckedRange};
 use siltstone_format::pack::{ChunkEntry, PackError, PackReader, PackWriter, footer_of_pack};
 use siltstone_format::{DecodeError, Rows};

@@ -4,7 +4,7 @@ use crate::metadata::{changes, check_damage, check_forged_snapshot, check_golden
 use proptest::prelude::*;
 use siltstone_core::{BatchId, CommitIndex, Epoch, Incarnation, ObjectId};
 use siltstone_format::command::{Rejection, Reply};
-use siltstone_format::manifest::{GcStatus, FormerIncarnation, IdLane, IncarnationHistory, Manifest};
+use siltstone_format::manifest::{FormerIncarnation, GcStatus, IdLane, IncarnationHistory, Manifest};
 use siltstone_format::snapshot::{SnapshotRoot, assemble, decode_blob, encode_blob};
 
 fn replies() -> [(&'static str, Reply); 1] {

@@ -35,7 +35,11 @@ fn index(id: u64, object: u64, field: &str, dimension: u16, chunks: &[u64]) -> V
 fn commands() -> Vec<Command> {
     let parts = vec![
         NamespaceIndexChange { namespace: NamespaceId(1), indexes_in: vec![], indexes_out: vec![index(721, 720, "text", 384, &[1, 9])] },
-        NamespaceIndexChange { namespace: NamespaceId(70_000), indexes_in: vec![VectorIndexId(3)], indexes_out: vec![index(722, 720, "image", 8, &[2])] },
+        NamespaceIndexChange {
+            namespace: NamespaceId(70_000),
+            indexes_in: vec![VectorIndexId(3)],
+            indexes_out: vec![index(722, 720, "image", 8, &[2])],
+        },
     ];
     let bodies = vec![
         CommandBody::DeclareVectorField { namespace: NamespaceId(1), field: "text".into(), dimension: 384 },

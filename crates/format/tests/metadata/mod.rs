@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
 mod expiry;
-mod indexes;
 mod incarnations;
+mod indexes;
 mod published;
 mod read_positions;
 mod retention;

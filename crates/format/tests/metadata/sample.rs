@@ -2,11 +2,12 @@
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId, address::CHUNK_ID_MAX};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, Rejection, Reply, NamespaceSeal, SliceCommit, SliceOutcome,
+    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, NamespaceSeal, Rejection, Reply, SliceCommit,
+    SliceOutcome,
 };
 use siltstone_format::manifest::{
-    BatchRecord, BatchState, ByteRange, CheckedRange, ChunkList, ChunkRecord, ChunkState, IdCounters, EpochOwner, EpochRecord, IdBlocks, Manifest, Map,
-    NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, ProducerKey, ProducerState, RetiredBatch, SegmentRecord,
+    BatchRecord, BatchState, ByteRange, CheckedRange, ChunkList, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, IdCounters, Manifest,
+    Map, NamespaceManifest, ObjectRecord, ObjectState, PackChunk, PackChunks, PackRecord, ProducerKey, ProducerState, RetiredBatch, SegmentRecord,
     SliceRef,
 };
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use crate::metadata::sample;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Epoch, ModelId, NamespaceId, ObjectId, VectorSetId};
-use siltstone_format::command::{Command, CommandBody, CommitVectors, Rejection, Reply, NamespaceVectorChange};
+use siltstone_format::command::{Command, CommandBody, CommitVectors, NamespaceVectorChange, Rejection, Reply};
 use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, ModelState, NamespaceManifest, ObjectRecord, ObjectState, VectorSetRecord};
 use siltstone_format::vectors::PatternVectors;
 use std::sync::Arc;

@@ -4,7 +4,7 @@
 //! scanned until they look like a sentence. The meaning of the message is ignored: "no error found" has no level.
 
 use super::{priority, usual};
-use crate::plain::{UncoloredPrefix, START_BYTES_MAX};
+use crate::plain::{START_BYTES_MAX, UncoloredPrefix};
 use siltstone_core::Severity;
 
 /// PostgreSQL via syslog has a dozen words before the level.

@@ -61,7 +61,8 @@ impl LogQuery {
     #[must_use]
     pub fn column_plan(&self) -> Option<ColumnPlan<'_>> {
         let (plan, _) = ColumnPlan::of_pipeline(self);
-        let filters_fields = plan.steps.iter().skip_while(|step| !matches!(step, ColumnStep::Parse)).any(|step| matches!(step, ColumnStep::Filter(_)));
+        let filters_fields =
+            plan.steps.iter().skip_while(|step| !matches!(step, ColumnStep::Parse)).any(|step| matches!(step, ColumnStep::Filter(_)));
         filters_fields.then_some(plan)
     }
 }

@@ -2,7 +2,7 @@ use super::*;
 use crate::generate::{entries, log_query, metric_query};
 use crate::line::ERROR_LABEL;
 use crate::query::{LabelPick, LogQuery, Metric, Parser, Pipeline, Query, RangeAggregation, Selector, Stage};
-use crate::{Entry, Labels, MetricLimits, LogLine, LogfmtOptions, MetricEvaluator, RequiredLiteral, Steps, evaluate, parse};
+use crate::{Entry, Labels, LogLine, LogfmtOptions, MetricEvaluator, MetricLimits, RequiredLiteral, Steps, evaluate, parse};
 use proptest::prelude::*;
 
 fn log(text: &str) -> LogQuery {

@@ -8,7 +8,7 @@ mod slots;
 
 pub use columns::{ColumnPlan, ColumnRun, ColumnVerdict};
 pub use count::{Count, CountBy};
-pub use needs::{LabelPushdown, LabelOrigin, PushdownFilters};
+pub use needs::{LabelOrigin, LabelPushdown, PushdownFilters};
 pub use records::{RecordId, Records};
 pub use slots::{SlotParser, SlotTemplate, WantedLabels};
 

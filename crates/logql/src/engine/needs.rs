@@ -65,7 +65,10 @@ impl LogQuery {
     /// Returns the conditions that every result line satisfies.
     #[must_use]
     pub fn needs(&self) -> PushdownFilters<'_> {
-        let mut walk = PushdownAnalysis { needs: PushdownFilters { matchers: &self.selector.matchers, ..PushdownFilters::default() }, ..PushdownAnalysis::default() };
+        let mut walk = PushdownAnalysis {
+            needs: PushdownFilters { matchers: &self.selector.matchers, ..PushdownFilters::default() },
+            ..PushdownAnalysis::default()
+        };
         self.pipeline.stages.iter().for_each(|stage| walk.stage(stage));
         walk.needs
     }

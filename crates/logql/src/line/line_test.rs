@@ -48,7 +48,9 @@ fn what_cannot_be_read_stays_with_an_error() {
     assert_eq!(made("| json", r#"{"a":1,"b":"cut of"#), r#"{__error__="JSONParserErr", __error_details__="unterminated string", a="1"}"#);
     assert_eq!(made("| json a", r#"{"a":1,"b":"cut of"#), r#"{a="1"}"#);
     assert!(made("| logfmt --strict", "a=1 =").contains("LogfmtParserErr"));
-    assert!(made(r#"| logfmt | a > 5"#, "a=x").contains(r#"__error__="LabelFilterErr", __error_details__="the value \"x\" of a is not a valid number""#));
+    assert!(
+        made(r#"| logfmt | a > 5"#, "a=x").contains(r#"__error__="LabelFilterErr", __error_details__="the value \"x\" of a is not a valid number""#)
+    );
     assert!(made(r#"| line_format "{{ div 1 0 }}""#, "x").contains("TemplateFormatErr"));
 }
 

@@ -44,7 +44,9 @@ pub enum EvalError {
     #[error("the end of the time range is before its start")]
     SwappedRange,
     /// Several series on one side match a single series on the other.
-    #[error("several series on the {side} side have the labels {labels}: add labels to on (…), or allow many-to-one matching with group_left or group_right")]
+    #[error(
+        "several series on the {side} side have the labels {labels}: add labels to on (…), or allow many-to-one matching with group_left or group_right"
+    )]
     ManyMatches {
         /// `left` or `right`.
         side: &'static str,

@@ -164,7 +164,12 @@ impl MetricEvaluator {
 }
 
 /// Evaluates a metric query over lines in time order.
-pub fn evaluate<'e>(metric: &Metric, steps: Steps, limits: MetricLimits, entries: impl IntoIterator<Item = &'e Entry>) -> Result<MetricResult, EvalError> {
+pub fn evaluate<'e>(
+    metric: &Metric,
+    steps: Steps,
+    limits: MetricLimits,
+    entries: impl IntoIterator<Item = &'e Entry>,
+) -> Result<MetricResult, EvalError> {
     let mut evaluator = MetricEvaluator::new(metric, steps, limits);
     entries.into_iter().try_for_each(|entry| evaluator.push(entry))?;
     evaluator.finish()

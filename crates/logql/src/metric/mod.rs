@@ -10,7 +10,7 @@ mod steps;
 mod summary;
 
 pub use error::EvalError;
-pub use evaluator::{MetricResult, MetricLimits, MetricEvaluator, Series, evaluate};
+pub use evaluator::{MetricEvaluator, MetricLimits, MetricResult, Series, evaluate};
 pub use steps::Steps;
 
 use crate::labels::Labels;

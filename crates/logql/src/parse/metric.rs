@@ -100,7 +100,11 @@ fn operand(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
             return Ok(inner);
         }
         Token::Number(_) | Token::Sign("-" | "+") => return cursor.number().map(Metric::Number),
-        Token::Sign("{") => return Err(cursor.error("expected a metric query, got a log query: aggregate the lines, for example with count_over_time({app=\"shop\"}[5m])")),
+        Token::Sign("{") => {
+            return Err(
+                cursor.error("expected a metric query, got a log query: aggregate the lines, for example with count_over_time({app=\"shop\"}[5m])")
+            );
+        }
         Token::Word(name) => name.clone(),
         _ => return cursor.wanted("a selector such as {app=\"shop\"}, a function or a number"),
     };

@@ -103,7 +103,9 @@ fn named(cursor: &mut Cursor<'_>, keyword: &str) -> Result<Option<Stage>, ParseE
         "label_format" => label_format,
         "drop" => |cursor| picks(cursor).map(Stage::Drop),
         "keep" => |cursor| picks(cursor).map(Stage::Keep),
-        "unwrap" => return Err(cursor.error("unwrap is only allowed in a range aggregation, such as sum_over_time({app=\"shop\"} | unwrap bytes [5m])")),
+        "unwrap" => {
+            return Err(cursor.error("unwrap is only allowed in a range aggregation, such as sum_over_time({app=\"shop\"} | unwrap bytes [5m])"));
+        }
         "distinct" => return Err(cursor.error("distinct is not supported")),
         _ => return Ok(None),
     };

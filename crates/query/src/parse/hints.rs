@@ -5,7 +5,7 @@ use super::ast::Clause;
 use super::error::Span;
 use super::token::{FieldName, Value, Word};
 use crate::expr::Predicate;
-use crate::names::{NameUse, NameSyntax, edits};
+use crate::names::{NameSyntax, NameUse, edits};
 use crate::reserved::{ReservedField, is_name_part, is_name_start};
 use siltstone_core::Severity;
 
@@ -54,9 +54,7 @@ pub(super) fn of_word(word: &Word, span: Span, names: &mut Vec<NameUse>, hints: 
     let text = match word.text.as_str() {
         operator @ ("and" | "or" | "not") => format!("{operator} is read as a search term: the operator is {}", operator.to_uppercase()),
         text if text.starts_with('\'') || text.ends_with('\'') => "single quotes are ignored: use double quotes for a phrase".to_owned(),
-        text if text.contains(['\u{201c}', '\u{201d}', '\u{201e}']) => {
-            "curly quotes are ignored: use straight double quotes for a phrase".to_owned()
-        }
+        text if text.contains(['\u{201c}', '\u{201d}', '\u{201e}']) => "curly quotes are ignored: use straight double quotes for a phrase".to_owned(),
         text => {
             if let Some(name) = name_before_sign(text) {
                 match ReservedField::from_name(name) {

@@ -5,7 +5,7 @@ use super::error::{ParseProblem, Span, Unsupported};
 use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word};
 use super::{Hint, ParseOptions, hints, near, time_range};
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text};
-use crate::names::{NameUse, NameSyntax, read_into};
+use crate::names::{NameSyntax, NameUse, read_into};
 use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
 use siltstone_core::pattern::PatternHash;
@@ -83,7 +83,9 @@ impl Lowerer<'_> {
         let reserved = if name.is_quoted { None } else { ReservedField::from_name(&name.text) };
         match reserved {
             Some(ReservedField::Body) => self.text(clause, true),
-            Some(ReservedField::Near) => Err((ParseProblem::NearInside { place: "OR, NOT or a group" }, Span { start: name.span.start, end: clause.span.end })),
+            Some(ReservedField::Near) => {
+                Err((ParseProblem::NearInside { place: "OR, NOT or a group" }, Span { start: name.span.start, end: clause.span.end }))
+            }
             Some(ReservedField::Pattern) => pattern(clause),
             Some(ReservedField::Deployment) => tag(clause, name).map(|predicate| Expr::Field(Field::Deployment, predicate)),
             Some(ReservedField::Pod) => tag(clause, name).map(|predicate| Expr::Field(Field::Pod, predicate)),

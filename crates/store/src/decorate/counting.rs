@@ -1,6 +1,6 @@
 //! Counts object store requests, which are billed individually.
 
-use crate::error::{StoreOperation, StoreError};
+use crate::error::{StoreError, StoreOperation};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;

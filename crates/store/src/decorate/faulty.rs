@@ -1,6 +1,6 @@
 //! Fault injection for tests: a store that fails, is slow, or returns corrupt data.
 
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;

@@ -1,6 +1,6 @@
 //! A store scoped to a prefix of another store.
 
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
 use async_trait::async_trait;

@@ -3,7 +3,7 @@
 //! Only the error's kind determines whether to retry. Puts and deletes are safe to repeat, because each key only ever has one content.
 
 use super::breaker::{AccessBreaker, BreakerTransition};
-use crate::error::{StoreOperation, StoreError};
+use crate::error::{StoreError, StoreOperation};
 use crate::key::ObjectKey;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;

@@ -1,6 +1,6 @@
 use super::*;
 use crate::decorate::{CountingStore, FaultEffect, FaultRule, FaultyStore, StoreMetrics};
-use crate::{StoreFault, MemoryStore};
+use crate::{MemoryStore, StoreFault};
 use siltstone_core::ErrorKind;
 
 struct Setting {

@@ -9,14 +9,14 @@
 mod layout;
 mod walk;
 
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::{ObjectKey, check_prefix};
 use crate::memory::check_range;
 use crate::object_store::{ListPage, ObjectStore};
 use async_trait::async_trait;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use layout::DirectoryLayout;
+use parking_lot::Mutex;
 use siltstone_disk::{Disk, DiskFile, is_out_of_descriptors};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -98,7 +98,9 @@ impl Inner {
         if missing {
             return match self.disk.stat(self.places.root()) {
                 Ok(root) if root.is_dir => StoreFault::NotFound,
-                _ => StoreFault::Unreachable { place: self.places.name(), detail: "the directory no longer exists; is its volume mounted?".to_owned() },
+                _ => {
+                    StoreFault::Unreachable { place: self.places.name(), detail: "the directory no longer exists; is its volume mounted?".to_owned() }
+                }
             };
         }
         StoreFault::from_io(error, &self.places.name())
@@ -116,7 +118,9 @@ impl Inner {
             return Err(match self.fault(&error) {
                 StoreFault::AlreadyExists if !replace => self.taken(&directory),
                 // The only thing that can be missing during a put is a directory that this process has already seen.
-                StoreFault::NotFound => StoreFault::Other { detail: format!("{}: {error}; is another process removing files from it?", directory.display()) },
+                StoreFault::NotFound => {
+                    StoreFault::Other { detail: format!("{}: {error}; is another process removing files from it?", directory.display()) }
+                }
                 fault => fault,
             });
         }
@@ -167,7 +171,9 @@ impl Inner {
     fn stop(&self, error: &io::Error) -> StoreFault {
         if was_not_opened(error) {
             return match self.fault(error) {
-                StoreFault::NotFound => StoreFault::Unreachable { place: self.places.name(), detail: "one of its directories no longer exists".to_owned() },
+                StoreFault::NotFound => {
+                    StoreFault::Unreachable { place: self.places.name(), detail: "one of its directories no longer exists".to_owned() }
+                }
                 fault => fault,
             };
         }

@@ -41,7 +41,8 @@ impl S3Config {
             }
             None => self.environment(&http, place).await?,
         };
-        let missing = |error| StoreFault::AccessDenied { place: place.to_string(), detail: with_causes(&error), check: "that credentials are configured" };
+        let missing =
+            |error| StoreFault::AccessDenied { place: place.to_string(), detail: with_causes(&error), check: "that credentials are configured" };
         let found = tokio::time::timeout(self.timeouts.answer_max, provider.provide_credentials()).await;
         found.map_err(|_| StoreFault::Timeout { place: "the credentials provider".to_owned(), after: self.timeouts.answer_max })?.map_err(missing)?;
         let timeouts = TimeoutConfig::builder().connect_timeout(self.timeouts.connect_max).build();
@@ -65,7 +66,9 @@ impl S3Config {
         }
         let config = builder.build();
         if config.region().is_none() {
-            return Err(StoreFault::Invalid { detail: format!("no region is configured for bucket {}; specify one, for example region=eu-west-1", self.bucket) });
+            return Err(StoreFault::Invalid {
+                detail: format!("no region is configured for bucket {}; specify one, for example region=eu-west-1", self.bucket),
+            });
         }
         Ok(Client::from_conf(config))
     }

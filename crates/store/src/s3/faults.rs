@@ -115,7 +115,9 @@ fn answered(operation: StoreOperation, answer: S3ErrorClass, detail: String, res
         S3ErrorClass::Archived => StoreFault::Archived { detail },
         S3ErrorClass::ClockSkewed => StoreFault::AccessDenied { place: place.to_string(), detail, check: "that this machine's clock is correct" },
         S3ErrorClass::NoBucket => StoreFault::Invalid { detail: format!("bucket {} does not exist at {}", place.bucket, place.endpoint) },
-        S3ErrorClass::WrongRegion => StoreFault::Invalid { detail: format!("bucket {} is in another region ({detail}); specify its region", place.bucket) },
+        S3ErrorClass::WrongRegion => {
+            StoreFault::Invalid { detail: format!("bucket {} is in another region ({detail}); specify its region", place.bucket) }
+        }
         S3ErrorClass::Throttled => StoreFault::Throttled { detail, retry_after: retry_after(response) },
         S3ErrorClass::Full => StoreFault::Full { place: place.to_string(), detail },
         S3ErrorClass::Unavailable => StoreFault::Unavailable { detail },

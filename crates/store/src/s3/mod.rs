@@ -16,7 +16,7 @@ pub use seaweed::{SeaweedError, SeaweedServer};
 use crate::bucket::{S3Config, S3Timeouts};
 use crate::config::{StoreOptions, wrap};
 use crate::decorate::PrefixStore;
-use crate::error::{StoreFault, StoreOperation, StoreError};
+use crate::error::{StoreError, StoreFault, StoreOperation};
 use crate::key::{ObjectKey, check_prefix};
 use crate::memory::check_range;
 use crate::object_store::{ListPage, ObjectMeta, ObjectStore};
@@ -25,7 +25,7 @@ use aws_sdk_s3::Client;
 use aws_sdk_s3::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_s3::primitives::ByteStream;
 use bytes::Bytes;
-use faults::{S3ErrorClass, BucketLocation};
+use faults::{BucketLocation, S3ErrorClass};
 use siltstone_core::with_causes;
 use std::ops::Range;
 use std::sync::Arc;
@@ -93,7 +93,13 @@ impl S3Store {
         self.bounded_by(self.max(operation), operation, key, work).await
     }
 
-    async fn bounded_by<T, F>(&self, after: Duration, operation: StoreOperation, key: &(dyn std::fmt::Display + Sync), work: F) -> Result<T, StoreError>
+    async fn bounded_by<T, F>(
+        &self,
+        after: Duration,
+        operation: StoreOperation,
+        key: &(dyn std::fmt::Display + Sync),
+        work: F,
+    ) -> Result<T, StoreError>
     where
         F: Future<Output = Result<T, StoreFault>>,
     {
@@ -136,7 +142,8 @@ impl S3Store {
     async fn size(&self, operation: StoreOperation, key: &ObjectKey) -> Result<u64, StoreFault> {
         let request = self.client.head_object().bucket(&self.bucket).key(key.as_str());
         let answer = request.send().await.map_err(|error| self.fault(operation, error))?;
-        u64::try_from(answer.content_length().unwrap_or(-1)).map_err(|_| StoreFault::Other { detail: "the response has no content length".to_owned() })
+        u64::try_from(answer.content_length().unwrap_or(-1))
+            .map_err(|_| StoreFault::Other { detail: "the response has no content length".to_owned() })
     }
 
     /// Reads a response body and checks it against the announced length.
@@ -163,7 +170,9 @@ impl S3Store {
             Err(error) => {
                 return Err(match faults::answer(&error) {
                     // The error response need not include the size, so request it separately.
-                    S3ErrorClass::RangeNotSatisfiable => StoreFault::RangeBeyondEnd { range: range.clone(), size: self.size(StoreOperation::GetRange, key).await? },
+                    S3ErrorClass::RangeNotSatisfiable => {
+                        StoreFault::RangeBeyondEnd { range: range.clone(), size: self.size(StoreOperation::GetRange, key).await? }
+                    }
                     _ => self.fault(StoreOperation::GetRange, error),
                 });
             }

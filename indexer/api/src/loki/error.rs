@@ -8,8 +8,8 @@ use siltstone_access::AuthError;
 use siltstone_core::ErrorKind;
 use siltstone_logql::{ParseError, UnselectiveSelector};
 use siltstone_runtime::roles::RoleError;
-use siltstone_search::answer::SearchError;
 use siltstone_search::logql::LogQlError;
+use siltstone_search::native::SearchError;
 
 /// The `Retry-After` value for retryable errors, in seconds.
 const RETRY_AFTER_S: i64 = 1;

@@ -3,7 +3,7 @@
 use super::call::LokiRequest;
 use super::error::LokiError;
 use super::shape::{LabelMap, QueryData, SuccessEnvelope, success};
-use super::{LokiResult, Loki};
+use super::{Loki, LokiResult};
 use axum::Json;
 use axum::extract::{Path, State};
 use serde_json::{Value, json};

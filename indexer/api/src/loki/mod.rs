@@ -29,8 +29,8 @@ use siltstone_access::Authenticator;
 use siltstone_core::Clock;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::roles::RoleError;
-use siltstone_search::answer::SearchEngine;
 use siltstone_search::logql::LogQlEngine;
+use siltstone_search::native::SearchEngine;
 use std::sync::Arc;
 use tokio::sync::watch;
 

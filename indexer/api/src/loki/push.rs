@@ -4,7 +4,7 @@
 
 use super::params::tenants_of;
 use super::streams::{Pairs, PushedLine, PushedStream, arrivals_of};
-use crate::otlp::{RequestFailure, OtlpReceiver, header_text, read_body, reasons_of, unpacked};
+use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, unpacked};
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -139,9 +139,9 @@ fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<
     match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         "application/json" => json_streams(&if is_snappy { without_snappy(&body, bytes_max)? } else { body }),
         "" | "application/x-protobuf" | "application/protobuf" => protobuf_streams(without_snappy(&body, bytes_max)?),
-        _ => {
-            Err(RequestFailure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json")))
-        }
+        _ => Err(RequestFailure::unknown_encoding(format!(
+            "unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json"
+        ))),
     }
 }
 
@@ -149,13 +149,16 @@ fn without_snappy(body: &Bytes, bytes_max: usize) -> Result<Bytes, RequestFailur
     let wrong = |error: snap::Error| RequestFailure::malformed(format!("failed to decompress the snappy body: {error}"));
     // Check the declared length before allocating.
     if snap::raw::decompress_len(body).map_err(wrong)? > bytes_max {
-        return Err(RequestFailure::too_large(format!("failed to decompress the snappy body: it has more than {bytes_max} bytes; send smaller requests")));
+        return Err(RequestFailure::too_large(format!(
+            "failed to decompress the snappy body: it has more than {bytes_max} bytes; send smaller requests"
+        )));
     }
     if body.is_empty() { Ok(Bytes::new()) } else { snap::raw::Decoder::new().decompress_vec(body).map(Bytes::from).map_err(wrong) }
 }
 
 fn protobuf_streams(body: Bytes) -> Result<Vec<PushedStream>, RequestFailure> {
-    let request = PushRequest::decode(body).map_err(|error| RequestFailure::malformed(format!("failed to decode PushRequest from protobuf: {error}")))?;
+    let request =
+        PushRequest::decode(body).map_err(|error| RequestFailure::malformed(format!("failed to decode PushRequest from protobuf: {error}")))?;
     request
         .streams
         .into_iter()
@@ -196,9 +199,9 @@ fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream
         };
         let timestamp_ns = match time {
             JsonTime::Number(ns) => ns,
-            JsonTime::Text(text) => {
-                text.parse().map_err(|_| RequestFailure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?
-            }
+            JsonTime::Text(text) => text
+                .parse()
+                .map_err(|_| RequestFailure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?,
         };
         Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: text.into_bytes(), metadata: metadata.into_iter().collect() })
     };

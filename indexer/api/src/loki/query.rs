@@ -3,7 +3,7 @@
 use super::call::LokiRequest;
 use super::error::LokiError;
 use super::shape::{QueryData, SuccessEnvelope, success};
-use super::{LokiResult, Loki};
+use super::{Loki, LokiResult};
 use axum::extract::State;
 use siltstone_logql::Query;
 use siltstone_search::logql::LogQlPlan;

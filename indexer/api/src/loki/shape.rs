@@ -2,7 +2,7 @@
 
 use axum::Json;
 use serde::ser::{Serialize, Serializer};
-use siltstone_logql::{MetricResult, Labels, StreamForm, StreamLine, streams, write_number};
+use siltstone_logql::{Labels, MetricResult, StreamForm, StreamLine, streams, write_number};
 use siltstone_search::logql::{DetectedField, LogPattern, LogQlResult};
 use std::sync::Arc;
 use std::time::Duration;

@@ -29,7 +29,9 @@ pub(crate) fn unpacked(encoding: &str, body: Bytes, bytes_max: usize) -> Result<
     };
     match read {
         Ok(bytes) if bytes.len() <= bytes_max => Ok(bytes.into()),
-        Ok(_) => Err(RequestFailure::too_large(format!("failed to decompress the {encoding} body: it has more than {bytes_max} bytes; send smaller requests"))),
+        Ok(_) => Err(RequestFailure::too_large(format!(
+            "failed to decompress the {encoding} body: it has more than {bytes_max} bytes; send smaller requests"
+        ))),
         Err(error) => Err(RequestFailure::malformed(format!("failed to decompress the {encoding} body: {error}"))),
     }
 }

@@ -73,7 +73,8 @@ impl UnaryService<Bytes> for Export {
         let taken = async move {
             let caller = otlp.identify(&headers).await?;
             let request = protobuf::request_of(request.into_inner());
-            let request = request.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
+            let request =
+                request.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
             otlp.take(&caller, &headers, "", request).await
         };
         Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(RequestFailure::into_status) })

@@ -1,8 +1,8 @@
 //! OTLP over HTTP: `POST /v1/logs` with protobuf or JSON, optionally compressed. Responses use the encoding of the request, and errors are a
 //! `google.rpc.Status`. The same endpoint is served under `/otlp` for senders configured for Loki.
 
-use super::failure::{Encoding, RequestFailure};
 use super::decompress::unpacked;
+use super::failure::{Encoding, RequestFailure};
 use super::{OtlpReceiver, json, protobuf};
 use crate::loki::tenant_of;
 use crate::meter::{OUT_OF_REQUEST_MEMORY, is_out_of_request_memory};
@@ -109,7 +109,9 @@ fn encoding_of(headers: &HeaderMap) -> Result<Encoding, RequestFailure> {
     match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
         "application/x-protobuf" | "application/protobuf" => Ok(Encoding::Protobuf),
         "application/json" => Ok(Encoding::Json),
-        _ => Err(RequestFailure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-protobuf or application/json"))),
+        _ => Err(RequestFailure::unknown_encoding(format!(
+            "unsupported content-type {content_type:?}: send application/x-protobuf or application/json"
+        ))),
     }
 }
 

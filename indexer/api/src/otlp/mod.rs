@@ -2,20 +2,20 @@
 //!
 //! Source: OpenTelemetry protocol specification 1.x, "OTLP/gRPC", "OTLP/HTTP", "Partial Success" and "Failures".
 
+mod decompress;
 mod failure;
 mod grpc;
 mod http;
 mod json;
 mod map;
 mod protobuf;
-mod decompress;
 mod value;
 
+pub(super) use decompress::unpacked;
 pub(super) use failure::RequestFailure;
 pub(super) use grpc::OtlpService;
 pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, text as header_text};
 pub use map::OtlpMapping;
-pub(super) use decompress::unpacked;
 
 use super::caller::{AuthenticatedCaller, credentials_of};
 use super::rejection_log::{RejectionLog, agent_of};
@@ -60,7 +60,12 @@ impl OtlpReceiver {
     }
 
     /// Writes entries and returns the rejected ones.
-    pub(super) async fn write(&self, caller: &AuthenticatedCaller, headers: &HeaderMap, arrivals: Vec<IncomingEntry>) -> Result<Vec<RejectedEntry>, RequestFailure> {
+    pub(super) async fn write(
+        &self,
+        caller: &AuthenticatedCaller,
+        headers: &HeaderMap,
+        arrivals: Vec<IncomingEntry>,
+    ) -> Result<Vec<RejectedEntry>, RequestFailure> {
         // Entries without a namespace need no permission check, because they are rejected.
         let names = arrivals.iter().map(|arrival| arrival.entry.namespace.as_str()).filter(|name| !name.is_empty()).collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();

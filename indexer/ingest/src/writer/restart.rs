@@ -3,10 +3,10 @@
 //! The new epoch fences the old one, so nothing from it can be committed later (EP-1). Most requests are already known to have failed. A request
 //! whose commit was in progress waits for the fence and then gets its actual outcome.
 
-use super::{WriterMessage, InFlightFlush, AppendedRequest, Writer, written};
+use super::{AppendedRequest, InFlightFlush, Writer, WriterMessage, written};
 use crate::append::Appender;
 use crate::error::IngestError;
-use crate::flush::{FlushResult, FlushProgress};
+use crate::flush::{FlushProgress, FlushResult};
 use siltstone_core::{BatchId, ErrorKind};
 use siltstone_format::manifest::{EpochOwner, GcStatus};
 use siltstone_metadata_client::MetadataClientExt;

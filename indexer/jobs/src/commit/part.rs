@@ -1,7 +1,9 @@
 //! The common shape of commands that commit an object: one part per namespace.
 
 use siltstone_core::{Epoch, NamespaceId};
-use siltstone_format::command::{CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, NamespaceVectorChange};
+use siltstone_format::command::{
+    CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, NamespaceVectorChange,
+};
 use siltstone_format::manifest::ObjectRecord;
 
 /// The changes that an object makes to one namespace.

@@ -4,15 +4,14 @@
 //! state is derived from the manifest's vector sets, so after a crash it resumes from the last commit. Not handled here: the models
 //! (`siltstone-embedder`) and similarity search (`query`).
 
-mod state;
 mod progress;
+mod state;
 
 pub use progress::EmbedProgress;
 
 use crate::commit::{CommitError, Committer};
 use crate::job::JobSession;
 use crate::metrics::JobMetrics;
-use state::{EmbedState, PendingPattern};
 use siltstone_core::{ErrorKind, ModelId, NamespaceId, ObjectId, VectorSetId};
 use siltstone_embedder::{Embedder, pattern_text};
 use siltstone_format::command::NamespaceVectorChange;
@@ -22,11 +21,12 @@ use siltstone_format::vectors::{PatternVectors, PatternVectorsError};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::models::{ModelError, ModelCache};
+use siltstone_runtime::models::{ModelCache, ModelError};
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{Readers, ViewError};
+use siltstone_runtime::read::{ReadError, Readers};
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, WorkKind};
+use state::{EmbedState, PendingPattern};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl Default for EmbedConfig {
 pub enum EmbedJobError {
     /// Patterns or vectors can't be read.
     #[error("failed to embed patterns: {0}")]
-    View(#[from] ViewError),
+    View(#[from] ReadError),
     /// The model failed to load or run.
     #[error("failed to embed patterns: {0}")]
     Model(#[from] ModelError),
@@ -173,7 +173,7 @@ impl EmbedJob {
             return Ok(());
         }
         let model = usage::spawn_blocking(|| (ModelCache::built_in().id().clone(), ModelCache::built_in().dimension()));
-        let (id, dimension) = model.await.map_err(ViewError::from)?;
+        let (id, dimension) = model.await.map_err(ReadError::from)?;
         metadata.add_model(&id, u16::try_from(dimension).unwrap_or(u16::MAX), "").await?;
         metadata.use_model(&id).await?;
         Ok(())
@@ -251,7 +251,7 @@ impl EmbedJob {
         }
         let models = self.models.clone();
         let record = model.clone();
-        let embedder = usage::spawn_blocking(move || models.get(&record)).await.map_err(ViewError::from)??;
+        let embedder = usage::spawn_blocking(move || models.get(&record)).await.map_err(ReadError::from)??;
         let mut done: Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)> = Vec::new();
         let mut is_done = true;
         for batch in wanted.chunks(self.config.batch_patterns.max(1)) {
@@ -306,10 +306,13 @@ fn record_of(vectors: &PatternVectors, id: VectorSetId, object: ObjectId, range:
 }
 
 /// Embeds a batch on a blocking thread.
-async fn embed(embedder: Arc<dyn Embedder>, batch: &[PendingPattern]) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
+async fn embed(
+    embedder: Arc<dyn Embedder>,
+    batch: &[PendingPattern],
+) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
     let texts: Vec<String> = batch.iter().map(|(_, bytes)| pattern_text(bytes)).collect();
     let dimension = embedder.dimension();
     let work = usage::spawn_blocking(move || embedder.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>()));
-    let vectors = work.await.map_err(ViewError::from)?.map_err(ModelError::from)?;
+    let vectors = work.await.map_err(ReadError::from)?.map_err(ModelError::from)?;
     Ok(batch.iter().zip(vectors.chunks(dimension)).map(|((hash, _), vector)| (*hash, vector.to_vec())).collect())
 }

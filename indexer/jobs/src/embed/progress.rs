@@ -5,7 +5,7 @@ use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ModelId, NamespaceId};
 use siltstone_runtime::assignment::by_owner;
-use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod, PeerError};
+use siltstone_runtime::cluster::{self, Cluster, Member, PeerError, PeerMethod};
 use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::roles::Role;
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{BatchId, ModelId, SegmentId, VectorSetId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use std::sync::Arc;
 
 /// A pattern without a vector, and its bytes.
@@ -95,7 +95,7 @@ impl EmbedState {
                 continue;
             }
             let reader = sources.segments.open_once(manifest, namespace.id, record).await?;
-            let failed = |source| ViewError::Segment { segment: record.id, key: String::new(), source };
+            let failed = |source| ReadError::Segment { segment: record.id, key: String::new(), source };
             for (hash, number) in reader.patterns_by_hash().map_err(failed)? {
                 if !self.patterns.contains(hash) && !self.missing.contains_key(hash) {
                     self.note(*hash, reader.pattern_bytes(*number).map_err(failed)?);

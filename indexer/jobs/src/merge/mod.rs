@@ -22,7 +22,7 @@ use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, SegmentCache, ViewError};
+use siltstone_runtime::read::{PackCache, ReadError, SegmentCache};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentReader;
 use siltstone_store::ObjectStore;
@@ -137,7 +137,7 @@ impl Merger {
         chunks.sort_unstable();
         let bytes = usage::spawn_blocking(move || siltstone_segment::merge(&readers.iter().map(Arc::as_ref).collect::<Vec<_>>()))
             .await
-            .map_err(ViewError::from)??;
+            .map_err(ReadError::from)??;
         let record = SegmentRecord {
             id,
             object,

@@ -4,7 +4,7 @@ use crate::seal::{SealError, UnplacedPack};
 use siltstone_core::{NamespaceId, ObjectId, PackId};
 use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
 use siltstone_format::pack::PackWriter;
-use siltstone_runtime::read::{PackedChunk, PackCache, ViewError};
+use siltstone_runtime::read::{PackCache, PackedChunk, ReadError};
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
@@ -26,9 +26,9 @@ pub(crate) async fn write_pack(
         let id = chunk.chunk;
         let rows = packs.chunk_rows_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
         let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
-        writer = added.await.map_err(ViewError::from)??;
+        writer = added.await.map_err(ReadError::from)??;
     }
-    let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(ViewError::from)?;
+    let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(ReadError::from)?;
     let sealed: Vec<PackChunk> = chunks.into_iter().map(|(chunk, _)| chunk).collect();
     let record = PackRecord {
         id,

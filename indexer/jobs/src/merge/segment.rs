@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, SegmentRecord};
-use siltstone_runtime::read::{PackedChunk, PackCache, ViewError};
+use siltstone_runtime::read::{PackCache, PackedChunk, ReadError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentBuilder;
 
@@ -33,9 +33,9 @@ pub(crate) async fn write_segment(
         let id = chunk.chunk;
         let rows = packs.chunk_texts_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
         let added = usage::spawn_blocking(move || builder.add(id, &rows.rows, &rows.offsets).map(|()| builder));
-        builder = added.await.map_err(ViewError::from)??;
+        builder = added.await.map_err(ReadError::from)??;
     }
-    let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(ViewError::from)??;
+    let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(ReadError::from)??;
     let at = object.add(SectionKind::Segment, &bytes);
     let ids: Vec<ChunkId> = chunks.iter().map(|(chunk, _)| chunk.chunk).collect();
     Ok(SegmentRecord {

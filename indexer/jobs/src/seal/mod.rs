@@ -18,7 +18,7 @@ use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{LiveRows, PackCache, ViewError};
+use siltstone_runtime::read::{LiveRows, PackCache, ReadError};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentError;
 use siltstone_store::ObjectStore;
@@ -36,7 +36,7 @@ const SLICES_AT_ONCE: usize = 16;
 pub enum SealError {
     /// Rows can't be read.
     #[error("failed to build packs and segments: {0}")]
-    View(#[from] ViewError),
+    View(#[from] ReadError),
     /// A segment can't be built.
     #[error("failed to build packs and segments: {0}")]
     Segment(#[from] SegmentError),
@@ -158,7 +158,7 @@ impl Sealer {
             chunks.push((*id, record.clone(), slices));
         }
         let namespace = unit.namespace;
-        usage::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(ViewError::from)?
+        usage::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(ReadError::from)?
     }
 
     fn forget_live(&self, plan: &SealPlan) {

@@ -19,7 +19,7 @@ use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackedChunk, PackCache, VectorIndexCache, ViewError};
+use siltstone_runtime::read::{PackCache, PackedChunk, ReadError, VectorIndexCache};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use siltstone_vector::{BuildOptions, Metric, VectorError, VectorSpace, Vectors};
@@ -31,7 +31,7 @@ use tokio::sync::Mutex;
 pub enum IndexError {
     /// Vectors can't be read.
     #[error("failed to index vectors: {0}")]
-    View(#[from] ViewError),
+    View(#[from] ReadError),
     /// The stored vectors are invalid, due to corruption or a bug.
     #[error("failed to index vectors: {0}")]
     Vector(#[from] VectorError),
@@ -72,7 +72,13 @@ pub struct VectorIndexer {
 impl VectorIndexer {
     /// Creates a vector indexer.
     #[must_use]
-    pub fn new(config: IndexConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, indexes: Arc<VectorIndexCache>) -> Self {
+    pub fn new(
+        config: IndexConfig,
+        job: Arc<JobSession>,
+        store: Arc<dyn ObjectStore>,
+        packs: Arc<PackCache>,
+        indexes: Arc<VectorIndexCache>,
+    ) -> Self {
         let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let committer = Committer::new(job.clone(), store);
         Self { config, job, committer, packs, indexes, threads, barren: SyncMutex::default(), round: Mutex::new(()) }
@@ -147,7 +153,7 @@ impl VectorIndexer {
         }
         let options = BuildOptions { threads: self.threads, ..BuildOptions::default() };
         let (bytes, vectors) =
-            usage::spawn_blocking(move || (siltstone_vector::write(&set, &options), set.len() as u32)).await.map_err(ViewError::from)?;
+            usage::spawn_blocking(move || (siltstone_vector::write(&set, &options), set.len() as u32)).await.map_err(ReadError::from)?;
         let mut object = self.committer.begin(1).await?;
         let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
         let stored_index = object.add(SectionKind::VectorIndex, &bytes);
@@ -181,11 +187,11 @@ impl VectorIndexer {
             let columns = self.packs.chunk_vectors_once(manifest, at).await?;
             let Some(column) = columns.iter().find(|column| column.field == plan.field.name) else { continue };
             if column.dimension as usize != dimension {
-                return Err(ViewError::VectorDimension { chunk: *chunk, field: column.field.clone() }.into());
+                return Err(ReadError::VectorDimension { chunk: *chunk, field: column.field.clone() }.into());
             }
             let offsets = self.packs.chunk_offsets(manifest, at).await?;
             for (index, row) in column.rows.iter().enumerate() {
-                let offset = offsets.get(*row as usize).ok_or(ViewError::NoChunk { chunk: *chunk })?;
+                let offset = offsets.get(*row as usize).ok_or(ReadError::NoChunk { chunk: *chunk })?;
                 addresses.push(RowAddress::new(*chunk, usize::from(*offset)));
                 set.push(column.vector(index))?;
             }

@@ -114,5 +114,6 @@ pub fn encode<T: Serialize>(value: &T) -> Result<Bytes, PeerError> {
 /// # Errors
 /// [`PeerError::Refused`] if the body is not a valid `T`.
 pub fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, PeerError> {
-    postcard::from_bytes(body).map_err(|error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("failed to decode a peer message: {error}") })
+    postcard::from_bytes(body)
+        .map_err(|error| PeerError::Refused { kind: ErrorKind::Internal, message: format!("failed to decode a peer message: {error}") })
 }

@@ -10,7 +10,7 @@ mod roster;
 mod server;
 
 pub use member::Member;
-pub use message::{PeerMethod, PeerError, decode, encode};
+pub use message::{PeerError, PeerMethod, decode, encode};
 
 use crate::retry_policy::RetryPolicy;
 use crate::roles::{Role, Roles};

@@ -1,7 +1,7 @@
 //! The client for another member. Pings detect its failure long before its lease expires.
 
 use super::message::{MESSAGE_BYTES_MAX, VERSION, kind_named};
-use super::{Member, PeerMethod, PeerError};
+use super::{Member, PeerError, PeerMethod};
 use bytes::Bytes;
 use siltstone_core::{Incarnation, text_with_causes};
 use siltstone_proto::peer::peer_client::PeerClient;

@@ -1,7 +1,7 @@
 //! Tracks membership and keeps this process registered.
 
 use super::ClusterMembership;
-use super::member::{rejoin_job_name, members_of};
+use super::member::{members_of, rejoin_job_name};
 use super::peer::Peer;
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{EpochKeeper, HeldEpoch, MetadataClientExt};

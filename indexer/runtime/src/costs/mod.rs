@@ -19,7 +19,7 @@ use archive::UsageArchiveWriter;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use siltstone_core::{Clock, Epoch, ErrorKind};
-use siltstone_cost::{DayFile, Kind, Meter, PodGroup, MeterSettings, WorkUsage};
+use siltstone_cost::{DayFile, Kind, Meter, MeterSettings, PodGroup, WorkUsage};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::{ObjectStore, StoreError};

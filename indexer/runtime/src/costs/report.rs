@@ -2,7 +2,7 @@
 
 use super::archive::{self, FileId};
 use super::{CostError, CostTracker, settings};
-use crate::cluster::{PeerMethod, PeerError, decode, encode};
+use crate::cluster::{PeerError, PeerMethod, decode, encode};
 use crate::peer_handler::{refused, serve_with};
 use bytes::Bytes;
 use futures::future::join_all;
@@ -50,7 +50,9 @@ impl CostTracker {
             match bytes.map(|bytes| DayFile::decode(&bytes)) {
                 Ok(Ok(file)) => drop(files.insert(id, file)),
                 Ok(Err(error)) => report.warn(format!("skipped {key}: {error}")),
-                Err(error) if error.kind() == ErrorKind::NotFound => report.warn(format!("skipped {key}, which was just replaced; request the report again")),
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    report.warn(format!("skipped {key}, which was just replaced; request the report again"))
+                }
                 Err(error) => return Err(CostError::Read(error)),
             }
         }

@@ -3,7 +3,7 @@
 //!
 //! The list is held in memory. After a restart, the next query detects the damage again.
 
-use super::ViewError;
+use super::ReadError;
 use parking_lot::Mutex;
 use siltstone_core::{ErrorKind, VectorIndexId};
 use siltstone_format::manifest::{Manifest, VectorIndexRecord};
@@ -28,8 +28,8 @@ struct Damage {
 impl DamagedIndexes {
     /// Records an unreadable index and returns the degradation message. Other errors are passed through, since an unavailable store could not
     /// supply the vectors either.
-    pub fn note(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
-        if let ViewError::DamagedIndex { text } = error {
+    pub fn note(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
+        if let ReadError::DamagedIndex { text } = error {
             return Ok(text);
         }
         let must_be_rebuilt = match error.kind() {

@@ -13,7 +13,7 @@ use tokio::task::JoinError;
 
 /// A failure to open or read a view.
 #[derive(Debug, thiserror::Error)]
-pub enum ViewError {
+pub enum ReadError {
     /// A request to the metadata group failed.
     #[error("failed to open a view: {0}")]
     Metadata(#[from] ClientError),
@@ -218,13 +218,13 @@ pub enum ViewError {
     Task(TaskError),
 }
 
-impl From<JoinError> for ViewError {
+impl From<JoinError> for ReadError {
     fn from(error: JoinError) -> Self {
         Self::Task(error.into())
     }
 }
 
-impl ViewError {
+impl ReadError {
     /// Returns the error category.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {

@@ -3,7 +3,7 @@
 //! It is only a cache. Missing rows are read back from their batch, so its contents never affect correctness. The manifest determines which
 //! slices a query reads.
 
-use super::Held;
+use super::MemoryUsage;
 use quick_cache::{Weighter, sync::Cache};
 use rustc_hash::FxHashSet;
 use siltstone_core::BatchId;
@@ -44,8 +44,8 @@ impl LiveRows {
     }
 
     /// The current memory usage.
-    pub fn held(&self) -> Held {
-        Held::of(self.cache.weight(), self.cache.capacity())
+    pub fn held(&self) -> MemoryUsage {
+        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
     }
 
     /// Caches a slice's rows.

@@ -10,9 +10,9 @@ mod segments;
 mod vector_indexes;
 
 pub use damage::DamagedIndexes;
-pub use error::ViewError;
+pub use error::ReadError;
 pub use live::LiveRows;
-pub use packs::{ChunkVectors, PackedChunk, PackCache};
+pub use packs::{ChunkVectors, PackCache, PackedChunk};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
 pub use vector_indexes::{OpenedIndex, VectorIndexCache};
@@ -31,12 +31,12 @@ pub struct Readers {
 
 /// The current and maximum memory use of a cache.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Held {
+pub struct MemoryUsage {
     pub bytes: u64,
     pub bytes_max: u64,
 }
 
-impl Held {
+impl MemoryUsage {
     #[must_use]
     pub const fn of(bytes: u64, bytes_max: u64) -> Self {
         Self { bytes, bytes_max }

@@ -3,7 +3,7 @@
 //! Not handled here: locating a chunk (the manifest) and blocking access (`chunks`).
 
 use super::read_ahead::ReadAhead;
-use super::{Held, LiveRows, ViewError};
+use super::{LiveRows, MemoryUsage, ReadError};
 use crate::keys;
 use crate::storage::DiskCache;
 use quick_cache::{Weighter, sync::Cache};
@@ -121,10 +121,10 @@ impl PackCache {
     }
 
     /// The current memory usage of all the caches.
-    pub fn held(&self) -> Held {
+    pub fn held(&self) -> MemoryUsage {
         let Self { packs, rows, times, fields, vectors, .. } = self;
         let bytes = packs.weight() + rows.weight() + times.weight() + fields.weight() + vectors.weight();
-        Held::of(bytes, packs.capacity() + rows.capacity() + times.capacity() + fields.capacity() + vectors.capacity())
+        MemoryUsage::of(bytes, packs.capacity() + rows.capacity() + times.capacity() + fields.capacity() + vectors.capacity())
     }
 
     pub const fn disk_cache(&self) -> Option<&DiskCache> {
@@ -144,7 +144,7 @@ impl PackCache {
     }
 
     /// Starts reading a chunk into the disk cache. It is not decoded, because the chunks of a long result would evict each other from memory.
-    pub async fn prefetch(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ViewError> {
+    pub async fn prefetch(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ReadError> {
         let Some(cache) = &self.disk_cache else { return Ok(()) };
         let opened = self.open(manifest, at).await?;
         let (pack, chunk) = (at.pack.range, entry_of(&opened, at.chunk)?.range_without_vectors());
@@ -153,21 +153,21 @@ impl PackCache {
     }
 
     /// Evicts an object from the disk cache if an error shows that it is corrupt.
-    pub fn forget_damaged(&self, error: &ViewError) {
+    pub fn forget_damaged(&self, error: &ReadError) {
         if let Some(cache) = &self.disk_cache
-            && let ViewError::Corrupt { key, .. } | ViewError::Segment { key, .. } | ViewError::VectorSet { key, .. } = error
+            && let ReadError::Corrupt { key, .. } | ReadError::Segment { key, .. } | ReadError::VectorSet { key, .. } = error
         {
             cache.forget(key);
         }
     }
 
     /// Returns all rows of a chunk, with only the field names of their vectors.
-    pub async fn chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+    pub async fn chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ReadError> {
         self.rows.get_or_insert_async(&at.place(), self.read_chunk_rows(manifest, at, false)).await
     }
 
     /// Like [`chunk_rows`](Self::chunk_rows), but with vectors. Uses the cache without adding to it.
-    pub async fn chunk_rows_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+    pub async fn chunk_rows_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ReadError> {
         match self.rows.get(&at.place()) {
             Some(rows) if rows.rows.vectors.is_empty() => Ok(rows),
             _ => self.read_chunk_rows(manifest, at, true).await,
@@ -175,14 +175,14 @@ impl PackCache {
     }
 
     /// Like [`chunk_rows`](Self::chunk_rows), but without adding to the cache.
-    pub async fn chunk_texts_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ViewError> {
+    pub async fn chunk_texts_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ReadError> {
         match self.rows.get(&at.place()) {
             Some(rows) => Ok(rows),
             None => self.read_chunk_rows(manifest, at, false).await,
         }
     }
 
-    async fn read_chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>, with_vectors: bool) -> Result<ChunkRows, ViewError> {
+    async fn read_chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>, with_vectors: bool) -> Result<ChunkRows, ReadError> {
         let opened = self.open(manifest, at).await?;
         let entry = entry_of(&opened, at.chunk)?;
         let range = if with_vectors { entry.range_of_all() } else { entry.range_without_vectors() };
@@ -196,19 +196,19 @@ impl PackCache {
     }
 
     /// The vectors of a chunk of a pack.
-    pub async fn chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+    pub async fn chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ReadError> {
         self.vectors.get_or_insert_async(&at.place(), self.read_chunk_vectors(manifest, at)).await
     }
 
     /// Like [`chunk_vectors`](Self::chunk_vectors), but without adding to the cache.
-    pub async fn chunk_vectors_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+    pub async fn chunk_vectors_once(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ReadError> {
         match self.vectors.get(&at.place()) {
             Some(vectors) => Ok(vectors),
             None => self.read_chunk_vectors(manifest, at).await,
         }
     }
 
-    async fn read_chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ViewError> {
+    async fn read_chunk_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkVectors, ReadError> {
         let opened = self.open(manifest, at).await?;
         let entry = entry_of(&opened, at.chunk)?;
         if !entry.has_vectors() {
@@ -221,7 +221,7 @@ impl PackCache {
     }
 
     /// The offsets of the rows of a chunk of a pack, row by row.
-    pub async fn chunk_offsets(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[u16]>, ViewError> {
+    pub async fn chunk_offsets(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[u16]>, ReadError> {
         let opened = self.open(manifest, at).await?;
         let entry = entry_of(&opened, at.chunk)?;
         Ok(offsets_of(entry, entry.rows as usize))
@@ -237,7 +237,7 @@ impl PackCache {
     }
 
     /// The timestamps of a chunk of a pack, row by row.
-    pub async fn chunk_timestamps(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[i64]>, ViewError> {
+    pub async fn chunk_timestamps(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<Arc<[i64]>, ReadError> {
         let read = async {
             let opened = self.open(manifest, at).await?;
             let entry = entry_of(&opened, at.chunk)?;
@@ -251,7 +251,7 @@ impl PackCache {
     }
 
     /// Returns a body field of a chunk, decoding only the slots that contain it.
-    pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, ViewError> {
+    pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, ReadError> {
         let read = async {
             let opened = self.open(manifest, at).await?;
             let entry = entry_of(&opened, at.chunk)?;
@@ -265,16 +265,16 @@ impl PackCache {
     }
 
     /// Returns the rows of a slice from the live tier, or else from its batch.
-    pub async fn slice_rows(&self, manifest: &Manifest, namespace: NamespaceId, live: &LiveRows, slice: &SliceRef) -> Result<Arc<Rows>, ViewError> {
+    pub async fn slice_rows(&self, manifest: &Manifest, namespace: NamespaceId, live: &LiveRows, slice: &SliceRef) -> Result<Arc<Rows>, ReadError> {
         let key = || {
-            let epoch = manifest.batches.get(&slice.batch).ok_or(ViewError::UnknownBatch { batch: slice.batch })?.record.epoch;
-            Ok::<_, ViewError>(keys::of_batch(manifest, epoch, slice.batch))
+            let epoch = manifest.batches.get(&slice.batch).ok_or(ReadError::UnknownBatch { batch: slice.batch })?.record.epoch;
+            Ok::<_, ReadError>(keys::of_batch(manifest, epoch, slice.batch))
         };
         let what = || format!("a slice of batch {}", slice.batch);
         let read = async {
             let key = key()?;
             let bytes = self.read(&key, slice.range.range(), what, bytes_of(slice.range)).await?;
-            Ok::<_, ViewError>(Arc::new(decode_slice(&bytes, &slice.range).map_err(self.corrupt(&key, what))?))
+            Ok::<_, ReadError>(Arc::new(decode_slice(&bytes, &slice.range).map_err(self.corrupt(&key, what))?))
         };
         let rows = live.get_or_read(slice.batch, slice.range.offset, read).await?;
         let (first_offset, found) = (slice.first_offset, rows.len());
@@ -282,12 +282,12 @@ impl PackCache {
             return Err(other_namespace(&key()?, what(), namespace, rows.namespace));
         }
         if found != usize::from(slice.rows) || usize::from(first_offset) + found > CHUNK_ROWS_MAX {
-            return Err(ViewError::OtherRows { what: what(), key: key()?.to_string(), first_offset, rows: slice.rows, found });
+            return Err(ReadError::OtherRows { what: what(), key: key()?.to_string(), first_offset, rows: slice.rows, found });
         }
         Ok(rows)
     }
 
-    async fn open(&self, manifest: &Manifest, PackedChunk { namespace, pack, .. }: PackedChunk<'_>) -> Result<Arc<OpenedPack>, ViewError> {
+    async fn open(&self, manifest: &Manifest, PackedChunk { namespace, pack, .. }: PackedChunk<'_>) -> Result<Arc<OpenedPack>, ReadError> {
         let opened = self.packs.get_or_insert_async(&pack.id, self.read_pack(manifest, pack)).await?;
         match opened.reader.namespace() {
             found if found == namespace => Ok(opened),
@@ -295,8 +295,8 @@ impl PackCache {
         }
     }
 
-    async fn read_pack(&self, manifest: &Manifest, pack: &PackRecord) -> Result<Arc<OpenedPack>, ViewError> {
-        let object = manifest.objects.get(&pack.object).ok_or(ViewError::UnknownObject { pack: pack.id })?;
+    async fn read_pack(&self, manifest: &Manifest, pack: &PackRecord) -> Result<Arc<OpenedPack>, ReadError> {
+        let object = manifest.objects.get(&pack.object).ok_or(ReadError::UnknownObject { pack: pack.id })?;
         let key = keys::of_object(manifest, object.record.epoch, pack.object);
         let what = || format!("the footer of pack {}", pack.id);
         let bytes = self.read(&key, pack.range, what, bytes_of(pack.footer)).await?;
@@ -311,7 +311,7 @@ impl PackCache {
     }
 
     /// Reads a range of `part`, which is a pack or a slice.
-    async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: Range<u64>) -> Result<bytes::Bytes, ViewError>
+    async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: Range<u64>) -> Result<bytes::Bytes, ReadError>
     where
         F: FnOnce() -> String,
     {
@@ -319,15 +319,15 @@ impl PackCache {
             Some(cache) => cache.read(key, &(part.offset..part.end()), range).await,
             None => self.store.get_range(key, range).await,
         };
-        bytes.map_err(|source| ViewError::Store { what: what(), source })
+        bytes.map_err(|source| ReadError::Store { what: what(), source })
     }
 
-    fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ViewError
+    fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ReadError
     where
         F: FnOnce() -> String,
     {
         move |source| {
-            let error = ViewError::Corrupt { what: what(), key: key.to_string(), source };
+            let error = ReadError::Corrupt { what: what(), key: key.to_string(), source };
             self.forget_damaged(&error);
             error
         }
@@ -335,16 +335,16 @@ impl PackCache {
 }
 
 /// The error for NS-1. Every read, by a query or a job, checks that the rows belong to the namespace that the manifest records.
-pub(crate) fn other_namespace(key: &ObjectKey, what: String, namespace: NamespaceId, found: NamespaceId) -> ViewError {
-    ViewError::OtherNamespace { what, key: key.to_string(), namespace, found }
+pub(crate) fn other_namespace(key: &ObjectKey, what: String, namespace: NamespaceId, found: NamespaceId) -> ReadError {
+    ReadError::OtherNamespace { what, key: key.to_string(), namespace, found }
 }
 
 fn bytes_of(range: CheckedRange) -> Range<u64> {
     range.offset..range.range().end()
 }
 
-fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ViewError> {
-    opened.reader.chunk(chunk).ok_or(ViewError::NoChunk { chunk })
+fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ReadError> {
+    opened.reader.chunk(chunk).ok_or(ReadError::NoChunk { chunk })
 }
 
 fn offsets_of(entry: &ChunkEntry, rows: usize) -> Arc<[u16]> {

@@ -1,6 +1,6 @@
 //! A cache of opened pattern vector sets, keyed by id. Sets are immutable.
 
-use super::{Held, ViewError};
+use super::{MemoryUsage, ReadError};
 use crate::keys;
 use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::VectorSetId;
@@ -44,22 +44,22 @@ impl VectorSetCache {
     }
 
     /// The current memory usage.
-    pub fn held(&self) -> Held {
-        Held::of(self.cache.weight(), self.cache.capacity())
+    pub fn held(&self) -> MemoryUsage {
+        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
     }
 
     /// Opens a set from the manifest.
-    pub async fn open(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ViewError> {
+    pub async fn open(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await
     }
 
     /// Like [`open`](Self::open), but also returns the set's id and key for error messages.
-    pub async fn open_named(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<VectorSet, ViewError> {
+    pub async fn open_named(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<VectorSet, ReadError> {
         Ok(VectorSet { id: record.id, key: key_of(manifest, record), vectors: self.open(manifest, record).await? })
     }
 
     /// Like [`open`](Self::open), but without adding to the cache.
-    pub async fn open_once(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ViewError> {
+    pub async fn open_once(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {
         match self.cache.get(&record.id) {
             Some(set) => Ok(set),
             None => self.read(manifest, record).await,
@@ -71,16 +71,16 @@ impl VectorSetCache {
         self.cache.retain(|set, _| !replaced.contains(set));
     }
 
-    async fn read(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {
         let key = key_of(manifest, record);
         let what = || format!("vector set {}", record.id);
         let range = record.byte_range();
-        let bytes = self.store.get_range(&key, range.offset..range.end()).await.map_err(|source| ViewError::Store { what: what(), source })?;
-        let decoded = crate::usage::spawn_blocking(move || PatternVectors::decode(&bytes)).await.map_err(ViewError::from)?;
-        let set = decoded.map_err(|source| ViewError::VectorSet { set: record.id, key: key.to_string(), source: Box::new(source) })?;
+        let bytes = self.store.get_range(&key, range.offset..range.end()).await.map_err(|source| ReadError::Store { what: what(), source })?;
+        let decoded = crate::usage::spawn_blocking(move || PatternVectors::decode(&bytes)).await.map_err(ReadError::from)?;
+        let set = decoded.map_err(|source| ReadError::VectorSet { set: record.id, key: key.to_string(), source: Box::new(source) })?;
         // VE-1: a set from another model means that the manifest is corrupt.
         if *set.model() != record.model || set.dimension() != usize::from(record.dimension) {
-            return Err(ViewError::OtherModel { set: record.id, key: key.to_string(), model: record.model.clone(), found: set.model().clone() });
+            return Err(ReadError::OtherModel { set: record.id, key: key.to_string(), model: record.model.clone(), found: set.model().clone() });
         }
         Ok(Arc::new(set))
     }

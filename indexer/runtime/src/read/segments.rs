@@ -1,7 +1,7 @@
 //! A cache of opened segments, keyed by id. Segments are immutable, and one ranged read opens each.
 
 use super::packs::other_namespace;
-use super::{Held, ViewError};
+use super::{MemoryUsage, ReadError};
 use crate::keys;
 use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::{NamespaceId, SegmentId};
@@ -43,18 +43,18 @@ impl SegmentCache {
     }
 
     /// The current memory usage.
-    pub fn held(&self) -> Held {
-        Held::of(self.cache.weight(), self.cache.capacity())
+    pub fn held(&self) -> MemoryUsage {
+        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
     }
 
     /// Opens a segment that the manifest records for a namespace.
-    pub async fn open(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ViewError> {
+    pub async fn open(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
         let opened = self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await?;
         check(manifest, namespace, record, opened.reader)
     }
 
     /// Like [`open`](Self::open), but uses the cache without adding to it.
-    pub async fn open_once(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ViewError> {
+    pub async fn open_once(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
         let opened = match self.cache.get(&record.id) {
             Some(opened) => opened,
             None => self.read(manifest, record).await?,
@@ -77,20 +77,20 @@ impl SegmentCache {
         self.cache.retain(|segment, _| !replaced.contains(segment));
     }
 
-    async fn read(&self, manifest: &Manifest, record: &SegmentRecord) -> Result<OpenedSegment, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &SegmentRecord) -> Result<OpenedSegment, ReadError> {
         let key = keys::of_named_object(manifest, record.object);
         let what = || format!("segment {}", record.id);
         let range = record.range.offset..record.range.end();
-        let bytes = self.store.get_range(&key, range).await.map_err(|source| ViewError::Store { what: what(), source })?;
+        let bytes = self.store.get_range(&key, range).await.map_err(|source| ReadError::Store { what: what(), source })?;
         let len = bytes.len() as u64;
-        let opened = crate::usage::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(ViewError::from)?;
-        let reader = opened.map_err(|source| ViewError::Segment { segment: record.id, key: key.to_string(), source })?;
+        let opened = crate::usage::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(ReadError::from)?;
+        let reader = opened.map_err(|source| ReadError::Segment { segment: record.id, key: key.to_string(), source })?;
         Ok(OpenedSegment { reader: Arc::new(reader), bytes: len * MEMORY_FACTOR })
     }
 }
 
 /// NS-1: rejects a segment that belongs to another namespace, regardless of the manifest.
-fn check(manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord, reader: Arc<SegmentReader>) -> Result<Arc<SegmentReader>, ViewError> {
+fn check(manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord, reader: Arc<SegmentReader>) -> Result<Arc<SegmentReader>, ReadError> {
     match reader.namespace() {
         found if found == namespace => Ok(reader),
         found => Err(other_namespace(&keys::of_named_object(manifest, record.object), format!("segment {}", record.id), namespace, found)),

@@ -4,7 +4,7 @@
 //! the rows that are scored.
 
 use super::damage::DamagedIndexes;
-use super::{Held, ViewError};
+use super::{MemoryUsage, ReadError};
 use crate::keys;
 use bytes::Bytes;
 use quick_cache::{Weighter, sync::Cache};
@@ -53,21 +53,21 @@ impl VectorIndexCache {
     }
 
     /// The current memory usage.
-    pub fn held(&self) -> Held {
-        Held::of(self.cache.weight(), self.cache.capacity())
+    pub fn held(&self) -> MemoryUsage {
+        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
     }
 
     /// Opens an index from the manifest.
-    pub async fn open(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+    pub async fn open(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
         if let Some(text) = self.damaged.text_of(record.id) {
-            return Err(ViewError::DamagedIndex { text });
+            return Err(ReadError::DamagedIndex { text });
         }
         let residence = if u64::from(record.range.len) <= self.bytes_max / WHOLE_PART { Residency::ALL } else { Residency::CODES };
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record, residence)).await
     }
 
     /// Opens an index without loading its full vectors.
-    pub async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+    pub async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
         self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residency::CODES)).await
     }
 
@@ -78,7 +78,7 @@ impl VectorIndexCache {
     }
 
     /// Marks an unreadable index as damaged, evicts it and returns the degradation message. Other errors are passed through.
-    pub fn give_up(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
+    pub fn give_up(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
         let text = self.damaged.note(record, error)?;
         self.cache.remove(&record.id);
         Ok(text)
@@ -90,28 +90,28 @@ impl VectorIndexCache {
     }
 
     /// Fetches a range of an opened index.
-    pub async fn fetch(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
+    pub async fn fetch(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ReadError> {
         self.fetch_of(&opened.record, &opened.key, range).await
     }
 
-    async fn fetch_of(&self, record: &VectorIndexRecord, key: &ObjectKey, range: &ByteRange) -> Result<Bytes, ViewError> {
+    async fn fetch_of(&self, record: &VectorIndexRecord, key: &ObjectKey, range: &ByteRange) -> Result<Bytes, ReadError> {
         let (start, end) = (record.range.offset.saturating_add(range.start), record.range.offset.saturating_add(range.end));
-        self.store.get_range(key, start..end).await.map_err(|source| ViewError::Store { what: format!("vector index {}", record.id), source })
+        self.store.get_range(key, start..end).await.map_err(|source| ReadError::Store { what: format!("vector index {}", record.id), source })
     }
 
-    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residency) -> Result<Arc<OpenedIndex>, ViewError> {
+    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residency) -> Result<Arc<OpenedIndex>, ReadError> {
         let epoch = manifest.objects.get(&record.object).map_or_else(Default::default, |object| object.record.epoch);
         let key = keys::of_object(manifest, epoch, record.object);
         let what = format!("the addresses of vector index {}", record.id);
         let at = record.addresses.range();
-        let bytes = self.store.get_range(&key, at.offset..at.end()).await.map_err(|source| ViewError::Store { what, source })?;
-        let addresses = decode_addresses(&bytes, &record.addresses).map_err(|source| ViewError::IndexAddresses {
+        let bytes = self.store.get_range(&key, at.offset..at.end()).await.map_err(|source| ReadError::Store { what, source })?;
+        let addresses = decode_addresses(&bytes, &record.addresses).map_err(|source| ReadError::IndexAddresses {
             index: record.id,
             key: key.to_string(),
             source,
         })?;
         let mut open = IndexOpener::new(u64::from(record.range.len), residence);
-        let damaged = |source| ViewError::VectorIndex { index: record.id, key: key.to_string(), source };
+        let damaged = |source| ReadError::VectorIndex { index: record.id, key: key.to_string(), source };
         let mut fetched = Vec::new();
         let index = loop {
             match open.advance(&fetched).map_err(damaged)? {
@@ -126,7 +126,7 @@ impl VectorIndexCache {
         // An index with a different field or rows means that the manifest is corrupt.
         let is_of_field = index.space().source() == record.field && index.space().dimension() == usize::from(record.dimension);
         if !is_of_field || index.rows() as usize != addresses.len() || index.rows() != record.vectors {
-            return Err(ViewError::OtherIndex { index: record.id, key: key.to_string() });
+            return Err(ReadError::OtherIndex { index: record.id, key: key.to_string() });
         }
         Ok(Arc::new(OpenedIndex { record: record.clone(), index, addresses, key }))
     }

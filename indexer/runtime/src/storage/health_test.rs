@@ -1,7 +1,7 @@
 use super::*;
 use siltstone_core::{BatchId, Epoch, Incarnation};
 use siltstone_store::paths::ObjectPath;
-use siltstone_store::{CountingStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreOperation, StoreMetrics};
+use siltstone_store::{CountingStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, StoreMetrics, StoreOperation};
 
 struct Bed {
     health: StorageHealth,

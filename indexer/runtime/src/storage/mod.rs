@@ -17,7 +17,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use siltstone_core::ErrorKind;
-use siltstone_store::{StoreFault, ObjectKey, ObjectStore, StoreError};
+use siltstone_store::{ObjectKey, ObjectStore, StoreError, StoreFault};
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,7 +6,7 @@ use super::StorageHealth;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use siltstone_store::{StoreFault, ListPage, ObjectKey, ObjectStore, StoreOperation, StoreError};
+use siltstone_store::{ListPage, ObjectKey, ObjectStore, StoreError, StoreFault, StoreOperation};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;

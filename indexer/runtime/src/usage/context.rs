@@ -1,7 +1,7 @@
 //! The context of one unit of work: its cancellation state and its cost.
 
 use super::queue::QueueTurn;
-use super::{WorkCost, LimitError, Resource, UsageTracker, WorkKind};
+use super::{LimitError, Resource, UsageTracker, WorkCost, WorkKind};
 use parking_lot::Mutex;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;

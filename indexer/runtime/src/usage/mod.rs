@@ -15,7 +15,7 @@ mod queue;
 mod store;
 
 pub use context::WorkContext;
-pub use cost::{WorkCost, Resource, WorkKind};
+pub use cost::{Resource, WorkCost, WorkKind};
 pub use current::{charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};

@@ -9,7 +9,7 @@ mod surprise;
 mod variants;
 mod words;
 
-pub use periods::{BASELINE_PARTS, PARTS, ComparisonPeriods, Series};
+pub use periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
 pub use rollout::{PodSeries, Revision, Rollout, VERSION_ATTRIBUTES, rollouts};
-pub use surprise::{ChangeKind, ChangeAssessment, compare, traffic_factor};
+pub use surprise::{ChangeAssessment, ChangeKind, compare, traffic_factor};
 pub use variants::{GroupTemplate, group_variants};

@@ -3,7 +3,7 @@
 //! Surprise is the log-likelihood ratio of two Poisson rates against one, maximized over all bucket ranges of the window. It is divided by the
 //! dispersion of the baseline, so patterns that are always bursty score low.
 
-use crate::changes::periods::{BASELINE_PARTS, PARTS, ComparisonPeriods, Series, WINDOW_PARTS};
+use crate::changes::periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series, WINDOW_PARTS};
 use siltstone_core::Severity;
 use std::ops::Range;
 
@@ -143,7 +143,12 @@ pub fn compare(series: &Series, severity: Severity, traffic: f64, periods: &Comp
     };
     // The logarithm ranks a thousand lines from a crawler below a dozen new errors.
     let weight = 1.0 + if is_rise { f64::from(severity >= Severity::WARN) + f64::from(severity >= Severity::ERROR) } else { 0.0 };
-    ChangeAssessment { kind, score: weight * surprise.ln_1p(), factor: factor(series, parts.clone(), periods), parts: if is_new { window } else { parts } }
+    ChangeAssessment {
+        kind,
+        score: weight * surprise.ln_1p(),
+        factor: factor(series, parts.clone(), periods),
+        parts: if is_new { window } else { parts },
+    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! The client of the GPU pool: admission of expensive searches, calls to workers, and charging.
 
 use super::budget_share::GpuBudgetShare;
-use super::message::{VectorScan, ScanRequest, ScanResponse};
+use super::message::{ScanRequest, ScanResponse, VectorScan};
 use futures::future::join_all;
 use siltstone_cost::budget::{Hold, Policy};
 use siltstone_metrics::MetricFamilies;
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, PeerMethod, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{UsageTracker, WorkContext};
 use std::sync::Arc;
@@ -100,7 +100,12 @@ impl GpuPool {
     pub fn add_metrics(&self, families: &mut MetricFamilies) {
         let counters = self.0.as_ref().map(|pool| [&pool.hard_on_gpu, &pool.hard_on_cpu, &pool.charged_ns].map(|count| count.load(Relaxed) as f64));
         let [on_gpu, on_cpu, charged_ns] = counters.unwrap_or_default();
-        families.counters("hard_searches_total", "Expensive vector searches, counted per namespace searched, by where they ran.", "ran_on", [("gpu", on_gpu), ("cpu", on_cpu)]);
+        families.counters(
+            "hard_searches_total",
+            "Expensive vector searches, counted per namespace searched, by where they ran.",
+            "ran_on",
+            [("gpu", on_gpu), ("cpu", on_cpu)],
+        );
         families.counter("gpu_charged_seconds_total", "GPU worker time charged to queries.", charged_ns / 1e9);
     }
 }

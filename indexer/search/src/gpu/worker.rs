@@ -6,7 +6,7 @@ use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, PeerMethod, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::peer_handler::{refused, serve_with};
 use siltstone_runtime::read::VectorIndexCache;
 use siltstone_runtime::roles::Role;

@@ -7,9 +7,9 @@ use super::context::{LogQlContext, may_mean};
 use super::groups::{GroupBy, stored_of};
 use super::labels::{LEVEL_FIELDS, StreamInterner};
 use crate::query::{self, Order, RowFilter};
-use siltstone_logql::{ColumnPlan, Entry, Labels, ColumnVerdict};
+use siltstone_logql::{ColumnPlan, ColumnVerdict, Entry, Labels};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{GroupColumn, RowPosition, SelectedRows, ColumnSelection};
+use siltstone_segment::{ColumnSelection, GroupColumn, RowPosition, SelectedRows};
 use std::sync::Arc;
 
 /// Rows that a slice is meant to have: few in the first one, since many answers are short.

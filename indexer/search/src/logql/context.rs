@@ -2,7 +2,7 @@
 
 use super::LogQlError;
 use super::narrow::IndexFilter;
-use crate::answer::{SearchError, AuthorizedView};
+use crate::native::{AuthorizedView, SearchError};
 use crate::query::{Order, RowFilter};
 use siltstone_core::pattern::PatternHash;
 use siltstone_logql::{Entry, Selector};

@@ -1,6 +1,6 @@
 //! LogQL query errors. Their messages are shown to users.
 
-use crate::answer::SearchError;
+use crate::native::SearchError;
 use crate::query::QueryError;
 use siltstone_core::ErrorKind;
 use siltstone_logql::EvalError;

@@ -4,7 +4,7 @@ use super::LogQlError;
 use super::context::LogQlContext;
 use super::metric::column_plan_of;
 use super::narrow::IndexFilter;
-use siltstone_logql::{ColumnPlan, MetricLimits, MetricEvaluator, Query, Steps};
+use siltstone_logql::{ColumnPlan, MetricEvaluator, MetricLimits, Query, Steps};
 
 /// The plan of a log query, or of one range aggregation in a metric query.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]

@@ -200,7 +200,11 @@ fn named(view: &NamespaceView) -> Expr {
 }
 
 /// What entries of a group have stored, as far as it was asked for.
-pub(super) fn stored_of(namespace: &str, columns: &[GroupColumn], values: &[Option<impl Deref<Target = str>>]) -> (StoredFields, Option<PatternHash>) {
+pub(super) fn stored_of(
+    namespace: &str,
+    columns: &[GroupColumn],
+    values: &[Option<impl Deref<Target = str>>],
+) -> (StoredFields, Option<PatternHash>) {
     let mut stored = StoredFields { namespace: namespace.to_owned(), ..StoredFields::default() };
     let mut pattern = None;
     for (column, value) in columns.iter().zip(values) {

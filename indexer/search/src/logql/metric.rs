@@ -1,15 +1,15 @@
 //! Numbers over time. What only counts is counted by the engine, fields come from columns; for all else lines are read, in the order of time.
 
 use super::LogQlError;
-use super::context::{LogQlContext, PAGE_ROWS_MAX};
 use super::columns::TimeSlice;
-use super::groups::{GroupCountRequest, GroupBy};
+use super::context::{LogQlContext, PAGE_ROWS_MAX};
+use super::groups::{GroupBy, GroupCountRequest};
 use super::labels::StreamInterner;
 use super::narrow::IndexFilter;
 use crate::query::Order;
 use siltstone_logql::{
-    MetricResult, ColumnPlan, Count, CountBy, Labels, MetricLimits, LogQuery, Metric, MetricEvaluator, Pipeline, RangeAggregation, SeriesValue, Stage, Steps,
-    ColumnVerdict,
+    ColumnPlan, ColumnVerdict, Count, CountBy, Labels, LogQuery, Metric, MetricEvaluator, MetricLimits, MetricResult, Pipeline, RangeAggregation,
+    SeriesValue, Stage, Steps,
 };
 use siltstone_query::TimeRange;
 

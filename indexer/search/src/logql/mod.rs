@@ -6,8 +6,8 @@
 //!
 //! Not handled here: the language, HTTP and row search.
 
-mod context;
 mod columns;
+mod context;
 mod error;
 mod explain;
 mod groups;
@@ -22,7 +22,7 @@ pub use error::LogQlError;
 pub use explain::LogQlPlan;
 pub use labels::entry_of;
 
-use crate::answer::{SearchError, SearchEngine};
+use crate::native::{SearchEngine, SearchError};
 use crate::query;
 use context::{LogQlContext, may_mean, range_of};
 use siltstone_core::CallerScope;

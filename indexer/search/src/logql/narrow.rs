@@ -7,7 +7,9 @@ use super::LogQlError;
 use super::context::LogQlContext;
 use super::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
 use siltstone_core::Severity;
-use siltstone_logql::{LabelFilter, LabelPushdown, LabelOrigin, LabelTest, LineFilter, LineTest, Matcher, RequiredLiteral, PushdownFilters, Regex, TextTest};
+use siltstone_logql::{
+    LabelFilter, LabelOrigin, LabelPushdown, LabelTest, LineFilter, LineTest, Matcher, PushdownFilters, Regex, RequiredLiteral, TextTest,
+};
 use siltstone_query::{Expr, Field, Literal, Needle, Predicate};
 
 /// What entries that are wanted match.

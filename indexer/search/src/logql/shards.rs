@@ -5,7 +5,7 @@
 use super::LogQlError;
 use super::context::LogQlContext;
 use crate::gpu::GpuPool;
-use crate::query::{self, EntryVectorQuery, VectorSource, Metric, Order, RowFilter, VectorSearchMode};
+use crate::query::{self, EntryVectorQuery, Metric, Order, RowFilter, VectorSearchMode, VectorSource};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 
 /// The attribute that holds the location of a log shard.
@@ -24,7 +24,13 @@ impl LogQlContext {
         let Some(example) = self.view.find(if uri.is_empty() { &shards } else { &named }, Order::Newest, 1, None)?.pop() else {
             return if uri.is_empty() { Ok(Expr::Nothing) } else { Err(LogQlError::NoShard { uri: uri.to_owned() }) };
         };
-        let ask = EntryVectorQuery { like: VectorSource::Row(example.address), field: None, metric: Metric::Cosine, within: None, way: VectorSearchMode::Planned };
+        let ask = EntryVectorQuery {
+            like: VectorSource::Row(example.address),
+            field: None,
+            metric: Metric::Cosine,
+            within: None,
+            way: VectorSearchMode::Planned,
+        };
         let mut nearest = Vec::new();
         for hit in query::search_entry_vectors(self.view.namespaces(), &shards, &ask, LIKE_SHARDS, &GpuPool::default())?.rows {
             let uri = self.view.read(&hit)?.entry.attributes.into_iter().find(|(name, _)| name == URI);

@@ -1,7 +1,7 @@
 //! Metadata queries: streams, their labels and sizes, and their patterns. All are computed from counts, without reading rows.
 
 use super::context::LogQlContext;
-use super::groups::{LabelGroup, LabelGroupCounts, GroupCountRequest, GroupBy};
+use super::groups::{GroupBy, GroupCountRequest, LabelGroup, LabelGroupCounts};
 use super::labels::LEVEL;
 use super::{LogPattern, LogQlError, LogStats};
 use crate::query;
@@ -83,7 +83,8 @@ impl LogQlContext {
 
     /// The most frequent patterns over time, by level.
     pub(super) fn patterns(&self, selector: &Selector, range: TimeRange, step_ns: i64) -> Result<Vec<LogPattern>, LogQlError> {
-        let expr = Expr::And(vec![Expr::Time(range), self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr]);
+        let expr =
+            Expr::And(vec![Expr::Time(range), self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr]);
         let steps = Steps::aligned(range.start_ns, range.end_ns, step_ns)?;
         let mut cuts_ns: Vec<i64> = (0..steps.len()).map(|step| steps.time_ns(step)).collect();
         cuts_ns.extend(cuts_ns.last().map(|last| last.saturating_add(step_ns)));

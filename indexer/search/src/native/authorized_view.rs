@@ -2,12 +2,12 @@
 //!
 //! They can read rows only through this type, so every row passes the same final namespace check (NS-2).
 
-use super::validated::authorize_row;
 use super::error::NAMESPACES_MAX;
 use super::semantic::SemanticTarget;
 use super::service::on_query_thread;
-use super::{SearchError, SearchEngine};
-use crate::query::{self, FoundRow, ResumePoint, Hit, Order, QueryError, RowFilter};
+use super::validated::authorize_row;
+use super::{SearchEngine, SearchError};
+use crate::query::{self, FoundRow, Hit, Order, QueryError, ResumePoint, RowFilter};
 use crate::view::{NamespaceView, View};
 use siltstone_core::CallerScope;
 use siltstone_core::pattern::PatternHash;

@@ -1,8 +1,8 @@
 //! Change detection: chooses the periods to compare and adds hints about them.
 
 use super::request::limit_of;
-use super::{QueryResponse, SearchError, SearchEngine, SearchRequest};
-use crate::changes::{PARTS, ComparisonPeriods};
+use super::{QueryResponse, SearchEngine, SearchError, SearchRequest};
+use crate::changes::{ComparisonPeriods, PARTS};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
@@ -51,7 +51,9 @@ impl SearchEngine {
                 let logs_ns = query::extent(views.iter(), &TimeRange::ALL).map(|(range, _)| (range.start_ns, range.end_ns - 1));
                 let mut periods = ComparisonPeriods::choose(baseline_ns, new_since_ns, end_ns, logs_ns.unwrap_or((now_ns, now_ns)), now_ns);
                 let hint = match logs_ns {
-                    Some((_, last_ns)) if last_ns < periods.start_ns => Some(format!("the newest entry is older than the time range: {}", time_text(last_ns))),
+                    Some((_, last_ns)) if last_ns < periods.start_ns => {
+                        Some(format!("the newest entry is older than the time range: {}", time_text(last_ns)))
+                    }
                     Some((first_ns, _)) if !periods.has_baseline() && !all_patterns => {
                         periods = periods.with_own_baseline();
                         Some(format!("the logs only begin at {}, so the first fifth of the time range is used as the baseline", time_text(first_ns)))
@@ -64,9 +66,11 @@ impl SearchEngine {
                 let hint = hint.or(silent_ns.map(|last_ns| format!("nothing was logged in these namespaces after {}", time_text(last_ns))));
                 Ok((Comparison { periods, changes: changes?, rollouts: rollouts? }, hint))
             };
-            let (QueryResponse { found: (mut found, hint), mut info }, _) = self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;
+            let (QueryResponse { found: (mut found, hint), mut info }, _) =
+                self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;
             info.hints.extend(hint);
-            info.hints.extend(found.rollouts.is_partial.then(|| "not all rollouts are shown: select fewer namespaces or a shorter time range".to_owned()));
+            info.hints
+                .extend(found.rollouts.is_partial.then(|| "not all rollouts are shown: select fewer namespaces or a shorter time range".to_owned()));
             for change in &mut found.changes.changes {
                 asked.authorize_rows(std::slice::from_mut(&mut change.example), false)?;
             }

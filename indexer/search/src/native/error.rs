@@ -10,7 +10,7 @@ use siltstone_core::{ErrorKind, ModelId, Principal, ScopeError};
 use siltstone_cost::Micros;
 use siltstone_query::ParseError;
 use siltstone_runtime::models::ModelError;
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::LimitError;
 
 /// The maximum number of namespaces in one query.
@@ -90,7 +90,7 @@ pub enum SearchError {
     #[error("invalid vector search: results are ordered by distance; omit `order` and `collapse_patterns`")]
     EntryVectorsAndOrder,
     /// Collapsing by pattern is requested without `near:`.
-    #[error("showing one row per pattern requires near:; ask for the patterns of other queries")]
+    #[error("showing one row per pattern requires near:; for other queries, list the patterns")]
     CollapseWithoutNear,
     /// `near:` is used in an operation whose result has no order.
     #[error("cannot {what} with near:, which ranks entries but does not filter them; remove it, or filter by pattern:ID")]
@@ -121,7 +121,7 @@ pub enum SearchError {
     Stopped(#[from] LimitError),
     /// The view can't be opened.
     #[error(transparent)]
-    View(Box<ViewError>),
+    View(Box<ReadError>),
     /// Query execution failed.
     #[error(transparent)]
     Engine(Box<QueryError>),
@@ -142,8 +142,8 @@ impl From<ParseError> for SearchError {
     }
 }
 
-impl From<ViewError> for SearchError {
-    fn from(error: ViewError) -> Self {
+impl From<ReadError> for SearchError {
+    fn from(error: ReadError) -> Self {
         Self::View(Box::new(error))
     }
 }
@@ -217,7 +217,7 @@ impl SearchError {
             Self::UnknownModel { .. } => ("unknown_model", &["model"]),
             Self::Stopped(error) => (error.code(), &[]),
             Self::NoModel => ("no_model", &[]),
-            Self::View(error) if matches!(**error, ViewError::Behind { .. }) => ("behind", &["min_commit"]),
+            Self::View(error) if matches!(**error, ReadError::Behind { .. }) => ("behind", &["min_commit"]),
             Self::Engine(error) if matches!(**error, QueryError::EntryVectors { .. }) => ("vector", &["vector"]),
             Self::Model(_) | Self::View(_) | Self::Engine(_) | Self::Thread { .. } | Self::OtherNamespace => (self.kind().as_str(), &[]),
         }

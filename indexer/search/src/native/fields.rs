@@ -1,7 +1,7 @@
 //! Field names and their most frequent values.
 
 use super::request::limit_of;
-use super::{QueryResponse, SearchError, SearchEngine, SearchRequest};
+use super::{QueryResponse, SearchEngine, SearchError, SearchRequest};
 use crate::query::{self, ValueCounts};
 use siltstone_core::CallerScope;
 use siltstone_query::similar_name;

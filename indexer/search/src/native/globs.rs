@@ -1,6 +1,6 @@
 //! Namespace globs such as `team-*`. A glob matches only namespaces that the caller may read and reveals nothing about others (NS-2).
 
-use super::{SearchError, SearchEngine, NAMESPACES_MAX};
+use super::{NAMESPACES_MAX, SearchEngine, SearchError};
 use siltstone_core::CallerScope;
 use std::collections::BTreeSet;
 

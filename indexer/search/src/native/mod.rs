@@ -5,33 +5,33 @@
 //!
 //! Not handled here: transport (gRPC and HTTP, in `serve`), authentication, and the command-line names of request fields.
 
-mod validated;
+mod authorized_view;
 mod changes;
 mod error;
 mod fields;
-mod result;
 mod globs;
-mod semantic;
-mod authorized_view;
 mod pages;
-mod resolve;
 mod request;
+mod resolve;
+mod result;
 mod rows;
+mod semantic;
 mod service;
 mod status;
 mod tail;
+mod validated;
 
-pub use changes::{ChangesParams, Comparison};
-pub use error::SearchError;
-pub use error::NAMESPACES_MAX;
-pub use fields::CountByParams;
-pub use result::{QueryResponse, ResponseInfo, Explanation, TailFrame};
-pub use globs::expand_globs;
 pub(crate) use authorized_view::AuthorizedView;
+pub use changes::{ChangesParams, Comparison};
+pub use error::NAMESPACES_MAX;
+pub use error::SearchError;
+pub use fields::CountByParams;
+pub use globs::expand_globs;
 pub use pages::{Page, PageParams, PageToken, PartSize};
-pub use request::{SearchRequest, HistogramParams, PatternsParams, RowsRequest, TailParams, commit_token_of, like_of, model_id_of};
+pub use request::{HistogramParams, PatternsParams, RowsRequest, SearchRequest, TailParams, commit_token_of, like_of, model_id_of};
+pub use result::{Explanation, QueryResponse, ResponseInfo, TailFrame};
 pub use rows::RowStream;
 pub use service::SearchEngine;
 pub use status::not_administered;
-pub use status::{NamespaceStatus, StoreStatus, StorageTotals};
+pub use status::{NamespaceStatus, StorageTotals, StoreStatus};
 pub use tail::TailStream;

@@ -1,7 +1,7 @@
 //! What can be asked, and how the parts of it are read that every transport has as text.
 
 use super::SearchError;
-use crate::query::{EntryVectorQuery, VectorSource, Order};
+use crate::query::{EntryVectorQuery, Order, VectorSource};
 use siltstone_core::{CommitToken, ModelId, RowAddress};
 use siltstone_cost::Micros;
 

@@ -7,7 +7,7 @@ use crate::query::{self, QueryError, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Manifest;
-use siltstone_query::{Expr, MissingFields, Query, Text, TimeRange, NameSyntax, similar_name};
+use siltstone_query::{Expr, MissingFields, NameSyntax, Query, Text, TimeRange, similar_name, unknown_namespace_hint};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -104,5 +104,5 @@ fn negated_number(expr: &Expr) -> Option<&str> {
 /// Namespaces that the caller may read and perhaps meant (NS-2: no others are told).
 pub(super) fn hints_of_unknown(scope: &CallerScope, manifest: &Manifest, unknown: &[String]) -> Vec<String> {
     let known = || manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name)).filter(|name| scope.may_read(name));
-    unknown.iter().filter_map(|name| Some(format!("there is no namespace {name:?}: did you mean {}?", similar_name(name, known())?))).collect()
+    unknown.iter().filter_map(|name| Some(format!("{}: did you mean {}?", unknown_namespace_hint(name), similar_name(name, known())?))).collect()
 }

@@ -1,12 +1,12 @@
 //! Result rows. All hits are found first and then read on demand: together, a page at a time, or as a stream. All three return the same rows in
 //! the same order.
 
-use super::validated::ValidatedRequest;
 use super::pages::{Page, PageParams, PageToken, PartSize};
 use super::request::{LIMIT_MAX, limit_of};
 use super::service::on_query_thread;
-use super::{QueryResponse, SearchError, ResponseInfo, SearchEngine, RowsRequest};
-use crate::query::{self, EntryVectorRows, FoundRow, ResumePoint, Hit, SemanticRows, Order, QueryError};
+use super::validated::ValidatedRequest;
+use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
+use crate::query::{self, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows};
 use crate::view::View;
 use siltstone_core::CallerScope;
 use siltstone_segment::RowPosition;

@@ -1,10 +1,10 @@
 //! Semantic search: embeds the query text with the serving model and opens that model's pattern vectors alongside the view.
 
-use super::validated::ValidatedRequest;
 use super::resolve::ResolvedQuery;
 use super::service::on_query_thread;
-use super::{QueryResponse, SearchError, SearchEngine};
-use crate::query::{SemanticQuery, QueryError, RowFilter};
+use super::validated::ValidatedRequest;
+use super::{QueryResponse, SearchEngine, SearchError};
+use crate::query::{QueryError, RowFilter, SemanticQuery};
 use crate::view::{NamespaceView, View};
 use siltstone_core::ModelId;
 use siltstone_embedder::query_text;
@@ -121,6 +121,13 @@ impl SearchEngine {
         let embedded = usage::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
         let sets = self.views.pattern_vectors_by_namespace(view, &model).await?;
         let vector = embedded.await.map_err(|_| SearchError::Thread { what: "embed the query" })?.map_err(SearchError::Model)?;
-        Ok(Some(SemanticQuery { model, outcome: TextOutcome::of(&meaning.text), vector: QueryVector::new(&vector), sets, words: Expr::All, is_collapsed }))
+        Ok(Some(SemanticQuery {
+            model,
+            outcome: TextOutcome::of(&meaning.text),
+            vector: QueryVector::new(&vector),
+            sets,
+            words: Expr::All,
+            is_collapsed,
+        }))
     }
 }

@@ -1,10 +1,10 @@
 //! The search service, with one method per request type. Row searches are in `rows`.
 
-use super::validated::ValidatedRequest;
 use super::pages::RetainedViews;
-use super::resolve::ResolvedQuery;
 use super::request::{LIMIT_DEFAULT, limit_of};
-use super::{QueryResponse, SearchError, SearchRequest, Explanation, HistogramParams, PatternsParams};
+use super::resolve::ResolvedQuery;
+use super::validated::ValidatedRequest;
+use super::{Explanation, HistogramParams, PatternsParams, QueryResponse, SearchError, SearchRequest};
 use crate::gpu::GpuPool;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
 use crate::view::{NamespaceView, View, Views};

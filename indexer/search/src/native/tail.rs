@@ -1,14 +1,14 @@
 //! Live tail. A slow client loses rows and is sent the number dropped, so a tail never blocks the server.
 
-use super::validated::ValidatedRequest;
 use super::request::LIMIT_MAX;
 use super::service::on_query_thread;
-use super::{SearchError, SearchEngine, TailParams, TailFrame};
+use super::validated::ValidatedRequest;
+use super::{SearchEngine, SearchError, TailFrame, TailParams};
 use crate::query::{self, FoundRow, Order, RowFilter};
-use crate::view::{TailCursor, NamespaceView, View};
+use crate::view::{NamespaceView, TailCursor, View};
 use rustc_hash::FxHashMap;
 use siltstone_core::CallerScope;
-use siltstone_segment::{ScanSource, RowSource};
+use siltstone_segment::{RowSource, ScanSource};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;

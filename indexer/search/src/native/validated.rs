@@ -1,9 +1,9 @@
 //! A request that was checked and understood: whether its text is a query or a question, and what ranks.
 
 use super::error::NAMESPACES_MAX;
-use super::semantic::SemanticTarget;
 use super::resolve::{ParsedQuery, hints_of_unknown};
-use super::{SearchError, ResponseInfo, SearchRequest};
+use super::semantic::SemanticTarget;
+use super::{ResponseInfo, SearchError, SearchRequest};
 use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
 use siltstone_core::{CallerScope, CommitToken, ModelId};
@@ -128,7 +128,8 @@ pub(super) fn authorize_row(scope: &CallerScope, is_asked: bool, row: &mut Found
 
 /// A question lets everything through.
 fn query_of_question(text: &str) -> Query {
-    let hint = "interpreted as a question: ranked by semantic similarity and matching words; join the words with AND to require all of them".to_owned();
+    let hint =
+        "interpreted as a question: ranked by semantic similarity and matching words; join the words with AND to require all of them".to_owned();
     let span = Span { start: 0, end: text.len() };
     Query { expr: Expr::All, near: Some(text.to_owned()), text: text.to_owned(), names: Vec::new(), hints: vec![Hint { span, text: hint }] }
 }
@@ -144,7 +145,12 @@ mod tests {
     }
 
     fn asked(scope: &CallerScope, query: &str) -> Result<ValidatedRequest, SearchError> {
-        ValidatedRequest::new(scope, SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() }, true, 0)
+        ValidatedRequest::new(
+            scope,
+            SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() },
+            true,
+            0,
+        )
     }
 
     fn row(namespace: &str) -> FoundRow {

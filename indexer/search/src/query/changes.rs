@@ -3,7 +3,9 @@
 use super::groups::{count_groups, severity_of};
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
-use crate::changes::{BASELINE_PARTS, ChangeKind, PARTS, ComparisonPeriods, Series, GroupTemplate, ChangeAssessment, compare, group_variants, traffic_factor};
+use crate::changes::{
+    BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, GroupTemplate, PARTS, Series, compare, group_variants, traffic_factor,
+};
 use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -220,7 +222,13 @@ impl ChangeGroup {
     }
 
     /// Returns the first row of a new or increased group, and the last row otherwise.
-    fn example(&self, views: &[NamespaceView], expr: &Expr, verdict: &ChangeAssessment, periods: &ComparisonPeriods) -> Result<Option<Hit>, QueryError> {
+    fn example(
+        &self,
+        views: &[NamespaceView],
+        expr: &Expr,
+        verdict: &ChangeAssessment,
+        periods: &ComparisonPeriods,
+    ) -> Result<Option<Hit>, QueryError> {
         let has_rows = |part: &usize| self.series[*part] > 0;
         let (order, part) = match verdict.kind {
             ChangeKind::New | ChangeKind::More => (TimeOrder::Oldest, verdict.parts.clone().find(has_rows)),

@@ -7,7 +7,7 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{RowAddress, Severity};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{GroupColumn, GroupCounts, GroupValues, SelectedRows, ColumnSelection, SourcePatterns};
+use siltstone_segment::{ColumnSelection, GroupColumn, GroupCounts, GroupValues, SelectedRows, SourcePatterns};
 use std::collections::BTreeSet;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;

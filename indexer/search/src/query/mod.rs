@@ -21,18 +21,20 @@ mod step;
 pub use changes::{Changes, FoundChange, changes};
 pub use count::{Counts, count};
 pub use count_by::{ValueCount, ValueCounts, count_by};
-pub use entry_vectors::{EntryVectorQuery, EntryVectorRows, VectorSource, VectorSearchMode, count_entry_vectors, explain_entry_vectors, search_entry_vectors};
+pub use entry_vectors::{
+    EntryVectorQuery, EntryVectorRows, VectorSearchMode, VectorSource, count_entry_vectors, explain_entry_vectors, search_entry_vectors,
+};
 pub use explain::explain;
-pub use fields::{field_names, has_field, suggest_replacement, missing_part};
+pub use fields::{field_names, has_field, missing_part, suggest_replacement};
 pub(crate) use groups::{CountedGroups, count_groups};
 pub use groups::{attribute_names, extent, hit_at, pattern_bytes, select};
 pub use histogram::{Histogram, histogram};
-pub use near::{SemanticQuery, SemanticRows, Ranks, search_near};
+pub use near::{Ranks, SemanticQuery, SemanticRows, search_near};
 pub use nearest::nearest_patterns;
 pub use patterns::{FoundPattern, Patterns, patterns};
 pub use prefetch::prefetch;
 pub use rollouts::{FoundRollout, Rollouts, rollouts};
-pub use search::{FoundRow, ResumePoint, Hit, Order, find, load_entry_vectors, rows_of, search};
+pub use search::{FoundRow, Hit, Order, ResumePoint, find, load_entry_vectors, rows_of, search};
 pub use step::choose_step_ns;
 
 pub use siltstone_vector::Metric;
@@ -40,7 +42,7 @@ pub use siltstone_vector::Metric;
 use crate::view::NamespaceView;
 use siltstone_core::{ErrorKind, with_causes};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::LimitError;
 use siltstone_segment::SegmentError;
 
@@ -62,7 +64,9 @@ pub enum QueryError {
         reason: String,
     },
     /// Exact counts would use too much memory.
-    #[error("failed to count the {what}: there are more than {most}, or more than fit into the server's --memory; narrow the query or its time range")]
+    #[error(
+        "failed to count the {what}: there are more than {most}, or more than fit into the server's --memory; narrow the query or its time range"
+    )]
     TooManyGroups {
         /// The items being counted.
         what: String,
@@ -71,7 +75,7 @@ pub enum QueryError {
     },
     /// Reading rows failed.
     #[error(transparent)]
-    View(#[from] ViewError),
+    View(#[from] ReadError),
 }
 
 impl From<LimitError> for QueryError {

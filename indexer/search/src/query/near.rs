@@ -13,7 +13,7 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_embedder::pattern_text;
 use siltstone_format::vectors::QueryVector;
 use siltstone_query::Expr;
-use siltstone_runtime::read::{VectorSet, ViewError};
+use siltstone_runtime::read::{ReadError, VectorSet};
 use siltstone_runtime::usage;
 use siltstone_segment::{PatternLookup, ScoredRow, ScoringTerms, SegmentError, SourcePatterns, TextStatistics, TimeOrder, words_bound};
 use siltstone_vector::fusion::{Fusion, TextOutcome};
@@ -100,11 +100,11 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQ
 
 /// Returns the similarity of each pattern in the sets to the query. A set from another model is an error, because its vectors are not comparable
 /// (VE-1).
-pub(super) fn similarities(near: &SemanticQuery, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ViewError> {
+pub(super) fn similarities(near: &SemanticQuery, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ReadError> {
     let mut similarities = FxHashMap::default();
     for VectorSet { id, key, vectors } in sets {
         if *vectors.model() != near.model {
-            return Err(ViewError::OtherModel { set: *id, key: key.to_string(), model: near.model.clone(), found: vectors.model().clone() });
+            return Err(ReadError::OtherModel { set: *id, key: key.to_string(), model: near.model.clone(), found: vectors.model().clone() });
         }
         similarities.extend(vectors.hashes().iter().enumerate().map(|(row, hash)| (*hash, vectors.similarity(row, &near.vector))));
     }

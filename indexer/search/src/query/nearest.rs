@@ -1,7 +1,7 @@
 //! Finds the patterns most similar to a query, independently of any row filter.
 
 use super::near::similarities;
-use super::{SemanticQuery, QueryError, in_namespace};
+use super::{QueryError, SemanticQuery, in_namespace};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;

@@ -98,8 +98,9 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Seman
     let patterns_total = found.len() as u64;
     let rows_total = found.iter().map(|pattern| pattern.rows).sum();
     let patterns_waiting = if near.is_some() { found.iter().filter(|pattern| !by_meaning.contains_key(&pattern.hash)).count() as u64 } else { 0 };
-    let best_first =
-        |left: &MergedPattern, right: &MergedPattern| right.score.total_cmp(&left.score).then(right.rows.cmp(&left.rows)).then(left.hash.cmp(&right.hash));
+    let best_first = |left: &MergedPattern, right: &MergedPattern| {
+        right.score.total_cmp(&left.score).then(right.rows.cmp(&left.rows)).then(left.hash.cmp(&right.hash))
+    };
     if limit < found.len() {
         found.select_nth_unstable_by(limit, best_first);
         found.truncate(limit);

@@ -39,7 +39,8 @@ pub struct Rollouts {
 pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
-        let columns = [GroupColumn::Pod, GroupColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| GroupColumn::Attribute(name.to_owned())));
+        let columns =
+            [GroupColumn::Pod, GroupColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| GroupColumn::Attribute(name.to_owned())));
         let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
         found.is_partial |= counted.is_none();
         let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();

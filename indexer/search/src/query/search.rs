@@ -5,7 +5,7 @@ use crate::view::NamespaceView;
 use siltstone_core::{Entry, EntryFlags, RowAddress};
 use siltstone_query::Expr;
 use siltstone_runtime::usage;
-use siltstone_segment::{RowPosition, ScoredRow, ScoringTerms, RowSource, TextStatistics, TimeOrder};
+use siltstone_segment::{RowPosition, RowSource, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 
 /// Which rows come first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

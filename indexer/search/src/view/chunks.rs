@@ -6,8 +6,8 @@ use rustc_hash::FxHashMap;
 use siltstone_core::{ChunkId, ErrorKind};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
 use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
-use siltstone_runtime::read::ViewError;
-use siltstone_runtime::read::{ChunkVectors, PackedChunk, PackCache};
+use siltstone_runtime::read::ReadError;
+use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk};
 use siltstone_runtime::read::{OpenedIndex, VectorIndexCache};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, ScanSlice};
@@ -33,28 +33,28 @@ impl SealedChunks {
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
     }
 
-    fn place_of(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
+    fn place_of(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
         let places = self.places.get_or_init(|| {
             self.namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone()))).collect()
         });
-        let pack = places.get(&chunk).ok_or(ViewError::NoChunk { chunk })?;
+        let pack = places.get(&chunk).ok_or(ReadError::NoChunk { chunk })?;
         Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
     }
 
     /// Locates a chunk that the current query scans, and counts its rows against the query's limit.
-    fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ViewError> {
+    fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
         let at = self.place_of(chunk)?;
         WorkContext::current().read_rows(at.pack.chunks.iter().find(|packed| packed.chunk == chunk).map_or(0, |packed| packed.rows.into()))?;
         Ok(at)
     }
 
     /// All rows of a chunk.
-    pub(super) fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, ViewError> {
+    pub(super) fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, ReadError> {
         let at = self.place_of(chunk)?;
         self.runtime.block_on(self.packs.chunk_rows(&self.manifest, at))
     }
 
-    fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, ViewError> {
+    fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, ReadError> {
         usage::check()?;
         let at = self.place_of(chunk)?;
         self.runtime.block_on(self.packs.chunk_timestamps(&self.manifest, at))
@@ -66,7 +66,7 @@ impl SealedChunks {
     }
 
     /// The vectors of a chunk, and the offsets of its rows.
-    pub(super) fn vectors(&self, chunk: ChunkId) -> Result<(ChunkVectors, Arc<[u16]>), ViewError> {
+    pub(super) fn vectors(&self, chunk: ChunkId) -> Result<(ChunkVectors, Arc<[u16]>), ReadError> {
         usage::check()?;
         let at = self.place_of(chunk)?;
         self.runtime.block_on(async {
@@ -76,28 +76,28 @@ impl SealedChunks {
     }
 
     /// Opens a vector index.
-    pub(super) fn vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+    pub(super) fn vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
         self.runtime.block_on(self.indexes.open(&self.manifest, record))
     }
 
     /// Returns the degradation message if the error means that the index is damaged, and the error otherwise.
-    pub(super) fn give_up_index(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
+    pub(super) fn give_up_index(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
         self.indexes.give_up(record, error)
     }
 
     /// Fetches a range of an opened index.
-    pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
+    pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ReadError> {
         usage::check()?;
         self.runtime.block_on(self.indexes.fetch(opened, range))
     }
 
     /// Returns a chunk's rows as scannable slices, one per contiguous run of offsets.
-    pub(super) fn scan_slices(&self, chunk: ChunkId) -> Result<Vec<ScanSlice>, ViewError> {
+    pub(super) fn scan_slices(&self, chunk: ChunkId) -> Result<Vec<ScanSlice>, ReadError> {
         self.scan_slices_from(chunk, 0)
     }
 
     /// Like `scan_slices`, for the rows from `first_offset` on.
-    pub(super) fn scan_slices_from(&self, chunk: ChunkId, first_offset: u16) -> Result<Vec<ScanSlice>, ViewError> {
+    pub(super) fn scan_slices_from(&self, chunk: ChunkId, first_offset: u16) -> Result<Vec<ScanSlice>, ReadError> {
         let ChunkRows { rows, offsets } = self.rows(chunk)?;
         let mut slices = Vec::new();
         let mut start = offsets.partition_point(|offset| *offset < first_offset);
@@ -105,7 +105,7 @@ impl SealedChunks {
             let end = (start + 1..offsets.len()).find(|at| offsets[*at] != offsets[at - 1] + 1).unwrap_or(offsets.len());
             let rows = match end - start == rows.len() {
                 true => rows.clone(),
-                false => Arc::new(part_of(&rows, start..end).map_err(|source| ViewError::Cut { chunk, source })?),
+                false => Arc::new(part_of(&rows, start..end).map_err(|source| ReadError::Cut { chunk, source })?),
             };
             slices.push(ScanSlice { chunk, first_offset: offsets[start], rows });
             start = end;
@@ -162,7 +162,7 @@ fn part_of(rows: &Rows, range: Range<usize>) -> Result<Rows, RowsError> {
     Ok(builder.finish())
 }
 
-fn fetch_error(error: ViewError) -> FetchError {
+fn fetch_error(error: ReadError) -> FetchError {
     let kind: ErrorKind = error.kind();
     FetchError { kind, source: Box::new(error) }
 }

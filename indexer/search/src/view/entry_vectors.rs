@@ -7,7 +7,7 @@ use siltstone_core::{ChunkId, EntryVector, RowAddress};
 use siltstone_format::VectorColumn;
 use siltstone_format::manifest::VectorIndexRecord;
 use siltstone_runtime::read::OpenedIndex;
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use siltstone_vector::ByteRange;
 use std::sync::Arc;
 
@@ -30,13 +30,13 @@ impl NamespaceView {
     }
 
     /// Returns the vectors of the entry at an address, including their values. Blocks if they are not in memory.
-    pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ViewError> {
+    pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ReadError> {
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);
         }
         let (vectors, offsets) = self.chunks().vectors(address.chunk())?;
         let row = u16::try_from(address.offset()).ok().and_then(|offset| offsets.binary_search(&offset).ok());
-        let row = row.ok_or(ViewError::NoRow { address })? as u32;
+        let row = row.ok_or(ReadError::NoRow { address })? as u32;
         let of_row = |column: &VectorColumn| Some(EntryVector { field: column.field.clone(), values: column.of_row(row)?.to_vec() });
         Ok(vectors.iter().filter_map(of_row).collect())
     }
@@ -47,7 +47,7 @@ impl NamespaceView {
     }
 
     /// Opens the indexes of a field, and returns a message for each damaged one. Blocks if they are not in memory.
-    pub(crate) fn open_vector_indexes(&self, field: &str) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), ViewError> {
+    pub(crate) fn open_vector_indexes(&self, field: &str) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), ReadError> {
         let (mut opened, mut degraded) = (Vec::new(), Vec::new());
         for record in self.vector_index_records(field) {
             match self.open_vector_index(record) {
@@ -58,22 +58,22 @@ impl NamespaceView {
         Ok((opened, degraded))
     }
 
-    fn open_vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ViewError> {
+    fn open_vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
         let opened = self.chunks().vector_index(record)?;
         if opened.index.space().namespace() == self.id() {
             return Ok(opened);
         }
         // NS-1: the stored index belongs to another namespace.
-        Err(ViewError::OtherIndex { index: record.id, key: opened.key.to_string() })
+        Err(ReadError::OtherIndex { index: record.id, key: opened.key.to_string() })
     }
 
     /// Skips a damaged index and returns the degradation message. Other errors are passed through.
-    pub(crate) fn give_up_index(&self, record: &VectorIndexRecord, error: ViewError) -> Result<String, ViewError> {
+    pub(crate) fn give_up_index(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
         self.chunks().give_up_index(record, error)
     }
 
     /// Fetches a range of an opened index. Blocks.
-    pub(crate) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ViewError> {
+    pub(crate) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ReadError> {
         self.chunks().fetch_of_index(opened, range)
     }
 
@@ -92,7 +92,7 @@ impl NamespaceView {
         rows: Option<&[RowAddress]>,
         covered: &dyn Fn(ChunkId) -> bool,
         mut visit: F,
-    ) -> Result<(), ViewError>
+    ) -> Result<(), ReadError>
     where
         F: FnMut(RowAddress, &[f32]),
     {
@@ -114,7 +114,7 @@ impl NamespaceView {
     }
 
     /// Visits the vectors of one chunk in `rows`, which must be sorted, or in all rows.
-    fn scan_chunk<F>(&self, chunk: ChunkId, field: &str, dimension: usize, rows: Option<&[RowAddress]>, visit: &mut F) -> Result<(), ViewError>
+    fn scan_chunk<F>(&self, chunk: ChunkId, field: &str, dimension: usize, rows: Option<&[RowAddress]>, visit: &mut F) -> Result<(), ReadError>
     where
         F: FnMut(RowAddress, &[f32]),
     {
@@ -122,7 +122,7 @@ impl NamespaceView {
         let mut column_of = |columns: &[VectorColumn], address_of: &dyn Fn(u32) -> Option<RowAddress>| {
             let Some(column) = columns.iter().find(|column| column.field == field) else { return Ok(()) };
             if column.dimension as usize != dimension || !column.is_loaded() {
-                return Err(ViewError::VectorDimension { chunk, field: field.to_owned() });
+                return Err(ReadError::VectorDimension { chunk, field: field.to_owned() });
             }
             for (index, row) in column.rows.iter().enumerate() {
                 if let Some(address) = address_of(*row).filter(is_wanted) {

@@ -3,7 +3,7 @@
 use super::NamespaceView;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{ChunkId, NamespaceId};
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use siltstone_segment::ScanSlice;
 
 /// A tail's position in a namespace. Each row is returned once, whether it is found in a batch or has been sealed into a pack since.
@@ -33,8 +33,8 @@ impl TailCursor {
     /// Returns the unseen rows of a newer view and advances past them. Blocks if their columns are not in memory.
     ///
     /// # Errors
-    /// [`ViewError`]. The cursor may have advanced.
-    pub fn advance(&mut self, view: &NamespaceView) -> Result<Vec<ScanSlice>, ViewError> {
+    /// [`ReadError`]. The cursor may have advanced.
+    pub fn advance(&mut self, view: &NamespaceView) -> Result<Vec<ScanSlice>, ReadError> {
         let manifest = view.manifest();
         if self.namespace != Some(manifest.id) {
             // The namespace was created or recreated, so all of it is new.

@@ -23,7 +23,7 @@ use scatter::{Placement, SegmentSplit};
 use siltstone_core::{CommitToken, ModelId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_runtime::read::{Held, LiveRows, PackCache, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache, ViewError};
+use siltstone_runtime::read::{LiveRows, MemoryUsage, PackCache, ReadError, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache};
 use siltstone_runtime::storage::DiskCache;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeSet;
@@ -164,13 +164,13 @@ impl Views {
     }
 
     /// Opens the newest view of these namespaces that covers `min_commit`.
-    pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ViewError> {
+    pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ReadError> {
         let manifest = self.manifest(min_commit).await?;
         self.open_at(&manifest, names).await
     }
 
     /// Opens a view of these namespaces at the given manifest version.
-    pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ViewError> {
+    pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ReadError> {
         let (mut known, mut unknown) = (Vec::new(), Vec::new());
         for (at, name) in names.iter().enumerate() {
             if names[..at].contains(name) {
@@ -189,7 +189,7 @@ impl Views {
     }
 
     /// Reserves memory for everything that a view of these namespaces holds open.
-    async fn pin(&self, namespaces: &[SegmentSplit]) -> Result<Arc<PinnedMemory>, ViewError> {
+    async fn pin(&self, namespaces: &[SegmentSplit]) -> Result<Arc<PinnedMemory>, ReadError> {
         let mut wanted = Vec::new();
         for SegmentSplit { namespace, here, .. } in namespaces {
             wanted.push((PinId::Live(namespace.id), live_bytes(namespace)));
@@ -201,20 +201,20 @@ impl Views {
     /// Returns the newest manifest, waiting until it covers `min_commit`.
     ///
     /// # Errors
-    /// [`ViewError::Behind`] if the commit does not arrive in time.
-    pub async fn manifest(&self, min_commit: Option<CommitToken>) -> Result<Manifest, ViewError> {
+    /// [`ReadError::Behind`] if the commit does not arrive in time.
+    pub async fn manifest(&self, min_commit: Option<CommitToken>) -> Result<Manifest, ReadError> {
         let Some(token) = min_commit else {
             return Ok(self.inner.metadata.manifest());
         };
         let waited_ms = self.inner.config.min_commit_wait_ms;
         match tokio::time::timeout(Duration::from_millis(waited_ms), self.inner.metadata.wait_for_commit(token)).await {
             Ok(manifest) => Ok(manifest?),
-            Err(_) => Err(ViewError::Behind { token, newest: self.inner.metadata.manifest().token(), waited_ms }),
+            Err(_) => Err(ReadError::Behind { token, newest: self.inner.metadata.manifest().token(), waited_ms }),
         }
     }
 
     /// Returns the memory usage by purpose.
-    pub fn held(&self) -> [(&'static str, Held); 6] {
+    pub fn held(&self) -> [(&'static str, MemoryUsage); 6] {
         let Inner { segments, packs, vector_sets, indexes, live, pins, .. } = self.inner.as_ref();
         [
             ("live_rows", live.held()),
@@ -234,19 +234,19 @@ impl Views {
     }
 
     /// Opens a model's pattern vectors for one namespace of a view.
-    pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ViewError> {
+    pub async fn pattern_vectors(&self, view: &View, namespace: &NamespaceView, model: &ModelId) -> Result<Vec<VectorSet>, ReadError> {
         let records = namespace.manifest().vectors.values().filter(|record| record.model == *model);
         let opening: Vec<_> = records.map(|record| self.inner.vector_sets.open_named(&view.manifest, record)).collect();
         try_join_all(opening).await
     }
 
     /// Opens a model's pattern vectors for all namespaces of a view, in order.
-    pub(crate) async fn pattern_vectors_by_namespace(&self, view: &View, model: &ModelId) -> Result<Vec<Vec<VectorSet>>, ViewError> {
+    pub(crate) async fn pattern_vectors_by_namespace(&self, view: &View, model: &ModelId) -> Result<Vec<Vec<VectorSet>>, ReadError> {
         self.side_by_side(view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect()).await
     }
 
     /// Runs one read per namespace, concurrently.
-    async fn side_by_side<T>(&self, reads: Vec<impl Future<Output = Result<T, ViewError>>>) -> Result<Vec<T>, ViewError> {
+    async fn side_by_side<T>(&self, reads: Vec<impl Future<Output = Result<T, ReadError>>>) -> Result<Vec<T>, ReadError> {
         stream::iter(reads).buffered(NAMESPACES_AT_ONCE).try_collect().await.inspect_err(|error| self.inner.packs.forget_damaged(error))
     }
 

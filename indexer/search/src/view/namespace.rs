@@ -3,14 +3,14 @@
 use super::chunks::SealedChunks;
 use super::pins::PinnedMemory;
 use super::reservation::Reservation;
-use super::scatter::{Gather, SegmentHolder, ScatteredSource, SegmentSplit};
+use super::scatter::{Gather, ScatteredSource, SegmentHolder, SegmentSplit};
 use super::{Inner, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SliceRef};
-use siltstone_runtime::read::ViewError;
-use siltstone_segment::{OutdatedSegment, ScanSlice, ScanSource, SegmentReader, SegmentSource, RowSource};
+use siltstone_runtime::read::ReadError;
+use siltstone_segment::{OutdatedSegment, RowSource, ScanSlice, ScanSource, SegmentReader, SegmentSource};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -99,25 +99,25 @@ impl NamespaceView {
     }
 
     /// Reads the entry at an address. A sealed entry has only the field names of its vectors. Blocks if its columns are not in memory.
-    pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ViewError> {
+    pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
         let (entry, flags) = self.read_entry(address)?;
         self.pinned.read(&entry)?;
         Ok((entry, flags))
     }
 
-    fn read_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ViewError> {
+    fn read_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
         let offset = address.offset();
         if let Some(slices) = self.live.get(&address.chunk()) {
             let slice = slices.iter().find(|slice| {
                 let first = usize::from(slice.first_offset);
                 (first..first + slice.rows.len()).contains(&offset)
             });
-            let slice = slice.ok_or(ViewError::NoRow { address })?;
+            let slice = slice.ok_or(ReadError::NoRow { address })?;
             let row = offset - usize::from(slice.first_offset);
             return Ok((slice.rows.entry(row, self.name()), slice.rows.flags(row)));
         }
         let chunk = self.chunks.rows(address.chunk())?;
-        let row = u16::try_from(offset).ok().and_then(|offset| chunk.offsets.binary_search(&offset).ok()).ok_or(ViewError::NoRow { address })?;
+        let row = u16::try_from(offset).ok().and_then(|offset| chunk.offsets.binary_search(&offset).ok()).ok_or(ReadError::NoRow { address })?;
         Ok((chunk.rows.entry(row, self.name()), chunk.rows.flags(row)))
     }
 }
@@ -138,7 +138,12 @@ impl Views {
         Arc::new(SealedChunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), manifest.clone(), namespace.clone()))
     }
 
-    pub(super) async fn open_namespace(&self, manifest: &Manifest, split: SegmentSplit, pinned: Arc<PinnedMemory>) -> Result<NamespaceView, ViewError> {
+    pub(super) async fn open_namespace(
+        &self,
+        manifest: &Manifest,
+        split: SegmentSplit,
+        pinned: Arc<PinnedMemory>,
+    ) -> Result<NamespaceView, ReadError> {
         let (inner, namespace) = (&self.inner, &split.namespace);
         let chunks = self.chunks_of(manifest, namespace);
         let here = || SegmentHolder { views: self.clone(), manifest: manifest.clone(), namespace: namespace.clone(), chunks: chunks.clone() };
@@ -165,20 +170,20 @@ impl Views {
     }
 
     /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.
-    async fn uncovered(&self, namespace: &Arc<NamespaceManifest>, chunks: &Arc<SealedChunks>) -> Result<Vec<ScanSlice>, ViewError> {
+    async fn uncovered(&self, namespace: &Arc<NamespaceManifest>, chunks: &Arc<SealedChunks>) -> Result<Vec<ScanSlice>, ReadError> {
         let covered: rustc_hash::FxHashSet<_> = namespace.segments.values().flat_map(|segment| segment.chunks.iter()).collect();
         let missing: Vec<_> =
             namespace.sealed_chunks().filter(|(_, chunk)| chunk.rows > 0 && !covered.contains(&chunk.chunk)).map(|(_, chunk)| chunk.chunk).collect();
         let chunks = chunks.clone();
         siltstone_runtime::usage::spawn_blocking(move || missing.into_iter().map(|chunk| chunks.scan_slices(chunk)).collect::<Result<Vec<_>, _>>())
             .await
-            .map_err(ViewError::from)?
+            .map_err(ReadError::from)?
             .map(|slices| slices.into_iter().flatten().collect())
     }
 }
 
 impl Inner {
-    async fn live_slices(&self, manifest: &Manifest, namespace: &NamespaceManifest) -> Result<BTreeMap<ChunkId, Vec<ScanSlice>>, ViewError> {
+    async fn live_slices(&self, manifest: &Manifest, namespace: &NamespaceManifest) -> Result<BTreeMap<ChunkId, Vec<ScanSlice>>, ReadError> {
         if let Some(placement) = self.placement.get() {
             placement.fetch_slices(namespace, &self.live).await;
         }
@@ -188,7 +193,7 @@ impl Inner {
         }
         let load = |(chunk, slice): (ChunkId, SliceRef)| async move {
             let rows = self.packs.slice_rows(manifest, namespace.id, &self.live, &slice).await?;
-            Ok::<_, ViewError>(ScanSlice { chunk, first_offset: slice.first_offset, rows })
+            Ok::<_, ReadError>(ScanSlice { chunk, first_offset: slice.first_offset, rows })
         };
         let loading: Vec<_> = wanted.into_iter().map(load).collect();
         let slices: Vec<_> = stream::iter(loading).buffered(SLICES_AT_ONCE).try_collect().await?;

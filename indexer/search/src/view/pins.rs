@@ -6,7 +6,7 @@
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::{Entry, NamespaceId, SegmentId};
-use siltstone_runtime::read::{Held, ViewError};
+use siltstone_runtime::read::{MemoryUsage, ReadError};
 use siltstone_runtime::usage::WorkContext;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -58,14 +58,14 @@ impl PinnedMemory {
     /// Accounts for an entry added to the result.
     ///
     /// # Errors
-    /// [`ViewError::LongAnswer`] if this result is too large, [`ViewError::ManyAnswers`] if all results together are, or [`ViewError::Limit`].
-    pub(super) fn read(&self, entry: &Entry) -> Result<(), ViewError> {
+    /// [`ReadError::LongAnswer`] if this result is too large, [`ReadError::ManyAnswers`] if all results together are, or [`ReadError::Limit`].
+    pub(super) fn read(&self, entry: &Entry) -> Result<(), ReadError> {
         self.grow(&self.read, (entry.body.len() + ENTRY_BYTES) as u64)?;
         Ok(WorkContext::current().read_rows(1)?)
     }
 
     /// Reserves memory for a count, within the limits of [`read`](Self::read). The bytes must be released even if this fails.
-    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ViewError> {
+    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
         self.grow(&self.reserved, bytes)
     }
 
@@ -74,7 +74,7 @@ impl PinnedMemory {
         self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<(), ViewError> {
+    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<(), ReadError> {
         sum.fetch_add(bytes, Ordering::Relaxed);
         let of_all = self.pins.answer_bytes.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
         let read = self.read.load(Ordering::Relaxed);
@@ -82,10 +82,10 @@ impl PinnedMemory {
         let bytes_max = self.pins.answer_bytes_max.saturating_mul(LONG_ANSWERS_MAX);
         // Entries are copied when they are sent. A count is not, so it may use the combined limit.
         if read > self.pins.answer_bytes_max || own > bytes_max {
-            return Err(ViewError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
+            return Err(ReadError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
         }
         if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
-            return Err(ViewError::ManyAnswers { bytes_max });
+            return Err(ReadError::ManyAnswers { bytes_max });
         }
         Ok(WorkContext::current().check_memory(self.bytes.saturating_add(own))?)
     }
@@ -107,18 +107,18 @@ impl QueryMemoryPool {
     }
 
     /// The current memory usage.
-    pub(super) fn held(&self) -> Held {
-        Held::of(self.state.lock().bytes, self.bytes_max)
+    pub(super) fn held(&self) -> MemoryUsage {
+        MemoryUsage::of(self.state.lock().bytes, self.bytes_max)
     }
 
     /// Pins all of the items or none. `wanted` must have no duplicates.
     ///
     /// # Errors
-    /// [`ViewError::TooLarge`] if they can never fit, or [`ViewError::Busy`] if the wait for memory times out.
-    pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<PinnedMemory, ViewError> {
+    /// [`ReadError::TooLarge`] if they can never fit, or [`ReadError::Busy`] if the wait for memory times out.
+    pub(super) async fn pin(self: &Arc<Self>, wanted: Vec<(PinId, u64)>, wait: Duration) -> Result<PinnedMemory, ReadError> {
         let bytes: u64 = wanted.iter().map(|(_, bytes)| bytes).sum();
         if bytes > self.bytes_max {
-            return Err(ViewError::TooLarge { bytes, bytes_max: self.bytes_max });
+            return Err(ReadError::TooLarge { bytes, bytes_max: self.bytes_max });
         }
         WorkContext::current().check_memory(bytes)?;
         let room = async {
@@ -132,7 +132,7 @@ impl QueryMemoryPool {
             }
         };
         let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-        tokio::time::timeout(wait, room).await.map_err(|_| ViewError::Busy { bytes, waited_ms })?;
+        tokio::time::timeout(wait, room).await.map_err(|_| ReadError::Busy { bytes, waited_ms })?;
         Ok(PinnedMemory {
             pins: self.clone(),
             ids: wanted.into_iter().map(|(id, _)| id).collect(),
@@ -209,9 +209,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn what_never_fits_is_refused_at_once_and_what_does_not_fit_now_after_a_while() {
         let pins = Arc::new(QueryMemoryPool::new(30, 1_000));
-        assert!(matches!(pins.pin(segments(&[1, 2, 3, 4]), WAIT).await, Err(ViewError::TooLarge { bytes: 40, bytes_max: 30 })));
+        assert!(matches!(pins.pin(segments(&[1, 2, 3, 4]), WAIT).await, Err(ReadError::TooLarge { bytes: 40, bytes_max: 30 })));
         let _held = pins.pin(segments(&[1, 2]), WAIT).await.expect("it fits");
-        assert!(matches!(pins.pin(segments(&[3, 4]), WAIT).await, Err(ViewError::Busy { .. })));
+        assert!(matches!(pins.pin(segments(&[3, 4]), WAIT).await, Err(ReadError::Busy { .. })));
         pins.pin(segments(&[1, 3]), WAIT).await.expect("what was refused holds nothing");
     }
 
@@ -224,7 +224,7 @@ mod tests {
         };
         let mut held = vec![answer(3 << 20).await, answer(3 << 20).await, answer(3 << 20).await];
         assert!(held.iter().all(Result::is_ok) && answer(1_000).await.is_ok());
-        assert!(matches!(answer(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        assert!(matches!(answer(3 << 20).await, Err(ReadError::ManyAnswers { .. })));
         held.pop();
         assert!(answer(3 << 20).await.is_ok());
     }
@@ -240,7 +240,7 @@ mod tests {
         assert!(matches!(count(10 << 20).await, Ok(None)), "too large by itself");
         let held = [count(3 << 20).await, count(3 << 20).await, count(3 << 20).await];
         assert!(held.iter().all(|held| matches!(held, Ok(Some(_)))));
-        assert!(matches!(count(3 << 20).await, Err(ViewError::ManyAnswers { .. })));
+        assert!(matches!(count(3 << 20).await, Err(ReadError::ManyAnswers { .. })));
         drop(held);
         assert_eq!(pins.answer_bytes.load(Ordering::Relaxed), 0);
     }
@@ -250,6 +250,6 @@ mod tests {
         let pinned = Arc::new(QueryMemoryPool::new(30, 1_000)).pin(Vec::new(), WAIT).await.expect("it needs nothing");
         let entry = Entry { body: vec![b'x'; 200], ..Entry::default() };
         assert!(pinned.read(&entry).is_ok() && pinned.read(&entry).is_ok());
-        assert!(matches!(pinned.read(&entry), Err(ViewError::LongAnswer { bytes_max: 1_000 })));
+        assert!(matches!(pinned.read(&entry), Err(ReadError::LongAnswer { bytes_max: 1_000 })));
     }
 }

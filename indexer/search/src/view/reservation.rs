@@ -2,7 +2,7 @@
 
 use super::pins::PinnedMemory;
 use parking_lot::Mutex;
-use siltstone_runtime::read::ViewError;
+use siltstone_runtime::read::ReadError;
 use siltstone_segment::MemoryBudget;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) struct Reservation {
     pinned: Arc<PinnedMemory>,
     bytes: AtomicU64,
-    refusal: Mutex<Option<ViewError>>,
+    refusal: Mutex<Option<ReadError>>,
 }
 
 impl Reservation {
@@ -20,8 +20,8 @@ impl Reservation {
     }
 
     /// Returns the error that stopped it from growing, unless the count alone is too large. The caller reports that case itself or falls back.
-    pub(crate) fn check(&self) -> Result<(), ViewError> {
-        self.refusal.lock().take().filter(|refusal| !matches!(refusal, ViewError::LongAnswer { .. })).map_or(Ok(()), Err)
+    pub(crate) fn check(&self) -> Result<(), ReadError> {
+        self.refusal.lock().take().filter(|refusal| !matches!(refusal, ReadError::LongAnswer { .. })).map_or(Ok(()), Err)
     }
 }
 

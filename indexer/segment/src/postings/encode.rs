@@ -1,6 +1,6 @@
 //! Writes postings.
 
-use super::{FLAT_ROWS, PostingForm, GROUPED_ROWS};
+use super::{FLAT_ROWS, GROUPED_ROWS, PostingForm};
 use crate::error::SegmentError;
 use crate::layout::Layout;
 use crate::wire::put_varint;

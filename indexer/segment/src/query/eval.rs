@@ -1,6 +1,6 @@
 //! Evaluates a plan.
 
-use super::match_set::{LOOKUP_ROWS_MAX, CellCoverage};
+use super::match_set::{CellCoverage, LOOKUP_ROWS_MAX};
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};

@@ -123,12 +123,23 @@ impl<'a> Evaluator<'a> {
         Ok(())
     }
 
-    pub(super) fn open_columns(&self, columns: &[GroupColumn], found: &MatchSet, grouper: &mut Grouper<'_>) -> Result<Vec<OpenedColumn<'a>>, SegmentError> {
+    pub(super) fn open_columns(
+        &self,
+        columns: &[GroupColumn],
+        found: &MatchSet,
+        grouper: &mut Grouper<'_>,
+    ) -> Result<Vec<OpenedColumn<'a>>, SegmentError> {
         columns.iter().enumerate().map(|(index, column)| self.open_column(index, column, found, grouper)).collect()
     }
 
     /// Passes the value numbers of some rows of a chunk, in all columns, to the grouper.
-    pub(super) fn number_chunk(&self, opened: &mut [OpenedColumn<'a>], chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    pub(super) fn number_chunk(
+        &self,
+        opened: &mut [OpenedColumn<'a>],
+        chunk: u32,
+        among: &Block,
+        grouper: &mut Grouper<'_>,
+    ) -> Result<(), SegmentError> {
         grouper.begin();
         opened.iter_mut().enumerate().try_for_each(|(index, column)| self.number_rows(index, column, chunk, among, grouper))
     }
@@ -251,7 +262,14 @@ impl<'a> Evaluator<'a> {
     }
 
     /// Passes the value numbers of some rows of a chunk, in one column, to the grouper.
-    fn number_rows(&self, index: usize, column: &mut OpenedColumn<'a>, chunk: u32, among: &Block, grouper: &mut Grouper<'_>) -> Result<(), SegmentError> {
+    fn number_rows(
+        &self,
+        index: usize,
+        column: &mut OpenedColumn<'a>,
+        chunk: u32,
+        among: &Block,
+        grouper: &mut Grouper<'_>,
+    ) -> Result<(), SegmentError> {
         let layout = &self.reader.layout;
         match column {
             OpenedColumn::Fixed => {}

@@ -167,7 +167,8 @@ impl Evaluator<'_> {
             if candidates.is_empty() {
                 return Ok(RowSet::new());
             }
-            let with_token = MatchSet { patterns: self.patterns_with(entry)?, rows: self.row_set(&entry.rows, RowRestriction::Rows(&candidates.rows))? };
+            let with_token =
+                MatchSet { patterns: self.patterns_with(entry)?, rows: self.row_set(&entry.rows, RowRestriction::Rows(&candidates.rows))? };
             candidates = candidates.and(&with_token, self.reader)?;
         }
         if !found.is_empty() {

@@ -6,9 +6,9 @@ use super::{Evaluator, PatternSet, field};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::key;
+use crate::needle_cache::NeedleMatches;
 use crate::scan::prose::text_within;
 use crate::source::SourcePlan;
-use crate::needle_cache::NeedleMatches;
 use siltstone_query::{Expr, Field, Text, TimeRange};
 use std::sync::Arc;
 

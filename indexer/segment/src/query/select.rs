@@ -6,7 +6,7 @@ use crate::field_column::{ChunkField, FieldColumn, FieldLocations};
 use crate::key;
 use crate::layout::BURNED;
 use crate::parsed_column::ColumnParser;
-use crate::source::{SelectedRowsCollector, GroupColumn};
+use crate::source::{GroupColumn, SelectedRowsCollector};
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, RowAddress};
 use siltstone_query::Expr;

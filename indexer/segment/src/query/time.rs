@@ -68,7 +68,9 @@ impl Evaluator<'_> {
         match within {
             RowRestriction::All => true,
             RowRestriction::Rows(rows) => rows.offsets(chunk).is_some(),
-            RowRestriction::Found(found) => self.is_wanted(chunk, RowRestriction::Rows(&found.rows)) || self.is_wanted(chunk, RowRestriction::Patterns(&found.patterns)),
+            RowRestriction::Found(found) => {
+                self.is_wanted(chunk, RowRestriction::Rows(&found.rows)) || self.is_wanted(chunk, RowRestriction::Patterns(&found.patterns))
+            }
             RowRestriction::Patterns(patterns) => self.reader.layout.cells.patterns(chunk).iter().any(|pattern| patterns.contains(*pattern)),
         }
     }

@@ -3,18 +3,17 @@
 //! Both give the same answers to the same expression (the meanings stand at [`siltstone_query::Expr`]). What is not here: which sources a query
 //! has, how their answers are put together over a view, and rows as people read them.
 
-mod results;
 mod buckets;
 mod groups;
 mod matches;
 mod memory;
 mod outdated;
 mod patterns;
+mod results;
 mod scan;
 mod segment;
 mod select;
 
-pub use results::{PatternCount, SourcePlan, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 pub use buckets::TimeBuckets;
 pub use groups::{GroupColumn, GroupCounts, GroupValues};
 pub(crate) use groups::{Grouper, Parts, text_of};
@@ -22,10 +21,11 @@ pub use matches::Matches;
 pub use memory::MemoryBudget;
 pub use outdated::OutdatedSegment;
 pub use patterns::{PatternLookup, PatternRows, SourcePatterns};
+pub use results::{PatternCount, RowPosition, ScoredRow, ScoringTerms, SourcePlan, TextStatistics, TimeOrder};
 pub use scan::{ScanSlice, ScanSource};
 pub use segment::SegmentSource;
 pub(crate) use select::SelectedRowsCollector;
-pub use select::{SelectedRow, SelectedRows, ColumnSelection};
+pub use select::{ColumnSelection, SelectedRow, SelectedRows};
 
 use crate::error::SegmentError;
 use siltstone_core::pattern::PatternHash;

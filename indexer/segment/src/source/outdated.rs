@@ -2,8 +2,8 @@
 //! chunk, so that answers are those of today's rules. What does not depend on words is answered by the segment.
 
 use super::{
-    GroupColumn, GroupCounts, Matches, PatternCount, SourcePlan, RowPosition, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRows,
-    ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    ColumnSelection, GroupColumn, GroupCounts, Matches, PatternCount, RowPosition, RowSource, ScanSlice, ScanSource, ScoredRow, ScoringTerms,
+    SegmentSource, SelectedRows, SourcePatterns, SourcePlan, TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;

@@ -1,8 +1,8 @@
 //! Evaluates queries on live rows by scanning them.
 
 use super::{
-    SelectedRowsCollector, GroupCounts, Grouper, Matches, PatternCount, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SelectedRows, ColumnSelection, RowSource, SourcePatterns,
-    TextStatistics, TimeBuckets, TimeOrder,
+    ColumnSelection, GroupCounts, Grouper, Matches, PatternCount, RowPosition, RowSource, ScoredRow, ScoringTerms, SelectedRows,
+    SelectedRowsCollector, SourcePatterns, SourcePlan, TextStatistics, TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::rank::{Bm25, TopKHeap};
@@ -70,7 +70,12 @@ impl ScanSource {
     }
 
     /// Adds the matching rows while there is room, mapping their addresses through `moved`.
-    pub(super) fn collect(&self, expr: &Expr, collector: &mut SelectedRowsCollector<'_>, moved: impl Fn(RowAddress) -> RowAddress) -> Result<(), SegmentError> {
+    pub(super) fn collect(
+        &self,
+        expr: &Expr,
+        collector: &mut SelectedRowsCollector<'_>,
+        moved: impl Fn(RowAddress) -> RowAddress,
+    ) -> Result<(), SegmentError> {
         self.for_each_match(expr, |slice, found| {
             if collector.reserve(found.count() as usize) {
                 collector.scan(&slice.rows, found, |row| moved(slice.position(row as u16).address));

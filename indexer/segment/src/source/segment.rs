@@ -1,8 +1,8 @@
 //! A query source backed by a segment and a chunk fetcher.
 
 use super::{
-    GroupCounts, Matches, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SelectedRows, ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets,
-    TimeOrder,
+    ColumnSelection, GroupCounts, Matches, RowPosition, RowSource, ScoredRow, ScoringTerms, SelectedRows, SourcePatterns, SourcePlan, TextStatistics,
+    TimeBuckets, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;

@@ -446,10 +446,11 @@ fn expr() -> impl Strategy<Value = Expr> {
 }
 
 pub(crate) fn case() -> impl Strategy<Value = Case> {
-    let before = prop::option::of(
-        (time(), 5_u64..12, 0_usize..30)
-            .prop_map(|(timestamp_ns, chunk, offset)| RowPosition { timestamp_ns, address: siltstone_core::RowAddress::new(ChunkId(chunk), offset) }),
-    );
+    let before =
+        prop::option::of((time(), 5_u64..12, 0_usize..30).prop_map(|(timestamp_ns, chunk, offset)| RowPosition {
+            timestamp_ns,
+            address: siltstone_core::RowAddress::new(ChunkId(chunk), offset),
+        }));
     let step = prop::sample::select(vec![1, SECOND as u64, 3 * SECOND as u64, u64::MAX]);
     (chunks(), expr(), 1_usize..12, before, step, 4_usize..20).prop_map(|(chunks, expr, limit, before, step_ns, buckets_max)| Case {
         chunks,

@@ -1,4 +1,4 @@
-//! The storage format of a vector index: `docs/formats/vectors.md`.
+//! The storage format of a vector index: `docs/internals/formats/vectors.md`.
 
 mod cursor;
 mod graph;

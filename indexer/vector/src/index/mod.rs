@@ -15,7 +15,7 @@ use crate::error::VectorError;
 use crate::format::{self, ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::{self, BuildOptions};
-use crate::request::{VectorSearchResult, VectorIndexRequest};
+use crate::request::{VectorIndexRequest, VectorSearchResult};
 use crate::search::{self, CodeTable, Search};
 use crate::space::VectorSpace;
 use crate::vectors::Vectors;

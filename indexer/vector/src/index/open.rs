@@ -4,7 +4,7 @@ use super::parts::VectorStorage;
 use super::{ExactIndex, HnswIndex, VectorIndex};
 use crate::codes::Codes;
 use crate::error::VectorError;
-use crate::format::{ByteRange, HEAD_GUESS, VectorIndexHeader, Layout, decode_base, decode_level, head_length};
+use crate::format::{ByteRange, HEAD_GUESS, Layout, VectorIndexHeader, decode_base, decode_level, head_length};
 use crate::graph::{Graph, Layer};
 use crate::search::{STEP_BYTES_MAX, ScratchPool, append_codes};
 use crate::view::check_fetched;

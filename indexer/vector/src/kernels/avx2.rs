@@ -1,6 +1,6 @@
 //! Kernels for AVX2 with FMA and F16C. The lanes of a sum span eight registers.
 
-use super::{Kernels, LANES, Lanes, KernelLevel, reduce};
+use super::{KernelLevel, Kernels, LANES, Lanes, reduce};
 use std::arch::x86_64::*;
 
 pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Avx2, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };

@@ -1,6 +1,6 @@
 //! Kernels for AVX-512. The lanes of a sum span four registers; with VNNI, a register holds 64 codes.
 
-use super::{Kernels, LANES, Lanes, KernelLevel, reduce};
+use super::{KernelLevel, Kernels, LANES, Lanes, reduce};
 use std::arch::x86_64::*;
 
 pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Avx512, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };

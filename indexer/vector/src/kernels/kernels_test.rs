@@ -1,6 +1,6 @@
 //! Tests every SIMD kernel against its scalar counterpart.
 
-use super::{CODE_LANES, Kernels, Lanes, KernelLevel, force_level, half_of};
+use super::{CODE_LANES, KernelLevel, Kernels, Lanes, force_level, half_of};
 use proptest::collection::vec;
 use proptest::prelude::*;
 

@@ -1,6 +1,6 @@
 //! Kernels in plain Rust. Every other level must match them bit for bit.
 
-use super::{Kernels, LANES, Lanes, KernelLevel, reduce, single_of};
+use super::{KernelLevel, Kernels, LANES, Lanes, reduce, single_of};
 
 pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Scalar, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
 

@@ -1,15 +1,15 @@
 //! Exact search: codes rule out most rows, and full vectors decide the rest. The result is the same as with full vectors alone.
 
-use super::bounds::{CandidateCollector, Candidate, DistanceThreshold};
+use super::bounds::{Candidate, CandidateCollector, DistanceThreshold};
 use super::rescore::Rescore;
 use super::{STEP_BYTES_MAX, Search, VectorSearchStep};
-use crate::codes::{CodedQuery, Codes, TERM_BYTES, QuantizationParams};
+use crate::codes::{CodedQuery, Codes, QuantizationParams, TERM_BYTES};
 use crate::error::VectorError;
 use crate::filter::ResolvedFilter;
 use crate::format::ByteRange;
 use crate::kernels;
 use crate::plan::VectorPlan;
-use crate::request::{VectorSearchResult, VectorIndexRequest, VectorSearchStats};
+use crate::request::{VectorIndexRequest, VectorSearchResult, VectorSearchStats};
 use crate::view::{VectorsView, check_fetched};
 use bytes::Bytes;
 
@@ -40,11 +40,28 @@ enum Phase {
 }
 
 impl<'a> ExactSearch<'a> {
-    pub(crate) fn new(view: VectorsView<'a>, query: CodedQuery, selection: ResolvedFilter, request: &VectorIndexRequest<'_>, plan: VectorPlan) -> Self {
+    pub(crate) fn new(
+        view: VectorsView<'a>,
+        query: CodedQuery,
+        selection: ResolvedFilter,
+        request: &VectorIndexRequest<'_>,
+        plan: VectorPlan,
+    ) -> Self {
         let within = request.within.map(|distance| DistanceThreshold::new(query.metric, distance));
         let counts_all = request.count && within.is_none();
         let count = request.count && within.is_some();
-        Self { view, query, selection, limit: request.limit, counts_all, count, within, plan, work: VectorSearchStats::default(), phase: Phase::Start }
+        Self {
+            view,
+            query,
+            selection,
+            limit: request.limit,
+            counts_all,
+            count,
+            within,
+            plan,
+            work: VectorSearchStats::default(),
+            phase: Phase::Start,
+        }
     }
 
     fn start(&mut self) -> Result<Phase, VectorError> {
@@ -186,7 +203,12 @@ impl Search for ExactSearch<'_> {
                     self.work.bytes_fetched += rescore.bytes_fetched;
                     let counted = self.count.then_some(certain + rescore.counted);
                     let count = counted.or(self.counts_all.then(|| self.selection.count()));
-                    return Ok(VectorSearchStep::Done(VectorSearchResult { hits: rescore.finish(&self.query), count, plan: self.plan.clone(), work: self.work }));
+                    return Ok(VectorSearchStep::Done(VectorSearchResult {
+                        hits: rescore.finish(&self.query),
+                        count,
+                        plan: self.plan.clone(),
+                        work: self.work,
+                    }));
                 }
                 Phase::Over => return Err(VectorError::Fetched { reason: "the search has already finished" }),
             }

@@ -8,8 +8,8 @@ use crate::error::VectorError;
 use crate::filter::ResolvedFilter;
 use crate::graph::{Graph, Scratch};
 use crate::kernels;
-use crate::plan::{VectorPlan, Strategy};
-use crate::request::{VectorSearchResult, VectorIndexRequest, VectorSearchStats};
+use crate::plan::{Strategy, VectorPlan};
+use crate::request::{VectorIndexRequest, VectorSearchResult, VectorSearchStats};
 use crate::top::Scored;
 use crate::view::{VectorsView, check_fetched};
 use bytes::Bytes;
@@ -86,7 +86,15 @@ impl<'a> HnswSearch<'a> {
             .filter(|candidate| within.is_none_or(|within| !within.excludes(candidate.low)))
             .collect();
         let rescore = Some(Rescore::new(candidates, within, request.limit));
-        Self { view, query, within, plan, work: VectorSearchStats { rows_visited: visited, ..VectorSearchStats::default() }, rescore, has_begun: false }
+        Self {
+            view,
+            query,
+            within,
+            plan,
+            work: VectorSearchStats { rows_visited: visited, ..VectorSearchStats::default() },
+            rescore,
+            has_begun: false,
+        }
     }
 }
 
@@ -110,7 +118,11 @@ impl Search for HnswSearch<'_> {
 }
 
 /// Plans a request and starts the chosen search.
-pub(crate) fn begin<'a>(view: VectorsView<'a>, graph: Option<GraphView<'a>>, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
+pub(crate) fn begin<'a>(
+    view: VectorsView<'a>,
+    graph: Option<GraphView<'a>>,
+    request: &VectorIndexRequest<'_>,
+) -> Result<Box<dyn Search + 'a>, VectorError> {
     use crate::plan::{PlanInput, effort, effort_before_check, plan};
     let query = crate::vectors::coded_query(view.space, request.vector)?;
     if request.within.is_some_and(f32::is_nan) {

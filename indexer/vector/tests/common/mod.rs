@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
-use siltstone_vector::{VectorSearchResult, ByteRange, Filter, Metric, VectorIndexRequest, VectorError, VectorIndex, VectorSpace, Vectors, run};
+use siltstone_vector::{ByteRange, Filter, Metric, VectorError, VectorIndex, VectorIndexRequest, VectorSearchResult, VectorSpace, Vectors, run};
 
 pub(crate) fn space(dimension: usize, metric: Metric) -> VectorSpace {
     VectorSpace::new(NamespaceId(7), "test-model+p1", dimension, metric).expect("a space")

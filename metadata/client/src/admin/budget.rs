@@ -38,8 +38,7 @@ impl GroupAdmin {
         let request = || pb::ListSettingsRequest { prefix: BUDGET_KEY.to_owned() };
         let answer = self.leader(|mut client| async move { client.list_settings(request()).await }).await?;
         let Some(setting) = answer.settings.iter().find(|setting| setting.key == BUDGET_KEY) else { return Ok(Default::default()) };
-        let budget =
-            Budget::decode(&setting.value).map_err(|error| AdminError::Form { call: "read the GPU budget", reason: error.to_string() })?;
+        let budget = Budget::decode(&setting.value).map_err(|error| AdminError::Form { call: "read the GPU budget", reason: error.to_string() })?;
         Ok((budget, CommitIndex(setting.changed_at)))
     }
 }

@@ -40,7 +40,11 @@ impl fmt::Display for MemberConnectFailure {
 }
 
 fn away(members: &[MemberConnectFailure]) -> String {
-    if members.is_empty() { "no member address is configured".to_owned() } else { members.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ") }
+    if members.is_empty() {
+        "no member address is configured".to_owned()
+    } else {
+        members.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    }
 }
 
 impl From<Status> for AdminError {

@@ -1,7 +1,7 @@
 //! Connects to members and finds the leader.
 
-use crate::admin::error::{AdminError, MemberConnectFailure};
 use crate::admin::call_failure::CallFailure;
+use crate::admin::error::{AdminError, MemberConnectFailure};
 use siltstone_core::{text_with_causes, with_causes};
 use siltstone_proto::metadata::LEADER_TRAILER;
 use siltstone_proto::metadata::v1::{self as pb, group_client::GroupClient};

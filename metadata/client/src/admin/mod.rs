@@ -4,10 +4,10 @@
 //! Not handled here: following the group's state (`siltstone-metadata-remote`), loading certificates, and presenting errors to users.
 
 mod budget;
+mod call_failure;
 mod error;
 mod group;
 mod requests;
-mod call_failure;
 
 pub use error::{AdminError, MemberConnectFailure};
 pub use group::{Client, GroupAdmin};

@@ -9,7 +9,7 @@ use crate::remote::lag::WantedIndex;
 use crate::remote::members::{ConnectionKind, MemberConnections};
 use crate::remote::metrics::{FollowCounters, FollowMetrics};
 use crate::remote::reason::reason_of;
-use crate::{ClientError, MetadataClient, LeaseRenewal};
+use crate::{ClientError, LeaseRenewal, MetadataClient};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_core::{CommitIndex, CommitToken, Epoch, Incarnation};
@@ -145,9 +145,7 @@ impl MetadataClient for RemoteMetadata {
         // The leader has applied the command. It must be applied locally too before returning.
         match timeout(self.call_timeout, self.wait_for(token.index)).await {
             Ok(Ok(manifest)) if manifest.incarnation == token.incarnation => Ok((token, reply)),
-            Ok(Ok(manifest)) => {
-                Err(unknown(format!("it was applied by incarnation {:x}, not {:x}", token.incarnation.0, manifest.incarnation.0)))
-            }
+            Ok(Ok(manifest)) => Err(unknown(format!("it was applied by incarnation {:x}, not {:x}", token.incarnation.0, manifest.incarnation.0))),
             Ok(Err(error)) => Err(unknown(format!("it was applied as {token}, but is not visible in this process: {error}"))),
             Err(_) => Err(unknown(format!("it was applied as {token}, but did not reach this process within {} ms", self.call_timeout.as_millis()))),
         }

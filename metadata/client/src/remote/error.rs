@@ -27,7 +27,9 @@ pub enum FollowError {
         now: Incarnation,
     },
     /// A newer binary wrote this command. Skipping it would make the local state diverge.
-    #[error("failed to follow the metadata group: log position {index} has a command that this binary does not support; upgrade this binary ({source})")]
+    #[error(
+        "failed to follow the metadata group: log position {index} has a command that this binary does not support; upgrade this binary ({source})"
+    )]
     UnknownCommand {
         /// The log index.
         index: CommitIndex,

@@ -2,7 +2,7 @@
 
 use super::*;
 use siltstone_format::command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
-use siltstone_format::manifest::{Retention, ManifestTotals, retention_key};
+use siltstone_format::manifest::{ManifestTotals, Retention, retention_key};
 
 const HOUR_MS: i64 = 3_600_000;
 

@@ -14,12 +14,12 @@ mod vectors;
 use super::*;
 use siltstone_core::{BatchId, ChunkId, Epoch, ModelId, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, SliceCommit,
-    SliceOutcome, NamespaceVectorChange,
+    ChunkEnd, ClientKey, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal,
+    NamespaceVectorChange, SliceCommit, SliceOutcome,
 };
 use siltstone_format::manifest::{
-    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, GcStatus, ModelRecord, ModelState, ObjectRecord, PackChunks, PackRecord, SegmentRecord,
-    VectorIndexRecord, VectorSetRecord,
+    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, GcStatus, ModelRecord, ModelState, ObjectRecord, PackChunks, PackRecord,
+    SegmentRecord, VectorIndexRecord, VectorSetRecord,
 };
 
 const FOOTER: CheckedRange = CheckedRange { offset: 900, len: 100, crc32c: 7 };

@@ -120,8 +120,10 @@ fn a_merge_replaces_segments_and_packs_and_retires_their_objects() {
     assert!(matches!(group.apply(merge(&uncovering)), Reply::Rejected(Rejection::Invalid { .. })), "a chunk loses its cover");
     let twice = NamespaceMerge { segments_in: part.segments_in[..1].to_vec(), ..part.clone() };
     assert_eq!(group.apply(merge(&twice)), Reply::Rejected(Rejection::CoverConflict { chunk: two }));
-    let losing =
-        NamespaceMerge { packs_out: vec![PackRecord { chunks: PackChunks::new(&chunks[..1]).unwrap(), ..part.packs_out[0].clone() }], ..part.clone() };
+    let losing = NamespaceMerge {
+        packs_out: vec![PackRecord { chunks: PackChunks::new(&chunks[..1]).unwrap(), ..part.packs_out[0].clone() }],
+        ..part.clone()
+    };
     assert!(matches!(group.apply(merge(&losing)), Reply::Rejected(Rejection::Invalid { .. })), "a chunk loses its rows");
 
     let before = group.machine.manifest().totals;

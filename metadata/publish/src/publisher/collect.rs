@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Counts of deleted objects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Collected {
+pub(super) struct CollectionStats {
     pub(super) roots: u64,
     pub(super) shards: u64,
 }
@@ -49,7 +49,7 @@ impl Collector {
         store: &dyn ObjectStore,
         client: &dyn MetadataClient,
         newest: &RootKey,
-    ) -> Result<Collected, PublishError> {
+    ) -> Result<CollectionStats, PublishError> {
         let incarnation = newest.incarnation;
         let shards = shards_of(store, incarnation).await?;
         let roots = roots_of(store, incarnation).await?;
@@ -61,7 +61,7 @@ impl Collector {
         // An undecodable backup record could reference any root.
         let is_unknown = manifest.backups().any(|(_, _, record)| record.is_err());
         if roots.last() != Some(newest) || is_unknown || asked(&manifest).next().is_some() {
-            return Ok(Collected::default());
+            return Ok(CollectionStats::default());
         }
         self.is_expected = false;
 
@@ -75,7 +75,7 @@ impl Collector {
         let is_over = |shard: &&ObjectPath| is_made_before(shard, before) && !named.contains(*shard);
         let dead_shards: Vec<ObjectKey> = shards.iter().filter(is_over).map(ObjectPath::key).collect();
         let dead_roots: Vec<ObjectKey> = roots.iter().filter(|root| !kept.contains(root)).map(|root| root.path().key()).collect();
-        let collected = Collected { roots: dead_roots.len() as u64, shards: dead_shards.len() as u64 };
+        let collected = CollectionStats { roots: dead_roots.len() as u64, shards: dead_shards.len() as u64 };
         for dead in [dead_roots, dead_shards] {
             let deletes = dead.iter().map(|key| store.delete(key)).collect::<Vec<_>>();
             futures::stream::iter(deletes).buffer_unordered(config.requests_max).try_collect::<()>().await?;

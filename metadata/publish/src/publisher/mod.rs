@@ -38,7 +38,7 @@ pub use error::PublishError;
 pub use monitor::{PublishMonitor, PublishState};
 
 use crate::owner::{OwnerError, check_owner};
-use siltstone_core::{Clock, Incarnation, FailureLogLimiter};
+use siltstone_core::{Clock, FailureLogLimiter, Incarnation};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::ObjectStore;
 use std::sync::Arc;

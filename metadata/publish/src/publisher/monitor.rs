@@ -1,6 +1,6 @@
 //! Publisher statistics, for status output and metrics.
 
-use super::collect::Collected;
+use super::collect::CollectionStats;
 use super::error::PublishError;
 use super::term::Published;
 use crate::load::RootKey;
@@ -52,7 +52,7 @@ impl PublishMonitor {
         state.spent += took;
     }
 
-    pub(super) fn note_collected(&self, collected: Collected) {
+    pub(super) fn note_collected(&self, collected: CollectionStats) {
         let mut state = self.0.lock();
         state.roots_deleted += collected.roots;
         state.shards_deleted += collected.shards;

@@ -4,7 +4,7 @@
 //! An owner has only one possible successor (see `owner`), so one request for one key suffices, at a tenth of the cost of a list. A store outage
 //! is ignored: it must not block the group, so a leader that cannot reach the store keeps running.
 
-use super::{PublisherLeadership, PublishConfig, PublishMonitor};
+use super::{PublishConfig, PublishMonitor, PublisherLeadership};
 use crate::owner::{OwnerError, check_for_successor};
 use siltstone_core::Incarnation;
 use siltstone_metadata_client::MetadataClient;

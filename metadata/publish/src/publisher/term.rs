@@ -1,6 +1,6 @@
 //! One epoch of the publisher, which publishes a sequence of roots.
 
-use super::collect::{Collected, Collector};
+use super::collect::{CollectionStats, Collector};
 use super::{PUBLISHER_JOB, PublishConfig, PublishError, ago};
 use crate::load::{RootKey, newest_of, read_root, shard_path};
 use crate::owner::claim_first;
@@ -160,8 +160,8 @@ impl PublisherEpoch {
         self.collector.is_expected()
     }
 
-    pub(super) async fn collect(&mut self) -> Result<Collected, PublishError> {
-        let Some(BaseRoot { key, .. }) = &self.base else { return Ok(Collected::default()) };
+    pub(super) async fn collect(&mut self) -> Result<CollectionStats, PublishError> {
+        let Some(BaseRoot { key, .. }) = &self.base else { return Ok(CollectionStats::default()) };
         self.collector.collect(&self.config, self.store.as_ref(), self.client.as_ref(), key).await
     }
 }

@@ -4,9 +4,11 @@ use bytes::Bytes;
 use futures::future::join_all;
 use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_disk::RealDisk;
-use siltstone_metadata_publish::{StoreClaim, OwnerError, check_owner, claim_first, claim_next, fresh_incarnation};
+use siltstone_metadata_publish::{OwnerError, StoreClaim, check_owner, claim_first, claim_next, fresh_incarnation};
 use siltstone_store::paths::ObjectPath;
-use siltstone_store::{DirectoryStore, FaultEffect, StoreFault, FaultRule, FaultyStore, ListPage, MemoryStore, ObjectKey, ObjectStore, StoreOperation, StoreError};
+use siltstone_store::{
+    DirectoryStore, FaultEffect, FaultRule, FaultyStore, ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError, StoreFault, StoreOperation,
+};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;

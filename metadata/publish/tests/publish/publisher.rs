@@ -5,10 +5,11 @@ use siltstone_core::{ErrorKind, Incarnation};
 use siltstone_format::snapshot::{PublishedRoot, ShardOrigin, ShardRef};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_publish::{
-    OwnerError, PUBLISHER_JOB, PublishConfig, PublishError, Publisher, request_backup, claim_first, claim_next, list_backups, load_backup, remove_backup,
+    OwnerError, PUBLISHER_JOB, PublishConfig, PublishError, Publisher, claim_first, claim_next, list_backups, load_backup, remove_backup,
+    request_backup,
 };
 use siltstone_store::paths::{ObjectPath, PathKind};
-use siltstone_store::{FaultEffect, StoreFault, FaultRule, FaultyStore, MemoryStore, ObjectKey, ObjectStore, StoreOperation};
+use siltstone_store::{FaultEffect, FaultRule, FaultyStore, MemoryStore, ObjectKey, ObjectStore, StoreFault, StoreOperation};
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -3,7 +3,9 @@
 use crate::support::{Group, LIFE, contents, eager};
 use futures::future::join_all;
 use siltstone_core::{ErrorKind, Incarnation};
-use siltstone_metadata_publish::{StoreClaim, OwnerError, request_backup, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup};
+use siltstone_metadata_publish::{
+    OwnerError, StoreClaim, check_owner, claim_first, claim_next, list_backups, load_backup, remove_backup, request_backup,
+};
 use siltstone_store::paths::PathKind;
 use siltstone_store::{ObjectStore, S3Store, SeaweedServer};
 use std::sync::Arc;

@@ -5,7 +5,7 @@ use siltstone_core::{Clock, Incarnation, ManualClock};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::{PublisherLeadership, PublishConfig, Publisher};
+use siltstone_metadata_publish::{PublishConfig, Publisher, PublisherLeadership};
 use siltstone_store::paths::{ObjectPath, PathKind};
 use siltstone_store::{MemoryStore, ObjectKey, ObjectStore, list_all};
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 //! A leader does this before shutting down, when its disk stalls repeatedly, and when it rejects proposals. It accepts no proposals during the
 //! transfer, so that its successor can catch up.
 
-use crate::network::{Hello, Peer, PeerRequest};
+use crate::network::{Peer, PeerHello, PeerRequest};
 use crate::node::Inner;
 use openraft::ServerState;
 use std::collections::BTreeSet;
@@ -54,7 +54,7 @@ impl Inner {
 
     async fn transfer_lead_to<F>(&self, is_better: F, why: &'static str)
     where
-        F: Fn(&Hello) -> bool,
+        F: Fn(&PeerHello) -> bool,
     {
         // If the lock is taken, a transfer is already in progress.
         let Ok(_gate) = self.transfer_gate.try_lock() else { return };

@@ -73,7 +73,8 @@ fn history(seed: u64) -> Seen {
             undisturbed_since = None;
             seen.leads += usize::from(leads);
         }
-        let out = leases.look(ms(now), leads.then_some(LeaderState { term: seen.leads as u64, is_deaf: false }), holders.iter().map(|holder| holder.epoch));
+        let out =
+            leases.look(ms(now), leads.then_some(LeaderState { term: seen.leads as u64, is_deaf: false }), holders.iter().map(|holder| holder.epoch));
         let since = *undisturbed_since.get_or_insert(now);
         assert!(leads || out.is_empty(), "seed {seed}: who does not lead fences nobody");
         for epoch in &out {

@@ -7,7 +7,7 @@
 //! Not handled here: copies of the right directory (`duplicate`), and starting a new group (`bootstrap`).
 
 use crate::error::StartError;
-use crate::network::{Hello, Peer};
+use crate::network::{Peer, PeerHello};
 use crate::storage::{LOG_DIR, MEMBER_FILE, MemberIdentity, has_snapshots, read_file, write_whole};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -69,7 +69,7 @@ pub(crate) struct Admission {
     pub(crate) session: u64,
     pub(crate) phase: Mutex<BootstrapPhase>,
     /// The initial members, as last seen before bootstrap. Empty if this process started with an existing log.
-    pub(super) founders: Mutex<BTreeMap<u64, Hello>>,
+    pub(super) founders: Mutex<BTreeMap<u64, PeerHello>>,
     /// Rate-limits warnings about requests meant for another directory.
     pub(crate) refusals: Mutex<FailureLogLimiter<()>>,
     /// Rate-limits warnings about the wrong member responding at an address, keyed by the expected member id.
@@ -123,17 +123,29 @@ impl Admission {
     }
 
     /// Returns whether the response came from the expected member, and not from another one at its address.
-    pub(crate) fn is_expected(&self, asked: &Peer, hello: &Hello) -> bool {
+    pub(crate) fn is_expected(&self, asked: &Peer, hello: &PeerHello) -> bool {
         let (now, address, found) = (Instant::now().into_std(), &asked.address, hello.node_id);
         if found == asked.id {
             if let Some(lasted) = self.strangers.lock().end(&asked.id, now) {
-                tracing::warn!(wanted = asked.id, address, lasted_s = lasted.as_secs(), "the expected metadata member is responding at this address again");
+                tracing::warn!(
+                    wanted = asked.id,
+                    address,
+                    lasted_s = lasted.as_secs(),
+                    "the expected metadata member is responding at this address again"
+                );
             }
             return true;
         }
         if let Some(lasts) = self.strangers.lock().note(asked.id, &format!("{found} at {address}"), now) {
             let help = "check both members' addresses (--members, --listen, siltstone metadata status); fix a wrong one with siltstone metadata members move";
-            tracing::warn!(wanted = asked.id, found, address, lasts_s = lasts.as_secs(), help, "a different metadata member is responding at this address");
+            tracing::warn!(
+                wanted = asked.id,
+                found,
+                address,
+                lasts_s = lasts.as_secs(),
+                help,
+                "a different metadata member is responding at this address"
+            );
         }
         false
     }

@@ -9,7 +9,7 @@
 use super::admission::BootstrapPhase;
 use crate::error::FatalError;
 use crate::error_text::ErrorText;
-use crate::network::{Hello, Peer};
+use crate::network::{Peer, PeerHello};
 use crate::node::Inner;
 use openraft::BasicNode;
 use openraft::error::{InitializeError, RaftError};
@@ -58,7 +58,7 @@ impl Inner {
     }
 
     /// Writes the first log entry, which is identical on every member, if all members have persisted their directory ids.
-    async fn initialize(&self, members: &BTreeMap<u64, Hello>) -> bool {
+    async fn initialize(&self, members: &BTreeMap<u64, PeerHello>) -> bool {
         if members.values().any(|hello| hello.phase == BootstrapPhase::Fresh) {
             return false;
         }

@@ -13,7 +13,7 @@
 //! A raise is permanent: binaries that do not support the version cannot rejoin.
 
 use crate::error::FatalError;
-use crate::network::{Hello, Peer, PeerError, PeerRequest};
+use crate::network::{Peer, PeerError, PeerHello, PeerRequest};
 use crate::node::{Inner, MetadataNode, Ticker};
 use openraft::EntryPayload;
 use parking_lot::Mutex;
@@ -99,9 +99,7 @@ impl Inner {
         }
         let reason = held_up.unwrap_or_else(|| upgrade_hint(self.config.node_id, self.config.command_version_max));
         let name = body.name();
-        Err(ClientError::Unavailable {
-            reason: format!("{name} requires command version {wanted}, but the group is at version {group}: {reason}"),
-        })
+        Err(ClientError::Unavailable { reason: format!("{name} requires command version {wanted}, but the group is at version {group}: {reason}") })
     }
 
     /// Raises the version to the newest that all members support. The error describes what blocks it.
@@ -144,7 +142,7 @@ impl Inner {
     /// Returns each other member's command version. For an unreachable member, uses the version it reported at bootstrap if that is at least this
     /// member's own, and `None` otherwise.
     async fn ask_versions(&self) -> Vec<(u64, Option<u16>)> {
-        let version = |(peer, hello): (Peer, Option<Hello>)| {
+        let version = |(peer, hello): (Peer, Option<PeerHello>)| {
             let said_before = || self.admission.founder_version(peer.id, peer.directory).filter(|said| *said >= self.config.command_version_max);
             (peer.id, hello.map(|hello| hello.command_version).or_else(said_before))
         };

@@ -108,7 +108,9 @@ pub enum MembershipError {
         address: String,
     },
     /// No such member.
-    #[error("failed to change the metadata group's membership: there is no member {id}; list members with siltstone metadata status, or add one with members add")]
+    #[error(
+        "failed to change the metadata group's membership: there is no member {id}; list members with siltstone metadata status, or add one with members add"
+    )]
     Unknown {
         /// The member id.
         id: u64,

@@ -3,7 +3,7 @@
 //!
 //! Not handled here: acting on a response.
 
-use super::transport::{Hello, Peer, PeerRequest, PeerResponse};
+use super::transport::{Peer, PeerHello, PeerRequest, PeerResponse};
 use crate::membership::BootstrapPhase;
 use crate::node::Inner;
 use std::time::Duration;
@@ -13,12 +13,12 @@ pub(crate) const HELLO_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Inner {
     /// Returns this member's hello response for the member `asker` (0 if unspecified).
-    pub(crate) async fn hello(&self, asker: u64) -> Hello {
+    pub(crate) async fn hello(&self, asker: u64) -> PeerHello {
         // An error means that Raft has stopped, which counts as uninitialized.
         let lives = self.raft.is_initialized().await.unwrap_or(false);
         let phase = if lives { BootstrapPhase::Lives } else { *self.admission.phase.lock() };
         let Inner { config, admission, .. } = self;
-        Hello {
+        PeerHello {
             node_id: config.node_id,
             directory: admission.directory,
             phase,
@@ -33,7 +33,7 @@ impl Inner {
     }
 
     /// Sends a hello request to a member.
-    pub(crate) async fn send_hello(&self, peer: &Peer) -> Option<Hello> {
+    pub(crate) async fn send_hello(&self, peer: &Peer) -> Option<PeerHello> {
         match tokio::time::timeout(HELLO_TIMEOUT, self.transport.call(peer, PeerRequest::Hello { from: self.config.node_id })).await {
             Ok(Ok(PeerResponse::Hello(hello))) => self.admission.is_expected(peer, &hello).then_some(hello),
             _ => None,
@@ -41,7 +41,7 @@ impl Inner {
     }
 
     /// Sends a hello request to all other members. The response is `None` for unreachable ones.
-    pub(crate) async fn hello_members(&self) -> Vec<(Peer, Option<Hello>)> {
+    pub(crate) async fn hello_members(&self) -> Vec<(Peer, Option<PeerHello>)> {
         let membership = self.raft.metrics().borrow().membership_config.clone();
         let others = membership.membership().nodes().filter(|(id, _)| **id != self.config.node_id);
         let asked = others.map(|(id, node)| {

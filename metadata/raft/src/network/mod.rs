@@ -14,5 +14,5 @@ mod wire;
 pub use handler::PeerError;
 pub use in_process::{InProcessNetwork, MemberTransport};
 pub(crate) use raft_network::Network;
-pub use transport::{Candidate, Hello, NoPeers, Peer, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport, TransportError};
+pub use transport::{Candidate, NoPeers, Peer, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest, Transport, TransportError};
 pub use wire::{WireLogId, WireRequest, WireResponse, WireVote};

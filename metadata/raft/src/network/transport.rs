@@ -51,7 +51,7 @@ impl Peer {
 
 /// A member's description of itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Hello {
+pub struct PeerHello {
     /// Its member id.
     pub node_id: u64,
     /// Its directory id.
@@ -146,7 +146,7 @@ pub enum PeerResponse {
     /// The response to a snapshot. It is durable and installed unless the returned vote differs.
     Snapshot(SnapshotResponse<u64>),
     /// The member's identity.
-    Hello(Hello),
+    Hello(PeerHello),
 }
 
 /// An error calling a member.

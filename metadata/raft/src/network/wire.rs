@@ -2,7 +2,7 @@
 //!
 //! Entries and snapshot metadata are sent in their on-disk encoding, which has checksums. Not handled here: the protocol that carries them.
 
-use super::transport::{Candidate, Hello, PeerRequest, PeerResponse, PreVote, SnapshotRequest};
+use super::transport::{Candidate, PeerHello, PeerRequest, PeerResponse, PreVote, SnapshotRequest};
 use crate::storage::{decode_entry, decode_snapshot_file, encode_entry, encode_snapshot_file};
 use crate::types::{LogId, SnapshotBytes};
 use bytes::Bytes;
@@ -113,7 +113,7 @@ pub enum WireResponse {
         vote: WireVote,
     },
     /// The member's identity.
-    Hello(Hello),
+    Hello(PeerHello),
 }
 
 impl PeerRequest {

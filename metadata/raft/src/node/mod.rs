@@ -2,9 +2,9 @@
 //!
 //! Storage, elections, membership and leases are in their own modules, which add methods to [`Inner`].
 
+mod proposal_block;
 mod propose;
 mod readiness;
-mod proposal_block;
 mod start;
 mod status;
 mod supervisor;
@@ -13,12 +13,12 @@ mod ticker;
 pub use status::{GroupStatus, MemberStatus, RaftRole};
 pub(crate) use ticker::Ticker;
 
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::config::{NodeConfig, NodeParts};
-use crate::election::{PeerContacts, DiskStalls};
+use crate::election::{DiskStalls, PeerContacts};
 use crate::error::StartError;
 use crate::error_text::ErrorText;
-use crate::feed::{Deltas, Feed, FeedError};
+use crate::feed::{DeltaCursor, Feed, FeedError};
 use crate::leases::LeaseExpiry;
 use crate::membership::{Admission, CommandVersions};
 use crate::metrics::NodeMetrics;
@@ -28,8 +28,8 @@ use crate::types::{Raft, RaftTypes};
 use futures::future::BoxFuture;
 use openraft::ServerState;
 use parking_lot::Mutex;
-use readiness::Readiness;
 use proposal_block::ProposalBlock;
+use readiness::Readiness;
 use siltstone_core::{Clock, CommitIndex, Incarnation, with_causes};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::ClientError;
@@ -86,7 +86,7 @@ pub(crate) struct Inner {
     pub(crate) is_asked_to_campaign: AtomicBool,
     /// The reason why this member permanently rejects proposals.
     pub(crate) refusal: OnceLock<ProposalBlock>,
-    pub(crate) blocking: Blocking,
+    pub(crate) blocking: BlockingMode,
     clock: Arc<dyn Clock>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -161,7 +161,7 @@ impl MetadataNode {
     ///
     /// # Errors
     /// On [`FeedError::TooFarBehind`], load [the manifest](siltstone_metadata_client::MetadataClient::manifest) and follow from its version.
-    pub fn deltas_from(&self, position: CommitIndex) -> Result<Deltas, FeedError> {
+    pub fn deltas_from(&self, position: CommitIndex) -> Result<DeltaCursor, FeedError> {
         self.inner.feed.deltas_from(position)
     }
 

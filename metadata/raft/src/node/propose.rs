@@ -13,7 +13,7 @@ use siltstone_format::{
     command::{Command, CommandBody, Reply},
     manifest::Manifest,
 };
-use siltstone_metadata_client::{ClientError, MetadataClient, LeaseRenewal};
+use siltstone_metadata_client::{ClientError, LeaseRenewal, MetadataClient};
 use std::sync::atomic::Ordering;
 use tokio::sync::watch;
 

@@ -5,7 +5,7 @@
 use super::supervisor::{FatalReporter, Supervisor};
 use super::{Inner, MetadataNode, proposal_block};
 use crate::config::{NodeConfig, NodeParts};
-use crate::election::{PeerContacts, DiskStalls, Elector};
+use crate::election::{DiskStalls, Elector, PeerContacts};
 use crate::error::{FatalError, StartError};
 use crate::error_text::ErrorText;
 use crate::leases::LeaseExpiry;

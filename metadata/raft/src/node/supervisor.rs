@@ -9,7 +9,7 @@ use super::ticker::Ticker;
 use crate::config::OnFatal;
 use crate::error::FatalError;
 use parking_lot::Mutex;
-use siltstone_core::{Incarnation, FailureLogLimiter, with_causes};
+use siltstone_core::{FailureLogLimiter, Incarnation, with_causes};
 use siltstone_format::command::CommandBody;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -120,7 +120,10 @@ impl Supervisor {
         let was_stalled = inner.is_stalled.swap(is_stalled, Ordering::AcqRel);
         if is_stalled {
             if self.stalls.note((), "", now).is_some() {
-                tracing::warn!(stall_ms = stall.as_millis(), "the disk is stalled; this member stops sending heartbeats if it is the leader, and does not campaign");
+                tracing::warn!(
+                    stall_ms = stall.as_millis(),
+                    "the disk is stalled; this member stops sending heartbeats if it is the leader, and does not campaign"
+                );
             }
         } else if let Some(lasted) = self.stalls.end(&(), now) {
             tracing::warn!(lasted_ms = lasted.as_millis(), "the disk has recovered");

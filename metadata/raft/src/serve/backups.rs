@@ -4,7 +4,7 @@ use crate::MetadataNode;
 use crate::serve::status::of_client_error;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_metadata_publish::{BackupError, BackupInfo, request_backup, backups_of, remove_backup};
+use siltstone_metadata_publish::{BackupError, BackupInfo, backups_of, remove_backup, request_backup};
 use siltstone_proto::metadata::v1 as pb;
 use tonic::{Code, Status};
 

@@ -1,6 +1,6 @@
 //! Conversions between protobuf messages and plain values. A message without a required field is rejected.
 
-use crate::{Hello, BootstrapPhase, WireLogId, WireRequest, WireResponse, WireVote};
+use crate::{BootstrapPhase, PeerHello, WireLogId, WireRequest, WireResponse, WireVote};
 use bytes::Bytes;
 use siltstone_core::Incarnation;
 use siltstone_proto::metadata::v1 as pb;
@@ -57,7 +57,7 @@ pub(crate) fn wire_append_response(response: pb::AppendResponse) -> Result<WireR
     })
 }
 
-pub(crate) fn hello_response(hello: Hello) -> pb::HelloResponse {
+pub(crate) fn hello_response(hello: PeerHello) -> pb::HelloResponse {
     let phase = match hello.phase {
         BootstrapPhase::Fresh => pb::Phase::Fresh,
         BootstrapPhase::Ready => pb::Phase::Ready,
@@ -77,7 +77,7 @@ pub(crate) fn hello_response(hello: Hello) -> pb::HelloResponse {
     }
 }
 
-pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<Hello, MissingMessageField> {
+pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<PeerHello, MissingMessageField> {
     let phase = match response.phase() {
         pb::Phase::Unspecified => return Err(MissingMessageField("phase")),
         pb::Phase::Fresh => BootstrapPhase::Fresh,
@@ -85,7 +85,7 @@ pub(crate) fn wire_hello(response: &pb::HelloResponse) -> Result<Hello, MissingM
         pb::Phase::Lives => BootstrapPhase::Lives,
     };
     let command_version = u16::try_from(response.command_version).unwrap_or(u16::MAX).max(1);
-    Ok(Hello {
+    Ok(PeerHello {
         node_id: response.node_id,
         directory: response.directory,
         phase,

@@ -143,8 +143,7 @@ impl Group for GroupService {
             return Ok(Response::new(pb::TransferLeadResponse { leader }));
         }
         // Not `UNAVAILABLE`: clients retry that immediately, and the group accepts no proposals during each attempt.
-        let reason =
-            "failed to transfer leadership: no other voter has caught up, or none is reachable; check siltstone metadata status";
+        let reason = "failed to transfer leadership: no other voter has caught up, or none is reachable; check siltstone metadata status";
         Err(Status::failed_precondition(reason))
     }
 

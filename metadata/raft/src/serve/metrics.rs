@@ -51,11 +51,7 @@ fn own_families(node: &MetadataNode, status: &GroupStatus) -> MetricFamilies {
         ("leader_changes_total", "Leader changes seen by this member.", own.leader_changes),
         ("candidacies_total", "Elections started by this member.", own.candidacies),
         ("leader_silences_total", "Times this leader stopped sending heartbeats, as after a disk stall or loss of quorum.", own.silences),
-        (
-            "states_encoded_total",
-            "Times the full state was encoded for watchers; one encoding is shared by all that need it.",
-            own.states_encoded,
-        ),
+        ("states_encoded_total", "Times the full state was encoded for watchers; one encoding is shared by all that need it.", own.states_encoded),
         ("leases_expired_total", "Writer and job epochs that this member fenced because their leases expired.", leases_expired),
         ("wal_batches_total", "Write batches of the write-ahead log, each followed by one sync.", wal.batches),
         ("wal_operations_total", "Operations in the write batches of the write-ahead log.", wal.operations),

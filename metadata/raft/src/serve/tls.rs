@@ -1,6 +1,6 @@
 //! Mutual TLS. Either both sides present a certificate from the cluster's CA, or TLS is off.
 
-use siltstone_tls::{Authorities, ClientFiles, ClientTls, TlsFault, ServerFiles, ServerTls};
+use siltstone_tls::{Authorities, ClientFiles, ClientTls, ServerFiles, ServerTls, TlsFault};
 use std::path::PathBuf;
 
 pub use siltstone_tls::TlsError;

@@ -5,7 +5,7 @@ use crate::serve::tls::{TlsError, TlsFiles, is_mere_end, tls_hint, without_prefa
 use crate::{Candidate, Peer, PeerRequest, PeerResponse, Transport, TransportError, WireRequest, WireResponse};
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use siltstone_core::{Incarnation, FailureLogLimiter, text_with_causes, with_causes};
+use siltstone_core::{FailureLogLimiter, Incarnation, text_with_causes, with_causes};
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_proto::metadata::v1::peers_client::PeersClient;
 use siltstone_proto::metadata::{KEEPALIVE_S, MESSAGE_BYTES_MAX};

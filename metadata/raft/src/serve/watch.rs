@@ -8,7 +8,7 @@
 
 use crate::MetadataNode;
 use crate::serve::state_cache::{EncodedState, StateCache};
-use crate::{Delta, Deltas, FeedError};
+use crate::{Delta, DeltaCursor, FeedError};
 use siltstone_core::{CommitIndex, CommitToken, Incarnation};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_proto::metadata::v1 as pb;
@@ -46,9 +46,9 @@ enum WatchPhase {
     /// Sending the state, from this byte offset.
     State { state: Arc<EncodedState>, sent: usize },
     /// Waiting to confirm that the member has reached the watcher's position.
-    Greet { deltas: Deltas },
+    Greet { deltas: DeltaCursor },
     /// Streaming deltas.
-    Follow { deltas: Deltas },
+    Follow { deltas: DeltaCursor },
 }
 
 impl Watchers {
@@ -81,7 +81,9 @@ impl Watcher {
             match &mut self.step {
                 WatchPhase::Begin { from } => self.step = begin(&self.node, &self.states, *from).await?,
                 WatchPhase::Wait { state } => match timeout(BEAT, state).await {
-                    Ok(encoded) => self.step = WatchPhase::State { state: encoded.map_err(|error| Status::unavailable(error.to_string()))??, sent: 0 },
+                    Ok(encoded) => {
+                        self.step = WatchPhase::State { state: encoded.map_err(|error| Status::unavailable(error.to_string()))??, sent: 0 }
+                    }
                     // Encoding a large state takes a while. Without heartbeats, the watcher would switch to another member and wait again.
                     Err(_) => return Ok(nothing_new(self.node.manifest().version)),
                 },
@@ -146,7 +148,7 @@ const fn nothing_new(applied: CommitIndex) -> Event {
     Event::Deltas(pb::Deltas { deltas: Vec::new(), applied_index: applied.0 })
 }
 
-fn message(deltas: &Deltas, places: Vec<Delta>) -> Event {
+fn message(deltas: &DeltaCursor, places: Vec<Delta>) -> Event {
     let delta = |place: Delta| pb::Delta { index: place.index.0, command: place.command.unwrap_or_default() };
     Event::Deltas(pb::Deltas { deltas: places.into_iter().map(delta).collect(), applied_index: deltas.end().0 })
 }

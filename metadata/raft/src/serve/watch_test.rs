@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may panic")]
 
 use super::*;
-use crate::{Blocking, NoPeers};
+use crate::{BlockingMode, NoPeers};
 use crate::{Machine, NodeConfig, NodeParts};
 use futures::{Stream, StreamExt};
 use siltstone_core::ManualClock;
@@ -18,7 +18,7 @@ async fn node(disk: &LossyDisk, feed_entries_max: usize) -> MetadataNode {
         transport: Arc::new(NoPeers),
         incarnation: Incarnation(7),
         seed: 1,
-        blocking: Blocking::Threads,
+        blocking: BlockingMode::Threads,
         on_fatal: Arc::new(|error: &_| panic!("{error}")),
     };
     MetadataNode::start(NodeConfig { feed_entries_max, ..NodeConfig::single() }, parts).await.unwrap()

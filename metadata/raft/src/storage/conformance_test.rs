@@ -4,7 +4,7 @@ use super::durable::DurabilityTracker;
 use super::log_store::LogStore;
 use super::snapshot_store::SnapshotStore;
 use super::state_machine::StateMachine;
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::config::NodeConfig;
 use crate::types::{RaftTypes, StorageError};
 use openraft::testing::{StoreBuilder, Suite};
@@ -21,14 +21,14 @@ impl StoreBuilder<RaftTypes, LogStore, StateMachine> for Builder {
         let disk = Arc::new(LossyDisk::new());
         let config = WalConfig { segment_bytes_max: 500, ..WalConfig::default() };
         let wal = Arc::new(Wal::open(disk.clone(), Path::new("/wal"), config, |_| {}).unwrap().0);
-        let (snapshots, newest) = SnapshotStore::open(disk, "/snapshots".into(), wal.clone(), Blocking::Threads, COMMAND_VERSION).unwrap();
+        let (snapshots, newest) = SnapshotStore::open(disk, "/snapshots".into(), wal.clone(), BlockingMode::Threads, COMMAND_VERSION).unwrap();
         let durable = Arc::new(DurabilityTracker::default());
         // Use an id outside the suite's memberships, so that votes are read back unchanged.
         let node_id = u64::MAX;
         Ok((
             (),
             LogStore::new(node_id, wal, durable.clone()),
-            StateMachine::new(snapshots, newest, durable, Blocking::Threads, NodeConfig::single().feed_bounds()),
+            StateMachine::new(snapshots, newest, durable, BlockingMode::Threads, NodeConfig::single().feed_bounds()),
         ))
     }
 }

@@ -1,4 +1,4 @@
-//! The on-disk encoding of Raft's data: log entries, votes, log ids, snapshot files and the snapshot pointer. See `docs/formats/raft.md`.
+//! The on-disk encoding of Raft's data: log entries, votes, log ids, snapshot files and the snapshot pointer. See `docs/internals/formats/raft.md`.
 //!
 //! These are our own types instead of openraft's, so that a library upgrade cannot change the on-disk format.
 

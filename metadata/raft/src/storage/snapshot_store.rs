@@ -6,7 +6,7 @@
 use super::directory::{LOG_DIR, SNAPSHOT_DIR, read_file};
 use super::encoding::{SnapshotPointer, decode_snapshot_file, encode_snapshot_file};
 use super::purge_gate::PurgeGate;
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::error::StartError;
 use crate::types::{SnapshotBytes, SnapshotMeta};
 use bytes::Bytes;
@@ -28,7 +28,7 @@ const TEMPORARY_SUFFIX: &str = ".snapshot.tmp";
 pub(crate) struct SnapshotStore {
     files: Arc<SnapshotFiles>,
     wal: Arc<Wal>,
-    blocking: Blocking,
+    blocking: BlockingMode,
     /// The newest snapshot.
     current: Arc<parking_lot::Mutex<Option<(SnapshotMeta, PathBuf)>>>,
     /// Serializes writes, because a build and an install can overlap. Readers do not take it.
@@ -50,7 +50,7 @@ impl SnapshotStore {
         disk: Arc<dyn Disk>,
         dir: PathBuf,
         wal: Arc<Wal>,
-        blocking: Blocking,
+        blocking: BlockingMode,
         version_max: u16,
     ) -> Result<(Self, Option<LoadedSnapshot>), StartError> {
         create_dir_durable(disk.as_ref(), &dir).map_err(|error| StartError::io("create snapshot directory", &dir, error))?;

@@ -4,7 +4,7 @@
 
 use super::durable::DurabilityTracker;
 use super::snapshot_store::{LoadedSnapshot, SnapshotStore};
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::feed::{Delta, Feed, FeedBounds, FeedWriter};
 use crate::types::{Applied, LogId, Membership, RaftTypes, SnapshotBytes, SnapshotMeta, StorageError};
 use bytes::Bytes;
@@ -23,7 +23,7 @@ pub(crate) struct StateMachine {
     state: State,
     snapshots: SnapshotStore,
     durable: Arc<DurabilityTracker>,
-    blocking: Blocking,
+    blocking: BlockingMode,
     manifests: watch::Sender<Manifest>,
     removed: watch::Sender<Arc<BTreeSet<u64>>>,
     feed: FeedWriter,
@@ -47,11 +47,17 @@ struct State {
 pub(crate) struct SnapshotBuilder {
     state: State,
     snapshots: SnapshotStore,
-    blocking: Blocking,
+    blocking: BlockingMode,
 }
 
 impl StateMachine {
-    pub(crate) fn new(snapshots: SnapshotStore, newest: Option<LoadedSnapshot>, durable: Arc<DurabilityTracker>, blocking: Blocking, feed: FeedBounds) -> Self {
+    pub(crate) fn new(
+        snapshots: SnapshotStore,
+        newest: Option<LoadedSnapshot>,
+        durable: Arc<DurabilityTracker>,
+        blocking: BlockingMode,
+        feed: FeedBounds,
+    ) -> Self {
         let state = newest.map_or_else(State::default, State::restored);
         durable.note_membership(&state.membership);
         let manifests = watch::Sender::new(state.machine.manifest().clone());

@@ -7,7 +7,7 @@
 //! Not handled here: a log that is missing entirely (`membership::admission`).
 
 use super::directory::write_whole;
-use crate::blocking::Blocking;
+use crate::blocking::BlockingMode;
 use crate::error::StartError;
 use crate::membership::LogAtStartup;
 use siltstone_disk::Disk;
@@ -23,13 +23,13 @@ const TEXT: &[u8] = b"this member's log was used: if the log is empty it was los
 pub(crate) struct UsedMarker {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    blocking: Blocking,
+    blocking: BlockingMode,
     is_marked: AtomicBool,
 }
 
 impl UsedMarker {
     /// Checks the log against the marker, and adds the marker for a used log that predates markers. Performs blocking I/O.
-    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, log: LogAtStartup, blocking: Blocking) -> Result<Self, StartError> {
+    pub(crate) fn open(disk: Arc<dyn Disk>, dir: &Path, log: LogAtStartup, blocking: BlockingMode) -> Result<Self, StartError> {
         let path = dir.join(FILE);
         let is_marked = match disk.stat(&path) {
             Ok(_) => true,

@@ -5,11 +5,11 @@ use crate::model::{embedder, expiry, naive::Naive, vector_indexer};
 use rand::{Rng, RngExt, SeedableRng, rngs::SmallRng, seq::IndexedRandom};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, WriterId};
 use siltstone_format::command::{
-    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, Reply, NamespaceSeal, SliceCommit,
+    ChunkEnd, ClientKey, Command, CommandBody, CommitBatch, CommitMerge, CommitSeal, NamespaceMerge, NamespaceSeal, Reply, SliceCommit,
 };
 use siltstone_format::manifest::{
-    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, EpochOwner, GcStatus, Manifest, NamespaceManifest, ObjectRecord, PackChunk, PackChunks,
-    PackRecord, SegmentRecord,
+    BatchRecord, ByteRange, CheckedRange, ChunkList, ChunkState, EpochOwner, GcStatus, Manifest, NamespaceManifest, ObjectRecord, PackChunk,
+    PackChunks, PackRecord, SegmentRecord,
 };
 use siltstone_raft::Machine;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,7 @@
 //! Models and sets of pattern vectors in the naive model.
 
 use siltstone_core::{ModelId, NamespaceId, ObjectId, VectorSetId};
-use siltstone_format::command::{Reply, NamespaceVectorChange};
+use siltstone_format::command::{NamespaceVectorChange, Reply};
 use siltstone_format::manifest::{Manifest, ModelState, VectorSetRecord};
 use std::collections::BTreeMap;
 

@@ -10,7 +10,7 @@ use siltstone_core::{Incarnation, ManualClock, NamespaceId};
 use siltstone_disk::LossyDisk;
 use siltstone_format::command::{CommandBody, Reply};
 use siltstone_metadata_client::{ClientError, MetadataClient};
-use siltstone_raft::{Blocking, FatalError, InProcessNetwork, NoPeers, StartError, Transport};
+use siltstone_raft::{BlockingMode, FatalError, InProcessNetwork, NoPeers, StartError, Transport};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ where
         clock: Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000)),
         transport: Arc::new(transport),
         seed,
-        blocking: Blocking::Threads,
+        blocking: BlockingMode::Threads,
         incarnation: Incarnation(0xabc),
         on_fatal,
     };

@@ -5,7 +5,7 @@ use siltstone_core::{CommitIndex, with_causes};
 use siltstone_disk::{Disk, LossyDisk, create_dir_durable};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::MetadataClient;
-use siltstone_raft::{Blocking, NoPeers, StartError, SteppedLog, Transport};
+use siltstone_raft::{BlockingMode, NoPeers, StartError, SteppedLog, Transport};
 use siltstone_raft::{MetadataNode, NodeConfig};
 use siltstone_wal::Stepper;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ pub struct Steps {
 }
 
 impl Steps {
-    pub fn blocking(&self) -> Blocking {
+    pub fn blocking(&self) -> BlockingMode {
         let (steps, told) = (self.clone(), self.clone());
         let on_open = move |stepper: Stepper| {
             let steps = steps.clone();
@@ -49,7 +49,7 @@ impl Steps {
             assert!(!told.panics.swap(false, Ordering::SeqCst), "a panic that the test wants");
             told.work.notify_one();
         };
-        Blocking::Inline(SteppedLog { on_open: Arc::new(on_open), on_work: Arc::new(on_work) })
+        BlockingMode::Inline(SteppedLog { on_open: Arc::new(on_open), on_work: Arc::new(on_work) })
     }
 
     /// Makes the next disk operation hang.

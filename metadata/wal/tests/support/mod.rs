@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 use siltstone_disk::{Disk, LossyDisk};
-use siltstone_wal::{ReadLog, WalRecovery, Slot, Stepper, Wal, WalConfig, WalError, WalParts};
+use siltstone_wal::{ReadLog, Slot, Stepper, Wal, WalConfig, WalError, WalParts, WalRecovery};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};

@@ -1,5 +1,5 @@
 use super::{Kind, KnownVolume, Object, embedder, indexer, member, parts, restore, restore_volume, start};
-use crate::cluster::names::{ASKED, Component, Names};
+use crate::cluster::names::{ASKED, Component, ResourceNames};
 use crate::cluster::observed::BootstrapMode;
 use crate::crd::{RestoreFrom, SearchCluster};
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
@@ -138,7 +138,7 @@ fn all_but_volumes_and_rights_go_with_the_cluster() {
 #[test]
 fn peers_and_clients_call_indexers_by_names_that_the_certificate_has() {
     let cluster = cluster(&json!({ "indexers": { "replicas": 3 }, "embedders": { "replicas": 2 } }));
-    let certified = Names::of(&cluster).certified();
+    let certified = ResourceNames::of(&cluster).certified();
     for (object, replicas) in [(indexer(&cluster, &[1], "i", "a"), 3), (embedder(&cluster, &[1], "i", "a"), 2)] {
         assert_eq!(read::<Deployment>(&object).spec.replicas, Some(replicas));
         assert!(certified.contains(&variable(&pod_of(&object).containers[0], "SILTSTONE_PEER_NAME").unwrap()));

@@ -3,7 +3,7 @@
 use super::pods::{Process, env, template};
 use super::stateless::{common_env, data_volume, merged, probes};
 use super::{Kind, METRICS_PORT, Object, PEER_PORT};
-use crate::cluster::names::{Component, Names, PEER_PORT_NAME};
+use crate::cluster::names::{Component, PEER_PORT_NAME, ResourceNames};
 use crate::crd::{GpuPool, SearchCluster, Toleration};
 use serde_json::json;
 use siltstone_cost::budget::{Block, DRAIN_MS};
@@ -15,14 +15,14 @@ const GRACE_SECONDS: i64 = 5;
 
 /// The name of the pod that a block pays for.
 #[must_use]
-pub(crate) fn gpu_worker_name(names: &Names, block: &Block) -> String {
+pub(crate) fn gpu_worker_name(names: &ResourceNames, block: &Block) -> String {
     format!("{}-{}", names.of_component(Component::Gpu), block.id)
 }
 
 /// Builds a worker's pod. `members` are the IDs of the metadata group's members.
 #[must_use]
 pub(crate) fn gpu_worker(cluster: &SearchCluster, pool: &GpuPool, block: &Block, members: &[u64], image: &str, asked: &str) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let mut placed = cluster.clone();
     let pods = placed.spec.pods.insert(pool.pods.as_ref().or(cluster.spec.pods.as_ref()).cloned().unwrap_or_default());
     pods.tolerations.get_or_insert_default().push(Toleration { key: Some(GPU.into()), operator: Some("Exists".into()), ..Toleration::default() });

@@ -2,7 +2,7 @@
 
 use super::pods::{Process, env, store_env, template, tls_env};
 use super::{Kind, MEMBER_METRICS_PORT, Object};
-use crate::cluster::names::{Component, MEMBER, MEMBER_PORT, Names};
+use crate::cluster::names::{Component, MEMBER, MEMBER_PORT, ResourceNames};
 use crate::cluster::observed::BootstrapMode;
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ pub(super) const DATA: &str = "/data/member";
 /// Builds a member's StatefulSet.
 #[must_use]
 pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &str, volume: Option<&KnownVolume>) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let metadata = cluster.spec.metadata.as_ref();
     let listen = |port: u16| format!("0.0.0.0:{port}");
     let mut variables = vec![
@@ -78,7 +78,7 @@ pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &
 
 /// Builds the claim for a member's volume.
 pub(super) fn claim(cluster: &SearchCluster, number: u64, known: Option<&KnownVolume>) -> Value {
-    let mut labels = Names::of(cluster).labels(Component::Metadata);
+    let mut labels = ResourceNames::of(cluster).labels(Component::Metadata);
     labels[MEMBER] = json!(number.to_string());
     let asked_class = cluster.spec.metadata.as_ref().and_then(|metadata| metadata.storage_class_name.clone());
     let (size, class) = match known {
@@ -95,7 +95,7 @@ pub(super) fn claim(cluster: &SearchCluster, number: u64, known: Option<&KnownVo
 /// Builds the ConfigMap that determines how members with an empty volume start. Members with data ignore it.
 #[must_use]
 pub(crate) fn start(cluster: &SearchCluster, start: BootstrapMode) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let data = match start {
         BootstrapMode::Found(number) => json!({ "SILTSTONE_MEMBERS": format!("{number}={}", names.member_address(number)) }),
         BootstrapMode::Join => json!({ "SILTSTONE_JOIN": "true" }),

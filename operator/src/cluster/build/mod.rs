@@ -19,8 +19,8 @@ pub(crate) use parts::parts;
 pub(crate) use restore::{restore, restore_volume};
 pub(crate) use stateless::{embedder, indexer};
 
+use super::names::{ASKED, CHANGED_AT, Component, ResourceNames};
 use super::spec_digests::digest;
-use super::names::{ASKED, CHANGED_AT, Component, Names};
 use crate::crd::SearchCluster;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
@@ -95,7 +95,7 @@ pub(crate) struct Object {
 impl Object {
     /// Creates an object for a component. It is deleted with the cluster.
     fn new(cluster: &SearchCluster, component: Component, kind: Kind, name: String, asked: String, mut body: Value) -> Self {
-        let names = Names::of(cluster);
+        let names = ResourceNames::of(cluster);
         let resource = kind.resource();
         body["apiVersion"] = json!(resource.api_version);
         body["kind"] = json!(resource.kind);

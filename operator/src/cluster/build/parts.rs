@@ -1,7 +1,7 @@
 //! Supporting objects: Services, ServiceAccounts, PodDisruptionBudgets, and the binding that lets indexers check permissions.
 
 use super::{GRPC_PORT, HTTP_PORT, Kind, MEMBER_METRICS_PORT, Object};
-use crate::cluster::names::{Component, MEMBER_PORT, NAMESPACE, Names};
+use crate::cluster::names::{Component, MEMBER_PORT, NAMESPACE, ResourceNames};
 use crate::crd::SearchCluster;
 use serde_json::json;
 
@@ -11,7 +11,7 @@ const INDEXER_ROLE: &str = "siltstone-indexer";
 /// Builds all supporting objects. Each is written if it is missing or differs.
 #[must_use]
 pub(crate) fn parts(cluster: &SearchCluster) -> Vec<Object> {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let mut parts = vec![
         account(cluster, Component::Metadata),
         account(cluster, Component::Indexer),
@@ -33,12 +33,12 @@ pub(crate) fn parts(cluster: &SearchCluster) -> Vec<Object> {
 
 fn account(cluster: &SearchCluster, component: Component) -> Object {
     let body = json!({ "metadata": { "annotations": cluster.spec.store.service_account_annotations } });
-    Object::plain(cluster, component, Kind::ServiceAccount, Names::of(cluster).of_component(component), body)
+    Object::plain(cluster, component, Kind::ServiceAccount, ResourceNames::of(cluster).of_component(component), body)
 }
 
 /// The Service through which members find each other before any of them is ready.
 fn group_service(cluster: &SearchCluster) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let body = json!({ "spec": {
         "clusterIP": "None",
         "publishNotReadyAddresses": true,
@@ -49,7 +49,7 @@ fn group_service(cluster: &SearchCluster) -> Object {
 }
 
 fn service(cluster: &SearchCluster) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let body = json!({ "spec": {
         "selector": names.selector(Component::Indexer),
         "ports": [{ "name": "grpc", "port": GRPC_PORT }, { "name": "http", "port": HTTP_PORT }],
@@ -59,7 +59,7 @@ fn service(cluster: &SearchCluster) -> Object {
 
 /// Resolves to every ready indexer. A client that knows them all can avoid a lost one immediately; Kubernetes takes half a minute or more.
 fn headless_service(cluster: &SearchCluster) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let body = json!({ "spec": {
         "clusterIP": "None",
         "selector": names.selector(Component::Indexer),
@@ -70,7 +70,7 @@ fn headless_service(cluster: &SearchCluster) -> Object {
 
 /// Allows one disruption at a time. An unhealthy pod can always be evicted, or it would block draining its node forever.
 fn budget(cluster: &SearchCluster, component: Component) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let body = json!({ "spec": {
         "maxUnavailable": 1,
         "unhealthyPodEvictionPolicy": "AlwaysAllow",

@@ -1,7 +1,7 @@
 //! The parts of the pod template that all components share.
 
 use super::merge;
-use crate::cluster::names::{Component, Names};
+use crate::cluster::names::{Component, ResourceNames};
 use crate::crd::{Pods, Resources, SearchCluster, resources_or};
 use serde_json::{Value, json};
 
@@ -48,7 +48,7 @@ pub(super) fn tls_env() -> Vec<Value> {
 
 /// Builds a pod template.
 pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let Process { component, image, args, env, resources, defaults, container, pod, volumes } = process;
     let mut all_volumes = vec![json!({ "name": "tls", "secret": { "secretName": names.tls() } }), json!({ "name": "tmp", "emptyDir": {} })];
     let mut mounts = vec![json!({ "name": "tls", "mountPath": "/tls", "readOnly": true }), json!({ "name": "tmp", "mountPath": "/tmp" })];
@@ -80,7 +80,7 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
 }
 
 /// Returns the pod fields that spread a component's pods over nodes, where possible.
-fn spread(names: &Names, component: Component) -> Value {
+fn spread(names: &ResourceNames, component: Component) -> Value {
     let mut others = json!({ "topologyKey": "kubernetes.io/hostname", "labelSelector": { "matchLabels": names.selector(component) } });
     if matches!(component, Component::Indexer | Component::Embedder) {
         // Count only pods of the same template. Those that a rollout is about to stop would push the new ones onto one node.
@@ -92,7 +92,7 @@ fn spread(names: &Names, component: Component) -> Value {
 }
 
 /// Applies the spec's scheduling settings. By default, pods are spread over nodes.
-fn place(spec: &mut Value, pods: Option<&Pods>, names: &Names, component: Component) {
+fn place(spec: &mut Value, pods: Option<&Pods>, names: &ResourceNames, component: Component) {
     let default = Pods::default();
     let Pods { node_selector, tolerations, affinity, priority_class_name, image_pull_secrets } = pods.unwrap_or(&default);
     merge(spec, affinity.as_ref().map_or_else(|| spread(names, component), |affinity| json!({ "affinity": affinity })));

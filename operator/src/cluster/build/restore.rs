@@ -3,14 +3,14 @@
 use super::metadata::{DATA, claim};
 use super::pods::{Process, store_env, template};
 use super::{Kind, Object};
-use crate::cluster::names::{BACKUP, Component, MEMBER, Names, RESTORING};
+use crate::cluster::names::{BACKUP, Component, MEMBER, RESTORING, ResourceNames};
 use crate::crd::{RestoreFrom, SearchCluster};
 use serde_json::json;
 
 /// Builds the claim to restore into, before its member's StatefulSet exists.
 #[must_use]
 pub(crate) fn restore_volume(cluster: &SearchCluster, number: u64) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let claim = claim(cluster, number, None);
     let body = json!({
         "metadata": { "labels": { MEMBER: number.to_string(), RESTORING: "true" } },
@@ -27,7 +27,7 @@ pub(crate) fn restore_volume(cluster: &SearchCluster, number: u64) -> Object {
 /// Builds the restore pod. `owner` is the incarnation to supersede. Without it, the pod only reports the current owner and fails.
 #[must_use]
 pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &RestoreFrom, owner: Option<&str>, asked: &str) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let number_text = number.to_string();
     let address = names.member_address(number);
     let store = cluster.spec.store.url();

@@ -3,7 +3,7 @@
 use super::pods::{Process, env, store_env, template, tls_env};
 use super::{GRPC_PORT, HTTP_PORT, Kind, METRICS_PORT, Object, PEER_PORT};
 use crate::cluster::amounts::bytes_of;
-use crate::cluster::names::{Component, MEMBER_PORT, Names, PEER_PORT_NAME};
+use crate::cluster::names::{Component, MEMBER_PORT, PEER_PORT_NAME, ResourceNames};
 use crate::crd::SearchCluster;
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ const EMBEDDER_CACHE_BYTES: u64 = 256 << 20;
 /// Builds the indexers' Deployment. `members` are the IDs of the metadata group's members.
 #[must_use]
 pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let roles = if cluster.spec.has_embedder() { "ingest,build,search" } else { "ingest,build,search,embed" };
     let cache_size = cluster.spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref());
     let cache_bytes = cache_size.and_then(bytes_of).map_or(INDEXER_CACHE_BYTES, |bytes| bytes as u64);
@@ -60,7 +60,7 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
 /// Builds the embedders' Deployment.
 #[must_use]
 pub(crate) fn embedder(cluster: &SearchCluster, members: &[u64], image: &str, asked: &str) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let ports = json!([{ "name": "metrics", "containerPort": METRICS_PORT }, { "name": PEER_PORT_NAME, "containerPort": PEER_PORT }]);
     let template = template(
         cluster,
@@ -81,7 +81,7 @@ pub(crate) fn embedder(cluster: &SearchCluster, members: &[u64], image: &str, as
 }
 
 fn deployment(cluster: &SearchCluster, component: Component, replicas: i32, asked: &str, strategy: &Value, template: &Value) -> Object {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     let body = json!({ "spec": {
         "replicas": replicas,
         "revisionHistoryLimit": 3,
@@ -99,7 +99,7 @@ pub(super) fn data_volume(cache_bytes: u64) -> (Value, &'static str) {
 }
 
 pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u64], roles: &str, cache_bytes: u64) -> Vec<Value> {
-    let names = Names::of(cluster);
+    let names = ResourceNames::of(cluster);
     // List the current members, so that a hung one can be skipped, and the group's DNS name, which stays valid after they are replaced.
     let all = [format!("{}:{MEMBER_PORT}", names.group_host())];
     let group: Vec<String> = members.iter().map(|number| names.member_address(*number)).chain(all).collect();

@@ -4,12 +4,12 @@
 
 mod plan;
 
-use super::act::{StepExecutor, StepError};
-use super::spec_digests::digest;
+use super::act::{StepError, StepExecutor};
 use super::build::{Kind, gpu_worker, gpu_worker_name};
 use super::dereference::is_of;
 use super::names::{ASKED, Component, RESTART};
 use super::pod::{is_ready, trouble};
+use super::spec_digests::digest;
 use crate::watched::{WatchCaches, of_cluster};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;

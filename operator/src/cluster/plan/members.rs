@@ -1,23 +1,23 @@
 //! Plans membership changes. A new member joins as a learner and then becomes a voter. A leaving member loses its vote, then its membership, then
 //! its workload. A member that lost its data is removed only after a successor with a new ID has joined. None of this happens without a quorum.
 
-use super::{ReconcileStep, DesiredCluster};
-use crate::cluster::observed::{ObservedGroup, Observed, ReportedMemberState, Volume};
+use super::{DesiredCluster, ReconcileStep};
+use crate::cluster::observed::{ObservedCluster, ObservedGroup, ReportedMemberState, Volume};
 use std::collections::BTreeSet;
 
 /// Stops the first existing member workload.
-pub(super) fn stop_first(observed: &Observed) -> Option<ReconcileStep> {
+pub(super) fn stop_first(observed: &ObservedCluster) -> Option<ReconcileStep> {
     observed.members.iter().find(|(_, member)| member.workload.is_some()).map(|(number, _)| ReconcileStep::StopMember(*number))
 }
 
 /// Returns the members that have a workload and have not lost their data.
-fn sound(observed: &Observed) -> impl Iterator<Item = u64> + '_ {
+fn sound(observed: &ObservedCluster) -> impl Iterator<Item = u64> + '_ {
     let started = observed.members.iter().filter(|(_, member)| member.workload.is_some());
     started.map(|(number, _)| *number).filter(|number| !observed.has_lost_data(*number))
 }
 
 /// Repairs the group, and adds or removes members that are due.
-pub(super) fn repair(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+pub(super) fn repair(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
     // Stop members that the group has already removed but whose workload still exists.
     let former = observed.members.iter().find(|(number, member)| member.workload.is_some() && group.removed.contains(number));
@@ -42,7 +42,7 @@ pub(super) fn repair(observed: &Observed, wanted: &DesiredCluster) -> Option<Rec
 }
 
 /// Unhealthy members get the latest template first. That cannot make things worse, and an older template may be the cause.
-fn without_quorum(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluster) -> ReconcileStep {
+fn without_quorum(observed: &ObservedCluster, group: &ObservedGroup, wanted: &DesiredCluster) -> ReconcileStep {
     let sick = |number: &u64| !observed.has_caught_up(*number);
     let away: Vec<u64> = group.voters().filter(sick).collect();
     let workload = |number: &u64| observed.members.get(number)?.workload.as_ref();
@@ -64,7 +64,7 @@ fn without_quorum(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCl
 }
 
 /// Adds waiting members as learners, unless there are already enough members.
-fn admit(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+fn admit(observed: &ObservedCluster, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let waits = |number: &u64| matches!(observed.members.get(number).map(|member| &member.says), Some(ReportedMemberState::Empty { .. }));
     let strangers: Vec<u64> = sound(observed).filter(|number| !group.members.contains_key(number)).collect();
     let is_full = sound(observed).count() > wanted.members;
@@ -75,7 +75,7 @@ fn admit(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluster) ->
 }
 
 /// Changes the voters in one step, once all new voters have caught up, so that their number is never even.
-fn set_voters(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+fn set_voters(observed: &ObservedCluster, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let voters: BTreeSet<u64> = group.voters().collect();
     let is_right = voters.len() == wanted.members && !voters.iter().any(|number| observed.has_lost_data(*number));
     if is_right {
@@ -90,13 +90,13 @@ fn set_voters(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluste
 }
 
 /// Removes a learner once the set of voters is complete.
-fn dismiss(observed: &Observed, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+fn dismiss(observed: &ObservedCluster, group: &ObservedGroup, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let is_full = group.voters().count() == wanted.members && !group.voters().any(|number| observed.has_lost_data(number));
     let learner = group.members.iter().find(|(_, votes)| !**votes).filter(|_| is_full);
     learner.map(|(number, _)| ReconcileStep::Dismiss(*number))
 }
 
 /// Starts missing members.
-pub(super) fn grow(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+pub(super) fn grow(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     (sound(observed).count() < wanted.members).then(|| ReconcileStep::StartMember(observed.next_number()))
 }

@@ -19,9 +19,9 @@ mod simulation_test;
 #[cfg(test)]
 mod world_test;
 
-use super::spec_digests::SpecDigests;
 use super::names::Component;
-use super::observed::{Observed, RestorePhase, BootstrapMode, Volume};
+use super::observed::{BootstrapMode, ObservedCluster, RestorePhase, Volume};
+use super::spec_digests::SpecDigests;
 use jiff::Timestamp;
 
 /// The desired state of a cluster.
@@ -113,7 +113,7 @@ impl ReconcileStep {
 
 /// Returns the next step.
 #[must_use]
-pub(crate) fn next_step(observed: &Observed, wanted: &DesiredCluster) -> ReconcileStep {
+pub(crate) fn next_step(observed: &ObservedCluster, wanted: &DesiredCluster) -> ReconcileStep {
     let restore = wanted.restore.as_ref().filter(|restore| observed.restored_from.as_ref() != Some(&restore.backup));
     let step = match &observed.group {
         None => Some(without_group(observed, wanted, restore)),
@@ -143,7 +143,7 @@ fn store_owned(refusal: &str) -> String {
 }
 
 /// Plans the next step when no member belongs to a group.
-fn without_group(observed: &Observed, wanted: &DesiredCluster, restore: Option<&DesiredRestore>) -> ReconcileStep {
+fn without_group(observed: &ObservedCluster, wanted: &DesiredCluster, restore: Option<&DesiredRestore>) -> ReconcileStep {
     if let Some(step) = continue_restore(observed, restore) {
         return step;
     }
@@ -184,7 +184,7 @@ fn group_lost() -> ReconcileStep {
     ReconcileStep::Blocked { reason: "MetadataLost", message: message.to_owned() }
 }
 
-fn continue_restore(observed: &Observed, wanted: Option<&DesiredRestore>) -> Option<ReconcileStep> {
+fn continue_restore(observed: &ObservedCluster, wanted: Option<&DesiredRestore>) -> Option<ReconcileStep> {
     let restore = observed.restore.as_ref()?;
     let started = observed.members.get(&restore.member).is_some_and(|member| member.workload.is_some());
     match &restore.phase {
@@ -198,12 +198,12 @@ fn continue_restore(observed: &Observed, wanted: Option<&DesiredRestore>) -> Opt
 }
 
 /// Once the restored group is running, deletes the restore pod, but only after the status has recorded the backup.
-fn after_restore(observed: &Observed) -> Option<ReconcileStep> {
+fn after_restore(observed: &ObservedCluster) -> Option<ReconcileStep> {
     let restore = observed.restore.as_ref()?;
     (restore.phase != RestorePhase::Done || observed.restored_from.as_ref() == Some(&restore.backup)).then_some(ReconcileStep::EndRestore)
 }
 
-fn end_bootstrap(observed: &Observed) -> Option<ReconcileStep> {
+fn end_bootstrap(observed: &ObservedCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
     if matches!(observed.start, Some(BootstrapMode::Join)) {
         return None;

@@ -1,5 +1,5 @@
 use super::world_test::{World, restoring, wanted};
-use super::{ReconcileStep, DesiredCluster, next_step};
+use super::{DesiredCluster, ReconcileStep, next_step};
 use crate::cluster::names::Component;
 use crate::cluster::observed::{BootstrapMode, Volume};
 
@@ -36,7 +36,16 @@ fn a_new_image_comes_to_the_indexer_first_and_to_the_leader_last() {
     let mut world = running(3);
     assert_eq!(world.group.as_ref().unwrap().leader, Some(1));
     let steps = world.settle(&wanted(3, "two"));
-    assert_eq!(steps, [ReconcileStep::UpdateIndexer, ReconcileStep::UpdateMember(2), ReconcileStep::UpdateMember(3), ReconcileStep::HandOver(1), ReconcileStep::UpdateMember(1)]);
+    assert_eq!(
+        steps,
+        [
+            ReconcileStep::UpdateIndexer,
+            ReconcileStep::UpdateMember(2),
+            ReconcileStep::UpdateMember(3),
+            ReconcileStep::HandOver(1),
+            ReconcileStep::UpdateMember(1)
+        ]
+    );
 }
 
 #[test]
@@ -89,7 +98,16 @@ fn a_group_of_one_restarts_without_a_successor() {
 fn members_lose_their_votes_then_their_membership_then_their_pods() {
     let mut world = running(5);
     let steps = world.settle(&wanted(3, "one"));
-    assert_eq!(steps, [ReconcileStep::SetVoters(vec![1, 2, 3]), ReconcileStep::Dismiss(4), ReconcileStep::StopMember(4), ReconcileStep::Dismiss(5), ReconcileStep::StopMember(5)]);
+    assert_eq!(
+        steps,
+        [
+            ReconcileStep::SetVoters(vec![1, 2, 3]),
+            ReconcileStep::Dismiss(4),
+            ReconcileStep::StopMember(4),
+            ReconcileStep::Dismiss(5),
+            ReconcileStep::StopMember(5)
+        ]
+    );
     assert_eq!((world.volumes[&4].0, world.volumes[&5].0), (Volume::Left, Volume::Left));
     world.settle(&wanted(5, "one"));
     assert_eq!(voters(&world), [1, 2, 3, 6, 7], "numbers are never used again");
@@ -100,7 +118,16 @@ fn a_lost_volume_brings_a_new_member_with_a_new_number() {
     let mut world = running(3);
     world.volumes.insert(2, (Volume::Used, None));
     let steps = world.settle(&wanted(3, "one"));
-    assert_eq!(steps, [ReconcileStep::StartMember(4), ReconcileStep::Admit(4), ReconcileStep::SetVoters(vec![1, 3, 4]), ReconcileStep::Dismiss(2), ReconcileStep::StopMember(2)]);
+    assert_eq!(
+        steps,
+        [
+            ReconcileStep::StartMember(4),
+            ReconcileStep::Admit(4),
+            ReconcileStep::SetVoters(vec![1, 3, 4]),
+            ReconcileStep::Dismiss(2),
+            ReconcileStep::StopMember(2)
+        ]
+    );
 }
 
 #[test]
@@ -129,7 +156,14 @@ fn lost_members_are_stopped_before_a_backup_is_restored() {
         volume.1 = None;
     }
     let steps = world.settle(&restoring(1, "one", "monday"));
-    let wanted = [ReconcileStep::StopMember(1), ReconcileStep::StopMember(2), ReconcileStep::StopMember(3), ReconcileStep::Restore(4), ReconcileStep::StartMember(4), ReconcileStep::EndRestore];
+    let wanted = [
+        ReconcileStep::StopMember(1),
+        ReconcileStep::StopMember(2),
+        ReconcileStep::StopMember(3),
+        ReconcileStep::Restore(4),
+        ReconcileStep::StartMember(4),
+        ReconcileStep::EndRestore,
+    ];
     assert_eq!(steps, wanted);
 }
 

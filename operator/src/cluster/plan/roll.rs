@@ -1,11 +1,11 @@
 //! The rollout order for a new image or settings: unhealthy members, indexers and embedders, metadata followers one at a time, and finally the
 //! leader, after it has transferred leadership. A member is restarted only while the others form a quorum.
 
-use super::{ReconcileStep, DesiredCluster};
+use super::{DesiredCluster, ReconcileStep};
 use crate::cluster::names::Component;
-use crate::cluster::observed::{ObservedGroup, Observed, Pool};
+use crate::cluster::observed::{ObservedCluster, ObservedGroup, Pool};
 
-pub(super) fn next(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+pub(super) fn next(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
     let outdated = |number: &u64| {
         let workload = observed.members.get(number).and_then(|member| member.workload.as_ref());
@@ -41,7 +41,7 @@ pub(super) fn next(observed: &Observed, wanted: &DesiredCluster) -> Option<Recon
 }
 
 /// Whether the group keeps its quorum while this member restarts. A sole voter is restarted anyway.
-fn is_dispensable(observed: &Observed, group: &ObservedGroup, number: u64) -> bool {
+fn is_dispensable(observed: &ObservedCluster, group: &ObservedGroup, number: u64) -> bool {
     let others = group.voters().filter(|other| *other != number && observed.has_caught_up(*other)).count();
     others >= group.majority() || group.voters().all(|voter| voter == number)
 }
@@ -52,7 +52,7 @@ fn is_current(pool: &Pool, asked: &str, replicas: i32) -> bool {
 }
 
 /// Scaling restarts no pods, so it never waits. A pool that needs a new template gets its replica count with that update.
-pub(super) fn scale(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+pub(super) fn scale(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let pools = [
         (Component::Indexer, &observed.indexer, Some(&wanted.asked.indexer), wanted.indexers),
         (Component::Embedder, &observed.embedder, wanted.asked.embedder.as_ref(), wanted.embedders),
@@ -63,7 +63,7 @@ pub(super) fn scale(observed: &Observed, wanted: &DesiredCluster) -> Option<Reco
     })
 }
 
-fn stateless(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+fn stateless(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     if !observed.indexer.as_ref().is_some_and(|pool| is_current(pool, &wanted.asked.indexer, wanted.indexers)) {
         return Some(ReconcileStep::UpdateIndexer);
     }
@@ -75,7 +75,7 @@ fn stateless(observed: &Observed, wanted: &DesiredCluster) -> Option<ReconcileSt
     }
 }
 
-fn settle_stateless(observed: &Observed) -> Option<ReconcileStep> {
+fn settle_stateless(observed: &ObservedCluster) -> Option<ReconcileStep> {
     let pools = [("IndexerStarts", "an indexer", &observed.indexer), ("EmbedderStarts", "an embedder", &observed.embedder)];
     pools.into_iter().find_map(|(reason, name, pool)| {
         let workload = pool.as_ref().map(|pool| &pool.workload).filter(|workload| !workload.is_rolled)?;
@@ -84,7 +84,7 @@ fn settle_stateless(observed: &Observed) -> Option<ReconcileStep> {
     })
 }
 
-fn settle_members(observed: &Observed, group: &ObservedGroup) -> Option<ReconcileStep> {
+fn settle_members(observed: &ObservedCluster, group: &ObservedGroup) -> Option<ReconcileStep> {
     let is_settled = |number: u64| {
         let is_rolled = observed.members.get(&number).and_then(|member| member.workload.as_ref()).is_some_and(|workload| workload.is_rolled);
         is_rolled && observed.has_caught_up(number)
@@ -93,12 +93,12 @@ fn settle_members(observed: &Observed, group: &ObservedGroup) -> Option<Reconcil
     let number = waiting.chain(group.members.keys().copied()).find(|number| !is_settled(*number))?;
     let workload = observed.members.get(&number).and_then(|member| member.workload.as_ref());
     let trouble = workload.and_then(|workload| workload.trouble.as_ref());
-    let message =
-        trouble.map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} failed to start: {trouble}"));
+    let message = trouble
+        .map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} failed to start: {trouble}"));
     Some(ReconcileStep::wait("MemberStarts", message, workload.and_then(|workload| workload.changed_at)))
 }
 
 /// Returns what is still rolling out when no step is needed.
-pub(super) fn settle(observed: &Observed) -> Option<ReconcileStep> {
+pub(super) fn settle(observed: &ObservedCluster) -> Option<ReconcileStep> {
     settle_stateless(observed).or_else(|| settle_members(observed, observed.group.as_ref()?))
 }

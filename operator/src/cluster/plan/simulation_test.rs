@@ -3,7 +3,7 @@
 
 use super::next_step;
 use super::world_test::{World, wanted};
-use crate::cluster::observed::Observed;
+use crate::cluster::observed::ObservedCluster;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
@@ -45,7 +45,7 @@ fn run(seed: u64) {
 }
 
 /// Combines the members' current status with the previous Kubernetes state.
-fn late(now: &Observed, before: &Observed) -> Observed {
+fn late(now: &ObservedCluster, before: &ObservedCluster) -> ObservedCluster {
     let mut late = before.clone();
     late.group.clone_from(&now.group);
     for (number, member) in &mut late.members {

@@ -1,9 +1,11 @@
 //! A small model of workloads, volumes and the metadata group, for testing the planner.
 
-use super::{ReconcileStep, DesiredCluster, DesiredRestore, next_step};
-use crate::cluster::spec_digests::SpecDigests;
+use super::{DesiredCluster, DesiredRestore, ReconcileStep, next_step};
 use crate::cluster::names::Component;
-use crate::cluster::observed::{ObservedGroup, Member, Observed, Pool, Restore, RestorePhase, ReportedMemberState, BootstrapMode, Volume, Workload};
+use crate::cluster::observed::{
+    BootstrapMode, Member, ObservedCluster, ObservedGroup, Pool, ReportedMemberState, Restore, RestorePhase, Volume, Workload,
+};
+use crate::cluster::spec_digests::SpecDigests;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Ticks until a restarted pod is up, and until a learner has caught up.
@@ -39,7 +41,13 @@ pub(super) struct World {
 }
 
 pub(super) fn wanted(members: usize, image: &str) -> DesiredCluster {
-    DesiredCluster { members, indexers: 1, embedders: 0, asked: SpecDigests { member: image.to_owned(), indexer: image.to_owned(), embedder: None }, restore: None }
+    DesiredCluster {
+        members,
+        indexers: 1,
+        embedders: 0,
+        asked: SpecDigests { member: image.to_owned(), indexer: image.to_owned(), embedder: None },
+        restore: None,
+    }
 }
 
 pub(super) fn restoring(members: usize, image: &str, backup: &str) -> DesiredCluster {
@@ -116,7 +124,7 @@ impl World {
         }
     }
 
-    pub(super) fn observe(&self) -> Observed {
+    pub(super) fn observe(&self) -> ObservedCluster {
         let numbers: BTreeSet<u64> = self.members.keys().chain(self.volumes.keys()).copied().collect();
         let member = |number: u64| {
             let data = self.volumes.get(&number).and_then(|(_, data)| *data);
@@ -134,7 +142,7 @@ impl World {
             }
         };
         let group = self.group.clone().filter(|_| self.members.keys().any(|number| self.is_up(*number) && self.has_data(*number)));
-        Observed {
+        ObservedCluster {
             members: numbers.into_iter().map(|number| (number, member(number))).collect(),
             group,
             start: self.start,
@@ -196,7 +204,9 @@ impl World {
                 self.decide().leader = Some(next.expect("there is another"));
             }
             ReconcileStep::UpdateIndexer => (self.indexer, self.indexers) = (Some(self.process(&wanted.asked.indexer)), wanted.indexers),
-            ReconcileStep::UpdateEmbedder => (self.embedder, self.embedders) = (Some(self.process(wanted.asked.embedder.as_ref().unwrap())), wanted.embedders),
+            ReconcileStep::UpdateEmbedder => {
+                (self.embedder, self.embedders) = (Some(self.process(wanted.asked.embedder.as_ref().unwrap())), wanted.embedders)
+            }
             ReconcileStep::Scale(Component::Indexer, replicas) => self.indexers = *replicas,
             ReconcileStep::Scale(_, replicas) => self.embedders = *replicas,
             ReconcileStep::StopEmbedder => self.embedder = None,

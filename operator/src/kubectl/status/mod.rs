@@ -4,8 +4,8 @@
 //! is also useful while the operator is down.
 
 mod pods;
-mod tree;
 mod problems;
+mod tree;
 
 #[cfg(test)]
 mod status_test;

@@ -51,7 +51,8 @@ fn operator(found: &ClusterObjects) -> Vec<ClusterProblem> {
 fn pod_trouble(namespace: &str, pod: &Pod) -> ClusterProblem {
     let name = pods::name(pod);
     let describe = format!("kubectl describe pod -n {namespace} {name}");
-    let trouble = |why: &str, to_do: &[&str]| ClusterProblem { what: format!("{name} {why}"), to_do: to_do.iter().map(|line| (*line).to_owned()).collect() };
+    let trouble =
+        |why: &str, to_do: &[&str]| ClusterProblem { what: format!("{name} {why}"), to_do: to_do.iter().map(|line| (*line).to_owned()).collect() };
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref()).into_iter().flatten();
     if let Some(condition) = conditions.into_iter().find(|condition| condition.type_ == "PodScheduled" && condition.status == "False") {
         let why = format!("cannot be scheduled: {}", condition.message.as_deref().unwrap_or("no reason given"));

@@ -71,7 +71,9 @@ pub(super) const ALL: &[Function] = &[
     function("b64dec", 1, 1, |given| from_base64(&given.text(0)).map_or_else(|| Err("invalid base64".to_owned()), text)),
     function("urlencode", 1, 1, |given| text(url_encoded(&given.text(0)))),
     function("urlquery", 1, 1, |given| text(url_encoded(&given.text(0)))),
-    function("urldecode", 1, 1, |given| url_decoded(&given.text(0)).map_or_else(|| Err("% must be followed by two hexadecimal digits".to_owned()), text)),
+    function("urldecode", 1, 1, |given| {
+        url_decoded(&given.text(0)).map_or_else(|| Err("% must be followed by two hexadecimal digits".to_owned()), text)
+    }),
     function("html", 1, 1, |given| {
         let escaped = |letter| match letter {
             '<' => "&lt;".to_owned(),

@@ -21,7 +21,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_metrics::MetricFamilies;
-use siltstone_store::{StoreFault, ObjectKey, ObjectStore, StoreOperation, StoreError};
+use siltstone_store::{ObjectKey, ObjectStore, StoreError, StoreFault, StoreOperation};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -173,7 +173,11 @@ impl DiskCache {
         let reads = [("hit", hits), ("miss", misses), ("prefetch", prefetches)].map(|(name, count)| (name, count.load(Ordering::Relaxed) as f64));
         families.counters("disk_cache_reads_total", "Block reads, by result. A miss or a prefetch reads from the object store.", "result", reads);
         families.counter("disk_cache_evictions_total", "Blocks evicted from the disk cache.", counts.evictions as f64);
-        families.counter("disk_cache_failures_total", "Cache files that were corrupt or could not be read, written or removed.", counts.failures as f64);
+        families.counter(
+            "disk_cache_failures_total",
+            "Cache files that were corrupt or could not be read, written or removed.",
+            counts.failures as f64,
+        );
     }
 
     /// Returns the blocks that cover `wanted`, or none if the read should bypass the cache.

@@ -1,7 +1,7 @@
 //! Vector search plans by namespace.
 
 use super::indexed::{explain_index, filtered, indexes_of};
-use super::{EntryVectorQuery, ResolvedVectorQuery, GpuRouting};
+use super::{EntryVectorQuery, GpuRouting, ResolvedVectorQuery};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::NamespaceView;
@@ -29,7 +29,8 @@ pub fn explain_entry_vectors(
     for view in views {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
-            writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name()).expect("writing to a String cannot fail");
+            writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name())
+                .expect("writing to a String cannot fail");
             continue;
         }
         explain_in(view, &asked, &expr, limit, pool, &mut text)?;
@@ -37,7 +38,14 @@ pub fn explain_entry_vectors(
     Ok(text)
 }
 
-fn explain_in(view: &NamespaceView, asked: &ResolvedVectorQuery, expr: &Expr, limit: usize, pool: &GpuPool, text: &mut String) -> Result<(), QueryError> {
+fn explain_in(
+    view: &NamespaceView,
+    asked: &ResolvedVectorQuery,
+    expr: &Expr,
+    limit: usize,
+    pool: &GpuPool,
+    text: &mut String,
+) -> Result<(), QueryError> {
     let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");
     let rows = filtered(view, expr)?;
     let left = rows.as_ref().map_or("all rows".to_owned(), |rows| format!("{} rows", rows.len()));

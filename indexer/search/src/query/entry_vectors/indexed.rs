@@ -6,9 +6,9 @@ use crate::query::QueryError;
 use crate::view::NamespaceView;
 use siltstone_core::RowAddress;
 use siltstone_query::Expr;
-use siltstone_runtime::read::{OpenedIndex, ViewError};
+use siltstone_runtime::read::{OpenedIndex, ReadError};
 use siltstone_vector::plan::{PlanInput, effort, plan};
-use siltstone_vector::{Filter, IndexKind, Metric, VectorPlan, VectorIndexRequest, Strategy, VectorError, run};
+use siltstone_vector::{Filter, IndexKind, Metric, Strategy, VectorError, VectorIndexRequest, VectorPlan, run};
 use std::sync::Arc;
 
 /// Returns the indexes that a search uses and a message for each damaged one. None are used for an exact search or a metric other than cosine.
@@ -34,7 +34,7 @@ pub(super) fn search_index(
     asked: &ResolvedVectorQuery,
     rows: Option<&[RowAddress]>,
     limit: usize,
-) -> Result<Vec<Neighbour>, ViewError> {
+) -> Result<Vec<Neighbour>, ReadError> {
     let local = rows.map(|rows| local_rows(&opened.addresses, rows));
     let request = VectorIndexRequest {
         vector: asked.target.values(),
@@ -55,7 +55,12 @@ pub(super) fn search_index(
 }
 
 /// Computes the distances of rows of an index from their stored vectors.
-pub(super) fn score_rows(view: &NamespaceView, opened: &OpenedIndex, asked: &ResolvedVectorQuery, mut rows: Vec<u32>) -> Result<Vec<Neighbour>, ViewError> {
+pub(super) fn score_rows(
+    view: &NamespaceView,
+    opened: &OpenedIndex,
+    asked: &ResolvedVectorQuery,
+    mut rows: Vec<u32>,
+) -> Result<Vec<Neighbour>, ReadError> {
     // Sort so that each block is fetched once.
     rows.sort_unstable();
     let (mut found, mut block, mut fetched) = (Vec::with_capacity(rows.len()), None, None);
@@ -128,7 +133,7 @@ pub(super) fn filtered(view: &NamespaceView, expr: &Expr) -> Result<FilteredRows
 
 enum StepError {
     Vector(VectorError),
-    View(ViewError),
+    View(ReadError),
 }
 
 impl From<VectorError> for StepError {
@@ -138,12 +143,12 @@ impl From<VectorError> for StepError {
 }
 
 /// The error for an index that returns a row for which it has no address.
-fn other_index(opened: &OpenedIndex) -> ViewError {
-    ViewError::OtherIndex { index: opened.record.id, key: opened.key.to_string() }
+fn other_index(opened: &OpenedIndex) -> ReadError {
+    ReadError::OtherIndex { index: opened.record.id, key: opened.key.to_string() }
 }
 
-fn view_error(opened: &OpenedIndex, source: VectorError) -> ViewError {
-    ViewError::VectorIndex { index: opened.record.id, key: opened.key.to_string(), source }
+fn view_error(opened: &OpenedIndex, source: VectorError) -> ReadError {
+    ReadError::VectorIndex { index: opened.record.id, key: opened.key.to_string(), source }
 }
 
 #[cfg(test)]

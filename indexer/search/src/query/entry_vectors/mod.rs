@@ -4,16 +4,16 @@
 //! (RK-1). A search uses the indexes and scans the rows that are not indexed or whose index is damaged. Ties go to the higher address. A count
 //! compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
 
-mod request;
 mod cost_model;
 mod explain;
 mod indexed;
+mod request;
 mod routing;
 mod target;
 
-use request::ResolvedVectorQuery;
-pub use request::{EntryVectorQuery, VectorSource, VectorSearchMode};
 pub use explain::explain_entry_vectors;
+use request::ResolvedVectorQuery;
+pub use request::{EntryVectorQuery, VectorSearchMode, VectorSource};
 use routing::GpuRouting;
 use target::VectorTarget;
 
@@ -143,7 +143,11 @@ fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &ResolvedVectorQuery
 }
 
 /// Searches the indexes on the GPU pool or locally. Returns those that succeeded, whose rows need no scan.
-fn search_indexes(routing: &GpuRouting<'_>, nearest: &mut NeighbourCollector, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
+fn search_indexes(
+    routing: &GpuRouting<'_>,
+    nearest: &mut NeighbourCollector,
+    answer: &mut EntryVectorRows,
+) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
     let GpuRouting { view, asked, rows, limit, .. } = *routing;
     let mut used = routing.search(nearest, answer)?;
     let (mut indexes, damaged) = indexed::indexes_of(view, asked)?;

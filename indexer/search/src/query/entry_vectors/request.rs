@@ -105,7 +105,7 @@ impl EntryVectorQuery {
         let view = views.iter().find(|view| view.has_chunk(address.chunk()));
         let nowhere = || error(format!("no entry in these namespaces has the address {address}"));
         let vectors = match view.ok_or_else(nowhere)?.entry_vectors_of(address) {
-            Err(siltstone_runtime::read::ViewError::NoRow { .. }) => return Err(nowhere()),
+            Err(siltstone_runtime::read::ReadError::NoRow { .. }) => return Err(nowhere()),
             vectors => vectors?,
         };
         let field = self.field_of(vectors.iter().map(|vector| vector.field.clone()).collect());

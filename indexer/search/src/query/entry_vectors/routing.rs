@@ -1,8 +1,8 @@
 //! Offloads expensive searches to the GPU pool. Workers return candidates, which are rescored locally from the stored vectors.
 
-use super::request::{ResolvedVectorQuery, VectorSearchMode};
 use super::cost_model::ScanCost;
 use super::indexed::{ROUNDING, explain_index, local_rows, score_rows};
+use super::request::{ResolvedVectorQuery, VectorSearchMode};
 use super::{EntryVectorRows, NeighbourCollector};
 use crate::gpu::{GpuPool, VectorScan};
 use crate::query::QueryError;

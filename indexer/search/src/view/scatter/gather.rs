@@ -1,7 +1,7 @@
 //! Sends a call to those who hold some segments, and gathers their replies: from the first copy, else from the second, else from the object store.
 
 use super::holder::SegmentHolder;
-use super::part::{SegmentCall, QueryPart, SegmentReply};
+use super::part::{QueryPart, SegmentCall, SegmentReply};
 use super::{Placement, unanswered};
 use futures::future::{BoxFuture, try_join_all};
 use parking_lot::Mutex;
@@ -56,7 +56,12 @@ impl Gather {
         })
     }
 
-    fn ask_copy<'a>(&'a self, segments: Vec<&'a PlacedSegment>, copy: usize, call: &'a Arc<SegmentCall>) -> BoxFuture<'a, Result<Vec<SegmentReply>, SegmentError>> {
+    fn ask_copy<'a>(
+        &'a self,
+        segments: Vec<&'a PlacedSegment>,
+        copy: usize,
+        call: &'a Arc<SegmentCall>,
+    ) -> BoxFuture<'a, Result<Vec<SegmentReply>, SegmentError>> {
         let mut parts: BTreeMap<Option<Epoch>, (Option<&Member>, Vec<&PlacedSegment>)> = BTreeMap::new();
         for segment in segments {
             let peer = segment.holders.get(copy).filter(|member| !self.placement.cluster.is_me(member));
@@ -66,7 +71,13 @@ impl Gather {
         Box::pin(async { Ok(try_join_all(asked).await?.into_iter().flatten().collect()) })
     }
 
-    async fn ask_part(&self, peer: Option<&Member>, segments: Vec<&PlacedSegment>, copy: usize, call: &Arc<SegmentCall>) -> Result<Vec<SegmentReply>, SegmentError> {
+    async fn ask_part(
+        &self,
+        peer: Option<&Member>,
+        segments: Vec<&PlacedSegment>,
+        copy: usize,
+        call: &Arc<SegmentCall>,
+    ) -> Result<Vec<SegmentReply>, SegmentError> {
         let records: Vec<_> = segments.iter().map(|segment| segment.record.clone()).collect();
         let Some(peer) = peer else { return self.here.answer(&records, call).await };
         let first = async {

@@ -1,6 +1,6 @@
 //! Answers parts: those of peers, and those of this process that are placed on it or that no peer has answered.
 
-use super::part::{SegmentCall, QueryPart, SegmentReply};
+use super::part::{QueryPart, SegmentCall, SegmentReply};
 use super::unanswered;
 use crate::view::chunks::SealedChunks;
 use crate::view::namespace::source_of;

@@ -15,7 +15,7 @@ pub(super) use gather::Gather;
 pub(super) use holder::SegmentHolder;
 pub(super) use source::ScatteredSource;
 
-use super::{SegmentCache, ViewError, Views};
+use super::{ReadError, SegmentCache, Views};
 use gather::PlacedSegment;
 use hedge::Hedges;
 use quick_cache::sync::Cache;
@@ -97,7 +97,8 @@ impl Views {
         };
         let is_here = |record: &Arc<SegmentRecord>| {
             let Some(Placement { cluster, .. }) = self.inner.placement.get().map(Arc::as_ref) else { return true };
-            size == ViewSize::Small && (self.inner.segments.is_open(record.id) || cluster.holders(record.id.0).iter().any(|holder| cluster.is_me(holder)))
+            size == ViewSize::Small
+                && (self.inner.segments.is_open(record.id) || cluster.holders(record.id.0).iter().any(|holder| cluster.is_me(holder)))
         };
         let split = |namespace: &&Arc<NamespaceManifest>| {
             let (here, scattered) = namespace.segments.values().cloned().partition(is_here);
@@ -164,7 +165,7 @@ fn span(one: (i64, i64), other: (i64, i64)) -> (i64, i64) {
     (one.0.min(other.0), one.1.max(other.1))
 }
 
-fn unanswered(error: ViewError) -> SegmentError {
+fn unanswered(error: ReadError) -> SegmentError {
     SegmentError::Unanswered(FetchError { kind: error.kind(), source: Box::new(error) })
 }
 

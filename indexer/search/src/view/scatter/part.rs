@@ -5,8 +5,8 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CommitIndex, NamespaceId, RowAddress, SegmentId};
 use siltstone_query::Expr;
 use siltstone_segment::{
-    GroupColumn, GroupCounts, GroupValues, MemoryBudget, PatternCount, PatternRows, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SegmentError, SelectedRows,
-    ColumnSelection, RowSource, SourcePatterns, TextStatistics, TimeBuckets, TimeOrder,
+    ColumnSelection, GroupColumn, GroupCounts, GroupValues, MemoryBudget, PatternCount, PatternRows, RowPosition, RowSource, ScoredRow, ScoringTerms,
+    SegmentError, SelectedRows, SourcePatterns, SourcePlan, TextStatistics, TimeBuckets, TimeOrder,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -33,7 +33,10 @@ pub(super) fn of<'a>(source: &'a ScatteredSource, expr: &Expr) -> Result<SourceP
     rows.sort_unstable_by_key(|pattern| (Reverse(pattern.rows), pattern.hash));
     rows.iter_mut().zip(0..).for_each(|(pattern, number)| pattern.number = number);
     let hashes = rows.iter().map(|pattern| pattern.hash).collect();
-    Ok(SourcePatterns { rows, lookup: Box::new(RemotePatternLookup { source, expr: expr.clone(), hashes, bytes: OnceCell::new(), counts: RefCell::default() }) })
+    Ok(SourcePatterns {
+        rows,
+        lookup: Box::new(RemotePatternLookup { source, expr: expr.clone(), hashes, bytes: OnceCell::new(), counts: RefCell::default() }),
+    })
 }
 
 impl PatternLookup for RemotePatternLookup<'_> {

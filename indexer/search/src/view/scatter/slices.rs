@@ -5,7 +5,7 @@ use bytes::Bytes;
 use siltstone_core::{BatchId, ErrorKind};
 use siltstone_format::batch::{BatchWriter, decode_slice};
 use siltstone_format::manifest::{CheckedRange, NamespaceManifest};
-use siltstone_runtime::cluster::{Member, PeerMethod, PeerError, decode, encode};
+use siltstone_runtime::cluster::{Member, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::usage;
 use std::sync::Arc;

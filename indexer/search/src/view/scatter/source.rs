@@ -8,8 +8,8 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{NamespaceId, RowAddress};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::{
-    GroupCounts, Matches, SourcePlan, RowPosition, ScoredRow, ScoringTerms, SegmentError, SelectedRows, ColumnSelection, RowSource, SourcePatterns, TextStatistics,
-    TimeBuckets, TimeOrder,
+    ColumnSelection, GroupCounts, Matches, RowPosition, RowSource, ScoredRow, ScoringTerms, SegmentError, SelectedRows, SourcePatterns, SourcePlan,
+    TextStatistics, TimeBuckets, TimeOrder,
 };
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -93,7 +93,9 @@ impl RowSource for ScatteredSource {
         let (mut found, mut round) = (Vec::<RowPosition>::new(), ROUND_FACTOR);
         while !waiting.is_empty() {
             let segments = waiting.split_off(waiting.len().saturating_sub(round));
-            found.extend(replies!(SegmentReply::ByTime, self.0.ask(segments, SegmentCall::ByTime { expr: expr.clone(), order, limit, after })).flatten());
+            found.extend(
+                replies!(SegmentReply::ByTime, self.0.ask(segments, SegmentCall::ByTime { expr: expr.clone(), order, limit, after })).flatten(),
+            );
             found.sort_by_key(|position| Reverse(order.turn(*position)));
             found.truncate(limit);
             if let Some(last) = found.last().filter(|_| found.len() == limit) {

@@ -6,7 +6,7 @@ use siltstone_core::{Incarnation, ManualClock};
 use siltstone_disk::LossyDisk;
 use siltstone_metadata_client::remote::{RemoteConfig, RemoteMetadata};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_raft::Blocking;
+use siltstone_raft::BlockingMode;
 use siltstone_raft::serve::{GrpcTransport, ServeConfig, serve};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use std::collections::BTreeMap;
@@ -82,7 +82,7 @@ impl Group {
             transport: transport.clone(),
             incarnation: Incarnation(0xabc),
             seed: id,
-            blocking: Blocking::Threads,
+            blocking: BlockingMode::Threads,
             on_fatal: Arc::new(|_: &_| {}),
         };
         let config = NodeConfig { feed_entries_max: self.feed_entries_max, ..NodeConfig::member(id, self.addresses.clone()) };

@@ -13,7 +13,7 @@ use rcgen::{CertificateParams, date_time_ymd};
 use siltstone_core::{Incarnation, ManualClock};
 use siltstone_disk::LossyDisk;
 use siltstone_raft::serve::{GrpcTransport, ServeConfig, TlsFiles, serve};
-use siltstone_raft::{Blocking, FatalError};
+use siltstone_raft::{BlockingMode, FatalError};
 use siltstone_raft::{MetadataNode, NodeConfig, NodeParts};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -72,7 +72,7 @@ impl Served {
             transport: transport.clone(),
             incarnation: Incarnation(7),
             seed: id,
-            blocking: Blocking::Threads,
+            blocking: BlockingMode::Threads,
             on_fatal: Arc::new(|error: &FatalError| panic!("{error}")),
         };
         let mut node_config = NodeConfig::member(id, members);
