@@ -30,21 +30,13 @@ pub struct Line {
 
 /// Returns the test data directory, or an error if it is missing.
 pub fn shared_data() -> anyhow::Result<PathBuf> {
-    siltstone_testdata::find_shared_data().context("log corpus not found: put it in `shared` next to the repository, or set SILTSTONE_SHARED")
+    siltstone_testkit::find_shared_data().context("log corpus not found: put it in `shared` next to the repository, or set SILTSTONE_SHARED")
 }
 
 /// Returns all lines of the corpus, in file order.
 ///
 /// # Errors
-/// When there is none.
-pub fn shared_data() -> anyhow::Result<PathBuf> {
-    siltstone_testkit::find_shared_data().context("there are no real lines: put them into `shared` beside the repository, or set SILTSTONE_SHARED")
-}
-
-/// All real lines, in file order.
-///
-/// # Errors
-/// When the test material is not there or not whole.
+/// Fails if the test data is missing or incomplete.
 pub fn real_lines() -> anyhow::Result<Vec<Line>> {
     let path = shared_data()?.join("logs.jsonl.gz");
     let file = File::open(&path).with_context(|| format!("failed to open {}", path.display()))?;

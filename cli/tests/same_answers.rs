@@ -10,7 +10,7 @@ use siltstone_disk::RealDisk;
 use siltstone_node::{Node, NodeConfig, NodeParts};
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{CountRequest, HistogramRequest, PatternsRequest, QuerySpec, Row, SearchRequest, VectorQuery};
-use siltstone_search::native::{HistogramParams, PatternsParams, RowsRequest, SearchEngine, SearchRequest};
+use siltstone_search::native::{HistogramParams, PatternsParams, QueryRequest, RowsRequest, SearchEngine};
 use siltstone_search::query::{EntryVectorQuery, FoundRow, Metric, Order, VectorSearchMode, VectorSource};
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -172,9 +172,9 @@ fn authorized<T>(token: &str, message: T) -> Request<T> {
     request
 }
 
-fn ask(namespaces: &[&str], query: &str) -> SearchRequest {
+fn ask(namespaces: &[&str], query: &str) -> QueryRequest {
     let namespaces = namespaces.iter().map(|name| (*name).to_owned()).collect();
-    SearchRequest { namespaces, query: query.to_owned(), wait_pattern_vectors: true, ..SearchRequest::default() }
+    QueryRequest { namespaces, query: query.to_owned(), wait_pattern_vectors: true, ..QueryRequest::default() }
 }
 
 fn spec(namespaces: &[&str], query: &str) -> QuerySpec {
@@ -203,7 +203,7 @@ async fn same_rows(asked: &Asked, folder: &Path) {
                 within: None,
                 way: VectorSearchMode::Planned,
             });
-            let request = RowsRequest { limit: 50, ..RowsRequest::from(SearchRequest { entry_vectors: vectors, ..ask(namespaces, text) }) };
+            let request = RowsRequest { limit: 50, ..RowsRequest::from(QueryRequest { entry_vectors: vectors, ..ask(namespaces, text) }) };
             let found = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap().found;
             let here: Vec<Shown> = found.into_iter().map(Shown::from).collect();
             assert!(here.len() > 10, "{kind}: {here:?}");

@@ -9,7 +9,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{QuerySpec, SearchRequest, TailRequest};
-use siltstone_search::native::{HistogramParams, PageParams, PartSize, QueryResponse, RowsRequest, SearchEngine, SearchError, SearchRequest};
+use siltstone_search::native::{HistogramParams, PageParams, PartSize, QueryRequest, QueryResponse, RowsRequest, SearchEngine, SearchError};
 use siltstone_search::query::{FoundRow, Histogram, Order};
 use siltstone_store::MemoryStore;
 use std::net::SocketAddr;
@@ -68,8 +68,8 @@ pub(crate) fn reader(names: Option<&[&str]>) -> CallerScope {
     CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set())
 }
 
-fn ask(query: &str) -> SearchRequest {
-    SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() }
+fn ask(query: &str) -> QueryRequest {
+    QueryRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..QueryRequest::default() }
 }
 
 fn entry(body: &str, after_ns: i64, attributes: &[(&str, Value)]) -> Entry {
@@ -176,7 +176,7 @@ async fn who_finds_nothing_is_told_where_it_stands() {
 async fn only_who_may_read_a_namespace_hears_of_its_name() {
     let bed = Bed::start().await;
     bed.write(vec![entry("order", 0, &[])]).await;
-    let misspelt = || SearchRequest { namespaces: vec!["shpo".to_owned()], query: "order".to_owned(), ..SearchRequest::default() };
+    let misspelt = || QueryRequest { namespaces: vec!["shpo".to_owned()], query: "order".to_owned(), ..QueryRequest::default() };
     let told = bed.answers.count(&reader(None), misspelt()).await.unwrap().info;
     assert_eq!(told.hints, ["there is no namespace \"shpo\": did you mean shop?"]);
     let told = bed.answers.count(&reader(Some(&["shpo", "bank"])), misspelt()).await.unwrap().info;

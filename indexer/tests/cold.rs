@@ -11,7 +11,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_search::native::{SearchEngine, SearchRequest};
+use siltstone_search::native::{QueryRequest, SearchEngine};
 use siltstone_search::query::{self, FoundRow, Order, RowFilter};
 use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError};
 use std::ops::Range;
@@ -129,7 +129,7 @@ impl Bed {
 
     async fn search(&self, indexer: &Indexer, query: &str) -> Vec<FoundRow> {
         let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), self.clock.clone());
-        let ask = SearchRequest { namespaces: NAMESPACES.map(str::to_owned).into(), query: query.to_owned(), ..SearchRequest::default() };
+        let ask = QueryRequest { namespaces: NAMESPACES.map(str::to_owned).into(), query: query.to_owned(), ..QueryRequest::default() };
         answers.search(&reader(None), ask.into()).await.unwrap().found
     }
 }

@@ -11,7 +11,7 @@ use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::{PeerMethod, PeerPort};
 use siltstone_search::logql::LogQlEngine;
-use siltstone_search::native::{HistogramParams, PatternsParams, RowsRequest, SearchEngine, SearchRequest};
+use siltstone_search::native::{HistogramParams, PatternsParams, QueryRequest, RowsRequest, SearchEngine};
 use siltstone_search::query::Order;
 use siltstone_search::view::{SearchStats, ViewConfig};
 use siltstone_store::MemoryStore;
@@ -91,7 +91,7 @@ impl Bed {
         let (answers, scope, mut all) = (self.answers(at), reader(None), Vec::new());
         for query in ["*", "refused OR cart OR took", "\"slow query\" -pod:web-1", "status>=500", "staus:200", "absent"] {
             for (start_ns, end_ns) in [(None, None), (Some(MONDAY_NS + 299 * SECOND_NS), Some(MONDAY_NS + 601 * SECOND_NS))] {
-                let ask = SearchRequest { start_ns, end_ns, ..ask(query) };
+                let ask = QueryRequest { start_ns, end_ns, ..ask(query) };
                 let counted = answers.count(&scope, ask.clone()).await.unwrap();
                 all.push(format!("{query}: {:?} {:?}", counted.found, counted.info.hints));
                 for (order, limit) in [(Order::Best, 30), (Order::Newest, 3), (Order::Oldest, 10_000)] {
@@ -116,12 +116,12 @@ impl Bed {
     }
 }
 
-fn ask(query: &str) -> SearchRequest {
-    SearchRequest {
+fn ask(query: &str) -> QueryRequest {
+    QueryRequest {
         namespaces: ["shop", "bank", "shop-test"].map(str::to_owned).into(),
         query: query.to_owned(),
         wait_pattern_vectors: true,
-        ..SearchRequest::default()
+        ..QueryRequest::default()
     }
 }
 

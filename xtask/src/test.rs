@@ -1,6 +1,6 @@
 //! `cargo xtask test`: the full gate. The cheap steps come first, and the first failure ends the run.
 
-use crate::steps::{self, Steps, cargo, cargo_of_simulation, command, root};
+use crate::steps::{self, Steps, cargo, cargo_of_simulation, command};
 use crate::{check, demo, docs, programs};
 use anyhow::{Context, Result};
 

@@ -178,7 +178,7 @@ impl ShownRows {
 mod tests {
     use super::*;
 
-    fn rows(times: impl IntoIterator<TableItem = i64>) -> Vec<Row> {
+    fn rows(times: impl IntoIterator<Item = i64>) -> Vec<Row> {
         times.into_iter().map(|time| Row { address: time as u64, timestamp_ns: time * LATE_NS, ..Row::default() }).collect()
     }
 

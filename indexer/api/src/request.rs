@@ -2,13 +2,13 @@
 
 use super::convert::row_bytes;
 use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
-use siltstone_search::native::{PageParams, PartSize, RowsRequest, SearchError, SearchRequest, commit_token_of, like_of, model_id_of};
+use siltstone_search::native::{PageParams, PartSize, QueryRequest, RowsRequest, SearchError, commit_token_of, like_of, model_id_of};
 use siltstone_search::query::{EntryVectorQuery, Order, VectorSearchMode};
 use siltstone_vector::Metric;
 
 /// Converts the fields common to all requests.
-pub(super) fn search_request_of(spec: QuerySpec) -> Result<SearchRequest, SearchError> {
-    Ok(SearchRequest {
+pub(super) fn search_request_of(spec: QuerySpec) -> Result<QueryRequest, SearchError> {
+    Ok(QueryRequest {
         min_commit: commit_token_of(&spec.min_commit)?,
         model: model_id_of(&spec.model)?,
         entry_vectors: spec.vector.map(entry_vector_query_of).transpose()?,
@@ -21,7 +21,7 @@ pub(super) fn search_request_of(spec: QuerySpec) -> Result<SearchRequest, Search
     })
 }
 
-pub(super) fn rows_request_of(ask: SearchRequest, message: &SearchRequest) -> RowsRequest {
+pub(super) fn rows_request_of(ask: QueryRequest, message: &SearchRequest) -> RowsRequest {
     let order = match message.order() {
         WireOrder::Unspecified => Order::Natural,
         WireOrder::Best => Order::Best,

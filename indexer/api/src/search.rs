@@ -17,7 +17,7 @@ use siltstone_proto::v1::{
 };
 use siltstone_runtime::costs::CostEstimate;
 use siltstone_search::native::{
-    ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, QueryResponse, SearchEngine, SearchError, SearchRequest, TailParams,
+    ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, QueryRequest, QueryResponse, SearchEngine, SearchError, TailParams,
     expand_globs,
 };
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ pub(super) struct SearchService {
 
 impl SearchService {
     /// Authenticates a call and converts the fields common to all requests of this service.
-    async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, SearchRequest, T), Status>
+    async fn open<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, QueryRequest, T), Status>
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
@@ -56,7 +56,7 @@ impl SearchService {
     }
 
     /// Returns a check that the caller may still read the requested namespaces, for long-running streams.
-    pub(super) fn check_of(&self, metadata: MetadataMap, ask: &SearchRequest) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
+    pub(super) fn check_of(&self, metadata: MetadataMap, ask: &QueryRequest) -> impl Fn() -> BoxFuture<'static, Result<(), Status>> + Send + use<> {
         let (service, names) = (self.clone(), ask.namespaces.iter().cloned().collect::<BTreeSet<_>>());
         move || {
             let (service, metadata, names) = (service.clone(), metadata.clone(), names.clone());

@@ -23,7 +23,7 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use siltstone_logql::{LogLine, LogQuery, Stage, StreamForm};
 use siltstone_search::logql::entry_of;
-use siltstone_search::native::{SearchRequest, TailFrame, TailParams};
+use siltstone_search::native::{QueryRequest, TailFrame, TailParams};
 use std::pin::pin;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -69,7 +69,7 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
     let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
     // If no namespace is readable, pass them all, so that the error names one.
     let namespaces = if readable.is_empty() { meant.into_iter().collect() } else { readable };
-    let ask = SearchRequest { namespaces, start_ns: Some(start_ns), ..SearchRequest::default() };
+    let ask = QueryRequest { namespaces, start_ns: Some(start_ns), ..QueryRequest::default() };
     let service = SearchService { answers: loki.answers.clone(), authenticator: loki.authenticator.clone(), stop: loki.stop.clone() };
     let check = service.check_of(MetadataMap::from_headers(call.headers.clone()), &ask);
     let accept = accept.ok_or(LokiError::NoWebSocket)?;

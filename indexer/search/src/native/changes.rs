@@ -1,7 +1,7 @@
 //! Change detection: chooses the periods to compare and adds hints about them.
 
 use super::request::limit_of;
-use super::{QueryResponse, SearchEngine, SearchError, SearchRequest};
+use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::changes::{ComparisonPeriods, PARTS};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
@@ -13,7 +13,7 @@ use siltstone_runtime::usage::{self, WorkContext};
 #[derive(Clone, PartialEq, Debug)]
 pub struct ChangesParams {
     /// The rows to compare. The time range runs from the start of the baseline to the end of the window.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// The start of the window. Default: one hour before its end.
     pub new_since_ns: Option<i64>,
     /// The maximum number of changes; 0 means 20.

@@ -1,7 +1,7 @@
 //! Field names and their most frequent values.
 
 use super::request::limit_of;
-use super::{QueryResponse, SearchEngine, SearchError, SearchRequest};
+use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::query::{self, ValueCounts};
 use siltstone_core::CallerScope;
 use siltstone_query::similar_name;
@@ -14,7 +14,7 @@ const TAGS: [&str; 5] = ["container", "deployment", "namespace", "pod", "severit
 #[derive(Clone, PartialEq, Debug)]
 pub struct CountByParams {
     /// The rows to count.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// A tag, an attribute or a field parsed from the body.
     pub field: String,
     /// The maximum number of values; 0 means 20.
@@ -50,7 +50,7 @@ impl SearchEngine {
     }
 
     /// Returns the names of tags, attributes and fields parsed from bodies.
-    pub async fn fields(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<BTreeSet<String>>, SearchError> {
+    pub async fn fields(&self, scope: &CallerScope, ask: QueryRequest) -> Result<QueryResponse<BTreeSet<String>>, SearchError> {
         self.as_query(async {
             let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;
             answer.found.extend(TAGS.map(str::to_owned));

@@ -28,7 +28,7 @@ pub use error::SearchError;
 pub use fields::CountByParams;
 pub use globs::expand_globs;
 pub use pages::{Page, PageParams, PageToken, PartSize};
-pub use request::{HistogramParams, PatternsParams, RowsRequest, SearchRequest, TailParams, commit_token_of, like_of, model_id_of};
+pub use request::{HistogramParams, PatternsParams, QueryRequest, RowsRequest, TailParams, commit_token_of, like_of, model_id_of};
 pub use result::{Explanation, QueryResponse, ResponseInfo, TailFrame};
 pub use rows::RowStream;
 pub use service::SearchEngine;

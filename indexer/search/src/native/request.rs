@@ -11,7 +11,7 @@ pub(super) const LIMIT_MAX: u32 = 10_000;
 
 /// What every request says: where to look, for what, and how recent the answer must be.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub struct SearchRequest {
+pub struct QueryRequest {
     /// Where: at least one.
     pub namespaces: Vec<String>,
     /// A query, or a question in plain English where rows are searched without an order. Empty for everything.
@@ -36,7 +36,7 @@ pub struct SearchRequest {
 #[derive(Clone, PartialEq, Debug)]
 pub struct RowsRequest {
     /// Which.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// Rows at most; 0 for 20.
     pub limit: u32,
     /// Which come first. [`Order::Natural`] lets the query decide, which may then be a question or ask for vectors.
@@ -51,7 +51,7 @@ pub struct RowsRequest {
 #[derive(Clone, PartialEq, Debug)]
 pub struct PatternsParams {
     /// Of which.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// Patterns at most; 0 for 20.
     pub limit: u32,
 }
@@ -60,7 +60,7 @@ pub struct PatternsParams {
 #[derive(Clone, PartialEq, Debug)]
 pub struct HistogramParams {
     /// Of which.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// The width of a step; 0 lets the service choose.
     pub step_ns: i64,
 }
@@ -69,13 +69,13 @@ pub struct HistogramParams {
 #[derive(Clone, PartialEq, Debug)]
 pub struct TailParams {
     /// Which.
-    pub ask: SearchRequest,
+    pub ask: QueryRequest,
     /// The newest ones that are there, to begin with.
     pub backlog: u32,
 }
 
-impl From<SearchRequest> for RowsRequest {
-    fn from(ask: SearchRequest) -> Self {
+impl From<QueryRequest> for RowsRequest {
+    fn from(ask: QueryRequest) -> Self {
         Self { ask, limit: 0, order: Order::Natural, collapse_patterns: false, with_entry_vectors: false }
     }
 }

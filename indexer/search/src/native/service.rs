@@ -4,7 +4,7 @@ use super::pages::RetainedViews;
 use super::request::{LIMIT_DEFAULT, limit_of};
 use super::resolve::ResolvedQuery;
 use super::validated::ValidatedRequest;
-use super::{Explanation, HistogramParams, PatternsParams, QueryResponse, SearchError, SearchRequest};
+use super::{Explanation, HistogramParams, PatternsParams, QueryRequest, QueryResponse, SearchError};
 use crate::gpu::GpuPool;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
 use crate::view::{NamespaceView, View, Views};
@@ -68,7 +68,7 @@ impl SearchEngine {
     }
 
     /// Counts matching rows. The count equals the number of rows that an unlimited search returns (CT-1).
-    pub async fn count(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<Counts>, SearchError> {
+    pub async fn count(&self, scope: &CallerScope, ask: QueryRequest) -> Result<QueryResponse<Counts>, SearchError> {
         self.as_query(async {
             let asked = self.asked(scope, ask, false)?;
             asked.reject_near("count")?;
@@ -126,9 +126,9 @@ impl SearchEngine {
     }
 
     /// Explains how a query is interpreted and would be executed.
-    pub async fn explain(&self, scope: &CallerScope, ask: SearchRequest) -> Result<QueryResponse<Explanation>, SearchError> {
+    pub async fn explain(&self, scope: &CallerScope, ask: QueryRequest) -> Result<QueryResponse<Explanation>, SearchError> {
         self.as_query(async {
-            let asked = self.asked(scope, SearchRequest { max_cost: None, ..ask }, true)?;
+            let asked = self.asked(scope, QueryRequest { max_cost: None, ..ask }, true)?;
             let view = self.view(&asked).await?;
             let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
             let pool = self.gpu_pool.clone();
@@ -152,7 +152,7 @@ impl SearchEngine {
         .await
     }
 
-    pub(super) fn asked(&self, scope: &CallerScope, ask: SearchRequest, may_be_question: bool) -> Result<ValidatedRequest, SearchError> {
+    pub(super) fn asked(&self, scope: &CallerScope, ask: QueryRequest, may_be_question: bool) -> Result<ValidatedRequest, SearchError> {
         ValidatedRequest::new(scope, ask, may_be_question, self.clock.now_ns())
     }
 

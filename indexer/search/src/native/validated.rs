@@ -3,7 +3,7 @@
 use super::error::NAMESPACES_MAX;
 use super::resolve::{ParsedQuery, hints_of_unknown};
 use super::semantic::SemanticTarget;
-use super::{ResponseInfo, SearchError, SearchRequest};
+use super::{QueryRequest, ResponseInfo, SearchError};
 use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
 use siltstone_core::{CallerScope, CommitToken, ModelId};
@@ -35,9 +35,9 @@ pub(super) struct ValidatedRequest {
 
 impl ValidatedRequest {
     /// Checks a request. A text that reads like a question is one only where there is an order to give.
-    pub(super) fn new(scope: &CallerScope, ask: SearchRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
+    pub(super) fn new(scope: &CallerScope, ask: QueryRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
         let started = Instant::now();
-        let SearchRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
+        let QueryRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
         if namespaces.len() > NAMESPACES_MAX {
             return Err(SearchError::TooManyNamespaces);
         }
@@ -147,7 +147,7 @@ mod tests {
     fn asked(scope: &CallerScope, query: &str) -> Result<ValidatedRequest, SearchError> {
         ValidatedRequest::new(
             scope,
-            SearchRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..SearchRequest::default() },
+            QueryRequest { namespaces: vec!["shop".to_owned()], query: query.to_owned(), ..QueryRequest::default() },
             true,
             0,
         )
