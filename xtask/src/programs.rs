@@ -1,7 +1,7 @@
-//! The programs that tests are compiled to: built at once, run side by side, told with their times.
+//! Builds the test binaries, runs them concurrently and reports their durations.
 //!
-//! Many tests wait for processes, disks and leases, so that two programs together end sooner than one after the other. What a program prints
-//! goes to a file, and is shown where it fails.
+//! Many tests wait for processes, disks and leases, so running binaries concurrently saves time. Each binary's output goes to a file, and is
+//! printed if the binary fails.
 
 use crate::steps::{cargo, root};
 use anyhow::{Context, Result, bail};
@@ -15,23 +15,23 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// Several times what a program takes. One that hangs must not use up the time of a whole run.
+/// Several times a binary's normal duration. A binary that hangs must not block the whole run.
 const PROGRAM_TIME_MAX: Duration = Duration::from_secs(900);
 
-/// How often is looked whether a program has ended.
-const LOOK_PAUSE: Duration = Duration::from_millis(50);
+/// How often to check whether a binary has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A program full of tests.
+/// A test binary.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Program {
     /// Its crate and target.
     name: String,
     path: PathBuf,
-    /// Where cargo would run it.
+    /// The working directory that cargo would use.
     folder: PathBuf,
-    /// Whether it has the tests beside the source.
+    /// Whether it contains integration tests rather than unit tests.
     is_integration: bool,
-    /// Its size: what puts more together tests for longer, and begins first, so that no core waits for it in the end.
+    /// The file size. Larger binaries tend to run longer, so they start first to keep all cores busy until the end.
     bytes: u64,
 }
 
@@ -42,7 +42,7 @@ impl Program {
     }
 }
 
-/// What came out, of one program or of all.
+/// Test counts of one binary, or of all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Tally {
     pub(crate) passed: u64,
@@ -53,22 +53,22 @@ pub(crate) struct Tally {
 /// Compiles all tests of the workspace.
 pub(crate) fn build(arguments: &[&str]) -> Result<Vec<Program>> {
     let mut command = cargo(&["test", "--no-run", "--locked", "--message-format", "json-render-diagnostics"]);
-    let mut child = command.args(arguments).stdout(Stdio::piped()).spawn().context("start cargo test --no-run")?;
+    let mut child = command.args(arguments).stdout(Stdio::piped()).spawn().context("failed to start cargo test --no-run")?;
     let messages = BufReader::new(child.stdout.take().context("cargo has no standard output")?);
     let mut programs = Vec::new();
     for line in messages.lines() {
-        let line = line.context("read what cargo says")?;
+        let line = line.context("failed to read cargo's output")?;
         // Build scripts may print lines of their own in between.
         programs.extend(serde_json::from_str(&line).ok().as_ref().and_then(program_of));
     }
-    if !child.wait().context("wait for cargo")?.success() {
-        bail!("the tests do not compile");
+    if !child.wait().context("failed to wait for cargo")?.success() {
+        bail!("failed to compile the tests");
     }
     programs.sort_by_key(|program| (!program.is_integration, Reverse(program.bytes)));
     Ok(programs)
 }
 
-/// The program that a message of cargo tells of, if it does.
+/// The test binary that a cargo message describes, if any.
 fn program_of(message: &Value) -> Option<Program> {
     let path = PathBuf::from(message["executable"].as_str()?);
     if message["profile"]["test"] != Value::Bool(true) {
@@ -77,7 +77,7 @@ fn program_of(message: &Value) -> Option<Program> {
     let folder = Path::new(message["manifest_path"].as_str()?).parent()?.to_owned();
     let place = folder.strip_prefix(root()).unwrap_or(&folder).display().to_string();
     let (kind, target) = (message["target"]["kind"][0].as_str()?, message["target"]["name"].as_str()?);
-    // Two programs of one name would share the file for what they print.
+    // Names must be unique, because they determine the output file.
     let name = match kind {
         "test" => format!("{place} {target}"),
         "bin" => format!("{place} unit {target}"),
@@ -87,13 +87,10 @@ fn program_of(message: &Value) -> Option<Program> {
     Some(Program { name, path, folder, is_integration: kind == "test", bytes })
 }
 
-/// Runs programs, so many at once.
-///
-/// # Errors
-/// When one fails; its output was shown, and the others have run.
+/// Runs the binaries, `at_once` at a time. If one fails, its output is printed and the others still run before the error is returned.
 pub(crate) fn run(programs: Vec<Program>, at_once: usize, variables: &[(&str, &Path)]) -> Result<Tally> {
     let outputs = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("test-output");
-    fs::create_dir_all(&outputs).with_context(|| format!("make {}", outputs.display()))?;
+    fs::create_dir_all(&outputs).with_context(|| format!("failed to create {}", outputs.display()))?;
     let (waiting, ended) = (Mutex::new(VecDeque::from(programs)), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
         for _ in 0..at_once {
@@ -103,7 +100,7 @@ pub(crate) fn run(programs: Vec<Program>, at_once: usize, variables: &[(&str, &P
                     let output = outputs.join(format!("{}.txt", program.name.replace(['/', ' '], "-")));
                     let outcome = run_one(&program, &output, variables);
                     let took = begin.elapsed();
-                    tell(&program, &outcome, took);
+                    report(&program, &outcome, took);
                     ended.lock().unwrap_or_else(std::sync::PoisonError::into_inner).push(outcome);
                 }
             });
@@ -117,40 +114,34 @@ pub(crate) fn run(programs: Vec<Program>, at_once: usize, variables: &[(&str, &P
         sum.ignored += tally.ignored;
     }
     let broken = outcomes.iter().filter(|outcome| outcome.is_err()).count();
-    // A line that says it all, last and alone, is what people and scripts look for.
+    // Users and scripts look for this summary line.
     println!("{} passed, {} failed, {} skipped", sum.passed, sum.failed, sum.ignored);
     if broken > 0 {
-        bail!("{broken} test programs failed");
+        bail!("{broken} test binaries failed");
     }
     Ok(sum)
 }
 
-/// Takes the program with this name out of the others.
-///
-/// # Errors
-/// When there is none.
+/// Removes the named binary from the list and returns it.
 pub(crate) fn take(programs: &mut Vec<Program>, name: &str) -> Result<Program> {
-    let place = programs.iter().position(|program| program.name == name).with_context(|| format!("the program {name:?} was not built"))?;
+    let place = programs.iter().position(|program| program.name == name).with_context(|| format!("the test binary {name:?} was not built"))?;
     Ok(programs.remove(place))
 }
 
-/// Runs a program that tells what it does, with its output where ours goes.
-///
-/// # Errors
-/// When it fails.
+/// Runs a binary that reports its own progress, without capturing its output.
 pub(crate) fn run_shown(program: &Program) -> Result<()> {
-    let mut child = command_of(program).spawn().with_context(|| format!("start {}", program.path.display()))?;
+    let mut child = command_of(program).spawn().with_context(|| format!("failed to start {}", program.path.display()))?;
     match end_of(&mut child)? {
         Some(status) if status.success() => Ok(()),
-        Some(status) => bail!("{} ended with {status}", program.name),
-        None => bail!("{} had not ended after {} s, and was killed", program.name, PROGRAM_TIME_MAX.as_secs()),
+        Some(status) => bail!("{} failed with {status}", program.name),
+        None => bail!("{} timed out after {} s and was killed", program.name, PROGRAM_TIME_MAX.as_secs()),
     }
 }
 
-/// What starts a program as cargo would.
+/// A command that starts the binary as cargo would.
 fn command_of(program: &Program) -> Command {
     let mut command = Command::new(&program.path);
-    // No test asks the machine that it runs on for credentials.
+    // Tests must not request credentials from the host's instance metadata service.
     command.env("AWS_EC2_METADATA_DISABLED", "true").env("CARGO_MANIFEST_DIR", &program.folder);
     command.current_dir(&program.folder).stdin(Stdio::null());
     command
@@ -160,7 +151,7 @@ fn next(waiting: &Mutex<VecDeque<Program>>) -> Option<Program> {
     waiting.lock().unwrap_or_else(std::sync::PoisonError::into_inner).pop_front()
 }
 
-fn tell(program: &Program, outcome: &Result<Tally>, took: Duration) {
+fn report(program: &Program, outcome: &Result<Tally>, took: Duration) {
     match outcome {
         Ok(Tally { passed: 0, ignored: 0, .. }) => {}
         Ok(tally) => println!("{:<44} {:>4} passed {:>7.1} s", program.name, tally.passed, took.as_secs_f64()),
@@ -168,40 +159,40 @@ fn tell(program: &Program, outcome: &Result<Tally>, took: Duration) {
     }
 }
 
-/// Runs one program to its end; an error has all that it printed.
+/// Runs one binary to completion. An error includes its whole output.
 fn run_one(program: &Program, output: &Path, variables: &[(&str, &Path)]) -> Result<Tally> {
-    let file = File::create(output).with_context(|| format!("make {}", output.display()))?;
+    let file = File::create(output).with_context(|| format!("failed to create {}", output.display()))?;
     let mut command = command_of(program);
-    command.stdout(file.try_clone().context("share the output's file")?).stderr(file);
+    command.stdout(file.try_clone().context("failed to duplicate the output file handle")?).stderr(file);
     command.envs(variables.iter().map(|(name, value)| (name, value.as_os_str())));
-    let mut child = command.spawn().with_context(|| format!("start {}", program.path.display()))?;
+    let mut child = command.spawn().with_context(|| format!("failed to start {}", program.path.display()))?;
     let ending = end_of(&mut child)?;
-    let printed = String::from_utf8_lossy(&fs::read(output).context("read what it printed")?).into_owned();
+    let printed = String::from_utf8_lossy(&fs::read(output).context("failed to read the test output")?).into_owned();
     let tally = tally_of(&printed);
     match (ending, tally) {
         (Some(status), Some(tally)) if status.success() => Ok(tally),
-        (Some(status), _) => bail!("{printed}\n{} ended with {status}", program.name),
-        (None, _) => bail!("{printed}\n{} had not ended after {} s, and was killed", program.name, PROGRAM_TIME_MAX.as_secs()),
+        (Some(status), _) => bail!("{printed}\n{} failed with {status}", program.name),
+        (None, _) => bail!("{printed}\n{} timed out after {} s and was killed", program.name, PROGRAM_TIME_MAX.as_secs()),
     }
 }
 
-/// How a program ended; `None` where it had to be killed.
+/// Waits for a binary's exit status. Returns `None` if it timed out and was killed.
 fn end_of(child: &mut Child) -> Result<Option<std::process::ExitStatus>> {
     let begin = Instant::now();
     loop {
-        if let Some(status) = child.try_wait().context("wait for a test program")? {
+        if let Some(status) = child.try_wait().context("failed to wait for a test binary")? {
             return Ok(Some(status));
         }
         if begin.elapsed() > PROGRAM_TIME_MAX {
-            child.kill().context("kill a test program that hangs")?;
-            child.wait().context("wait for a test program that was killed")?;
+            child.kill().context("failed to kill a test binary that timed out")?;
+            child.wait().context("failed to wait for a killed test binary")?;
             return Ok(None);
         }
-        std::thread::sleep(LOOK_PAUSE);
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// The counts in the last line of a test program.
+/// Parses the counts in a test binary's summary line.
 fn tally_of(printed: &str) -> Option<Tally> {
     let line = printed.lines().rev().find(|line| line.starts_with("test result: "))?;
     let count = |what: &str| {
@@ -211,12 +202,12 @@ fn tally_of(printed: &str) -> Option<Tally> {
     Some(Tally { passed: count(" passed")?, failed: count(" failed")?, ignored: count(" ignored")? })
 }
 
-/// What the tests with a name print, of the programs that have one.
+/// Runs the unit tests that match a name and returns their output.
 pub(crate) fn printed_by(programs: &[Program], test: &str) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     for program in programs.iter().filter(|program| !program.is_integration) {
         let output = Command::new(&program.path).args([test, "--nocapture"]).current_dir(&program.folder).output();
-        let output = output.with_context(|| format!("start {}", program.path.display()))?;
+        let output = output.with_context(|| format!("failed to start {}", program.path.display()))?;
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         let is_frame = |line: &&str| line.is_empty() || line.starts_with("running ") || line.starts_with("test ");
         lines.extend(printed.lines().filter(|line| !is_frame(line)).map(str::to_owned));
@@ -236,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_are_read_from_what_cargo_says() {
+    fn binaries_are_read_from_cargo_messages() {
         let folder = root().join("crates/core");
         let mut message = serde_json::json!({
             "executable": "/t/core-1", "manifest_path": folder.join("Cargo.toml"), "profile": {"test": true},
@@ -247,6 +238,6 @@ mod tests {
         message["target"] = serde_json::json!({"kind": ["test"], "name": "integration"});
         assert_eq!(program_of(&message).unwrap().name, "crates/core integration");
         message["profile"]["test"] = Value::Bool(false);
-        assert_eq!(program_of(&message), None, "a program that only tests start");
+        assert_eq!(program_of(&message), None, "an ordinary binary, which tests only start");
     }
 }

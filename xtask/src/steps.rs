@@ -1,4 +1,4 @@
-//! Commands of other programs, as steps with a name and a time.
+//! Runs external commands as named, timed steps.
 
 use anyhow::{Context, Result, bail};
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 /// The root of the repository.
 pub(crate) fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask stands in a folder of the repository").to_owned()
+    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("xtask is in a subdirectory of the repository").to_owned()
 }
 
 /// A command that runs at the root of the repository.
@@ -17,10 +17,10 @@ pub(crate) fn command(program: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// The cargo that runs us.
+/// A command for the cargo binary that started xtask.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = command(&std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned()), arguments);
-    // `cargo run` has set these for xtask. The build script of ring watches them, so it and all above it would be compiled anew after a plain build.
+    // `cargo run` set these for xtask. ring's build script watches them, so ring and its dependents would be rebuilt after a plain build.
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
         command.env_remove(name);
@@ -28,38 +28,32 @@ pub(crate) fn cargo(arguments: &[&str]) -> Command {
     command
 }
 
-/// The same cargo in the simulation's workspace, whose flags would make it build everything anew in a target folder that it shared.
+/// Cargo in the simulation's workspace. It has its own target directory, because its compiler flags would invalidate a shared one.
 pub(crate) fn cargo_of_simulation(arguments: &[&str]) -> Command {
     let mut command = cargo(arguments);
     let target = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
     command.current_dir(root().join("metadata/sim")).env("CARGO_TARGET_DIR", target.join("sim"));
-    // It would replace the flags that the workspace needs.
+    // RUSTFLAGS would override the flags that the workspace needs.
     command.env_remove("RUSTFLAGS");
     command
 }
 
-/// Runs a command to its end.
-///
-/// # Errors
-/// When it cannot be started or fails.
+/// Runs a command to completion. A non-zero exit status is an error.
 pub(crate) fn run(mut command: Command) -> Result<()> {
-    let status = command.status().with_context(|| format!("start {}", shown(&command)))?;
+    let status = command.status().with_context(|| format!("failed to start {}", shown(&command)))?;
     if !status.success() {
         bail!("{} failed: {status}", shown(&command));
     }
     Ok(())
 }
 
-/// Runs a command to its end and gives what it wrote to its standard output.
-///
-/// # Errors
-/// When it cannot be started, fails, or writes what is not UTF-8.
+/// Runs a command to completion and returns its standard output, which must be UTF-8. A non-zero exit status is an error.
 pub(crate) fn output(mut command: Command) -> Result<String> {
-    let output = command.output().with_context(|| format!("start {}", shown(&command)))?;
+    let output = command.output().with_context(|| format!("failed to start {}", shown(&command)))?;
     if !output.status.success() {
         bail!("{} failed: {}\n{}", shown(&command), output.status, String::from_utf8_lossy(&output.stderr).trim_end());
     }
-    String::from_utf8(output.stdout).with_context(|| format!("read the output of {}", shown(&command)))
+    String::from_utf8(output.stdout).with_context(|| format!("failed to read the output of {}", shown(&command)))
 }
 
 fn shown(command: &Command) -> String {

@@ -1,23 +1,23 @@
-//! Who may depend on whom. What other people's crates may be used, and by whom, stands in `deny.toml`; the order of our own stands here.
+//! Dependency rules. `deny.toml` restricts third-party crates; this file defines the layering of the workspace's crates.
 
 use super::{Problem, Tree};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The services, by the folders of their crates: each runs in pods of its own, so none is a library of another. They meet through clients and stored
-/// formats. (The folder `embedder` is the models alone, which whoever has a text may use.)
+/// The services, by top-level directory. Each runs in its own pods, so none is a library for another: they interact through clients and stored
+/// formats. (`embedder` contains only the models, which any service may use.)
 const SERVICES: [&str; 3] = ["metadata", "indexer", "operator"];
 
-/// Folders of what puts services together: above all of them.
+/// Directories of the crates that assemble services. Services must not depend on them.
 const ASSEMBLIES: [&str; 2] = ["node", "cli"];
 
-/// The folder of what all share.
+/// The directory of the shared crates.
 const SHARED: &str = "crates";
 
-/// What others may use of a service: calls to it, what it asks of others, and what it keeps where all of them see it.
+/// The crates of a service that other services may use: its clients, the interfaces that it requires, and its shared state.
 const CLIENTS: [&str; 5] = ["siltstone-access", "siltstone-client", "siltstone-machine", "siltstone-metadata-client", "siltstone-metadata-publish"];
 
-/// Crates that are pure or block: what calls them chooses the threads.
+/// Pure or blocking crates: the caller chooses the thread.
 const SYNC_CRATES: [&str; 12] = [
     "siltstone-core",
     "siltstone-cost",
@@ -33,7 +33,7 @@ const SYNC_CRATES: [&str; 12] = [
     "siltstone-wal",
 ];
 
-/// A crate and what it depends on directly, by kind: normal, build or dev.
+/// A crate and its direct dependencies, by kind: normal, build or dev.
 struct Package {
     name: String,
     manifest: String,
@@ -86,7 +86,7 @@ fn packages(metadata: &Value) -> Vec<Package> {
     list(&metadata["resolve"]["nodes"]).iter().filter_map(package).collect()
 }
 
-/// Our own crates among each other.
+/// Checks the dependencies between workspace crates.
 fn check_order(packages: &[Package]) -> Vec<Problem> {
     let folder_of: BTreeMap<&str, &str> =
         packages.iter().filter(|package| package.is_ours).map(|package| (package.name.as_str(), folder_in(&package.manifest))).collect();
@@ -94,39 +94,39 @@ fn check_order(packages: &[Package]) -> Vec<Problem> {
     for package in packages.iter().filter(|package| package.is_ours) {
         let mut problem = |what: String| problems.push(Problem::new(&package.manifest, 0, what));
         for (need, kinds) in &package.needs {
-            // Tests may put together what the program does not.
+            // Tests may combine crates across layers.
             if kinds.iter().all(|kind| *kind == Kind::Dev) {
                 continue;
             }
             if need == "tokio" && SYNC_CRATES.contains(&package.name.as_str()) {
-                problem("a crate without async depends on tokio".to_owned());
+                problem("a synchronous crate depends on tokio".to_owned());
             }
             let Some(folder) = folder_of.get(need.as_str()) else { continue };
             let (own, is_client) = (folder_in(&package.manifest), CLIENTS.contains(&need.as_str()));
             if SERVICES.contains(&own) && own != *folder && !is_client {
                 if SERVICES.contains(folder) {
-                    problem(format!("a service depends on {need} of another one: use its client"));
+                    problem(format!("a service depends on {need} of another service: use its client crate"));
                 } else if ASSEMBLIES.contains(folder) {
-                    problem(format!("a service depends on {need}, which puts services together"));
+                    problem(format!("a service depends on {need}, which assembles services"));
                 }
             }
             if CLIENTS.contains(&package.name.as_str()) && *folder != SHARED && !is_client {
-                problem(format!("a client depends on {need}: whoever calls a service would be built with it"));
+                problem(format!("a client depends on {need}: every caller of the service would have to build it"));
             }
             if own == SHARED && *folder != SHARED {
-                problem(format!("a crate that all share depends on {need}, which is above it"));
+                problem(format!("a shared crate depends on {need}, which is in a higher layer"));
             }
         }
     }
     problems
 }
 
-/// The folder at the top of the tree that a crate lies in.
+/// The top-level directory that contains a crate.
 fn folder_in(manifest: &str) -> &str {
     manifest.split('/').next().unwrap_or_default()
 }
 
-/// Other people's crates, by the list in `deny.toml`.
+/// Checks third-party crates against the bans in `deny.toml`.
 fn check_bans(packages: &[Package], deny: &toml::Table) -> Vec<Problem> {
     let mut problems = Vec::new();
     let bans = deny.get("bans").and_then(|bans| bans.get("deny")).and_then(toml::Value::as_array);
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn our_crates_keep_their_order() {
+    fn layering_is_enforced() {
         let packages = [
             package("siltstone-core", "crates/core/Cargo.toml", &[("tokio", Kind::Dev), ("siltstone-indexer", Kind::Dev)]),
             package("siltstone-indexer", "indexer/Cargo.toml", &[("siltstone-metadata-client", Kind::Normal), ("siltstone-raft", Kind::Dev)]),
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn bans_hold_but_for_their_wrappers() {
+    fn bans_apply_except_to_wrappers() {
         let deny: toml::Table =
             "[bans]\ndeny = [{ crate = \"a\", wrappers = [\"w\"], reason = \"r\" }, { crate = \"b\", reason = \"r\" }]".parse().unwrap();
         assert_eq!(check_bans(&[package("w", "", &[("a", Kind::Normal)]), package("x", "", &[("c", Kind::Normal)])], &deny), Vec::new());
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn packages_are_read_from_what_cargo_says() {
+    fn packages_are_read_from_cargo_metadata() {
         let metadata = serde_json::json!({
             "workspace_root": "/r",
             "packages": [

@@ -1,16 +1,16 @@
-//! The catalogue of invariants and the code say the same: an id that code quotes is in the catalogue, the places that the catalogue gives for an
-//! id quote it, and an id without such a place is marked as not built.
+//! Checks the catalogue of invariants against the code: every id in the code is in the catalogue, every file listed for an id quotes it, and an
+//! id without files is marked as not built.
 
 use super::{Problem, Tree};
 use std::collections::BTreeMap;
 
 const CATALOGUE: &str = "docs/internals/invariants.md";
 
-/// What stands in the place of code until there is some.
+/// Marks an invariant that is not implemented yet.
 const NOT_BUILT: &str = "not built";
 
 pub(super) fn check(tree: &Tree) -> Vec<Problem> {
-    let Some(page) = tree.texts.get(CATALOGUE) else { return vec![Problem::new(CATALOGUE, 0, "it is missing")] };
+    let Some(page) = tree.texts.get(CATALOGUE) else { return vec![Problem::new(CATALOGUE, 0, "the file is missing")] };
     let rust: BTreeMap<&str, &str> = tree.with_extension("rs").collect();
     check_catalogue(page, &rust)
 }
@@ -23,7 +23,7 @@ fn check_catalogue(page: &str, rust: &BTreeMap<&str, &str>) -> Vec<Problem> {
         known.push(id);
         let places: Vec<&str> = line.split('`').skip(1).step_by(2).filter(|word| word.ends_with(".rs")).collect();
         if places.is_empty() && !line.contains(NOT_BUILT) {
-            problems.push(Problem::new(CATALOGUE, number, format!("{id} names no code that enforces or tests it, and is not marked as {NOT_BUILT}")));
+            problems.push(Problem::new(CATALOGUE, number, format!("{id} lists no code that enforces or tests it, and is not marked as {NOT_BUILT}")));
         }
         for place in places {
             if !rust.get(place).is_some_and(|text| text.contains(id)) {
@@ -31,7 +31,7 @@ fn check_catalogue(page: &str, rust: &BTreeMap<&str, &str>) -> Vec<Problem> {
             }
         }
     }
-    // Two letters of a known id, so that words of log lines in tests are not taken for ids.
+    // Only known prefixes count, so that words in sample log lines are not mistaken for ids.
     let families: Vec<&str> = known.iter().map(|id| &id[..3]).collect();
     for (path, text) in rust {
         for (line, number) in text.lines().zip(1..) {
@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_catalogue_and_the_code_agree_or_are_found_out() {
+    fn mismatches_between_catalogue_and_code_are_reported() {
         let page = "| id | rule | where |\n|---|---|---|\n| AA-1 | x | `a.rs` |\n| BB-2 | y | not built |\n";
         let good = BTreeMap::from([("a.rs", "assert!(x, \"AA-1: no\"); // ZZ-9 is no family\n")]);
         assert_eq!(check_catalogue(page, &good), Vec::new());

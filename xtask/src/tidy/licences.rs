@@ -1,4 +1,4 @@
-//! The licences of all that we build with, against the list in `deny.toml`. Source of the expressions: SPDX 2.3, annex D.
+//! Checks the licences of all dependencies against the list in `deny.toml`. The expression syntax is defined in SPDX 2.3, annex D.
 
 use super::{Problem, Tree};
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ pub(super) fn check(tree: &Tree) -> Vec<Problem> {
     for package in packages.filter(|package| package["id"].as_str().is_some_and(|id| used.contains(id))) {
         let name = package["name"].as_str().unwrap_or_default();
         let Some(licence) = package["license"].as_str() else {
-            problems.push(Problem::new("Cargo.lock", 0, format!("{name} names no licence")));
+            problems.push(Problem::new("Cargo.lock", 0, format!("{name} declares no licence")));
             continue;
         };
         match is_allowed(licence, &allowed) {
@@ -21,15 +21,15 @@ pub(super) fn check(tree: &Tree) -> Vec<Problem> {
             Some(false) => {
                 problems.push(Problem::new("Cargo.lock", 0, format!("{name} has the licence {licence:?}, which deny.toml does not allow")))
             }
-            None => problems.push(Problem::new("Cargo.lock", 0, format!("{name} has the licence {licence:?}, which is no SPDX expression"))),
+            None => problems.push(Problem::new("Cargo.lock", 0, format!("{name} has the licence {licence:?}, which is not an SPDX expression"))),
         }
     }
     problems
 }
 
-/// Whether an expression can be satisfied by allowed licences. `None` when it is no expression.
+/// Whether an expression can be satisfied by allowed licences. `None` if it is malformed.
 fn is_allowed(expression: &str, allowed: &BTreeSet<&str>) -> Option<bool> {
-    // The slash is how crates wrote OR before there were expressions.
+    // Older crates write OR as a slash.
     let spaced = expression.replace('(', " ( ").replace(')', " ) ").replace('/', " OR ");
     let mut words = spaced.split_whitespace().peekable();
     let value = any_of(&mut words, allowed)?;
@@ -38,7 +38,7 @@ fn is_allowed(expression: &str, allowed: &BTreeSet<&str>) -> Option<bool> {
 
 type Words<'w> = std::iter::Peekable<std::str::SplitWhitespace<'w>>;
 
-/// Alternatives, which bind least.
+/// OR, which has the lowest precedence.
 fn any_of(words: &mut Words<'_>, allowed: &BTreeSet<&str>) -> Option<bool> {
     let mut value = all_of(words, allowed)?;
     while words.next_if_eq(&"OR").is_some() {
@@ -55,7 +55,7 @@ fn all_of(words: &mut Words<'_>, allowed: &BTreeSet<&str>) -> Option<bool> {
     Some(value)
 }
 
-/// A licence, perhaps with an exception, or an expression in brackets.
+/// A licence, with an optional exception, or an expression in parentheses.
 fn one(words: &mut Words<'_>, allowed: &BTreeSet<&str>) -> Option<bool> {
     let word = words.next()?;
     if word == "(" {
@@ -68,7 +68,7 @@ fn one(words: &mut Words<'_>, allowed: &BTreeSet<&str>) -> Option<bool> {
     if words.next_if_eq(&"WITH").is_none() {
         return Some(allowed.contains(word));
     }
-    // An exception only adds rights.
+    // An exception only adds permissions.
     let exception = words.next()?;
     Some(allowed.contains(word) || allowed.contains(format!("{word} WITH {exception}").as_str()))
 }
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn expressions_are_satisfied_by_what_is_allowed() {
+    fn expressions_are_satisfied_by_allowed_licences() {
         let allowed = BTreeSet::from(["MIT", "Apache-2.0", "Unicode-3.0", "GPL-2.0 WITH Classpath-exception-2.0"]);
         for (expression, expected) in [
             ("MIT", Some(true)),

@@ -1,5 +1,5 @@
-//! Rules for Markdown: links inside the repository resolve, and the paths of code that pages name exist. A page about a stored format names its
-//! code, or nobody can tell whether it is still true.
+//! Rules for Markdown: links inside the repository resolve, and the code paths that pages mention exist. A page about a storage format must
+//! reference its code, so that it can be verified.
 
 use super::{Problem, Tree};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,26 +21,26 @@ pub(super) fn check(tree: &Tree) -> Vec<Problem> {
                 let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
                 let path = if path.is_empty() { page.to_owned() } else { resolve(page, path) };
                 if !exists(&path) {
-                    problems.push(Problem::new(page, number, format!("the link to {target:?} leads nowhere")));
+                    problems.push(Problem::new(page, number, format!("broken link to {target:?}: no such file")));
                 } else if !anchor.is_empty() && !tree.texts.get(&path).is_some_and(|text| has_heading(text, anchor)) {
-                    problems.push(Problem::new(page, number, format!("the link to {target:?} has no such heading")));
+                    problems.push(Problem::new(page, number, format!("broken link to {target:?}: no such heading")));
                 }
             }
             for path in code_paths(line, &top_folders) {
                 names_code |= path.contains("/src/");
                 if !exists(path) {
-                    problems.push(Problem::new(page, number, format!("{path:?} is named and does not exist")));
+                    problems.push(Problem::new(page, number, format!("{path:?} does not exist")));
                 }
             }
         }
         let items = rust_paths(text);
         for (path, number) in &items {
             if !item_exists(path, &crates, &tree.texts) {
-                problems.push(Problem::new(page, *number, format!("{path:?} is named and does not exist")));
+                problems.push(Problem::new(page, *number, format!("{path:?} does not exist")));
             }
         }
-        if page.starts_with("docs/formats/") && !names_code && items.is_empty() {
-            problems.push(Problem::new(page, 0, "it names no code that writes the format"));
+        if page.starts_with("docs/internals/formats/") && !names_code && items.is_empty() {
+            problems.push(Problem::new(page, 0, "the page does not reference the code that writes the format"));
         }
     }
     problems
@@ -56,7 +56,7 @@ fn lines_outside_code(text: &str) -> impl Iterator<Item = (&str, usize)> {
     })
 }
 
-/// The targets of links in a line, but for those that leave the repository.
+/// The link targets in a line, except external ones.
 fn link_targets(line: &str) -> impl Iterator<Item = &str> {
     let targets = line.match_indices("](").filter_map(|(at, _)| line[at + 2..].split([')', ' ']).next());
     targets.filter(|target| !target.is_empty() && !target.contains("://") && !target.starts_with("mailto:"))
@@ -72,14 +72,14 @@ fn code_paths<'l>(line: &'l str, top_folders: &BTreeSet<&str>) -> Vec<&'l str> {
     quoted.filter(is_path).collect()
 }
 
-/// The folders of our crates, by the names that code uses.
+/// The directories of the workspace's crates, by their Rust names.
 fn crate_folders(tree: &Tree) -> BTreeMap<String, String> {
     let manifests = tree.with_extension("toml").filter_map(|(path, text)| Some((path.strip_suffix("/Cargo.toml")?, text)));
     let name = |text: &str| text.parse::<toml::Table>().ok()?.get("package")?.get("name")?.as_str().map(|name| name.replace('-', "_"));
     manifests.filter_map(|(folder, text)| Some((name(text)?, folder.to_owned()))).collect()
 }
 
-/// Words in backticks that look like paths of our own items, with their lines.
+/// Words in backticks that look like Rust paths into the workspace's crates, with their line numbers.
 fn rust_paths(text: &str) -> Vec<(&str, usize)> {
     let quoted = lines_outside_code(text).flat_map(|(line, number)| line.split('`').skip(1).step_by(2).map(move |word| (word, number)));
     let is_path = |word: &str| {
@@ -88,7 +88,7 @@ fn rust_paths(text: &str) -> Vec<(&str, usize)> {
     quoted.filter(|(word, _)| is_path(word)).collect()
 }
 
-/// Whether the crate exists and all other parts of the path are modules or words of it.
+/// Whether the crate exists and all other parts of the path are modules or words in its source.
 fn item_exists(path: &str, crates: &BTreeMap<String, String>, texts: &BTreeMap<String, String>) -> bool {
     let mut parts = path.split("::");
     let Some(folder) = parts.next().and_then(|name| crates.get(name)) else { return false };
@@ -101,7 +101,7 @@ fn item_exists(path: &str, crates: &BTreeMap<String, String>, texts: &BTreeMap<S
     })
 }
 
-/// A path as written on a page, from the root.
+/// Converts a path relative to a page into a path from the root.
 fn resolve(page: &str, path: &str) -> String {
     let mut parts: Vec<&str> = page.split('/').collect();
     parts.pop();
@@ -109,7 +109,7 @@ fn resolve(page: &str, path: &str) -> String {
         match part {
             "" | "." => {}
             ".." => {
-                // Above the root: keep it, so that it is not found.
+                // The path leaves the repository: keep the `..`, so that the lookup fails.
                 if parts.pop().is_none() {
                     parts.push("..");
                 }
@@ -120,7 +120,7 @@ fn resolve(page: &str, path: &str) -> String {
     parts.join("/")
 }
 
-/// Whether a page has a heading of this anchor, as the usual renderers make anchors.
+/// Whether a page has a heading with this anchor, as common Markdown renderers derive it.
 fn has_heading(text: &str, anchor: &str) -> bool {
     lines_outside_code(text).filter_map(|(line, _)| line.strip_prefix('#')).any(|line| {
         let title = line.trim_start_matches('#').trim().to_lowercase();

@@ -1,9 +1,9 @@
-//! Rules for the manifests of our crates: one place for versions, lints and the licence, and a line for each crate in the walk through the tree.
+//! Rules for crate manifests: versions, lints and the licence are inherited from the workspace, and the code map lists every crate.
 
 use super::{Problem, Tree};
 
-/// The page that walks through the tree.
-const WALK: &str = "docs/internals/code-map.md";
+/// The page that must list every crate.
+const CODE_MAP: &str = "docs/internals/code-map.md";
 
 pub(super) fn check(tree: &Tree) -> Vec<Problem> {
     let mut problems = Vec::new();
@@ -11,18 +11,18 @@ pub(super) fn check(tree: &Tree) -> Vec<Problem> {
         if path.ends_with("/Cargo.toml") {
             match text.parse() {
                 Ok(manifest) => problems.extend(check_manifest(path, &manifest)),
-                Err(error) => problems.push(Problem::new(path, 0, format!("it is no TOML: {error}"))),
+                Err(error) => problems.push(Problem::new(path, 0, format!("invalid TOML: {error}"))),
             }
             let folder = path.trim_end_matches("/Cargo.toml");
-            if !tree.texts.get(WALK).is_some_and(|walk| is_named(walk, folder)) {
-                problems.push(Problem::new(WALK, 0, format!("it leaves out the crate {folder}")));
+            if !tree.texts.get(CODE_MAP).is_some_and(|page| is_named(page, folder)) {
+                problems.push(Problem::new(CODE_MAP, 0, format!("the crate {folder} is not listed")));
             }
         }
     }
     problems
 }
 
-/// Whether a page has a crate's folder, or something of its source, in backticks.
+/// Whether a page has a crate's directory, or a path under its `src`, in backticks.
 fn is_named(page: &str, folder: &str) -> bool {
     page.contains(&format!("`{folder}`")) || page.contains(&format!("`{folder}/src"))
 }
@@ -33,11 +33,11 @@ fn check_manifest(path: &str, manifest: &toml::Table) -> Vec<Problem> {
     let package = manifest.get("package");
     for field in ["version", "edition", "rust-version", "license", "publish"] {
         if !is_inherited(package.and_then(|package| package.get(field))) {
-            problems.push(Problem::new(path, 0, format!("package.{field} does not come from the workspace")));
+            problems.push(Problem::new(path, 0, format!("package.{field} is not inherited from the workspace")));
         }
     }
     if !is_inherited(manifest.get("lints")) {
-        problems.push(Problem::new(path, 0, "the lints do not come from the workspace"));
+        problems.push(Problem::new(path, 0, "the lints are not inherited from the workspace"));
     }
     if package.and_then(|package| package.get("description")).is_none() {
         problems.push(Problem::new(path, 0, "the package has no description"));
@@ -45,10 +45,10 @@ fn check_manifest(path: &str, manifest: &toml::Table) -> Vec<Problem> {
     for table in ["dependencies", "dev-dependencies", "build-dependencies"] {
         let Some(dependencies) = manifest.get(table).and_then(toml::Value::as_table) else { continue };
         for (name, dependency) in dependencies {
-            // A crate that tests itself with more features names itself by its path.
+            // A crate may depend on itself by path, to enable features for its tests.
             let is_itself = dependency.get("path").and_then(toml::Value::as_str) == Some(".");
             if !is_inherited(Some(dependency)) && !is_itself {
-                problems.push(Problem::new(path, 0, format!("the version of {name} does not come from the workspace")));
+                problems.push(Problem::new(path, 0, format!("the version of {name} is not inherited from the workspace")));
             }
         }
     }
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_come_from_the_workspace_is_found() {
+    fn settings_that_are_not_inherited_are_reported() {
         let good = "[package]\nname = \"a\"\ndescription = \"a\"\nversion.workspace = true\nedition.workspace = true\nrust-version.workspace = true\n\
             license.workspace = true\npublish.workspace = true\n[lints]\nworkspace = true\n[dependencies]\nb.workspace = true\n\
             c = { workspace = true, features = [\"d\"] }\n[dev-dependencies]\na = { path = \".\", features = [\"e\"] }\n";

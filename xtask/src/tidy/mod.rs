@@ -1,4 +1,4 @@
-//! `cargo xtask tidy`: the rules of the repository that no other tool checks. Each rule is a function from the tree to what is wrong with it.
+//! `cargo xtask tidy`: repository rules that no other tool checks. Each rule is a function from the tree to a list of problems.
 
 mod dependencies;
 mod invariants;
@@ -15,11 +15,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 
-/// What is wrong, and where.
+/// A rule violation and its location.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct Problem {
     path: String,
-    /// Counted from 1; 0 when it is the whole file.
+    /// Counted from 1; 0 means the whole file.
     line: usize,
     what: String,
 }
@@ -39,11 +39,11 @@ impl fmt::Display for Problem {
     }
 }
 
-/// The files of the repository, those that are new and not ignored included, and what cargo says about its packages.
+/// The repository's files, including untracked ones that are not ignored, and cargo's package metadata.
 pub(crate) struct Tree {
-    /// Text by path from the root, with `/` between its parts.
+    /// File contents by path from the root, with `/` as the separator.
     texts: BTreeMap<String, String>,
-    /// The paths of all files, also of those that are no text.
+    /// The paths of all files, including binary ones.
     paths: Vec<String>,
     metadata: Value,
     deny: toml::Table,
@@ -57,17 +57,17 @@ impl Tree {
         paths.sort();
         paths.dedup();
         let mut texts = BTreeMap::new();
-        // A file that was removed and not yet committed is still listed.
+        // A file whose deletion is not staged yet is still listed.
         paths.retain(|path| root().join(path).is_file());
         for path in &paths {
-            let bytes = fs::read(root().join(path)).with_context(|| format!("read {path}"))?;
+            let bytes = fs::read(root().join(path)).with_context(|| format!("failed to read {path}"))?;
             if let Ok(text) = String::from_utf8(bytes) {
                 texts.insert(path.clone(), text);
             }
         }
         let metadata = output(cargo(&["metadata", "--format-version", "1", "--filter-platform", &host()?]))?;
-        let metadata = serde_json::from_str(&metadata).context("read what cargo says about the packages")?;
-        let deny = fs::read_to_string(root().join("deny.toml")).context("read deny.toml")?.parse().context("parse deny.toml")?;
+        let metadata = serde_json::from_str(&metadata).context("failed to parse the output of cargo metadata")?;
+        let deny = fs::read_to_string(root().join("deny.toml")).context("failed to read deny.toml")?.parse().context("failed to parse deny.toml")?;
         Ok(Self { texts, paths, metadata, deny })
     }
 
@@ -77,10 +77,10 @@ impl Tree {
     }
 }
 
-/// The platform that we run on, as rustc calls it.
+/// The host's target triple.
 fn host() -> Result<String> {
     let version = output(command(&std::env::var("RUSTC").unwrap_or_else(|_| "rustc".to_owned()), &["-vV"]))?;
-    let host = version.lines().find_map(|line| line.strip_prefix("host: ")).context("rustc does not say its host")?;
+    let host = version.lines().find_map(|line| line.strip_prefix("host: ")).context("rustc -vV did not print a host triple")?;
     Ok(host.to_owned())
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn run() -> Result<()> {
     let mut problems = Vec::new();
     for (name, rule) in RULES {
         let found = rule(&tree);
-        println!("{name:<14} {}", if found.is_empty() { "in order".to_owned() } else { format!("{} problems", found.len()) });
+        println!("{name:<14} {}", if found.is_empty() { "ok".to_owned() } else { format!("{} problems", found.len()) });
         problems.extend(found);
     }
     problems.sort();
@@ -113,7 +113,7 @@ pub(crate) fn run() -> Result<()> {
     }
     if output(cargo(&["deny", "--version"])).is_ok() {
         run_command(cargo(&["deny", "check"]))?;
-        println!("{:<14} checked by cargo deny, with the advisories", "deny");
+        println!("{:<14} checked by cargo deny, including advisories", "deny");
     } else {
         println!("{:<14} cargo deny is not installed: licences and bans were checked above, advisories were not", "deny");
     }

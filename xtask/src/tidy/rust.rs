@@ -5,10 +5,10 @@ use super::{Problem, Tree};
 /// Past this many lines a file has more than one responsibility.
 const LINES_MAX: usize = 500;
 
-/// The width that rustfmt keeps for code; it does not break comments.
+/// rustfmt's line width. It does not wrap comments, so they are checked here.
 const COLUMNS_MAX: usize = 150;
 
-/// Crates in which a thread that sleeps stops other work: they have `tokio::time`.
+/// Async crates, where a sleeping thread blocks other tasks. They use `tokio::time`.
 const ASYNC_FOLDERS: [&str; 11] = [
     "indexer/src/",
     "indexer/runtime/src/",
@@ -23,15 +23,15 @@ const ASYNC_FOLDERS: [&str; 11] = [
     "cli/src/",
 ];
 
-/// Where `unsafe` may stand, and why.
+/// Where `unsafe` is allowed, and why.
 const UNSAFE_FOLDERS: [(&str, &str); 4] = [
-    ("crates/core/src/bitmap/kernels/", "SIMD, with a scalar twin and a property test against it"),
-    ("indexer/vector/src/kernels/", "SIMD, with a scalar twin and a property test against it"),
+    ("crates/core/src/bitmap/kernels/", "SIMD, with a scalar equivalent and a property test that compares them"),
+    ("indexer/vector/src/kernels/", "SIMD, with a scalar equivalent and a property test that compares them"),
     ("indexer/vector/src/gpu/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
-    ("cli/import/tests/memory.rs", "an allocator that counts"),
+    ("cli/import/tests/memory.rs", "a counting allocator"),
 ];
 
-/// How files begin that a program wrote: nobody reads them.
+/// The first line of generated files, which are exempt.
 const GENERATED: &str = "// This file is @generated";
 
 pub(super) fn check(tree: &Tree) -> Vec<Problem> {
@@ -47,7 +47,7 @@ fn check_file(path: &str, text: &str) -> Vec<Problem> {
     }
     let is_test = path.contains("/tests/") || path.ends_with("_test.rs");
     if !is_test && !text.starts_with("//!") {
-        problems.push(Problem::new(path, 1, "it does not begin with what it is for (//!)"));
+        problems.push(Problem::new(path, 1, "the file does not start with a module comment (//!)"));
     }
     for (line, number) in text.lines().zip(1..) {
         let code = line.trim_start();
@@ -60,21 +60,21 @@ fn check_file(path: &str, text: &str) -> Vec<Problem> {
         }
         let may_be_unsafe = UNSAFE_FOLDERS.iter().any(|(folder, _)| path.starts_with(folder));
         let is_unsafe = ["unsafe {", "unsafe fn", "unsafe impl"].iter().any(|form| code.contains(form));
-        // A string, as in this file.
+        // A line with a quote is assumed to contain the keyword in a string, as in this file.
         if is_unsafe && !may_be_unsafe && !code.contains('"') {
-            problems.push(Problem::new(path, number, "unsafe code outside the folders that tidy lists for it"));
+            problems.push(Problem::new(path, number, "unsafe code outside the directories allowed in xtask/src/tidy/rust.rs"));
         }
         if !is_test && code.contains("thread::sleep(") && ASYNC_FOLDERS.iter().any(|folder| path.starts_with(folder)) {
             problems.push(Problem::new(path, number, "a sleeping thread in an async crate: use tokio::time"));
         }
         if (code.starts_with("#[allow(") || code.starts_with("#![allow(")) && !has_reason(text, number) {
-            problems.push(Problem::new(path, number, "an allow without a reason"));
+            problems.push(Problem::new(path, number, "an allow attribute without a reason"));
         }
     }
     problems
 }
 
-/// Whether the attribute that begins at a line gives a reason before it ends.
+/// Whether the attribute that starts at a line includes a reason.
 fn has_reason(text: &str, number: usize) -> bool {
     let mut attribute = text.lines().skip(number - 1);
     let first = attribute.next().unwrap_or_default();
@@ -93,13 +93,13 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_order_has_no_problem() {
+    fn a_valid_file_has_no_problems() {
         let text = "//! What it does.\n\n#[allow(\n    dead_code,\n    reason = \"x\"\n)]\nfn a() {}\n#[allow(b, reason = \"c\")]\nfn b() {}\n";
         assert_eq!(whats("crates/core/src/a.rs", text), Vec::<String>::new());
     }
 
     #[test]
-    fn each_rule_finds_what_breaks_it() {
+    fn each_rule_reports_its_violation() {
         assert!(whats("a/src/a.rs", "fn a() {}\n")[0].contains("//!"));
         assert_eq!(whats("a/tests/a.rs", "fn a() {}\n"), Vec::<String>::new());
         assert!(whats("a/src/a.rs", &format!("//! x\n{}", "\n".repeat(LINES_MAX)))[0].contains("split"));

@@ -1,20 +1,20 @@
-//! Rules for every text file: no promises instead of work, nothing of one machine, no stray white space.
+//! Rules for every text file: no markers of unfinished work, no machine-specific paths, no trailing whitespace.
 
 use super::{Problem, Tree};
 
-/// Words that promise what is not there. In two parts, so that this file does not hold them.
+/// Markers of unfinished work. Each is split in two, so that this file does not contain them.
 const PROMISES: [(&str, &str); 4] = [("TO", "DO"), ("FIX", "ME"), ("XX", "X:"), ("HA", "CK:")];
 
-/// How paths of one person's machine begin.
+/// Prefixes of machine-specific paths.
 const MACHINES: [(&str, &str); 3] = [("/ho", "me/"), ("/ro", "ot/"), ("/Us", "ers/")];
 
 pub(super) fn check(tree: &Tree) -> Vec<Problem> {
     let mut problems = Vec::new();
-    // The lock file is cargo's, and the licence is quoted word for word.
+    // The lock file is generated, and the licence is verbatim.
     let texts = tree.texts.iter().filter(|(path, _)| *path != "Cargo.lock" && *path != "LICENSE");
     for (path, text) in texts {
         if !text.is_empty() && !text.ends_with('\n') {
-            problems.push(Problem::new(path, 0, "the last line has no end"));
+            problems.push(Problem::new(path, 0, "no newline at the end of the file"));
         }
         for (line, number) in text.split('\n').zip(1..) {
             check_line(path, number, line, &mut problems);
@@ -26,15 +26,15 @@ pub(super) fn check(tree: &Tree) -> Vec<Problem> {
 fn check_line(path: &str, number: usize, line: &str, problems: &mut Vec<Problem>) {
     let joined = |(first, second): &(&str, &str)| format!("{first}{second}");
     for promise in PROMISES.iter().map(joined).filter(|promise| line.contains(promise.as_str())) {
-        problems.push(Problem::new(path, number, format!("{promise:?}: do it, or write an issue")));
+        problems.push(Problem::new(path, number, format!("{promise:?}: finish the work, or file an issue")));
     }
-    // Lines of logs in tests are full of other people's paths.
+    // Sample log lines in tests often contain such paths.
     let is_test = path.ends_with("_test.rs") || path.contains("/tests/");
     for machine in MACHINES.iter().map(joined).filter(|machine| !is_test && line.contains(machine.as_str())) {
-        problems.push(Problem::new(path, number, format!("{machine:?}: a path of one machine")));
+        problems.push(Problem::new(path, number, format!("{machine:?}: a machine-specific path")));
     }
     if line.ends_with([' ', '\t', '\r']) {
-        problems.push(Problem::new(path, number, "white space at the end of the line"));
+        problems.push(Problem::new(path, number, "trailing whitespace"));
     }
 }
 
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn promises_machines_and_stray_space_are_found() {
+    fn markers_local_paths_and_trailing_whitespace_are_reported() {
         assert_eq!(problems("let a = 1; // a comment"), 0);
         assert_eq!(problems(&format!("// {}{}: later", "TO", "DO")), 1);
         assert_eq!(problems(&format!("in /ho{}", "me/me/x")), 1);
