@@ -1,4 +1,4 @@
-//! Kubernetes integration: the operator, which is a separate crate, and the `kubectl` plugin.
+//! Kubernetes integration: the operator and the `kubectl` plugin.
 
 pub(crate) use crate::commands::kubectl::{KubectlArgs, kubectl, plugin};
 pub(crate) use siltstone_operator::OperatorArgs;

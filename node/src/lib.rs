@@ -7,7 +7,7 @@
 //! DIR/objects/    batches, packs and segments, unless another store is configured
 //! ```
 //! A [`Process`] includes the lock, the listeners and signal handling; a [`Node`] is only the roles. Not handled here: command lines and terminal
-//! output (`siltstone`), and group members that serve other processes (`siltstone-metadata-cli`).
+//! output (`siltstone`), and group members that serve other processes (`siltstone metadata serve`).
 
 mod config;
 mod descriptors;

@@ -1,4 +1,4 @@
-//! Test data: deterministic generated lines, and real lines if a data set is available next to the repository.
+//! Test support: deterministic generated lines, real lines if a data set is available next to the repository, and a fault-injecting S3 proxy.
 //!
 //! A test must prove its point on [`own_lines`], which every clone has. If real lines add coverage, a second test uses [`real_lines`] or
 //! [`shared_data`], and is reported as skipped when they are missing.

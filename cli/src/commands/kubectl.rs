@@ -1,6 +1,6 @@
 //! `kubectl siltstone`, also available as `siltstone kubectl`: the usual query commands, sent to a cluster through the Kubernetes API server.
 //!
-//! Not handled here: connecting to the cluster and reading its status (`siltstone-kubectl`).
+//! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
 use super::{cost, mcp, query, tail};
 use crate::args::{Cli, Command, CountArgs, CountByArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};

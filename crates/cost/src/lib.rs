@@ -1,4 +1,4 @@
-//! Turns usage and prices into a cost report whose rows add up exactly. Pure.
+//! Turns usage and prices into a cost report whose rows add up exactly, and enforces the GPU pool's budget (`budget`). Pure.
 //!
 //! A process's [`Meter`] records its usage, in one file per day. A [`Report`] reads the files of all processes and allocates each hour
 //! independently, so that periods add up as exactly as rows do. Not handled here: clocks, the object store, and authorization.

@@ -1,5 +1,5 @@
-//! Prints the size of logs as rows, batches and packs, and the throughput of each encoding: `cargo run --release --example sizes`. Uses the real
-//! sample logs next to the repository if present, otherwise the project's own.
+//! Prints the size of logs as rows, batches and packs, and the throughput of each encoding: `cargo run --release -p siltstone-format --example
+//! sizes`. Uses the real sample logs next to the repository if present, otherwise the project's own.
 
 use siltstone_core::pattern::{Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, EntryFlags, NamespaceId, Severity};

@@ -1,10 +1,10 @@
-//! Extracts structure from a log line: its JSON, logfmt or access log fields, and its message.
+//! Extracts structure from a log line: its JSON, logfmt or access log fields, its message, its [`timestamp`] and its [`severity`].
 //!
 //! These are the reference parsers, which work on one line at a time. Field boundaries are determined only by quotes, brackets, commas, colons,
 //! equals signs and spaces, never by letters or digits. All lines of a pattern therefore have their fields in the same positions, so
 //! [`FieldName`] can parse a pattern once for all of its lines. Tests compare it with [`field`].
 //!
-//! Not handled here: timestamps and severities (`siltstone-import`), and the framing of lines in files.
+//! Not handled here: the framing of lines in files, and mapping fields to entries (`siltstone-import`).
 
 mod access;
 mod json;

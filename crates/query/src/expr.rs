@@ -39,9 +39,9 @@ pub enum Expr {
 
 /// Tokens as `siltstone_core::analyze` produces them: lower-cased, in order and never empty.
 ///
-/// They are matched against the body and every prose attribute (`siltstone_core::analyze::AttributeTextPolicy`): exception text and any value with a space or a
-/// line break, but not the names of services, pods and hosts. A phrase must occur within one of them. BM25 scores only the body, so a token that
-/// occurs only in an attribute matches but adds nothing to the score.
+/// They are matched against the body and every prose attribute (`siltstone_core::analyze::AttributeTextPolicy`): exception text and any value
+/// with a space or a line break, but not the names of services, pods and hosts. A phrase must occur within one of them. BM25 scores only the
+/// body, so a token that occurs only in an attribute matches but adds nothing to the score.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Text {
     /// The entry has this token.

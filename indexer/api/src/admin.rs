@@ -1,4 +1,4 @@
-//! `siltstone.v1.Admin`. Status filtering is in `answer`, model management in `models`, and retention settings in `retention`.
+//! `siltstone.v1.Admin`. Status filtering is in `siltstone_search::native`, model management in `models`, and retention settings in `retention`.
 
 use super::caller::{AuthenticatedCaller, identify, status_of_auth};
 use super::rejection_log::{RejectionLog, RejectionViewer};

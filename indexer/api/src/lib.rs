@@ -1,7 +1,7 @@
 //! The public API: gRPC services with reflection and health, OTLP over gRPC and HTTP, and Loki's HTTP API.
 //!
 //! An [`Authenticator`] identifies the caller first, and determines its permissions once the call's namespaces are known. Not handled here: query
-//! execution (`answer`) and ingestion (`ingest`).
+//! execution (`siltstone-search`) and ingestion (`siltstone-ingest`).
 
 mod admin;
 mod caller;

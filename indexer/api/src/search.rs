@@ -1,4 +1,4 @@
-//! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `answer`.
+//! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `siltstone_search::native`.
 
 use super::caller::{identify, status_of_auth};
 use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};

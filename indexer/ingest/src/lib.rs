@@ -1,7 +1,7 @@
 //! The write path. Entries are validated, routed by namespace, appended to open chunks, flushed as batches, committed and acknowledged.
 //!
 //! The flow is `admit` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by `writer`.
-//! Services call [`Ingest`]. Not handled here: client wire formats (`serve`) and sealing (`seal`).
+//! Services call [`Ingest`]. Not handled here: client wire formats (`siltstone-api`) and sealing (`siltstone-jobs`).
 
 mod admit;
 mod append;

@@ -1,7 +1,7 @@
 //! Truncates oversized entries instead of rejecting them, because an error with a long stack trace is still useful without its last lines.
 //!
 //! The attribute [`CUT`] lists what was truncated. Excess attributes are moved into [`OVERFLOW`] as JSON text. Not handled here: the size limit
-//! of a whole message (`serve`).
+//! of a whole message (`siltstone-api`).
 
 use siltstone_core::{Entry, Value};
 use std::fmt::Write;

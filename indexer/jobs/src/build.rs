@@ -1,6 +1,6 @@
-//! The build role: what turns batches into packs, segments and indexes, keeps them few, and deletes what nobody can read any more.
+//! The build role: turns batches into packs, segments and indexes, merges them, and deletes unreachable objects.
 //!
-//! What is deliberately not here: how each of the jobs does that (`seal`, `merge`, `index`, `expire`, `gc`).
+//! Not handled here: the jobs themselves (`seal`, `merge`, `vector_index`, `expire`, `gc`).
 
 use crate::expire::{ExpireConfig, Expirer};
 use crate::gc::{GarbageCollector, GcConfig};

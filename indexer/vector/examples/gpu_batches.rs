@@ -1,4 +1,4 @@
-//! Measures a backend's queries per second by batch size. `batches cuda 1000000 10` searches ten indexes of a million vectors each.
+//! Measures a backend's queries per second by batch size. `gpu_batches cuda 1000000 10` searches ten indexes of a million vectors each.
 //!
 //! The indexes are identical, but a GPU stores each separately. The last batch of each size is checked against the CPU backend.
 

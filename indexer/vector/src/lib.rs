@@ -5,6 +5,7 @@
 //! - [`VectorIndex`]: starts a [`Search`], which requests byte ranges until it is [done](VectorSearchStep::Done); the caller fetches them.
 //! - [`plan`](plan::plan): chooses a search strategy and gives the reason.
 //! - [`merge`]: combines several indexes into one set.
+//! - `gpu`: batched exact search with CUDA or on the CPU, for GPU pool workers.
 //!
 //! Rows are local `u32` numbers from 0, which the caller maps to row addresses. Not handled here: texts and models (`siltstone-embedder`), filter
 //! evaluation (`siltstone-segment`), I/O and async, and deletes (a filter excludes deleted rows; a merge drops them).

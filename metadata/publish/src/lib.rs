@@ -2,7 +2,7 @@
 //!
 //! - `owner`: one incarnation of a group owns a store at a time ([`claim_first`], [`claim_after`], [`check_owner`]).
 //! - `publisher`: uploads roots and shards, and garbage-collects unneeded ones ([`Publisher`]).
-//! - `load`: loads a manifest from a published root, fully ([`load_backup`]) or partially ([`PublishedSnapshot`]).
+//! - `load`: loads a manifest from a published root ([`load_backup`]).
 //! - `backup`: backups of a running group ([`request_backup`]). They can also be listed from the store alone ([`list_backups`]).
 //!
 //! Not handled here: Raft, and the meaning of a manifest.

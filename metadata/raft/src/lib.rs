@@ -5,8 +5,10 @@
 //!              ▲  ▲
 //!   network ◄──┘  └── election, membership, leases
 //! ```
+//! The `serve` feature adds gRPC between members and for clients.
+//!
 //! Not handled here: command semantics (`siltstone-machine`), log files (`siltstone-wal`), the encoding of commands, manifests and snapshots
-//! (`siltstone-format`), the client trait (`siltstone-metadata-client`), and gRPC between processes (`siltstone-metadata-serve`).
+//! (`siltstone-format`), and the client trait (`siltstone-metadata-client`).
 
 mod blocking;
 mod config;

@@ -57,7 +57,7 @@ pub(crate) struct Args {
     #[arg(long)]
     pub(crate) etcd: Option<PathBuf>,
 
-    /// The `siltstone-metadata` or `siltstone` binary. Default: `siltstone-metadata` next to this binary.
+    /// The `siltstone` binary. Default: the one next to this binary.
     #[arg(long)]
     pub(crate) siltstone: Option<PathBuf>,
 

@@ -122,7 +122,8 @@ pub struct IncarnationHistory {
 }
 
 impl IncarnationHistory {
-    /// Creates the history for current incarnation `number`. Returns `None` unless the numbers are strictly increasing and below [`INCARNATIONS_MAX`].
+    /// Creates the history for current incarnation `number`. Returns `None` unless the numbers are strictly increasing and below
+    /// [`INCARNATIONS_MAX`].
     #[must_use]
     pub fn new(number: u32, former: &[FormerIncarnation]) -> Option<Self> {
         let rises = former.iter().map(|life| life.number).chain([number]).is_sorted_by(|earlier, later| earlier < later);

@@ -2,7 +2,7 @@
 //! need to be rewritten.
 //!
 //! Namespaces are distributed over 64 shards by a hash of their id; batches and objects are sharded by id range. In a group with many namespaces,
-//! each namespace shard has a directory, so that [`LazySnapshot`] can read only some namespaces. Derived state (totals, a batch's live slices, an
+//! each namespace shard has a directory with the location and checksum of each namespace. Derived state (totals, a batch's live slices, an
 //! object's parts, the owner of an open chunk) is not stored. It is recomputed on load, and any inconsistency is treated as corruption. Not
 //! handled here: storing shards (`siltstone-store`) and scheduling snapshots.
 

@@ -1,4 +1,4 @@
-//! Walks over the namespaces of a shard without building them: what is not wanted costs no memory and hardly any time.
+//! Locates the namespaces of a shard without decoding them, to build the shard's directory.
 
 use super::stored::StoredShard;
 use super::{SHARD, SnapshotError};
@@ -9,17 +9,17 @@ use siltstone_core::{ChunkId, Epoch, NamespaceId, ObjectId, PackId, SegmentId, W
 use std::fmt;
 use std::marker::PhantomData;
 
-/// Where a namespace lies in the bytes of its shard.
+/// A namespace's location in its shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Extent<'a> {
     pub(super) id: NamespaceId,
     pub(super) name: &'a str,
     pub(super) offset: usize,
-    /// The namespace alone: [`decode_namespace`] reads it.
+    /// The encoded namespace.
     pub(super) bytes: &'a [u8],
 }
 
-/// The namespaces of a shard of them, in its order. The envelope is checked, the namespaces' content is not.
+/// The namespaces of a namespace shard, in order. The envelope is checked, the namespaces' content is not.
 pub(super) fn namespaces(shard: &[u8]) -> Result<Vec<Extent<'_>>, SnapshotError> {
     let (record, rest) = SHARD.split(shard)?;
     if !rest.is_empty() {
@@ -51,7 +51,7 @@ fn payload(detail: &str) -> SnapshotError {
     EnvelopeError::Payload { what: SHARD.what, detail: detail.to_owned() }.into()
 }
 
-/// A list of which nothing is kept.
+/// A list whose elements are discarded.
 struct Skipped<T>(PhantomData<T>);
 
 impl<'de, T> Deserialize<'de> for Skipped<T>
@@ -85,7 +85,7 @@ where
     }
 }
 
-/// As `StoredNamespace`, field by field.
+/// Mirrors `StoredNamespace`, field by field.
 #[derive(serde::Deserialize)]
 #[expect(dead_code, reason = "most fields are only walked over")]
 struct Skimmed<'a> {
@@ -114,7 +114,7 @@ struct SkimmedChunk {
     slices: Skipped<SliceRef>,
 }
 
-/// A byte string and a list of bytes are written alike.
+/// A byte string and a list of bytes have the same encoding.
 #[derive(serde::Deserialize)]
 #[expect(dead_code, reason = "it is only walked over")]
 struct SkimmedPack<'a> {

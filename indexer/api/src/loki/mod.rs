@@ -1,7 +1,7 @@
 //! Loki's HTTP API, as used by Grafana's Loki data source, Logs Drilldown, `logcli` and push clients.
 //!
-//! This module parses parameters and formats responses. Queries run in [`siltstone_search::logql`], and pushed entries take the same path as OTLP. Not
-//! supported: rules, which Grafana and Prometheus manage themselves, and deletes, since entries only expire by age.
+//! This module parses parameters and formats responses. Queries run in [`siltstone_search::logql`], and pushed entries take the same path as
+//! OTLP. Not supported: rules, which Grafana and Prometheus manage themselves, and deletes, since entries only expire by age.
 //!
 //! Source: Loki's documentation, "Loki HTTP API".
 

@@ -6,7 +6,7 @@
 //! - In any other case, such as a concurrent commit or a removed model, nothing is committed and the job plans again from the newer manifest.
 //!
 //! Not handled here: the contents of objects and the steps after a commit (each job's module), and batches, whose commits have their own ordering
-//! and retry policy (`ingest`).
+//! and retry policy (`siltstone-ingest`).
 
 mod part;
 

@@ -2,7 +2,7 @@
 //!
 //! The job watches the manifest. For each changed namespace it scans new segments and slices and embeds the patterns that have no vector. Its
 //! state is derived from the manifest's vector sets, so after a crash it resumes from the last commit. Not handled here: the models
-//! (`siltstone-embedder`) and similarity search (`query`).
+//! (`siltstone-embedder`) and similarity search (`siltstone-search`).
 
 mod progress;
 mod state;

@@ -2,7 +2,7 @@
 //!
 //! Vectors are searchable by exact scan as soon as they are committed; an index only speeds that up. An index references rows by address, so
 //! packs and segments can be merged independently of it (RA-1). It is always built from the stored vectors in chunk id order, so the same entries
-//! produce the same index regardless of earlier merges. Not handled here: the index format (`siltstone-vector`) and search (`query`).
+//! produce the same index regardless of earlier merges. Not handled here: the index format (`siltstone-vector`) and search (`siltstone-search`).
 
 mod plan;
 

@@ -1,7 +1,7 @@
 //! Cost accounting. Each process meters its usage and saves it to the object store (`archive`). A `report` reads those files and requests unsaved
 //! usage from the running processes.
 //!
-//! Not handled here: measuring work (`usage`), pricing (`siltstone-cost`) and authorization (`serve`).
+//! Not handled here: measuring work (`usage`), pricing (`siltstone-cost`) and authorization (`siltstone-api`).
 
 mod archive;
 mod estimate;

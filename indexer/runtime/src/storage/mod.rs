@@ -2,7 +2,7 @@
 //!
 //! A store is *unavailable* when it does not respond. Entries are then rejected and waiting reads fail. A store that responds with an error (a
 //! full disk, a wrong key) or throttles is not unavailable, and each write finds out whether the error persists. Not handled here: what happens
-//! to batches during an outage (`ingest`).
+//! to batches during an outage (`siltstone-ingest`).
 
 mod cache;
 mod reads;

@@ -1,7 +1,8 @@
 //! Change detection: compares the counts in a time window with those in the baseline period before it.
 //!
-//! [`ComparisonPeriods`] defines the time buckets, [`group_variants`] groups patterns that differ only by a name, [`compare`] scores how surprising each
-//! group's counts are, and [`rollouts`] finds new pod templates and versions. Not handled here: counting, and any state between queries.
+//! [`ComparisonPeriods`] defines the time buckets, [`group_variants`] groups patterns that differ only by a name, [`compare`] scores how
+//! surprising each group's counts are, and [`rollouts`] finds new pod templates and versions. Not handled here: counting, and any state between
+//! queries.
 
 mod periods;
 mod rollout;

@@ -1,7 +1,7 @@
 //! The GPU pool: members with the `gpu` role (`worker`), and the client that offloads expensive searches to them within the budget (`pool`).
 //!
 //! Using a worker never changes a result, and any search falls back to the CPU. Not handled here: deciding which searches are expensive
-//! (`query::entry_vectors`), the budget rules (`siltstone-budget`) and starting workers (the operator).
+//! (`query::entry_vectors`), the budget rules (`siltstone_cost::budget`) and starting workers (the operator).
 
 mod batcher;
 mod budget_share;

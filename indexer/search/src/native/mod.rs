@@ -3,7 +3,7 @@
 //! A request is first checked against the scope and parsed. The service then opens a view, resolves the query against it, embeds the text of a
 //! semantic search, and executes it with `query`. No row outside the scope is returned (NS-2).
 //!
-//! Not handled here: transport (gRPC and HTTP, in `serve`), authentication, and the command-line names of request fields.
+//! Not handled here: transport (gRPC and HTTP, in `siltstone-api`), authentication, and the command-line names of request fields.
 
 mod authorized_view;
 mod changes;

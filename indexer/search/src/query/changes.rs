@@ -1,4 +1,4 @@
-//! Change detection. Counts patterns by deployment, level and time, scores them with `siltstone-changes`, and finds an example of each change.
+//! Change detection. Counts patterns by deployment, level and time, scores them with `crate::changes`, and finds an example of each change.
 
 use super::groups::{count_groups, severity_of};
 use super::search::first_in;

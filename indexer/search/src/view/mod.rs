@@ -1,7 +1,7 @@
 //! A view pins one manifest version and the data that it references. A query runs on exactly one view.
 //!
 //! Opening a view loads the segments and live slices of the requested namespaces. Rows are fetched when a result needs them. Not handled here:
-//! query execution (`query`) and authorization (`serve`).
+//! query execution (`query`) and authorization (`native` and `logql`).
 
 mod chunks;
 mod entry_vectors;

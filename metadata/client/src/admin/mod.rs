@@ -1,7 +1,7 @@
 //! Admin client for the metadata group, used by the CLI and the operator. It reads a member's status ([`GroupAdmin::ask`]) and calls the leader
 //! ([`GroupAdmin::leader`], plus one function per call).
 //!
-//! Not handled here: following the group's state (`siltstone-metadata-remote`), loading certificates, and presenting errors to users.
+//! Not handled here: following the group's state (`remote`), loading certificates, and presenting errors to users.
 
 mod budget;
 mod call_failure;

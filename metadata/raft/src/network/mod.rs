@@ -1,6 +1,6 @@
 //! Communication between members: message types, the transport trait, openraft's network on top of it, and request handling.
 //!
-//! The transport between processes is gRPC, in `siltstone-metadata-serve`. `wire` converts messages to plain values and bytes for it.
+//! The transport between processes is gRPC, in `serve`. `wire` converts messages to plain values and bytes for it.
 
 mod handler;
 mod hello;

@@ -1,6 +1,6 @@
 //! Proposes commands, and implements [`MetadataClient`] for the member.
 //!
-//! Not handled here: finding the leader. A follower rejects the command, and `siltstone-metadata-remote` tries the next member.
+//! Not handled here: finding the leader. A follower rejects the command, and the remote client tries the next member.
 
 use super::{Inner, MetadataNode};
 use crate::error_text::ErrorText;

@@ -4,7 +4,7 @@
 //! Each watcher is a stream that produces its next message only when HTTP/2 flow control allows, so a slow watcher only costs a cursor. All
 //! watchers share the encoded commands from the log, and concurrent watchers share one encoding of the state.
 //!
-//! Not handled here: retaining entries (`siltstone-raft`), and applying them on the client (`siltstone-metadata-remote`).
+//! Not handled here: retaining entries (`feed`), and applying them on the client (`siltstone_metadata_client::remote`).
 
 use crate::MetadataNode;
 use crate::serve::state_cache::{EncodedState, StateCache};

@@ -3,7 +3,7 @@
 //! A *part* is a range that the manifest references, such as a pack or a segment. It is cached in blocks that never extend beyond it, because an
 //! object holds parts of many namespaces and an expired part must be removable on its own. Any disk error is treated as a miss.
 //!
-//! Not handled here: choosing packs to read ahead (`view`). The cache does not survive a restart.
+//! Not handled here: choosing packs to read ahead (`siltstone-search`). The cache does not survive a restart.
 
 mod block;
 mod files;
