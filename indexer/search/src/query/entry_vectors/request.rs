@@ -69,7 +69,7 @@ impl EntryVectorQuery {
             return Err(error("the distance must be a number".to_owned()));
         }
         let (field, values) = match &self.like {
-            VectorSource::Vector(values) => (self.field_of(known_fields(views))?, values.clone()),
+            VectorSource::Vector(values) => (self.field_of(known_fields(views)).map_err(error)?, values.clone()),
             VectorSource::Row(address) => self.vector_of(views, *address)?,
         };
         // A zero vector is invalid only for the cosine metric.
@@ -85,20 +85,20 @@ impl EntryVectorQuery {
         Ok(ResolvedVectorQuery { field, target: VectorTarget::new(values, self.metric), within: self.within, way: self.way })
     }
 
-    /// Returns the requested field, or the only one.
-    fn field_of(&self, mut known: Vec<String>) -> Result<String, QueryError> {
+    /// Returns the requested field, or the only one. The error is a bare reason, so that callers can add context.
+    fn field_of(&self, mut known: Vec<String>) -> Result<String, String> {
         let Some(asked) = &self.field else {
             return match known.len() {
-                0 => Err(error("no entry in these namespaces has a vector".to_owned())),
+                0 => Err("no entry in these namespaces has a vector".to_owned()),
                 1 => Ok(known.remove(0)),
-                _ => Err(error(format!("there are several vector fields, choose one: {}", known.join(", ")))),
+                _ => Err(format!("there are several vector fields, choose one: {}", known.join(", "))),
             };
         };
         if known.contains(asked) {
             return Ok(asked.clone());
         }
         let there = if known.is_empty() { "there are no vector fields".to_owned() } else { format!("available fields: {}", known.join(", ")) };
-        Err(error(format!("no entry in these namespaces has a vector field {asked:?}; {there}")))
+        Err(format!("no entry in these namespaces has a vector field {asked:?}; {there}"))
     }
 
     fn vector_of(&self, views: &[NamespaceView], address: RowAddress) -> Result<(String, Vec<f32>), QueryError> {
@@ -109,7 +109,7 @@ impl EntryVectorQuery {
             vectors => vectors?,
         };
         let field = self.field_of(vectors.iter().map(|vector| vector.field.clone()).collect());
-        let field = field.map_err(|source| error(format!("entry {address}: {source}")))?;
+        let field = field.map_err(|reason| error(format!("entry {address}: {reason}")))?;
         let values = vectors.into_iter().find(|vector| vector.field == field).map(|vector| vector.values);
         Ok((field, values.unwrap_or_default()))
     }
