@@ -149,6 +149,6 @@ async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     let booked = bed.ledger().iter().sum::<u64>();
     assert!(0 < charged && charged <= booked && booked <= cap * MILLION, "BG-1: {charged} charged, {booked} booked, the cap is {cap}");
 
-    assert_eq!(bed.gpu_pool(&["off"]), "there is no GPU pool\n");
+    assert_eq!(bed.gpu_pool(&["off"]), "no GPU pool is configured\n");
     bed.until(&hard, "cpu.").await;
 }

@@ -8,7 +8,7 @@ use std::time::Instant;
 #[test]
 fn a_leader_whose_link_is_lost_is_replaced_and_comes_back() {
     if !is_inside() {
-        return run_inside("namespaces::a_leader_whose_link_is_lost_is_replaced_and_comes_back");
+        return run_inside("metadata::namespaces::a_leader_whose_link_is_lost_is_replaced_and_comes_back");
     }
     let hosts = Hosts::start(&[1, 2, 3]);
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap().block_on(lose_links(&hosts));

@@ -44,7 +44,7 @@ fn a_name_that_is_taken_gets_a_suffix_and_of_two_fields_the_first_counts() {
 
 #[test]
 fn what_cannot_be_read_stays_with_an_error() {
-    assert_eq!(made("| json", "plain"), r#"{__error__="JSONParserErr", __error_details__="the line is no JSON object"}"#);
+    assert_eq!(made("| json", "plain"), r#"{__error__="JSONParserErr", __error_details__="the line is not a JSON object"}"#);
     assert_eq!(made("| json", r#"{"a":1,"b":"cut of"#), r#"{__error__="JSONParserErr", __error_details__="unterminated string", a="1"}"#);
     assert_eq!(made("| json a", r#"{"a":1,"b":"cut of"#), r#"{a="1"}"#);
     assert!(made("| logfmt --strict", "a=1 =").contains("LogfmtParserErr"));

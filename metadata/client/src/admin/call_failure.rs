@@ -72,7 +72,7 @@ mod tests {
         assert_eq!(told([leader(), follower(), away("a")]).as_deref(), Some("no quorum answers"));
         assert_eq!(told([away("a"), follower(), leader()]).as_deref(), Some("no quorum answers"));
         assert_eq!(told([away("a"), follower(), away("b")]).as_deref(), Some("member 2 leads the group"));
-        assert_eq!(told([away("a"), away("b"), away("c")]).as_deref(), Some("ask: a"));
+        assert_eq!(told([away("a"), away("b"), away("c")]).as_deref(), Some("failed to ask: a"));
         let superseded = || member("follower", "superseded", "this group has been superseded");
         assert_eq!(told([superseded(), leader(), follower()]).as_deref(), Some("this group has been superseded"));
     }
