@@ -72,7 +72,7 @@ const VOLATILE: &[&str] = &[
 ];
 
 /// Keys of HTTP responses that hold text for people. `content` is MCP's text form of a result; `lines` and `columns` are Loki's query plan.
-const PROSE: &[&str] = &["errorMessage", "hints", "description", "instructions", "content", "lines", "columns"];
+const PROSE: &[&str] = &["errorMessage", "hints", "description", "instructions", "why", "content", "lines", "columns"];
 
 /// Removes the volatile fields, the addresses of new entries, and the cost rows of the running process.
 pub fn without_volatile(value: Value) -> Value {
