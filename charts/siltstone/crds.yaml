@@ -21,11 +21,11 @@ spec:
     - jsonPath: ".status.conditions[?(@.type==\"Ready\")].status"
       name: Ready
       type: string
-    - description: "Members with a vote that are up, of all"
+    - description: Healthy voting members / all voting members
       jsonPath: ".status.metadata.quorum"
       name: Quorum
       type: string
-    - description: "Indexers that are ready, of those asked for"
+    - description: Ready indexers / desired indexers
       jsonPath: ".status.indexers"
       name: Indexers
       type: string
@@ -41,65 +41,65 @@ spec:
     - jsonPath: ".metadata.creationTimestamp"
       name: Age
       type: date
-    - description: "What is wrong, or what is being done"
+    - description: Current problem or change in progress
       jsonPath: ".status.message"
       name: Message
       type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A cluster that takes in, keeps and searches the logs of Kubernetes namespaces."
+        description: "SearchCluster is a Siltstone cluster that ingests, stores and searches the logs of Kubernetes namespaces."
         properties:
           spec:
-            description: What the cluster shall be.
+            description: Desired state of the SearchCluster.
             properties:
               costs:
-                description: "Prices and teams, for cost reports."
+                description: Prices and team assignment for cost reports.
                 nullable: true
                 properties:
                   nodeHour:
                     additionalProperties:
                       pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                       type: string
-                    description: "By pool (indexer, embedder, metadata), where it has nodes to itself: an hour of such a node, charged in place of what its pods request."
+                    description: "Hourly node price by pool (indexer, embedder or metadata), for pools with dedicated nodes. Charged instead of the pods' resource requests."
                     maxProperties: 10
                     nullable: true
                     type: object
                   prices:
-                    description: "US dollars, from now on. Left out: the prices that the cluster has, at first the built-in ones."
+                    description: "Prices in US dollars. Changes apply from now on, not retroactively. Default: the cluster's current prices, initially built-in estimates."
                     nullable: true
                     properties:
                       asOf:
-                        description: "When they were read there, such as \"2026-01-31\"."
+                        description: "Date on which the prices were taken from the source, such as \"2026-01-31\"."
                         format: date
                         type: string
                       cpuCoreHour:
-                        description: A requested core.
+                        description: "Price per hour of one requested CPU core, as a string such as \"0.032\"."
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                       memoryGibHour:
-                        description: Requested memory.
+                        description: Price per hour of one requested GiB of memory.
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                       source:
-                        description: Where the prices come from.
+                        description: "Source of the prices, shown in reports."
                         maxLength: 300
                         minLength: 1
                         type: string
                       storageGibMonth:
-                        description: The object store.
+                        description: Price per month of one GiB in the object store.
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                       thousandGets:
-                        description: GET and HEAD requests.
+                        description: "Price of 1,000 GET or HEAD requests to the object store."
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                       thousandPuts:
-                        description: PUT and LIST requests.
+                        description: "Price of 1,000 PUT or LIST requests to the object store."
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                       volumeGibMonth:
-                        description: Persistent volumes.
+                        description: Price per month of one GiB of persistent volume.
                         pattern: "^[0-9]{1,9}(\\.[0-9]{1,6})?$"
                         type: string
                     required:
@@ -113,14 +113,14 @@ spec:
                     - volumeGibMonth
                     type: object
                   teamLabel:
-                    description: "The label of a LogNamespace that names its team: team, if left out."
+                    description: "Label on a LogNamespace that names its team. Default: team."
                     maxLength: 317
                     minLength: 1
                     nullable: true
                     type: string
                 type: object
               deletionPolicy:
-                description: "Retain (the default): volumes stay when members are removed or the cluster is deleted. Delete: they go too. The object store is never emptied."
+                description: "What happens to metadata volumes when a member is removed or the cluster is deleted: Retain keeps them, and Delete deletes them. Data in\nthe object store is kept in both cases. Default: Retain."
                 enum:
                 - Retain
                 - Delete
@@ -128,50 +128,50 @@ spec:
                 nullable: true
                 type: string
               embedders:
-                description: "Processes that compute vectors for search by meaning, where the indexers shall not do it."
+                description: "Embedders: optional dedicated pods that compute vectors for semantic search, instead of the indexers."
                 nullable: true
                 properties:
                   replicas:
-                    description: "0 (the default): the indexers compute vectors. More: so many pods of their own share that work."
+                    description: "Number of embedders, from 0 to 100. With 0, the indexers compute the vectors. Default: 0."
                     format: int32
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: a cluster has 0 to 100 embedders
+                    - message: must be between 0 and 100
                       rule: "self >= 0 && self <= 100"
                   resources:
-                    description: CPU and memory.
+                    description: "Compute resources of each embedder. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi."
                     nullable: true
                     properties:
                       limits:
-                        description: What it may use at most. Caches follow the limit of memory.
+                        description: Maximum resources that the container can use. Caches are sized to fit the memory limit.
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: What a node must have free.
+                        description: "Resources reserved on the node. If only a memory limit is specified, the memory request equals that limit."
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -180,56 +180,56 @@ spec:
                     type: object
                 type: object
               gpuPool:
-                description: "Workers that take hard vector searches at peak hours, within a budget."
+                description: "GPU workers that run expensive vector searches during peak hours, within a budget. Default: no GPU pool."
                 nullable: true
                 properties:
                   backend:
-                    description: "cuda (the default), or cpu to try the pool on nodes that only pretend to have a GPU."
+                    description: "Compute backend: cuda, or cpu to try the pool on nodes that advertise a GPU without having one. Default: cuda."
                     maxLength: 4
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: write cuda or cpu
+                    - message: must be cuda or cpu
                       rule: "self in ['cuda', 'cpu']"
                   dailyCap:
-                    description: The most that a day may cost.
+                    description: "Maximum spending per calendar day, as a string in the same currency as pricePerHour."
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
-                    - message: "write an amount above zero in quotes, such as '4.10'"
+                    - message: "must be a positive amount in quotes, such as '4.10'"
                       rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
                   hardQueryMillis:
-                    description: "A search is hard when the CPU is expected to take so long for it: 50, if left out."
+                    description: "Estimated CPU time in milliseconds at which a vector search counts as hard and is sent to the pool. Default: 50."
                     format: int32
                     maximum: 3600000.0
                     minimum: 0.0
                     nullable: true
                     type: integer
                   maxReplicas:
-                    description: "So many workers run at a peak, if the caps pay for them: 1, if left out. Each asks for one nvidia.com/gpu."
+                    description: "Number of workers during peak hours, as far as the caps allow. Each worker requests one nvidia.com/gpu. Default: 1."
                     format: int32
                     maximum: 16.0
                     minimum: 1.0
                     nullable: true
                     type: integer
                   monthlyCap:
-                    description: The most that a month may cost.
+                    description: "Maximum spending per calendar month, as a string in the same currency as pricePerHour."
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
-                    - message: "write an amount above zero in quotes, such as '4.10'"
+                    - message: "must be a positive amount in quotes, such as '4.10'"
                       rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
                   pods:
-                    description: "Where workers run, in place of spec.pods."
+                    description: "Scheduling and image pull settings for workers. If set, replaces spec.pods entirely. Default: spec.pods."
                     nullable: true
                     properties:
                       affinity:
-                        description: "As in a pod. Left out: pods of one kind are spread over nodes where that is possible."
+                        description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes where possible."
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       imagePullSecrets:
-                        description: Names of Secrets with which the image is pulled.
+                        description: Names of the Secrets used to pull the image.
                         items:
                           type: string
                         maxItems: 10
@@ -238,39 +238,39 @@ spec:
                       nodeSelector:
                         additionalProperties:
                           type: string
-                        description: Labels that a node must have.
+                        description: Labels that a node must have to run the pods.
                         maxProperties: 20
                         nullable: true
                         type: object
                       priorityClassName:
-                        description: As in a pod.
+                        description: "Name of the pods' PriorityClass."
                         maxLength: 253
                         nullable: true
                         type: string
                       tolerations:
-                        description: "Taints that don't keep pods away."
+                        description: "Tolerations of the pods, as in a Pod spec."
                         items:
-                          description: As in a pod.
+                          description: "A toleration, as in a Pod spec."
                           properties:
                             effect:
-                              description: "`NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
                               nullable: true
                               type: string
                             key:
-                              description: "The taint's key."
+                              description: Key of the taint to tolerate.
                               nullable: true
                               type: string
                             operator:
-                              description: Exists or Equal.
+                              description: "How the value is matched: Exists or Equal."
                               nullable: true
                               type: string
                             tolerationSeconds:
-                              description: How long pods stay on a node that got the taint.
+                              description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
                               format: int64
                               nullable: true
                               type: integer
                             value:
-                              description: "The taint's value."
+                              description: "Value of the taint to tolerate, if the operator is Equal."
                               nullable: true
                               type: string
                           type: object
@@ -279,45 +279,45 @@ spec:
                         type: array
                     type: object
                   pricePerHour:
-                    description: "What one worker costs an hour, all included."
+                    description: "Total hourly price of one worker, as a string such as \"4.10\"."
                     maxLength: 16
                     type: string
                     x-kubernetes-validations:
-                    - message: "write an amount above zero in quotes, such as '4.10'"
+                    - message: "must be a positive amount in quotes, such as '4.10'"
                       rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
                   resources:
-                    description: CPU and memory of each worker.
+                    description: "Compute resources of each worker. Default: requests of 1 CPU and 4Gi of memory, and a memory limit of 14Gi."
                     nullable: true
                     properties:
                       limits:
-                        description: What it may use at most. Caches follow the limit of memory.
+                        description: Maximum resources that the container can use. Caches are sized to fit the memory limit.
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: What a node must have free.
+                        description: "Resources reserved on the node. If only a memory limit is specified, the memory request equals that limit."
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -325,7 +325,7 @@ spec:
                         type: object
                     type: object
                   schedule:
-                    description: "The peak hours, such as Mon-Fri 09:00-18:00."
+                    description: "Peak hours during which workers run, such as \"Mon-Fri 09:00-18:00\" or \"Sat,Sun 22:00-02:00\". Hours without days apply to every day."
                     items:
                       maxLength: 40
                       type: string
@@ -333,15 +333,15 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-validations:
-                    - message: "write days and hours, such as Mon-Fri 09:00-18:00"
+                    - message: "each entry must be days and hours, such as Mon-Fri 09:00-18:00"
                       rule: "self.all(peak, peak.matches('^((Mon|Tue|Wed|Thu|Fri|Sat|Sun)[-, ])*[0-2]?[0-9]:[0-5][0-9]-[0-2]?[0-9]:[0-5][0-9]$'))"
                   timeZone:
-                    description: "The time zone of peaks, days and months, such as Europe/Berlin."
+                    description: "IANA time zone for peak hours and for the boundaries of days and months, such as Europe/Berlin."
                     maxLength: 64
                     minLength: 1
                     type: string
                   warmupMinutes:
-                    description: "Workers start so long before a peak: 10, if left out. That time is paid for, too."
+                    description: "Minutes before a peak at which workers start and load indexes. This time counts against the caps. Default: 10."
                     format: int32
                     maximum: 120.0
                     minimum: 0.0
@@ -355,64 +355,64 @@ spec:
                 - timeZone
                 type: object
               image:
-                description: "The image in full, such as registry.example/siltstone:0.2.0."
+                description: "Full container image reference, such as registry.example/siltstone:0.2.0. Mutually exclusive with version."
                 maxLength: 500
                 minLength: 1
                 nullable: true
                 type: string
               indexers:
-                description: The processes that take logs in and answer searches.
+                description: "Indexers: the stateless pods that ingest logs and serve searches."
                 nullable: true
                 properties:
                   cacheSize:
-                    description: "How much of the object store each one caches on its node's disk: 4Gi, if left out."
+                    description: "Size of each indexer's object store cache on its node's disk, such as 20Gi. 0 disables the cache. Default: 4Gi."
                     maxLength: 8
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "write a whole number with Mi, Gi or Ti, such as 20Gi, or 0"
+                    - message: "must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"
                       rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
                   replicas:
-                    description: "How many: 1, if left out. Each takes logs in and answers any search. With 2 or more, searches go on when one is lost."
+                    description: "Number of indexers, from 1 to 100. Each ingests logs and can serve any search. With 2 or more, searches continue if one is lost. Default: 1."
                     format: int32
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: a cluster has 1 to 100 indexers
+                    - message: must be between 1 and 100
                       rule: "self >= 1 && self <= 100"
                   resources:
-                    description: CPU and memory.
+                    description: "Compute resources of each indexer. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi."
                     nullable: true
                     properties:
                       limits:
-                        description: What it may use at most. Caches follow the limit of memory.
+                        description: Maximum resources that the container can use. Caches are sized to fit the memory limit.
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: What a node must have free.
+                        description: "Resources reserved on the node. If only a memory limit is specified, the memory request equals that limit."
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -421,50 +421,50 @@ spec:
                     type: object
                 type: object
               metadata:
-                description: "The metadata group: it knows which logs exist."
+                description: "Metadata group: the Raft group that tracks which logs exist and where they are stored."
                 nullable: true
                 properties:
                   replicas:
-                    description: "Its members: 3 (the default) go on when one is lost, 5 when two are. One alone stops the cluster while it restarts."
+                    description: "Number of members: 1, 3 or 5. Three tolerate the loss of one member, and five the loss of two. With one member, the cluster is interrupted\nwhenever it restarts. Default: 3."
                     format: int32
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "a group has 1, 3 or 5 members: an even number bears no more losses than one less"
+                    - message: "must be 1, 3 or 5: an even number of members adds no fault tolerance"
                       rule: "self in [1, 3, 5]"
                   resources:
-                    description: CPU and memory of each member.
+                    description: "Compute resources of each member. Default: requests of 50m CPU and 128Mi of memory, and a memory limit of 1Gi."
                     nullable: true
                     properties:
                       limits:
-                        description: What it may use at most. Caches follow the limit of memory.
+                        description: Maximum resources that the container can use. Caches are sized to fit the memory limit.
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                         type: object
                       requests:
-                        description: What a node must have free.
+                        description: "Resources reserved on the node. If only a memory limit is specified, the memory request equals that limit."
                         nullable: true
                         properties:
                           cpu:
-                            description: Such as 500m or 2.
+                            description: "CPU in cores, such as 500m or 2."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
                           memory:
-                            description: Such as 512Mi.
+                            description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -472,33 +472,33 @@ spec:
                         type: object
                     type: object
                   storage:
-                    description: "The size of each member's volume: 2Gi, if left out. It can grow."
+                    description: "Size of each member's volume, at least 100Mi. It can be increased if the StorageClass allows expansion, but not decreased. Default: 2Gi."
                     maxLength: 20
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "write a size of 100Mi at least, such as 2Gi"
+                    - message: "must be a size of at least 100Mi, such as 2Gi"
                       rule: "isQuantity(self) && quantity(self).compareTo(quantity('100Mi')) >= 0"
-                    - message: "a volume can't shrink"
+                    - message: volumes cannot shrink
                       rule: "!isQuantity(self) || !isQuantity(oldSelf) || quantity(self).compareTo(quantity(oldSelf)) >= 0"
                   storageClassName:
-                    description: "The class of the volumes: the default class, if left out. Another one holds for new members."
+                    description: "StorageClass of the volumes. A change applies only to new members. Default: the default StorageClass."
                     maxLength: 253
                     minLength: 1
                     nullable: true
                     type: string
                 type: object
               pods:
-                description: Where pods run.
+                description: Scheduling and image pull settings for all pods of the cluster.
                 nullable: true
                 properties:
                   affinity:
-                    description: "As in a pod. Left out: pods of one kind are spread over nodes where that is possible."
+                    description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes where possible."
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   imagePullSecrets:
-                    description: Names of Secrets with which the image is pulled.
+                    description: Names of the Secrets used to pull the image.
                     items:
                       type: string
                     maxItems: 10
@@ -507,39 +507,39 @@ spec:
                   nodeSelector:
                     additionalProperties:
                       type: string
-                    description: Labels that a node must have.
+                    description: Labels that a node must have to run the pods.
                     maxProperties: 20
                     nullable: true
                     type: object
                   priorityClassName:
-                    description: As in a pod.
+                    description: "Name of the pods' PriorityClass."
                     maxLength: 253
                     nullable: true
                     type: string
                   tolerations:
-                    description: "Taints that don't keep pods away."
+                    description: "Tolerations of the pods, as in a Pod spec."
                     items:
-                      description: As in a pod.
+                      description: "A toleration, as in a Pod spec."
                       properties:
                         effect:
-                          description: "`NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                          description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
                           nullable: true
                           type: string
                         key:
-                          description: "The taint's key."
+                          description: Key of the taint to tolerate.
                           nullable: true
                           type: string
                         operator:
-                          description: Exists or Equal.
+                          description: "How the value is matched: Exists or Equal."
                           nullable: true
                           type: string
                         tolerationSeconds:
-                          description: How long pods stay on a node that got the taint.
+                          description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
                           format: int64
                           nullable: true
                           type: integer
                         value:
-                          description: "The taint's value."
+                          description: "Value of the taint to tolerate, if the operator is Equal."
                           nullable: true
                           type: string
                       type: object
@@ -548,75 +548,75 @@ spec:
                     type: array
                 type: object
               restoreFrom:
-                description: "Begins with what a backup knows, where the cluster has no metadata or has lost it all."
+                description: "Backup to restore the metadata from. Takes effect only if the cluster has no metadata yet, has lost all of it, or does not own its store."
                 nullable: true
                 properties:
                   backup:
-                    description: The name of a backup in the store. A SearchBackup shows it as newest.
+                    description: "Name of a backup in the object store, as shown in status.newest or status.backups of a SearchBackup."
                     maxLength: 128
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
-                    - message: "a backup's name has A-Z a-z 0-9 . _ -"
+                    - message: must contain only A-Z a-z 0-9 . _ -
                       rule: "self.matches('^[A-Za-z0-9._-]+$')"
                   owner:
-                    description: "The group that owns the store until now and is replaced for good: the incarnation in the status of its SearchCluster. Needed where the\noperator does not know it; the status then tells which one it is and when it last wrote."
+                    description: "Incarnation of the metadata group that currently owns the store and will be permanently superseded, as shown in\nstatus.metadata.incarnation of its SearchCluster. Required if the operator does not know it; the status then reports the owner and when it\nlast wrote."
                     maxLength: 16
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "an incarnation has up to 16 digits, 0 to 9 and a to f"
+                    - message: must be up to 16 lowercase hexadecimal digits
                       rule: "self.matches('^[0-9a-f]+$')"
                 required:
                 - backup
                 type: object
               retention:
-                description: "How long entries are kept, such as 36h, 30d, 2w or 1y, or forever (the default). A LogNamespace says otherwise for its own namespace."
+                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. A LogNamespace overrides this for its namespace. Default: forever."
                 maxLength: 10
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "write a whole number with h, d, w or y, such as 30d, or forever"
+                - message: "must be a whole number followed by h, d, w or y, such as 30d, or forever"
                   rule: "self.matches('^([1-9][0-9]*[hdwy]|forever)$')"
               store:
-                description: "The object store: all logs lie there."
+                description: S3-compatible object store in which all logs are stored. Set exactly one of secretName and serviceAccountAnnotations.
                 properties:
                   bucket:
-                    description: The bucket. It must exist.
+                    description: Name of an existing bucket. Immutable.
                     maxLength: 63
                     minLength: 3
                     type: string
                     x-kubernetes-validations:
-                    - message: "a bucket's name has a-z, 0-9, . and -"
+                    - message: "must contain only a-z, 0-9, . and -, and start and end with a letter or digit"
                       rule: "self.matches('^[a-z0-9][a-z0-9.-]*[a-z0-9]$')"
                   endpoint:
-                    description: "The server, where it is not AWS, such as `http://minio.storage:9000`."
+                    description: "URL of an S3-compatible server, such as `http://minio.storage:9000`. Default: AWS S3."
                     maxLength: 300
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "write a URL, such as http://minio.storage:9000"
+                    - message: "must be an HTTP or HTTPS URL, such as http://minio.storage:9000"
                       rule: "self.matches('^https?://[A-Za-z0-9.:_/-]+$')"
                   prefix:
-                    description: "The part of the bucket that is this cluster's alone, such as team-a/logs."
+                    description: "Key prefix in the bucket that only this cluster uses, such as team-a/logs. Immutable. Default: the root of the bucket."
                     maxLength: 200
                     minLength: 1
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "write A-Z a-z 0-9 . _ = - between slashes, such as team-a/logs"
+                    - message: "must be slash-separated segments of A-Z a-z 0-9 . _ = -, such as team-a/logs"
                       rule: "self.matches('^[A-Za-z0-9._=-]+(/[A-Za-z0-9._=-]+)*$')"
                   region:
-                    description: The region of the bucket.
+                    description: "Region of the bucket, such as eu-central-1."
                     maxLength: 50
                     minLength: 1
                     nullable: true
                     type: string
                     x-kubernetes-validations:
-                    - message: "write a region, such as eu-central-1"
+                    - message: "must be a region name, such as eu-central-1"
                       rule: "self.matches('^[a-z0-9-]+$')"
                   secretName:
-                    description: A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+                    description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Mutually exclusive with serviceAccountAnnotations.
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -624,7 +624,7 @@ spec:
                   serviceAccountAnnotations:
                     additionalProperties:
                       type: string
-                    description: "Annotations of the pods' service accounts that give them a web identity, such as eks.amazonaws.com/role-arn."
+                    description: "Annotations that give the pods' ServiceAccounts a web identity, such as eks.amazonaws.com/role-arn. Mutually exclusive with secretName."
                     maxProperties: 10
                     nullable: true
                     type: object
@@ -632,59 +632,59 @@ spec:
                 - bucket
                 type: object
                 x-kubernetes-validations:
-                - message: "give store.secretName, a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or store.serviceAccountAnnotations for web identity"
+                - message: set exactly one of store.secretName (a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY) and store.serviceAccountAnnotations (web identity)
                   rule: "has(self.secretName) != has(self.serviceAccountAnnotations)"
-                - message: "a cluster stays with its bucket and prefix: its logs lie there. Make another SearchCluster for another store"
+                - message: "bucket and prefix are immutable because the logs are stored there: create a new SearchCluster to use another store"
                   rule: "self.bucket == oldSelf.bucket && has(self.prefix) == has(oldSelf.prefix) && (!has(self.prefix) || self.prefix == oldSelf.prefix)"
               tokensSecretName:
-                description: "A Secret with the key tokens.json: static tokens, beside the rights that follow from Kubernetes' own."
+                description: Name of a Secret whose tokens.json key defines static access tokens. They are accepted in addition to Kubernetes tokens and RBAC.
                 maxLength: 253
                 minLength: 1
                 nullable: true
                 type: string
               version:
-                description: "The version of Siltstone, a tag of the operator's own image. Left out, with image too: the version that the operator brought when the cluster\nwas made."
+                description: "Siltstone version, as a tag in the operator's image repository, such as 0.2.0. Mutually exclusive with image. If both are unset, the\ncluster stays on the operator's default image from when it was created; upgrading the operator does not upgrade it."
                 maxLength: 128
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "write the tag of an image, such as 0.2.0"
+                - message: "must be an image tag, such as 0.2.0"
                   rule: "self.matches('^[A-Za-z0-9_][A-Za-z0-9._-]*$')"
             required:
             - store
             type: object
             x-kubernetes-validations:
-            - message: "give image or version, not both: the image says which version it is"
+            - message: "image and version are mutually exclusive: the image determines the version"
               rule: "!(has(self.image) && has(self.version))"
           status:
-            description: What the cluster is.
+            description: Observed state of the SearchCluster.
             nullable: true
             properties:
               conditions:
                 default: []
-                description: "Ready: logs are taken in and searched. Progressing: a change is under way; False with another reason than Done: it stands still."
+                description: "Ready is True when logs can be ingested and searched. Progressing is True while a change is in progress and, with reason Done, after it\nhas completed; it is False when a change has failed, is blocked, or has stalled for more than 10 minutes."
                 items:
-                  description: "One statement about an object, for people and for kubectl wait."
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:
                     lastTransitionTime:
-                      description: When the status changed last.
+                      description: Time at which the status last changed.
                       type: string
                     message:
-                      description: "Why, and what to do."
+                      description: "Human-readable explanation, including what to do about a problem."
                       type: string
                     observedGeneration:
-                      description: The generation of the object that this was said of.
+                      description: The metadata.generation that the condition is based on.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
-                      description: "Why, in one word."
+                      description: "Machine-readable reason for the status, in CamelCase."
                       type: string
                     status:
-                      description: "True, False or Unknown."
+                      description: "Status of the condition: True, False or Unknown."
                       type: string
                     type:
-                      description: What it is about.
+                      description: Type of the condition.
                       type: string
                   required:
                   - lastTransitionTime
@@ -699,59 +699,59 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               embedders:
-                description: "The same of the embedders, where the spec asks for any."
+                description: Ready and desired number of embedders. Absent if there are none in the spec.
                 nullable: true
                 type: string
               entries:
-                description: "Entries that can be found, rounded, as of some minutes ago."
+                description: Approximate number of searchable log entries. May be several minutes out of date.
                 nullable: true
                 type: string
               gpuPool:
-                description: "What the GPU pool does, and until when."
+                description: "Current state of the GPU pool, and until when it lasts."
                 nullable: true
                 type: string
               image:
-                description: "The image of all pods. It stays the same until the spec asks for another, whatever image the operator brings."
+                description: "Image used for all pods. It changes only when the spec does, not when the operator is upgraded."
                 nullable: true
                 type: string
               imageIsAsked:
-                description: The image is that of spec.image. Without it the operator chooses again.
+                description: "Whether the image came from spec.image. If so, removing spec.image makes the operator select an image again."
                 type: boolean
               imageOfVersion:
-                description: What spec.version was when the image was chosen.
+                description: Value of spec.version when the image was selected.
                 nullable: true
                 type: string
               indexers:
-                description: "Indexers that are ready, of those that the spec asks for: 3/3."
+                description: "Ready and desired number of indexers, such as 3/3."
                 nullable: true
                 type: string
               message:
                 default: ""
-                description: "What is wrong, or what is being done. Empty when all is well."
+                description: Current problem or change in progress. Empty if the cluster is healthy.
                 type: string
               metadata:
-                description: The metadata group.
+                description: State of the metadata group.
                 nullable: true
                 properties:
                   incarnation:
-                    description: The life of the group. restoreFrom.owner takes it.
+                    description: "ID of the group's current incarnation, which changes with every restore. Use it as spec.restoreFrom.owner."
                     nullable: true
                     type: string
                   members:
                     default: []
-                    description: All members.
+                    description: All members of the group.
                     items:
-                      description: A member.
+                      description: A member of the metadata group.
                       properties:
                         number:
-                          description: "Its number, which is part of the names of its pod and volume."
+                          description: "Member ID, which is part of the names of its pod and volume."
                           format: int64
                           type: integer
                         state:
-                          description: "ready, or what is wrong."
+                          description: "Either \"ready\" or a description of the problem."
                           type: string
                         votes:
-                          description: Whether it has a vote.
+                          description: Whether the member is a voter.
                           type: boolean
                       required:
                       - number
@@ -762,33 +762,33 @@ spec:
                     type: array
                   quorum:
                     default: ""
-                    description: "Members with a vote that are up and have caught up, of all with a vote: 3/3."
+                    description: "Healthy and total number of voting members, such as 3/3."
                     type: string
                 type: object
               observedGeneration:
-                description: The generation of the spec that all this is about.
+                description: The most recent metadata.generation that the operator reconciled without errors.
                 format: int64
                 nullable: true
                 type: integer
               restoredFrom:
-                description: The backup that the cluster was restored from last. It is not restored again while spec.restoreFrom names the same.
+                description: Backup that the cluster was last restored from. It is not restored again while spec.restoreFrom names the same backup.
                 nullable: true
                 type: string
               stored:
-                description: "Bytes on the object store, rounded likewise."
+                description: Approximate size of the data in the object store. May be several minutes out of date.
                 nullable: true
                 type: string
               version:
-                description: The oldest version that a metadata member runs.
+                description: Oldest Siltstone version that any metadata member is running.
                 nullable: true
                 type: string
               volumesLeft:
-                description: "Volumes of members that are no more. Nothing uses them; delete them when you are sure."
+                description: Volumes of removed metadata members. They are unused and can be deleted once you no longer need them.
                 items:
-                  description: A volume that nothing uses.
+                  description: An unused volume.
                   properties:
                     claim:
-                      description: The name of the PersistentVolumeClaim.
+                      description: Name of the PersistentVolumeClaim.
                       type: string
                   required:
                   - claim
@@ -801,9 +801,9 @@ spec:
         title: SearchCluster
         type: object
         x-kubernetes-validations:
-        - message: "the name becomes part of others: 40 characters at most, a-z, 0-9 and -, a letter first"
+        - message: "the name must have at most 40 characters (a-z, 0-9 and -), start with a letter and not end with -"
           rule: "size(self.metadata.name) <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')"
-        - message: "names that end in -metadata, -indexer or -embedder are those of a cluster's parts: choose another"
+        - message: "the name must not end in -metadata, -indexer or -embedder, which are reserved for a cluster's components"
           rule: "!self.metadata.name.matches('-(metadata|indexer|embedder)$')"
     served: true
     storage: true
@@ -842,49 +842,49 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: How logs of one namespace are kept. Its name is default. Who may create lognamespaces/entries in a namespace may write its logs.
+        description: LogNamespace configures log retention for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.
         properties:
           spec:
-            description: "How long logs of this namespace are kept, where that differs from the cluster's retention."
+            description: Log settings of this namespace that override those of the SearchCluster.
             properties:
               retention:
-                description: "How long entries are kept, such as 36h, 30d, 2w or 1y, or forever. Left out: as long as the cluster says."
+                description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted. Default: the SearchCluster's retention."
                 maxLength: 10
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "write a whole number with h, d, w or y, such as 30d, or forever"
+                - message: "must be a whole number followed by h, d, w or y, such as 30d, or forever"
                   rule: "self.matches('^([1-9][0-9]*[hdwy]|forever)$')"
             type: object
           status:
-            description: What became of it.
+            description: Observed state of the LogNamespace.
             nullable: true
             properties:
               conditions:
                 default: []
-                description: "Applied: whether clusters keep entries for so long."
+                description: Applied is True when all SearchClusters have applied the retention.
                 items:
-                  description: "One statement about an object, for people and for kubectl wait."
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:
                     lastTransitionTime:
-                      description: When the status changed last.
+                      description: Time at which the status last changed.
                       type: string
                     message:
-                      description: "Why, and what to do."
+                      description: "Human-readable explanation, including what to do about a problem."
                       type: string
                     observedGeneration:
-                      description: The generation of the object that this was said of.
+                      description: The metadata.generation that the condition is based on.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
-                      description: "Why, in one word."
+                      description: "Machine-readable reason for the status, in CamelCase."
                       type: string
                     status:
-                      description: "True, False or Unknown."
+                      description: "Status of the condition: True, False or Unknown."
                       type: string
                     type:
-                      description: What it is about.
+                      description: Type of the condition.
                       type: string
                   required:
                   - lastTransitionTime
@@ -904,7 +904,7 @@ spec:
         title: LogNamespace
         type: object
         x-kubernetes-validations:
-        - message: "a namespace has one LogNamespace: name it default"
+        - message: "the name must be default: a namespace has only one LogNamespace"
           rule: "self.metadata.name == 'default'"
     served: true
     storage: true
@@ -956,18 +956,18 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "A backup of a SearchCluster in the same namespace. It copies nothing: what it names is kept from being deleted."
+        description: "SearchBackup is a one-time or scheduled backup of a SearchCluster. It copies no logs: it protects the objects that it references in the object store from deletion."
         properties:
           spec:
-            description: A backup.
+            description: "The cluster to back up, and the schedule and retention of its backups."
             properties:
               cluster:
-                description: "The SearchCluster, in the same namespace."
+                description: "Name of the SearchCluster, which must be in the same namespace. Immutable."
                 maxLength: 40
                 minLength: 1
                 type: string
               deletionPolicy:
-                description: "Delete (the default): when this object is deleted, so are its backups. Retain: they stay."
+                description: "What happens to the backups when this object is deleted: Delete removes them, and Retain keeps them. Default: Delete."
                 enum:
                 - Retain
                 - Delete
@@ -975,44 +975,44 @@ spec:
                 nullable: true
                 type: string
               keep:
-                description: "How many backups of the schedule are kept: 7, if left out."
+                description: "Number of scheduled backups to retain. Older ones are removed. Requires schedule. Default: 7."
                 format: int32
                 maximum: 1000.0
                 minimum: 1.0
                 nullable: true
                 type: integer
               schedule:
-                description: "When backups are taken, in UTC, as cron writes it: minute, hour, day, month, weekday. \"0 2 * * *\" is every night at two. Left out: once, now."
+                description: "Cron schedule in UTC (minute, hour, day, month, weekday), such as \"0 2 * * *\" for every day at 02:00. It can be changed later, but not\nadded or removed. Default: one backup, taken immediately."
                 maxLength: 100
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "write five fields of numbers, * , - and /: minute hour day month weekday, such as 0 2 * * *"
+                - message: "must be five cron fields (minute hour day month weekday) using numbers and * , - /, such as 0 2 * * *"
                   rule: "self.matches('^ *([0-9*,/-]+ +){4}[0-9*,/-]+ *$')"
             required:
             - cluster
             type: object
             x-kubernetes-validations:
-            - message: "a backup belongs to its cluster: make another SearchBackup"
+            - message: "cluster is immutable: create a new SearchBackup"
               rule: "self.cluster == oldSelf.cluster"
-            - message: "a backup is taken once or by schedule: make another SearchBackup"
+            - message: "schedule cannot be added or removed: create a new SearchBackup"
               rule: "has(self.schedule) == has(oldSelf.schedule)"
-            - message: "keep is for backups with a schedule; one that is taken once is kept as long as its SearchBackup"
+            - message: "keep requires a schedule; a one-time backup is retained for as long as its SearchBackup exists"
               rule: "!has(self.keep) || has(self.schedule)"
           status:
-            description: What was taken.
+            description: Observed state of the SearchBackup.
             nullable: true
             properties:
               backups:
-                description: "All backups of this object, newest first."
+                description: "All completed backups of this object, newest first."
                 items:
-                  description: A backup that the group knows.
+                  description: A completed backup.
                   properties:
                     name:
-                      description: Its name.
+                      description: Name of the backup.
                       type: string
                     takenAt:
-                      description: When it was taken.
+                      description: Time at which the backup was taken.
                       type: string
                   required:
                   - name
@@ -1022,29 +1022,29 @@ spec:
                 type: array
               conditions:
                 default: []
-                description: "Ready: whether the newest backup is there."
+                description: Ready is True when at least one backup has completed and the phase is not Failed.
                 items:
-                  description: "One statement about an object, for people and for kubectl wait."
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:
                     lastTransitionTime:
-                      description: When the status changed last.
+                      description: Time at which the status last changed.
                       type: string
                     message:
-                      description: "Why, and what to do."
+                      description: "Human-readable explanation, including what to do about a problem."
                       type: string
                     observedGeneration:
-                      description: The generation of the object that this was said of.
+                      description: The metadata.generation that the condition is based on.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
-                      description: "Why, in one word."
+                      description: "Machine-readable reason for the status, in CamelCase."
                       type: string
                     status:
-                      description: "True, False or Unknown."
+                      description: "Status of the condition: True, False or Unknown."
                       type: string
                     type:
-                      description: What it is about.
+                      description: Type of the condition.
                       type: string
                   required:
                   - lastTransitionTime
@@ -1059,23 +1059,23 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               keeps:
-                description: The size of all that it keeps from being deleted. The living cluster still uses most of it.
+                description: Total size of the objects that the newest backup protects from deletion. The running cluster usually still uses most of them.
                 nullable: true
                 type: string
               message:
-                description: "What is waited for, or what failed."
+                description: Reason for the Waiting or Failed phase.
                 nullable: true
                 type: string
               newest:
-                description: "The name of the newest backup: what restoreFrom takes."
+                description: Name of the newest backup. Use it as spec.restoreFrom.backup of a SearchCluster.
                 nullable: true
                 type: string
               phase:
                 default: ""
-                description: "Waiting, Taking, Done or Failed."
+                description: "Current phase: Waiting, Taking, Done or Failed."
                 type: string
               takenAt:
-                description: When it was taken.
+                description: Time at which the newest backup was taken.
                 format: date-time
                 nullable: true
                 type: string
@@ -1085,7 +1085,7 @@ spec:
         title: SearchBackup
         type: object
         x-kubernetes-validations:
-        - message: "choose a shorter name: 100 characters at most"
+        - message: the name must be at most 100 characters
           rule: "size(self.metadata.name) <= 100"
     served: true
     storage: true
@@ -1133,30 +1133,30 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: "What a SearchCluster in the same namespace has cost in a period, by pool, kind of work, team and namespace."
+        description: "CostReport shows the cost of a SearchCluster over a period, by pool, kind of work, team and namespace."
         properties:
           spec:
-            description: A period of a cluster.
+            description: The cluster and period to report on.
             properties:
               cluster:
-                description: "The SearchCluster, in the same namespace."
+                description: "Name of the SearchCluster, which must be in the same namespace."
                 maxLength: 40
                 minLength: 1
                 type: string
               refreshHours:
-                description: "Until the period is over, the report is computed again after so many hours. Left out: only now, and when it is over."
+                description: "Hours between recomputations while the period is open. Default: the report is computed once now and once after the period ends."
                 format: int32
                 maximum: 744.0
                 minimum: 1.0
                 nullable: true
                 type: integer
               since:
-                description: "The start, such as 2026-01-01T00:00:00Z. Left out: that of the month which until ends, or in which this object was made."
+                description: "Start of the period (inclusive), such as 2026-01-01T00:00:00Z. Default: the start of the UTC month in which the period ends or, if until\nis also unset, in which this object was created."
                 format: date-time
                 nullable: true
                 type: string
               until:
-                description: "The end, excluded. Left out: that of the month in which the period starts."
+                description: "End of the period (exclusive). Default: the end of the UTC month in which the period starts."
                 format: date-time
                 nullable: true
                 type: string
@@ -1164,37 +1164,37 @@ spec:
             - cluster
             type: object
           status:
-            description: "The costs, in US dollars. Each list adds up to the total."
+            description: "The computed costs, in US dollars. Each breakdown adds up to the total."
             nullable: true
             properties:
               computedAt:
-                description: When the report was computed.
+                description: Time at which the report was last computed.
                 nullable: true
                 type: string
               conditions:
-                description: "Ready: whether the report was computed. Its message says why it may be too low."
+                description: Ready is True when the report has been computed. Its message lists any reasons why the total may be too low.
                 items:
-                  description: "One statement about an object, for people and for kubectl wait."
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:
                     lastTransitionTime:
-                      description: When the status changed last.
+                      description: Time at which the status last changed.
                       type: string
                     message:
-                      description: "Why, and what to do."
+                      description: "Human-readable explanation, including what to do about a problem."
                       type: string
                     observedGeneration:
-                      description: The generation of the object that this was said of.
+                      description: The metadata.generation that the condition is based on.
                       format: int64
                       nullable: true
                       type: integer
                     reason:
-                      description: "Why, in one word."
+                      description: "Machine-readable reason for the status, in CamelCase."
                       type: string
                     status:
-                      description: "True, False or Unknown."
+                      description: "Status of the condition: True, False or Unknown."
                       type: string
                     type:
-                      description: What it is about.
+                      description: Type of the condition.
                       type: string
                   required:
                   - lastTransitionTime
@@ -1209,15 +1209,15 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               kinds:
-                description: By kind of work.
+                description: "Cost by kind of work: ingest, storage, queries, embedding, gpu, overhead or idle."
                 items:
-                  description: A part of the total.
+                  description: One item of a cost breakdown.
                   properties:
                     cost:
-                      description: "US dollars, with six decimals."
+                      description: "Cost in US dollars, with six decimals."
                       type: string
                     name:
-                      description: Whose.
+                      description: "Name of the pool, kind of work, team or namespace."
                       type: string
                   required:
                   - cost
@@ -1225,15 +1225,15 @@ spec:
                   type: object
                 type: array
               namespaces:
-                description: "By namespace, likewise."
+                description: "Cost by namespace. With more than 100 namespaces, the largest 99 are listed and the rest are summed as (others)."
                 items:
-                  description: A part of the total.
+                  description: One item of a cost breakdown.
                   properties:
                     cost:
-                      description: "US dollars, with six decimals."
+                      description: "Cost in US dollars, with six decimals."
                       type: string
                     name:
-                      description: Whose.
+                      description: "Name of the pool, kind of work, team or namespace."
                       type: string
                   required:
                   - cost
@@ -1241,18 +1241,18 @@ spec:
                   type: object
                 type: array
               phase:
-                description: "Waiting, Open (the period goes on), Final or Failed."
+                description: "Waiting (cannot be computed yet), Open (the period has not ended), Final (the period has ended) or Failed (the spec is invalid)."
                 type: string
               pools:
-                description: By pool.
+                description: Cost by pool.
                 items:
-                  description: A part of the total.
+                  description: One item of a cost breakdown.
                   properties:
                     cost:
-                      description: "US dollars, with six decimals."
+                      description: "Cost in US dollars, with six decimals."
                       type: string
                     name:
-                      description: Whose.
+                      description: "Name of the pool, kind of work, team or namespace."
                       type: string
                   required:
                   - cost
@@ -1260,23 +1260,23 @@ spec:
                   type: object
                 type: array
               prices:
-                description: The source and date of each price list that held.
+                description: Source and date of each price list in effect during the period.
                 items:
                   type: string
                 type: array
               since:
-                description: "The start of the period, widened to the whole hour."
+                description: "Start of the period, rounded down to a whole hour."
                 type: string
               teams:
-                description: "By team: the largest 99, and the others."
+                description: "Cost by team. With more than 100 teams, the largest 99 are listed and the rest are summed as (others)."
                 items:
-                  description: A part of the total.
+                  description: One item of a cost breakdown.
                   properties:
                     cost:
-                      description: "US dollars, with six decimals."
+                      description: "Cost in US dollars, with six decimals."
                       type: string
                     name:
-                      description: Whose.
+                      description: "Name of the pool, kind of work, team or namespace."
                       type: string
                   required:
                   - cost
@@ -1284,10 +1284,10 @@ spec:
                   type: object
                 type: array
               total:
-                description: Everything.
+                description: "Total cost in US dollars, with six decimals."
                 type: string
               until:
-                description: "Its end, likewise."
+                description: "End of the period, rounded up to a whole hour."
                 type: string
             required:
             - conditions
