@@ -42,7 +42,7 @@ pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Program>> {
         steps::run(cargo(&["clippy", "--workspace", "--all-targets", "--features", BENCH_FEATURES, "--locked", "--quiet", "--", "-D", "warnings"]))
     })?;
     steps.step("test tools", || steps::run(command("sh", &["xtask/scripts/test-tools.sh"])))?;
-    steps.step("build tests", || programs::build(&["--workspace", "--tests"]))
+    steps.step("build tests", programs::build)
 }
 
 /// Runs test binaries, and reports the instruction sets they used and the tests they skipped.

@@ -51,9 +51,9 @@ pub(crate) struct Tally {
 }
 
 /// Compiles all tests of the workspace.
-pub(crate) fn build(arguments: &[&str]) -> Result<Vec<Program>> {
-    let mut command = cargo(&["test", "--no-run", "--locked", "--message-format", "json-render-diagnostics"]);
-    let mut child = command.args(arguments).stdout(Stdio::piped()).spawn().context("failed to start cargo test --no-run")?;
+pub(crate) fn build() -> Result<Vec<Program>> {
+    let mut command = cargo(&["test", "--workspace", "--tests", "--no-run", "--locked", "--message-format", "json-render-diagnostics"]);
+    let mut child = command.stdout(Stdio::piped()).spawn().context("failed to start cargo test --no-run")?;
     let messages = BufReader::new(child.stdout.take().context("cargo has no standard output")?);
     let mut programs = Vec::new();
     for line in messages.lines() {

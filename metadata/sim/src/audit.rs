@@ -33,7 +33,10 @@ pub fn look(world: &World, rng: &mut Rng) -> Result<(), InvariantViolation> {
     for (id, member) in &world.members {
         let Some(image) = member.disk_image(rng.next()) else { continue };
         let log = Log::read(image);
-        logs.insert(*id, log.map_err(|error| InvariantViolation::new("WA-1", format!("after a crash the log of member {id} would not open: {error}")))?);
+        logs.insert(
+            *id,
+            log.map_err(|error| InvariantViolation::new("WA-1", format!("after a crash the log of member {id} would not open: {error}")))?,
+        );
     }
     event!(world.trace, "audit up to {last}: {}", logs.values().map(|log| log.next.to_string()).collect::<Vec<_>>().join(" "));
     let (acknowledged, log) = (world.acknowledged.lock(), world.log.lock());

@@ -255,7 +255,10 @@ impl CaseContext {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
         if self.world.log.lock().leaders() != leaders {
-            self.world.fail(InvariantViolation::new("LV-1", format!("a disk of member {victim} that takes 100 ms caused an election; member {leader} led")));
+            self.world.fail(InvariantViolation::new(
+                "LV-1",
+                format!("a disk of member {victim} that takes 100 ms caused an election; member {leader} led"),
+            ));
         }
     }
 

@@ -3,8 +3,8 @@
 //! Operations take no time, because the disk trait is blocking. Latency is added between the write and the sync of a WAL batch, so slow snapshot
 //! files are not simulated.
 
-use crate::sim_process::SimProcess;
 use crate::rng::Rng;
+use crate::sim_process::SimProcess;
 use parking_lot::Mutex;
 use siltstone_disk::{DirEntry, Disk, DiskFile, LossyDisk};
 use std::io;

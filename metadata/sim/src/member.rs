@@ -3,9 +3,9 @@
 use crate::checks::InvariantViolation;
 use crate::disk::SimDisk;
 use crate::event;
-use crate::sim_process::SimProcess;
 use crate::rng::{Rng, Stream};
 use crate::sabotage::Sabotage;
+use crate::sim_process::SimProcess;
 use crate::transport::SimTransport;
 use crate::world::{Member, MembershipStatus, World};
 use siltstone_core::Incarnation;

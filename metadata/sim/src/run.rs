@@ -145,7 +145,12 @@ async fn recover(world: &Arc<World>, client: &mut Client) -> Result<(), Invarian
         }
     })
     .await
-    .map_err(|_| InvariantViolation::new("LV-1", format!("member {:?} was removed but is still running after {} s", removed_and_running(world), REMOVED_END.as_secs())))
+    .map_err(|_| {
+        InvariantViolation::new(
+            "LV-1",
+            format!("member {:?} was removed but is still running after {} s", removed_and_running(world), REMOVED_END.as_secs()),
+        )
+    })
 }
 
 /// Returns a removed member that is still running, although a member that it knows could inform it.

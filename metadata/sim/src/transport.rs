@@ -2,8 +2,8 @@
 
 use crate::checks::{LogId, SeenEntry};
 use crate::event;
-use crate::sim_process::SimProcess;
 use crate::sabotage::Sabotage;
+use crate::sim_process::SimProcess;
 use crate::world::World;
 use async_trait::async_trait;
 use openraft::EntryPayload;

@@ -7,7 +7,7 @@ mod help;
 mod markdown;
 mod schema;
 
-use crate::steps::{self, cargo, command, output, root};
+use crate::steps::{command, output, root};
 use anyhow::{Context, Result, bail};
 use help::CommandHelp;
 use std::fs;
@@ -23,7 +23,8 @@ pub(crate) enum Mode {
 
 /// Builds the binary, then writes or checks the pages.
 pub(crate) fn run(mode: Mode) -> Result<()> {
-    steps::run(cargo(&["build", "--quiet", "--package", "siltstone"]))?;
+    // The build of the tests includes the binary. Building it alone would compile its dependencies again with other features.
+    crate::programs::build()?;
     run_with_built(mode)
 }
 

@@ -70,10 +70,15 @@ impl Acknowledged {
             match log.committed_text(*index) {
                 Some(committed) if committed.contains(text.as_str()) => {}
                 Some(committed) => {
-                    return Err(InvariantViolation::new("WA-1", format!("{text} was acknowledged at position {index}, where {committed} is committed")));
+                    return Err(InvariantViolation::new(
+                        "WA-1",
+                        format!("{text} was acknowledged at position {index}, where {committed} is committed"),
+                    ));
                 }
                 None if log.is_unseen(*index) => {}
-                None => return Err(InvariantViolation::new("WA-1", format!("{text} was acknowledged at position {index}, where nothing is committed"))),
+                None => {
+                    return Err(InvariantViolation::new("WA-1", format!("{text} was acknowledged at position {index}, where nothing is committed")));
+                }
             }
         }
         Ok(())

@@ -43,7 +43,9 @@ impl BudgetCheck {
         }
         let booked = sums(before, |day| day.0);
         let unbooked = self.used.iter().find(|((account, day), used)| used.0 > booked.get(&(*account, day.0)).copied().unwrap_or(0));
-        unbooked.map_or(Ok(()), |(period, used)| Err(InvariantViolation::new("BG-1", format!("{period:?} has used {used}, more than the ledger records"))))
+        unbooked.map_or(Ok(()), |(period, used)| {
+            Err(InvariantViolation::new("BG-1", format!("{period:?} has used {used}, more than the ledger records")))
+        })
     }
 }
 

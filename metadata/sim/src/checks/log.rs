@@ -92,9 +92,10 @@ impl LogCheck {
     /// Checks a member's current vote against the votes that it has sent.
     pub fn has_vote(&mut self, member: u64, vote: (u64, u64)) -> Result<(), InvariantViolation> {
         match self.votes.get(&member) {
-            Some(told) if vote < *told => {
-                Err(InvariantViolation::new("WA-1", format!("member {member} has vote {}-{}, but has already sent {}-{}", vote.0, vote.1, told.0, told.1)))
-            }
+            Some(told) if vote < *told => Err(InvariantViolation::new(
+                "WA-1",
+                format!("member {member} has vote {}-{}, but has already sent {}-{}", vote.0, vote.1, told.0, told.1),
+            )),
             _ => Ok(()),
         }
     }
@@ -169,7 +170,10 @@ impl LogCheck {
         if first == hash {
             return Ok(());
         }
-        Err(InvariantViolation::new("CP-1", format!("the state of member {member} at position {version} has hash {hash:016x}, another's had {first:016x}")))
+        Err(InvariantViolation::new(
+            "CP-1",
+            format!("the state of member {member} at position {version} has hash {hash:016x}, another's had {first:016x}"),
+        ))
     }
 
     /// Returns the content of the entry committed at a log index, if known.

@@ -6,7 +6,7 @@ use crate::event;
 use crate::world::World;
 use siltstone_core::Epoch;
 use siltstone_format::command::{CommandBody, Reply};
-use siltstone_metadata_client::{MetadataClient, LeaseRenewal};
+use siltstone_metadata_client::{LeaseRenewal, MetadataClient};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
