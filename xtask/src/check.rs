@@ -3,15 +3,12 @@
 //! Cargo always gets the whole workspace and rebuilds what is out of date. Selecting packages would change the features of their dependencies and
 //! so compile those again.
 
-use crate::programs::{self, Program};
+use crate::programs::{self, TestBinary};
 use crate::steps::{self, Steps, cargo, command, output, root};
-use crate::tidy;
+use crate::{build, tidy};
 use anyhow::{Context, Result};
 use std::fs;
 use std::path::Path;
-
-/// Enables the benchmarks that need other engines, so that they are linted too.
-pub(crate) const BENCH_FEATURES: &str = "siltstone-bench/tantivy,siltstone-bench/roaring";
 
 /// The operator's tests on real Kubernetes nodes.
 pub(crate) const NODES_TEST: &str = "operator kubernetes";
@@ -35,18 +32,16 @@ pub(crate) fn run(base: &str) -> Result<()> {
 }
 
 /// Runs the static checks, installs the test tools, and returns the test binaries of the workspace.
-pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Program>> {
+pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<TestBinary>> {
     steps.step("format", || steps::run(cargo(&["fmt", "--all", "--check"])).context("run `cargo fmt --all` to fix it"))?;
     steps.step("tidy", tidy::run)?;
-    steps.step("clippy", || {
-        steps::run(cargo(&["clippy", "--workspace", "--all-targets", "--features", BENCH_FEATURES, "--locked", "--quiet", "--", "-D", "warnings"]))
-    })?;
+    let messages = steps.step("clippy and build", build::workspace)?;
     steps.step("test tools", || steps::run(command("sh", &["xtask/scripts/test-tools.sh"])))?;
-    steps.step("build tests", programs::build)
+    Ok(programs::of_build(&messages))
 }
 
 /// Runs test binaries, and reports the instruction sets they used and the tests they skipped.
-pub(crate) fn run_tests(built: Vec<Program>) -> Result<()> {
+pub(crate) fn run_tests(built: Vec<TestBinary>) -> Result<()> {
     let skipped = root().join("target/tests-skipped.txt");
     fs::create_dir_all(root().join("target")).context("failed to create the target directory")?;
     fs::write(&skipped, "").with_context(|| format!("failed to truncate {}", skipped.display()))?;

@@ -2,6 +2,8 @@
 //!
 //! A check that needs no second process belongs in the tests of its crate instead.
 
+mod background;
+mod build;
 mod check;
 mod demo;
 mod docs;

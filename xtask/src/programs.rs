@@ -3,13 +3,12 @@
 //! Many tests wait for processes, disks and leases, so running binaries concurrently saves time. Each binary's output goes to a file, and is
 //! printed if the binary fails.
 
-use crate::steps::{cargo, root};
+use crate::steps::root;
 use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
@@ -23,7 +22,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A test binary.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Program {
+pub(crate) struct TestBinary {
     /// Its crate and target.
     name: String,
     path: PathBuf,
@@ -35,7 +34,7 @@ pub(crate) struct Program {
     bytes: u64,
 }
 
-impl Program {
+impl TestBinary {
     /// The directory of its crate.
     pub(crate) fn directory(&self) -> &Path {
         &self.folder
@@ -50,26 +49,15 @@ pub(crate) struct Tally {
     pub(crate) ignored: u64,
 }
 
-/// Compiles all tests of the workspace.
-pub(crate) fn build() -> Result<Vec<Program>> {
-    let mut command = cargo(&["test", "--workspace", "--tests", "--no-run", "--locked", "--message-format", "json-render-diagnostics"]);
-    let mut child = command.stdout(Stdio::piped()).spawn().context("failed to start cargo test --no-run")?;
-    let messages = BufReader::new(child.stdout.take().context("cargo has no standard output")?);
-    let mut programs = Vec::new();
-    for line in messages.lines() {
-        let line = line.context("failed to read cargo's output")?;
-        // Build scripts may print lines of their own in between.
-        programs.extend(serde_json::from_str(&line).ok().as_ref().and_then(program_of));
-    }
-    if !child.wait().context("failed to wait for cargo")?.success() {
-        bail!("failed to compile the tests");
-    }
+/// The test binaries among the artifacts of a build, in the order in which to start them.
+pub(crate) fn of_build(messages: &[Value]) -> Vec<TestBinary> {
+    let mut programs: Vec<_> = messages.iter().filter_map(program_of).collect();
     programs.sort_by_key(|program| (!program.is_integration, Reverse(program.bytes)));
-    Ok(programs)
+    programs
 }
 
 /// The test binary that a cargo message describes, if any.
-fn program_of(message: &Value) -> Option<Program> {
+fn program_of(message: &Value) -> Option<TestBinary> {
     let path = PathBuf::from(message["executable"].as_str()?);
     if message["profile"]["test"] != Value::Bool(true) {
         return None;
@@ -77,6 +65,9 @@ fn program_of(message: &Value) -> Option<Program> {
     let folder = Path::new(message["manifest_path"].as_str()?).parent()?.to_owned();
     let place = folder.strip_prefix(root()).unwrap_or(&folder).display().to_string();
     let (kind, target) = (message["target"]["kind"][0].as_str()?, message["target"]["name"].as_str()?);
+    if kind == "bench" {
+        return None;
+    }
     // Names must be unique, because they determine the output file.
     let name = match kind {
         "test" => format!("{place} {target}"),
@@ -84,11 +75,11 @@ fn program_of(message: &Value) -> Option<Program> {
         _ => format!("{place} unit"),
     };
     let bytes = fs::metadata(&path).map_or(0, |file| file.len());
-    Some(Program { name, path, folder, is_integration: kind == "test", bytes })
+    Some(TestBinary { name, path, folder, is_integration: kind == "test", bytes })
 }
 
 /// Runs the binaries, `at_once` at a time. If one fails, its output is printed and the others still run before the error is returned.
-pub(crate) fn run(programs: Vec<Program>, at_once: usize, variables: &[(&str, &Path)]) -> Result<Tally> {
+pub(crate) fn run(programs: Vec<TestBinary>, at_once: usize, variables: &[(&str, &Path)]) -> Result<Tally> {
     let outputs = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("test-output");
     fs::create_dir_all(&outputs).with_context(|| format!("failed to create {}", outputs.display()))?;
     let (waiting, ended) = (Mutex::new(VecDeque::from(programs)), Mutex::new(Vec::new()));
@@ -123,13 +114,13 @@ pub(crate) fn run(programs: Vec<Program>, at_once: usize, variables: &[(&str, &P
 }
 
 /// Removes the named binary from the list and returns it.
-pub(crate) fn take(programs: &mut Vec<Program>, name: &str) -> Result<Program> {
+pub(crate) fn take(programs: &mut Vec<TestBinary>, name: &str) -> Result<TestBinary> {
     let place = programs.iter().position(|program| program.name == name).with_context(|| format!("the test binary {name:?} was not built"))?;
     Ok(programs.remove(place))
 }
 
 /// Runs a binary that reports its own progress, without capturing its output.
-pub(crate) fn run_shown(program: &Program) -> Result<()> {
+pub(crate) fn run_shown(program: &TestBinary) -> Result<()> {
     let mut child = command_of(program).spawn().with_context(|| format!("failed to start {}", program.path.display()))?;
     match end_of(&mut child)? {
         Some(status) if status.success() => Ok(()),
@@ -139,7 +130,7 @@ pub(crate) fn run_shown(program: &Program) -> Result<()> {
 }
 
 /// A command that starts the binary as cargo would.
-fn command_of(program: &Program) -> Command {
+fn command_of(program: &TestBinary) -> Command {
     let mut command = Command::new(&program.path);
     // Tests must not request credentials from the host's instance metadata service.
     command.env("AWS_EC2_METADATA_DISABLED", "true").env("CARGO_MANIFEST_DIR", &program.folder);
@@ -147,11 +138,11 @@ fn command_of(program: &Program) -> Command {
     command
 }
 
-fn next(waiting: &Mutex<VecDeque<Program>>) -> Option<Program> {
+fn next(waiting: &Mutex<VecDeque<TestBinary>>) -> Option<TestBinary> {
     waiting.lock().unwrap_or_else(std::sync::PoisonError::into_inner).pop_front()
 }
 
-fn report(program: &Program, outcome: &Result<Tally>, took: Duration) {
+fn report(program: &TestBinary, outcome: &Result<Tally>, took: Duration) {
     match outcome {
         Ok(Tally { passed: 0, ignored: 0, .. }) => {}
         Ok(tally) => println!("{:<44} {:>4} passed {:>7.1} s", program.name, tally.passed, took.as_secs_f64()),
@@ -160,7 +151,7 @@ fn report(program: &Program, outcome: &Result<Tally>, took: Duration) {
 }
 
 /// Runs one binary to completion. An error includes its whole output.
-fn run_one(program: &Program, output: &Path, variables: &[(&str, &Path)]) -> Result<Tally> {
+fn run_one(program: &TestBinary, output: &Path, variables: &[(&str, &Path)]) -> Result<Tally> {
     let file = File::create(output).with_context(|| format!("failed to create {}", output.display()))?;
     let mut command = command_of(program);
     command.stdout(file.try_clone().context("failed to duplicate the output file handle")?).stderr(file);
@@ -203,7 +194,7 @@ fn tally_of(printed: &str) -> Option<Tally> {
 }
 
 /// Runs the unit tests that match a name and returns their output.
-pub(crate) fn printed_by(programs: &[Program], test: &str) -> Result<Vec<String>> {
+pub(crate) fn printed_by(programs: &[TestBinary], test: &str) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     for program in programs.iter().filter(|program| !program.is_integration) {
         let output = Command::new(&program.path).args([test, "--nocapture"]).current_dir(&program.folder).output();

@@ -24,7 +24,7 @@ pub(crate) enum Mode {
 /// Builds the binary, then writes or checks the pages.
 pub(crate) fn run(mode: Mode) -> Result<()> {
     // The build of the tests includes the binary. Building it alone would compile its dependencies again with other features.
-    crate::programs::build()?;
+    crate::build::workspace()?;
     run_with_built(mode)
 }
 
