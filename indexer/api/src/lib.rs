@@ -24,6 +24,7 @@ mod revoked;
 mod search;
 mod startup;
 mod status;
+mod tenant;
 
 pub use otlp::OtlpMapping;
 pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, StaticTokens};

@@ -1,6 +1,7 @@
 //! The queue to this process's writer, for local and forwarded entries. It is bounded in memory and in waiting time.
 
 use super::append::{ClientBatch, row_of};
+use super::deadline::passed;
 use super::error::IngestError;
 use super::group::GroupHealth;
 use super::pending_writes::PendingWrites;
@@ -95,13 +96,5 @@ impl WriterInbox {
             self.messages.send(WriterMessage::Flush).await.map_err(|_| IngestError::Stopping)?;
         }
         answer.await.map_err(|_| IngestError::Stopping)?
-    }
-}
-
-/// Sleeps until the deadline, or forever if there is none.
-pub(super) async fn passed(until: Option<Instant>) {
-    match until {
-        Some(until) => tokio::time::sleep_until(until).await,
-        None => std::future::pending().await,
     }
 }

@@ -5,6 +5,7 @@
 
 mod admit;
 mod append;
+mod deadline;
 mod error;
 mod flush;
 mod forward;
@@ -14,6 +15,7 @@ mod metrics;
 mod pending_writes;
 mod placement;
 mod push;
+mod receipt;
 mod rejection;
 mod router;
 mod service;
@@ -25,7 +27,8 @@ pub use error::IngestError;
 pub use metrics::IngestMetrics;
 pub use placement::writer_of;
 pub use push::receive_slices;
+pub use receipt::{AcceptedPart, WriteReceipt};
 pub use rejection::{RejectReason, RejectedEntry};
 pub use service::REQUEST_BYTES_MAX;
-pub use service::{AcceptedPart, Ingest, IngestConfig, RequestKey, WriteReceipt};
+pub use service::{Ingest, IngestConfig, RequestKey};
 pub use writer::{WriteOutcome, WriterConfig};

@@ -1,7 +1,7 @@
 //! Metrics of ingested entries and flushes.
 
 use crate::error::IngestError;
-use crate::service::WriteReceipt;
+use crate::receipt::WriteReceipt;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
 use siltstone_metrics::MetricFamily;

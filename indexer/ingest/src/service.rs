@@ -10,6 +10,7 @@ use super::inbox::{AdmittedRequest, WriterInbox};
 use super::pending_writes::PendingWrites;
 use super::placement::writer_of;
 use super::push::SlicePusher;
+use super::receipt::{AcceptedPart, WriteReceipt};
 use super::rejection::{RejectReason, RejectedEntry};
 use super::router::WriteRouter;
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
@@ -59,34 +60,6 @@ pub struct RequestKey {
     /// Whether the client guarantees that it never sends a sequence 64 or more ahead of an unacknowledged one. If so, a sequence that far behind
     /// the newest is a duplicate. Otherwise it cannot be checked and is an error.
     pub is_in_order: bool,
-}
-
-/// The outcome of a write request.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct WriteReceipt {
-    /// Covers the accepted entries, or `None` if there were none.
-    pub token: Option<CommitToken>,
-    /// The number of entries stored.
-    pub accepted: u64,
-    /// The number of entries already stored by an earlier copy of the request.
-    pub duplicates: u64,
-    /// The rejected entries, in request order.
-    pub refusals: Vec<RejectedEntry>,
-    /// The accepted entries by namespace.
-    pub parts: Vec<AcceptedPart>,
-}
-
-/// The accepted entries of one namespace.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct AcceptedPart {
-    /// Its name.
-    pub namespace: String,
-    /// Entries.
-    pub entries: u64,
-    /// Bytes of their bodies.
-    pub body_bytes: u64,
-    /// Entries without their own timestamp.
-    pub timestamps_observed: u64,
 }
 
 /// The ingest role of an indexer.

@@ -7,10 +7,10 @@
 mod restart;
 
 use super::append::{Appender, ClientBatch};
+use super::deadline::passed;
 use super::error::IngestError;
 use super::flush::{CommitTurn, FlushProgress, FlushResult, Flusher};
 use super::group::GroupHealth;
-use super::inbox::passed;
 use crate::metrics::IngestMetrics;
 use restart::InDoubtBatch;
 use rustc_hash::FxHashSet;

@@ -2,9 +2,10 @@
 
 use super::Loki;
 use super::error::LokiError;
-use super::params::{LokiParams, is_categorized, tenants_of};
+use super::params::{LokiParams, is_categorized};
 use crate::caller::{AuthenticatedCaller, credentials_of};
 use crate::otlp::read_body;
+use crate::tenant::tenants_of;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, Method};

@@ -17,8 +17,6 @@ mod shape;
 mod streams;
 mod tail;
 
-pub(super) use push::tenant_of;
-
 use super::otlp::OtlpReceiver;
 use axum::extract::DefaultBodyLimit;
 use axum::response::IntoResponse;
@@ -33,9 +31,6 @@ use siltstone_search::logql::LogQlEngine;
 use siltstone_search::native::SearchEngine;
 use std::sync::Arc;
 use tokio::sync::watch;
-
-/// The path of the push endpoint.
-pub(super) const PUSH: &str = "/loki/api/v1/push";
 
 /// Queries accept both methods. Clients post a form if the query is too long for a URL.
 const GET_OR_POST: MethodFilter = MethodFilter::GET.or(MethodFilter::POST);
@@ -65,9 +60,9 @@ pub(super) fn routes(search: Result<Loki, RoleError>, ingest: Result<OtlpReceive
     let takes = match ingest {
         Ok(otlp) => {
             let bytes_max = otlp.bytes_max;
-            Router::new().route(PUSH, post(push::push)).layer(DefaultBodyLimit::max(bytes_max)).with_state(otlp)
+            Router::new().route(LOKI_PUSH, post(push::push)).layer(DefaultBodyLimit::max(bytes_max)).with_state(otlp)
         }
-        Err(reason) => Router::new().route(PUSH, any(move || async move { LokiError::from(reason).into_response() })),
+        Err(reason) => Router::new().route(LOKI_PUSH, any(move || async move { LokiError::from(reason).into_response() })),
     };
     asks.merge(takes).merge(about::routes())
 }

@@ -19,9 +19,6 @@ const STEPS_DEFAULT: i64 = 250;
 const LINES_DEFAULT: usize = 100;
 const LINES_MAX: usize = 5_000;
 
-/// Loki's tenant header. Tenants map to namespaces.
-const TENANT_HEADER: &str = "x-scope-orgid";
-
 /// The header with which a client selects the response encoding.
 const ENCODING_HEADER: &str = "x-loki-response-encoding-flags";
 
@@ -122,14 +119,6 @@ fn duration_ns(text: &str) -> Option<i64> {
     }
 }
 
-/// Returns the tenants that a request specifies. `None` means no restriction.
-pub(super) fn tenants_of(headers: &HeaderMap) -> Option<Vec<String>> {
-    // A header that is not valid text still restricts the request, to names that match no namespace.
-    let header = String::from_utf8_lossy(headers.get(TENANT_HEADER)?.as_bytes()).into_owned();
-    let tenants: Vec<String> = header.split('|').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
-    (!tenants.is_empty()).then_some(tenants)
-}
-
 /// Whether the client wants per-line labels, categorized by origin.
 pub(super) fn is_categorized(headers: &HeaderMap) -> bool {
     let flags = headers.get_all(ENCODING_HEADER).iter().filter_map(|flags| flags.to_str().ok());
@@ -139,6 +128,7 @@ pub(super) fn is_categorized(headers: &HeaderMap) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tenant::{TENANT_HEADER, tenants_of};
     use proptest::prelude::*;
 
     const NOW_NS: i64 = 1_766_574_000 * NS_PER_S;

@@ -2,16 +2,14 @@
 //!
 //! Sources: Loki's documentation, "Ingest logs"; `push.proto` of its client package, which has a licence of its own, Apache-2.0.
 
-use super::params::tenants_of;
 use super::streams::{Pairs, PushedLine, PushedStream, arrivals_of};
-use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, unpacked};
+use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, tenant_of, unpacked};
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
-use siltstone_format::manifest::NAMESPACE_NAME_LEN_MAX;
 use siltstone_ingest::RejectedEntry;
 use siltstone_logql::{TextTest, parse_selector};
 use std::collections::BTreeMap;
@@ -115,19 +113,6 @@ async fn take(otlp: &OtlpReceiver, headers: &HeaderMap, request: Request) -> Res
     let streams = streams_of(headers, body, otlp.bytes_max)?;
     let arrivals = arrivals_of(streams, &tenant)?;
     Ok((arrivals.len(), otlp.write(&caller, headers, arrivals).await?))
-}
-
-/// Returns the namespace for entries that have none, or an empty string if the request has no tenant.
-pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
-    match tenants_of(headers).unwrap_or_default().as_slice() {
-        [] => Ok(String::new()),
-        // Each entry gets a copy of it.
-        [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
-            Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
-        }
-        [tenant] => Ok(tenant.clone()),
-        _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
-    }
 }
 
 /// Decodes a body. The default content type is protobuf, which is always snappy-compressed regardless of the headers.

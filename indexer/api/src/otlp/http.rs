@@ -4,8 +4,8 @@
 use super::decompress::unpacked;
 use super::failure::{Encoding, RequestFailure};
 use super::{OtlpReceiver, json, protobuf};
-use crate::loki::tenant_of;
 use crate::meter::{OUT_OF_REQUEST_MEMORY, is_out_of_request_memory};
+use crate::tenant::tenants_of;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
@@ -15,6 +15,7 @@ use axum::routing::{get, post};
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use prost::Message;
 use siltstone_core::ErrorKind;
+use siltstone_format::manifest::NAMESPACE_NAME_LEN_MAX;
 use siltstone_runtime::roles::RoleError;
 use std::time::Duration;
 
@@ -121,4 +122,17 @@ fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, 
         Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
     };
     decoded.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
+}
+
+/// Returns the namespace for entries that have none, or an empty string if the request has no tenant.
+pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
+    match tenants_of(headers).unwrap_or_default().as_slice() {
+        [] => Ok(String::new()),
+        // Each entry gets a copy of it.
+        [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
+            Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
+        }
+        [tenant] => Ok(tenant.clone()),
+        _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
+    }
 }

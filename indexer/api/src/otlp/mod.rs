@@ -14,7 +14,7 @@ mod value;
 pub(super) use decompress::unpacked;
 pub(super) use failure::RequestFailure;
 pub(super) use grpc::OtlpService;
-pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, text as header_text};
+pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, tenant_of, text as header_text};
 pub use map::OtlpMapping;
 
 use super::caller::{AuthenticatedCaller, credentials_of};

@@ -25,7 +25,7 @@ const BYTES_TAG: u8 = 7 << 3 | 2;
 pub(super) fn request_of(body: Bytes) -> Result<ExportLogsServiceRequest, DecodeError> {
     ExportLogsServiceRequest::decode(body.clone()).or_else(|error| {
         let mut mended = body.to_vec();
-        mend(MessageKind::Request, &mut mended, 0).ok_or(error)?;
+        repair(MessageKind::Request, &mut mended, 0).ok_or(error)?;
         ExportLogsServiceRequest::decode(mended.as_slice())
     })
 }
@@ -71,7 +71,7 @@ impl MessageKind {
 }
 
 /// Repairs the strings of a message without changing its length. Returns `None` if the message is malformed.
-fn mend(part: MessageKind, bytes: &mut [u8], depth: usize) -> Option<()> {
+fn repair(part: MessageKind, bytes: &mut [u8], depth: usize) -> Option<()> {
     let mut at = 0;
     while at < bytes.len() {
         let begin = at;
@@ -88,7 +88,7 @@ fn mend(part: MessageKind, bytes: &mut [u8], depth: usize) -> Option<()> {
             Some(MessageKind::Text) if std::str::from_utf8(&bytes[at..end]).is_ok() => {}
             Some(MessageKind::Text) if part == MessageKind::Body && bytes[begin] == TEXT_TAG => bytes[begin] = BYTES_TAG,
             Some(MessageKind::Text) => replace_invalid_utf8(&mut bytes[at..end]),
-            Some(inner) if depth < DEPTH_MAX => mend(inner, &mut bytes[at..end], depth + 1)?,
+            Some(inner) if depth < DEPTH_MAX => repair(inner, &mut bytes[at..end], depth + 1)?,
             _ => {}
         }
         at = end;
