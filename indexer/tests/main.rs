@@ -16,3 +16,4 @@ mod logql_fields;
 mod otlp;
 mod scatter;
 mod store_outage;
+mod writer_panic;

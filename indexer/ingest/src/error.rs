@@ -54,9 +54,10 @@ pub enum IngestError {
     /// Earlier requests have already waited longer than a typical sender's retry timeout.
     #[error("write failed: earlier requests are taking too long; no entries were stored, so retry the request in a moment")]
     Slow,
-    /// The server is shutting down.
-    #[error("write failed: the server is shutting down; retry the request on another server, or later")]
-    Stopping,
+    /// The writer thread panicked or never started; it does not exit while its queue is open. The kind is retryable although this is a bug, because
+    /// senders drop entries after an internal error, and another indexer can still accept them.
+    #[error("internal error: the writer thread has failed; see the server log, restart this indexer and report this as a bug")]
+    WriterFailed,
     /// A flush task panicked or was cancelled.
     #[error(transparent)]
     Task(#[from] TaskError),
@@ -124,7 +125,7 @@ impl IngestError {
             Self::Restarted { kind, .. } => *kind,
             Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Task(error) => error.kind(),
-            Self::Stopping | Self::Slow => ErrorKind::Unavailable,
+            Self::WriterFailed | Self::Slow => ErrorKind::Unavailable,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
             Self::Key { .. } | Self::TooLarge { .. } | Self::TooManyNamespaces { .. } => ErrorKind::InvalidInput,
         }

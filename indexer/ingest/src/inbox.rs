@@ -68,8 +68,8 @@ impl WriterInbox {
 
     pub(super) async fn close_all(&self) -> Result<CommitToken, IngestError> {
         let (reply, answer) = oneshot::channel();
-        self.messages.send(WriterMessage::CloseAll(reply)).await.map_err(|_| IngestError::Stopping)?;
-        answer.await.map_err(|_| IngestError::Stopping)?
+        self.messages.send(WriterMessage::CloseAll(reply)).await.map_err(|_| IngestError::WriterFailed)?;
+        answer.await.map_err(|_| IngestError::WriterFailed)?
     }
 
     /// Sends entries to the writer and waits for the outcome.
@@ -79,12 +79,12 @@ impl WriterInbox {
         let AdmittedRequest { batches, is_urgent, until } = delivery;
         let (reply, answer) = oneshot::channel();
         let handed_over = async {
-            let permit = self.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::Stopping)?;
+            let permit = self.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::WriterFailed)?;
             let wait = self.pace.begin();
             self.messages
                 .send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking }))
                 .await
-                .map_err(|_| IngestError::Stopping)?;
+                .map_err(|_| IngestError::WriterFailed)?;
             Ok::<_, IngestError>(wait)
         };
         let _wait = tokio::select! {
@@ -93,8 +93,8 @@ impl WriterInbox {
             () = passed(until) => return Err(IngestError::Slow),
         };
         if is_urgent {
-            self.messages.send(WriterMessage::Flush).await.map_err(|_| IngestError::Stopping)?;
+            self.messages.send(WriterMessage::Flush).await.map_err(|_| IngestError::WriterFailed)?;
         }
-        answer.await.map_err(|_| IngestError::Stopping)?
+        answer.await.map_err(|_| IngestError::WriterFailed)?
     }
 }

@@ -132,5 +132,5 @@ impl WriteRouter {
 
 /// Whether the error is transient and the writer has definitely not stored the entries.
 fn is_passing(error: &IngestError) -> bool {
-    error.kind() == ErrorKind::Unavailable && !matches!(error, IngestError::Stopping)
+    error.kind() == ErrorKind::Unavailable && !matches!(error, IngestError::WriterFailed)
 }

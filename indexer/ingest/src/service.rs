@@ -143,7 +143,7 @@ impl Ingest {
                     Err(error) => tracing::error!(%error, "failed to start the writer's runtime"),
                 }
             })
-            .map_err(|_| IngestError::Stopping)?;
+            .map_err(|_| IngestError::WriterFailed)?;
         let inbox = Arc::new(WriterInbox {
             messages,
             memory: Arc::new(Semaphore::new(config.memory_bytes_max)),
