@@ -151,12 +151,10 @@ pub async fn data_directory_reopens(binary: &Binary, release: &Path) {
     assert_eq!(new_entries(binary, dir, &server), 2);
 }
 
-/// The numbers, checksums and command names in a line of `metadata dump`, sorted so that the line can be reworded.
+/// The numbers, checksums and command names in a line of `metadata dump`, without the words around them.
 fn dump_values(line: &str) -> Vec<&str> {
     let words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
-    let mut values: Vec<&str> = words.filter(|word| word.contains(|letter: char| letter.is_ascii_digit() || letter == '_')).collect();
-    values.sort_unstable();
-    values
+    words.filter(|word| word.contains(|letter: char| letter.is_ascii_digit() || letter == '_')).collect()
 }
 
 /// Members start on their released directories and serve the same entries.

@@ -18,6 +18,7 @@ mod streams;
 mod tail;
 
 use super::otlp::OtlpReceiver;
+use crate::meter::LOKI_PUSH;
 use axum::extract::DefaultBodyLimit;
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, any, get, on, post};
