@@ -97,7 +97,7 @@ pub(crate) fn incidents() -> Vec<IncidentSpec> {
     vec![
         IncidentSpec {
             name: "postgres-connections-exhausted",
-            title: "A report holds the connections of postgres: checkout times out, payments retry, the edge answers 502",
+            title: "A report exhausts the postgres connections: checkout times out, payments retry, the ingress returns 502",
             seconds: 14 * 60,
             root: service_id(POSTGRES.0, POSTGRES.1),
             storms: vec![
@@ -122,7 +122,7 @@ pub(crate) fn incidents() -> Vec<IncidentSpec> {
         },
         IncidentSpec {
             name: "recommendation-crash-loop",
-            title: "Version 3.0.0 of recommendation starts without a variable that it needs, and crashes again and again",
+            title: "Version 3.0.0 of recommendation starts without a required variable and crash-loops",
             seconds: 25 * 60,
             root: service_id("shop", "recommendation"),
             storms: vec![
@@ -196,7 +196,7 @@ pub(crate) fn incidents() -> Vec<IncidentSpec> {
         },
         IncidentSpec {
             name: "redis-cart-out-of-memory",
-            title: "redis-cart reaches its memory limit: carts cannot be written, the catalogue goes to the database",
+            title: "redis-cart reaches its memory limit: carts cannot be written, the catalog falls back to the database",
             seconds: 12 * 60,
             root: service_id("shop", "redis-cart"),
             storms: vec![
@@ -215,7 +215,7 @@ pub(crate) fn incidents() -> Vec<IncidentSpec> {
         },
         IncidentSpec {
             name: "kafka-broker-lost",
-            title: "Broker 1 of Kafka is away: replicas fall behind, consumers rebalance, settlements wait",
+            title: "Kafka broker 1 is down: replicas fall behind, consumers rebalance, settlements wait",
             seconds: 16 * 60,
             root: service_id(KAFKA.0, KAFKA.1),
             storms: vec![
