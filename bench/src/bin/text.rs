@@ -124,8 +124,8 @@ fn read_lines(path: &std::path::Path) -> anyhow::Result<Vec<Line>> {
     for (number, line) in BufReader::new(GzDecoder::new(file)).lines().enumerate() {
         let line: serde_json::Value = serde_json::from_str(&line?)?;
         let time_ms = line["timestamp_ms"].as_i64().unwrap_or(1_700_000_000_000 + number as i64);
-        // tantivy's tokenizer does not handle escapes, so it would produce a different token after each.
-        let body = line["body"].as_str().unwrap_or_default().replace('\\', "/");
+        // tantivy's tokenizer does not handle escapes (`\n`, `#012`) or colour codes, so it would produce a different token after each.
+        let body = line["body"].as_str().unwrap_or_default().replace(['\\', '\x1b', '#'], "/");
         lines.push(Line { body: body.into(), timestamp_ns: time_ms * 1_000_000 });
     }
     Ok(lines)
