@@ -15,7 +15,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Several times a binary's normal duration. A binary that hangs must not block the whole run.
-const PROGRAM_TIME_MAX: Duration = Duration::from_secs(900);
+const PROGRAM_TIME_MAX: Duration = Duration::from_secs(1_800);
 
 /// How often to check whether a binary has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
