@@ -119,6 +119,9 @@ pub struct AnswerInfo {
     /// For searches of entry vectors: "gpu" if the GPU pool took part, otherwise "cpu". Empty for other queries.
     #[prost(string, tag = "10")]
     pub ran_on: ::prost::alloc::string::String,
+    /// Whether the request's limit cut the result. A `limit` stage in the query does not set it.
+    #[prost(bool, tag = "11")]
+    pub truncated: bool,
 }
 /// The data that a result covers, which is always everything in its view of the namespaces.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -894,7 +897,7 @@ pub mod ingest_server {
 pub struct SearchRequest {
     #[prost(message, optional, tag = "1")]
     pub spec: ::core::option::Option<QuerySpec>,
-    /// Maximum number of rows, up to 10,000. Default: 20.
+    /// Maximum number of rows, up to 10,000. Default: that of the query's `limit` stage, otherwise 10,000 for `stats` and 20 for other queries.
     #[prost(uint32, tag = "2")]
     pub limit: u32,
     #[prost(enumeration = "Order", tag = "3")]
@@ -906,6 +909,7 @@ pub struct SearchRequest {
     #[prost(bool, tag = "5")]
     pub with_vectors: bool,
     /// Limits the response to 3.5 MiB, because gRPC clients accept 4 MiB by default. Use `next_page` to get the rest.
+    /// A table has no pages: a larger one fails with OUT_OF_RANGE, and needs SearchStream or Export.
     #[prost(bool, tag = "6")]
     pub paged: bool,
     /// The `next_page` of the previous response. The request must otherwise be unchanged.
@@ -981,6 +985,164 @@ pub struct SearchResponse {
     /// With `paged`: the `page` for the next request. Empty on the last page.
     #[prost(string, tag = "3")]
     pub next_page: ::prost::alloc::string::String,
+    /// Set instead of `rows` if the query has a `stats` or `fields` stage. In a stream, every message has the columns and the next rows.
+    #[prost(message, optional, tag = "4")]
+    pub table: ::core::option::Option<Table>,
+}
+/// The result of a query with a `stats` or `fields` stage.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Table {
+    #[prost(message, repeated, tag = "1")]
+    pub columns: ::prost::alloc::vec::Vec<TableColumn>,
+    #[prost(message, repeated, tag = "2")]
+    pub rows: ::prost::alloc::vec::Vec<TableRow>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TableColumn {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(enumeration = "ColumnKind", tag = "2")]
+    pub kind: i32,
+    /// Whether some values are estimates from a sketch.
+    #[prost(bool, tag = "3")]
+    pub approximate: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TableRow {
+    /// One cell per column.
+    #[prost(message, repeated, tag = "1")]
+    pub cells: ::prost::alloc::vec::Vec<Cell>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Cell {
+    /// Unset for a missing value.
+    #[prost(oneof = "cell::Kind", tags = "1, 2, 3, 4, 5")]
+    pub kind: ::core::option::Option<cell::Kind>,
+}
+/// Nested message and enum types in `Cell`.
+pub mod cell {
+    /// Unset for a missing value.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(string, tag = "1")]
+        StringValue(::prost::alloc::string::String),
+        #[prost(int64, tag = "2")]
+        IntValue(i64),
+        /// Always finite.
+        #[prost(double, tag = "3")]
+        DoubleValue(f64),
+        #[prost(bool, tag = "4")]
+        BoolValue(bool),
+        /// Nanoseconds since the Unix epoch.
+        #[prost(int64, tag = "5")]
+        TimeNs(i64),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ExportRequest {
+    /// A query with a `stats` or `sort` stage returns at most 10,000 rows.
+    #[prost(message, optional, tag = "1")]
+    pub spec: ::core::option::Option<QuerySpec>,
+    /// ORDER_NEWEST or ORDER_OLDEST. A `sort` stage takes precedence. Default: newest first.
+    #[prost(enumeration = "Order", tag = "2")]
+    pub order: i32,
+    #[prost(enumeration = "ExportFormat", tag = "3")]
+    pub format: i32,
+    /// Maximum number of rows. Default: unlimited.
+    #[prost(uint64, tag = "4")]
+    pub limit: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ExportResponse {
+    /// The next bytes of the output, at most 2 MiB. A row may continue in the next message.
+    #[prost(bytes = "vec", tag = "1")]
+    pub data: ::prost::alloc::vec::Vec<u8>,
+    /// The sum over all messages is the number of exported rows, excluding the CSV header.
+    #[prost(uint64, tag = "2")]
+    pub rows: u64,
+    /// Set only in the last message. An export that ends without it is incomplete.
+    #[prost(message, optional, tag = "3")]
+    pub info: ::core::option::Option<AnswerInfo>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Parameter {
+    /// The name, without the `$` that precedes it in the query.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(enumeration = "ParameterType", tag = "2")]
+    pub r#type: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PrepareRequest {
+    /// A query in which `$name` refers to a parameter.
+    #[prost(string, tag = "1")]
+    pub query: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub parameters: ::prost::alloc::vec::Vec<Parameter>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PrepareResponse {
+    /// Opaque. It is valid on every indexer and after restarts, and grants no permissions. It contains the query text, unencrypted.
+    #[prost(bytes = "vec", tag = "1")]
+    pub handle: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimeRange {
+    /// Inclusive start, in nanoseconds since the Unix epoch. Default: unbounded.
+    #[prost(int64, optional, tag = "1")]
+    pub start_ns: ::core::option::Option<i64>,
+    /// Exclusive end, in nanoseconds since the Unix epoch. Default: unbounded.
+    #[prost(int64, optional, tag = "2")]
+    pub end_ns: ::core::option::Option<i64>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct VectorValue {
+    #[prost(float, repeated, tag = "1")]
+    pub values: ::prost::alloc::vec::Vec<f32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ParameterValue {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Must match the parameter's type.
+    #[prost(oneof = "parameter_value::Kind", tags = "2, 3, 4, 5, 6")]
+    pub kind: ::core::option::Option<parameter_value::Kind>,
+}
+/// Nested message and enum types in `ParameterValue`.
+pub mod parameter_value {
+    /// Must match the parameter's type.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        /// Always a value, never query syntax.
+        #[prost(string, tag = "2")]
+        TextValue(::prost::alloc::string::String),
+        #[prost(int64, tag = "3")]
+        IntValue(i64),
+        /// Must be finite.
+        #[prost(double, tag = "4")]
+        DoubleValue(f64),
+        #[prost(message, tag = "5")]
+        TimeRange(super::TimeRange),
+        #[prost(message, tag = "6")]
+        Vector(super::VectorValue),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ExecuteRequest {
+    /// From Prepare.
+    #[prost(bytes = "vec", tag = "1")]
+    pub handle: ::prost::alloc::vec::Vec<u8>,
+    /// Exactly one value per parameter.
+    #[prost(message, repeated, tag = "2")]
+    pub values: ::prost::alloc::vec::Vec<ParameterValue>,
+    /// The namespaces and other options. Its `query` must be empty.
+    #[prost(message, optional, tag = "3")]
+    pub spec: ::core::option::Option<QuerySpec>,
+    /// As in SearchRequest.
+    #[prost(uint32, tag = "4")]
+    pub limit: u32,
+    #[prost(enumeration = "Order", tag = "5")]
+    pub order: i32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CountRequest {
@@ -1097,6 +1259,9 @@ pub struct TailResponse {
 pub struct ExplainRequest {
     #[prost(message, optional, tag = "1")]
     pub spec: ::core::option::Option<QuerySpec>,
+    /// Also runs the query, discards its result, and reports `stages`.
+    #[prost(bool, tag = "2")]
+    pub analyze: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ExplainResponse {
@@ -1110,6 +1275,28 @@ pub struct ExplainResponse {
     pub info: ::core::option::Option<AnswerInfo>,
     #[prost(message, optional, tag = "4")]
     pub cost: ::core::option::Option<CostEstimate>,
+    /// With `analyze`: the measurements of each execution stage. They are also appended to `plan`.
+    #[prost(message, repeated, tag = "5")]
+    pub stages: ::prost::alloc::vec::Vec<StageProfile>,
+}
+/// The measurements of one execution stage.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct StageProfile {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// How often the stage ran.
+    #[prost(uint64, tag = "2")]
+    pub rounds: u64,
+    #[prost(double, tag = "3")]
+    pub elapsed_ms: f64,
+    #[prost(uint64, tag = "4")]
+    pub rows: u64,
+    #[prost(uint64, tag = "5")]
+    pub read_bytes: u64,
+    #[prost(uint64, tag = "6")]
+    pub cache_hits: u64,
+    #[prost(uint64, tag = "7")]
+    pub cache_misses: u64,
 }
 /// The estimated cost of a query with cold caches.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1324,6 +1511,122 @@ impl Order {
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
+pub enum ColumnKind {
+    Unspecified = 0,
+    /// A field of `by`. Its cells are text.
+    Group = 1,
+    /// The start of a time bucket.
+    Time = 2,
+    /// The result of an aggregation function.
+    Aggregate = 3,
+    /// A field of an entry, selected by `fields`.
+    Field = 4,
+}
+impl ColumnKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "COLUMN_KIND_UNSPECIFIED",
+            Self::Group => "COLUMN_KIND_GROUP",
+            Self::Time => "COLUMN_KIND_TIME",
+            Self::Aggregate => "COLUMN_KIND_AGGREGATE",
+            Self::Field => "COLUMN_KIND_FIELD",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "COLUMN_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "COLUMN_KIND_GROUP" => Some(Self::Group),
+            "COLUMN_KIND_TIME" => Some(Self::Time),
+            "COLUMN_KIND_AGGREGATE" => Some(Self::Aggregate),
+            "COLUMN_KIND_FIELD" => Some(Self::Field),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ExportFormat {
+    /// The same as EXPORT_FORMAT_NDJSON.
+    Unspecified = 0,
+    /// One JSON object per line, as printed by `siltstone search -o json`.
+    Ndjson = 1,
+    /// A header line, then one record per row, quoted as in RFC 4180. Text that a spreadsheet would evaluate is prefixed with an apostrophe.
+    Csv = 2,
+    /// The exact bytes of each body, followed by a newline. Not available for queries with a `stats` or `fields` stage.
+    Raw = 3,
+}
+impl ExportFormat {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "EXPORT_FORMAT_UNSPECIFIED",
+            Self::Ndjson => "EXPORT_FORMAT_NDJSON",
+            Self::Csv => "EXPORT_FORMAT_CSV",
+            Self::Raw => "EXPORT_FORMAT_RAW",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "EXPORT_FORMAT_UNSPECIFIED" => Some(Self::Unspecified),
+            "EXPORT_FORMAT_NDJSON" => Some(Self::Ndjson),
+            "EXPORT_FORMAT_CSV" => Some(Self::Csv),
+            "EXPORT_FORMAT_RAW" => Some(Self::Raw),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ParameterType {
+    /// Rejected.
+    Unspecified = 0,
+    Text = 1,
+    Integer = 2,
+    /// Also accepts an integer value.
+    Float = 3,
+    TimeRange = 4,
+    /// Supplies `spec.vector.values`. It does not appear in the query text.
+    Vector = 5,
+}
+impl ParameterType {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PARAMETER_TYPE_UNSPECIFIED",
+            Self::Text => "PARAMETER_TYPE_TEXT",
+            Self::Integer => "PARAMETER_TYPE_INTEGER",
+            Self::Float => "PARAMETER_TYPE_FLOAT",
+            Self::TimeRange => "PARAMETER_TYPE_TIME_RANGE",
+            Self::Vector => "PARAMETER_TYPE_VECTOR",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PARAMETER_TYPE_UNSPECIFIED" => Some(Self::Unspecified),
+            "PARAMETER_TYPE_TEXT" => Some(Self::Text),
+            "PARAMETER_TYPE_INTEGER" => Some(Self::Integer),
+            "PARAMETER_TYPE_FLOAT" => Some(Self::Float),
+            "PARAMETER_TYPE_TIME_RANGE" => Some(Self::TimeRange),
+            "PARAMETER_TYPE_VECTOR" => Some(Self::Vector),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
 pub enum ChangeKind {
     /// No change.
     Unspecified = 0,
@@ -1451,7 +1754,7 @@ pub mod search_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Returns the best or the newest matches.
+        /// Returns the best or the newest matches, or a table if the query has a `stats` or `fields` stage.
         pub async fn search(
             &mut self,
             request: impl tonic::IntoRequest<super::SearchRequest>,
@@ -1688,6 +1991,78 @@ pub mod search_client {
                 .insert(GrpcMethod::new("siltstone.v1.Search", "Changes"));
             self.inner.unary(req, path, codec).await
         }
+        /// Streams all matches from one view as NDJSON, CSV or raw lines.
+        pub async fn export(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExportRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ExportResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/Export",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "Export"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        /// Validates a query with parameters, and returns a handle for Execute.
+        pub async fn prepare(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PrepareRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PrepareResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/Prepare",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "Prepare"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Runs a prepared query like Search. The caller's permissions are checked on every call.
+        pub async fn execute(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExecuteRequest>,
+        ) -> std::result::Result<tonic::Response<super::SearchResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Search/Execute",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Search", "Execute"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1703,7 +2078,7 @@ pub mod search_server {
     /// Generated trait containing gRPC methods that should be implemented for use with SearchServer.
     #[async_trait]
     pub trait Search: std::marker::Send + std::marker::Sync + 'static {
-        /// Returns the best or the newest matches.
+        /// Returns the best or the newest matches, or a table if the query has a `stats` or `fields` stage.
         async fn search(
             &self,
             request: tonic::Request<super::SearchRequest>,
@@ -1774,6 +2149,27 @@ pub mod search_server {
             &self,
             request: tonic::Request<super::ChangesRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangesResponse>, tonic::Status>;
+        /// Server streaming response type for the Export method.
+        type ExportStream: tonic::codegen::tokio_stream::Stream<
+                Item = std::result::Result<super::ExportResponse, tonic::Status>,
+            >
+            + std::marker::Send
+            + 'static;
+        /// Streams all matches from one view as NDJSON, CSV or raw lines.
+        async fn export(
+            &self,
+            request: tonic::Request<super::ExportRequest>,
+        ) -> std::result::Result<tonic::Response<Self::ExportStream>, tonic::Status>;
+        /// Validates a query with parameters, and returns a handle for Execute.
+        async fn prepare(
+            &self,
+            request: tonic::Request<super::PrepareRequest>,
+        ) -> std::result::Result<tonic::Response<super::PrepareResponse>, tonic::Status>;
+        /// Runs a prepared query like Search. The caller's permissions are checked on every call.
+        async fn execute(
+            &self,
+            request: tonic::Request<super::ExecuteRequest>,
+        ) -> std::result::Result<tonic::Response<super::SearchResponse>, tonic::Status>;
     }
     /// Queries log entries. Each request specifies its namespaces.
     #[derive(Debug)]
@@ -2273,6 +2669,138 @@ pub mod search_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ChangesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/Export" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExportSvc<T: Search>(pub Arc<T>);
+                    impl<
+                        T: Search,
+                    > tonic::server::ServerStreamingService<super::ExportRequest>
+                    for ExportSvc<T> {
+                        type Response = super::ExportResponse;
+                        type ResponseStream = T::ExportStream;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::ResponseStream>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExportRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::export(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExportSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/Prepare" => {
+                    #[allow(non_camel_case_types)]
+                    struct PrepareSvc<T: Search>(pub Arc<T>);
+                    impl<T: Search> tonic::server::UnaryService<super::PrepareRequest>
+                    for PrepareSvc<T> {
+                        type Response = super::PrepareResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PrepareRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::prepare(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PrepareSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Search/Execute" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExecuteSvc<T: Search>(pub Arc<T>);
+                    impl<T: Search> tonic::server::UnaryService<super::ExecuteRequest>
+                    for ExecuteSvc<T> {
+                        type Response = super::SearchResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExecuteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Search>::execute(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExecuteSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -3,7 +3,7 @@
 use crate::{change_message, row_json, severity_of, time_text};
 use serde_json::{Map, Value, json};
 use siltstone_proto::v1::{
-    Change, ChangeKind, ChangesResponse, CostEstimate, CountByResponse, CountResponse, ExplainResponse, Pattern, Revision, Rollout,
+    Change, ChangeKind, ChangesResponse, CostEstimate, CountByResponse, CountResponse, ExplainResponse, Pattern, Revision, Rollout, StageProfile,
 };
 
 /// Renders a count response.
@@ -46,7 +46,24 @@ pub fn explain_json(answer: &ExplainResponse) -> Value {
     let estimate = answer.cost.map(|CostEstimate { cost_micros, cpu_ns, get_requests, entries }| {
         json!({"cost_micros": cost_micros, "cpu_ns": cpu_ns, "get_requests": get_requests, "entries": entries})
     });
-    json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate})
+    let mut object = json!({"canonical": answer.canonical, "plan": answer.plan, "estimate": estimate});
+    if !answer.stages.is_empty() {
+        object["stages"] = answer.stages.iter().map(stage_json).collect();
+    }
+    object
+}
+
+fn stage_json(stage: &StageProfile) -> Value {
+    let StageProfile { name, rounds, elapsed_ms, rows, read_bytes, cache_hits, cache_misses } = stage;
+    json!({
+        "name": name,
+        "rounds": rounds,
+        "elapsed_ms": elapsed_ms,
+        "rows": rows,
+        "read_bytes": read_bytes,
+        "cache_hits": cache_hits,
+        "cache_misses": cache_misses,
+    })
 }
 
 /// Renders a changes response.

@@ -6,6 +6,7 @@ mod answer;
 mod message;
 mod pattern;
 mod row;
+pub mod table;
 
 pub use answer::{changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json};
 pub use message::{message_of, quoted, without_colours, without_head};
