@@ -147,7 +147,7 @@ fn value(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     if !text.is_empty() && text.chars().all(is_plain) { f.write_str(text) } else { quoted(f, text) }
 }
 
-fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
+pub(crate) fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
     f.write_char('"')?;
     for character in text.chars() {
         if matches!(character, '"' | '\\') {

@@ -4,27 +4,37 @@
 //! (`parse/lower.rs`) and simplifies the result. The meaning of `NAME:VALUE` depends on which fields exist; `names.rs` implements both
 //! interpretations. `docs/reference/query-language.md` describes the language by example, and a test runs its examples.
 //!
+//! `parse/split.rs` separates the filter from its stages, which `parse/stages` turns into a [`Pipeline`]. [`template`] binds parameters.
+//!
 //! Not handled here: evaluation, which belongs to the indexer.
 
 mod display;
 pub mod expr;
 mod fingerprint;
+mod function;
 pub mod names;
 mod needle;
 mod number;
 pub mod parse;
+pub mod pipeline;
+mod pipeline_text;
 mod question;
+mod repeated;
 mod reserved;
 mod semantic;
 mod serial;
 mod simplify;
+pub mod template;
 pub mod time;
 mod words;
 
 pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
 pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
-pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, parse};
+pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse};
+pub use pipeline::{
+    Aggregation, Comparison, Condition, EntryField, EntryStages, Function, GroupKey, LIMIT_MAX, NamedField, Pipeline, SortKey, Stats, TableStage,
+};
 pub use question::question_words;
 pub use semantic::{is_semantic_query, near_query};
 pub use time::{TimeError, parse_time, parse_time_span};

@@ -4,7 +4,7 @@
 //! entry has that field, and text otherwise. Not handled here: checking whether a field exists, which the indexer does.
 
 use crate::expr::{Expr, Field, Literal, Predicate, Text};
-use crate::parse::{Query, Span};
+use crate::parse::{Query, Span, StageKind, split};
 use crate::reserved::ReservedField;
 use crate::words::text_of;
 use std::collections::BTreeSet;
@@ -96,7 +96,9 @@ impl Query {
     /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
     #[must_use]
     pub fn written(&self, text: &Text) -> Option<&str> {
-        let mut words = self.text.split_whitespace().map(|word| word.trim_matches(['"', '(', ')']));
+        let (filter, stages) = split(&self.text);
+        let conditions = stages.iter().filter(|stage| stage.kind == StageKind::Where).map(|stage| &self.text[stage.keyword.end..stage.end]);
+        let mut words = std::iter::once(filter).chain(conditions).flat_map(str::split_whitespace).map(|word| word.trim_matches(['"', '(', ')']));
         words.find(|word| text_of(word).as_ref() == Some(text))
     }
 
@@ -136,7 +138,9 @@ impl Query {
 
     fn is_equality(&self, used: &NameUse) -> bool {
         let after = &self.text[used.span.start + used.name.len()..used.span.end];
-        after.strip_prefix(':').is_some_and(|value| !value.starts_with(['>', '<', '[', '{']) && !value.ends_with('*'))
+        // A `where` stage also has `=`, `==` and `!=`.
+        let value = [":", "==", "=", "!="].into_iter().find_map(|sign| after.trim_start().strip_prefix(sign));
+        value.is_some_and(|value| !value.trim_start().starts_with(['>', '<', '[', '{']) && !value.ends_with('*'))
     }
 }
 

@@ -179,7 +179,7 @@ fn unix_time(text: &str) -> Result<(i64, i64), TimeError> {
 }
 
 /// Parses `1h30m`, `15 min` or `2 days`. Returns `None` for anything else, including a missing unit, and `Some(None)` on overflow.
-fn duration_ns(text: &str) -> Option<Option<i64>> {
+pub(crate) fn duration_ns(text: &str) -> Option<Option<i64>> {
     let mut rest = text.trim();
     let mut total_ns = Some(0_i64);
     if rest.is_empty() {

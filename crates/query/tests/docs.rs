@@ -11,10 +11,10 @@ fn page() -> String {
 }
 
 /// The rows of the page's tables: the query, and the second cell.
-fn rows(page: &str) -> impl Iterator<Item = (&str, &str)> {
+fn rows(page: &str) -> impl Iterator<Item = (String, &str)> {
     page.lines().filter_map(|line| {
         let row = line.strip_prefix("| `")?.strip_suffix(" |")?;
-        row.split_once("` | ")
+        row.split_once("` | ").map(|(query, cell)| (query.replace("\\|", "|"), cell))
     })
 }
 
@@ -24,11 +24,11 @@ fn every_example_is_accepted_or_refused_as_the_page_says() {
     let (accepted, refused) = page.split_once("\n## Errors\n").expect("a chapter of errors");
     let mut counts = (0, 0);
     for (query, _) in rows(accepted) {
-        parse(query, &OPTIONS).unwrap_or_else(|error| panic!("{}", error.render()));
+        parse(&query, &OPTIONS).unwrap_or_else(|error| panic!("{}", error.render()));
         counts.0 += 1;
     }
     for (query, because) in rows(refused) {
-        let error = parse(query, &OPTIONS).err().unwrap_or_else(|| panic!("{query} is accepted"));
+        let error = parse(&query, &OPTIONS).err().unwrap_or_else(|| panic!("{query} is accepted"));
         assert_eq!(error.problem().to_string(), because, "{query}");
         counts.1 += 1;
     }
@@ -38,10 +38,11 @@ fn every_example_is_accepted_or_refused_as_the_page_says() {
 #[test]
 fn the_shown_query_and_the_shown_error_are_real() {
     let page = page();
-    let mut blocks = page.split("```text\n").skip(1).map(|block| block.split("\n```").next().unwrap_or_default());
-    let query = blocks.next().expect("the first block is a query");
-    assert!(parse(query, &OPTIONS).is_ok(), "{query}");
-    let shown = blocks.next().expect("the second block is an error");
+    let mut blocks = page.split("```text\n").skip(1).map(|block| block.split("\n```").next().unwrap_or_default()).collect::<Vec<_>>();
+    let shown = blocks.pop().expect("the last block is an error");
+    for query in blocks.into_iter().flat_map(str::lines) {
+        assert!(parse(query, &OPTIONS).is_ok(), "{query}");
+    }
     let query = shown.lines().nth(1).expect("the query is on the second line").trim();
     assert_eq!(parse(query, &OPTIONS).expect_err("an error").render(), shown);
 }

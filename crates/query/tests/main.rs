@@ -4,3 +4,5 @@
 
 mod docs;
 mod properties;
+mod stages;
+mod templates;

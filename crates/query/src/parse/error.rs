@@ -1,5 +1,6 @@
 //! Query parse errors.
 
+use super::stages::StageProblem;
 use crate::time::TimeError;
 use siltstone_core::ErrorKind;
 use std::fmt;
@@ -24,7 +25,7 @@ pub struct ParseError {
 }
 
 impl ParseError {
-    pub(super) fn new(query: &str, problem: ParseProblem, span: Span) -> Self {
+    pub(crate) fn new(query: &str, problem: ParseProblem, span: Span) -> Self {
         Self { problem, span, query: query.to_owned() }
     }
 
@@ -135,6 +136,8 @@ pub enum ParseProblem {
     NotAPattern { word: String },
     #[error("{field} cannot be compared with an empty string")]
     EmptyTag { field: String },
+    #[error("{0}")]
+    Stage(StageProblem),
 }
 
 impl ParseProblem {

@@ -1,7 +1,7 @@
 //! The help text for each parse problem.
 
 use super::error::{ParseError, ParseProblem, Unsupported};
-use super::{DEPTH_MAX, TEXT_BYTES_MAX};
+use super::{DEPTH_MAX, TEXT_BYTES_MAX, has_stages};
 use crate::question::question_words;
 
 /// A query with at least this many words may be a pasted log line, since typed queries are shorter.
@@ -18,7 +18,7 @@ impl ParseError {
             return "remove the ? to match all of the words; questions are supported by `siltstone search`".to_owned();
         }
         let help = self.help_at_place();
-        if self.query.split_whitespace().count() < LINE_WORDS_MIN || !self.problem.is_of_signs() {
+        if self.query.split_whitespace().count() < LINE_WORDS_MIN || !self.problem.is_of_signs() || has_stages(&self.query) {
             return help;
         }
         if self.query.len() > LINE_BYTES_MAX {
@@ -87,6 +87,7 @@ impl ParseError {
                     .to_owned()
             }
             ParseProblem::EmptyTag { field } => format!("write -{field}:* for the entries without one"),
+            ParseProblem::Stage(problem) => problem.help(),
         }
     }
 
@@ -104,7 +105,8 @@ impl ParseError {
     }
 }
 
-fn quote(text: &str) -> String {
+/// Returns the quoted string that is parsed as this text.
+pub(crate) fn quote(text: &str) -> String {
     format!("\"{}\"", escape(text))
 }
 

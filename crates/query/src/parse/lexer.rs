@@ -12,7 +12,18 @@ type Failure = (ParseProblem, Span);
 
 /// All tokens of a query.
 pub(super) fn lex(text: &str) -> Result<Vec<Spanned>, Failure> {
-    let mut lexer = Lexer { cursor: Cursor::new(text), groups: Vec::new(), tokens: Vec::new() };
+    lex_from(text, 0, false)
+}
+
+/// The tokens of a `where` stage that starts at `start` and ends with the text. It is never a pasted line, so it also accepts spaces around
+/// comparison operators, `=`, `==`, `!=`, and lower-case `and`, `or` and `not`.
+pub(super) fn lex_where(text: &str, start: usize) -> Result<Vec<Spanned>, Failure> {
+    lex_from(text, start, true)
+}
+
+fn lex_from(text: &str, start: usize, is_where: bool) -> Result<Vec<Spanned>, Failure> {
+    let mut lexer = Lexer { cursor: Cursor::new(text), groups: Vec::new(), tokens: Vec::new(), is_where };
+    lexer.cursor.at = start;
     loop {
         lexer.cursor.skip_space();
         let Some(character) = lexer.cursor.peek() else { return Ok(lexer.tokens) };
@@ -25,6 +36,7 @@ struct Lexer<'a> {
     /// The open parentheses, each with the field whose group it starts, if any.
     groups: Vec<Option<String>>,
     tokens: Vec<Spanned>,
+    is_where: bool,
 }
 
 impl Lexer<'_> {
@@ -38,6 +50,9 @@ impl Lexer<'_> {
 
     fn step(&mut self, character: char) -> Result<(), Failure> {
         let start = self.cursor.at;
+        if self.is_where && self.field_of_group().is_none() && self.where_comparison()? {
+            return Ok(());
+        }
         match character {
             '(' => {
                 self.cursor.next();
@@ -82,6 +97,38 @@ impl Lexer<'_> {
         Ok(())
     }
 
+    /// Lexes a comparison such as `status >= 500` or `pod != web`, if one starts here.
+    fn where_comparison(&mut self) -> Result<bool, Failure> {
+        let (start, rest) = (self.cursor.at, self.cursor.rest());
+        let is_quoted = rest.starts_with('"');
+        let text = if is_quoted {
+            quoted_text(&mut self.cursor)?
+        } else {
+            let name = &rest[..rest.find(|character| !is_name_part(character)).unwrap_or(rest.len())];
+            if !name.starts_with(is_name_start) || name.ends_with('-') || ["and", "or", "not"].iter().any(|word| word.eq_ignore_ascii_case(name)) {
+                return Ok(false);
+            }
+            self.cursor.at += name.len();
+            name.to_owned()
+        };
+        let name = FieldName { text, is_quoted, span: self.cursor.span_from(start) };
+        self.cursor.skip_space();
+        let is_negated = self.cursor.eat("!=");
+        let is_match = is_negated || self.cursor.eat("==") || self.cursor.eat("=");
+        let Some(comparison) = is_match.then_some(Comparison::Match).or_else(|| self.comparison()) else {
+            self.cursor.at = start;
+            return Ok(false);
+        };
+        if self.cursor.peek() == Some('~') {
+            return Err((ParseProblem::Unsupported(Unsupported::Regex), self.cursor.span_from(start)));
+        }
+        if is_negated {
+            self.push(Token::Not("NOT"), start);
+        }
+        self.cursor.skip_space();
+        self.field(name, comparison, start).map(|()| true)
+    }
+
     /// Whether this `-` negates what follows. `--verbose` and `->` are words, `- x` is a dash, and in `x + -5` and `(3, -5, 7)` it is a minus.
     fn is_negation(&self) -> bool {
         let after = &self.cursor.rest()[1..];
@@ -107,6 +154,9 @@ impl Lexer<'_> {
             "AND" => Token::And,
             "OR" => Token::Or,
             "NOT" => Token::Not("NOT"),
+            "and" if self.is_where => Token::And,
+            "or" if self.is_where => Token::Or,
+            "not" if self.is_where => Token::Not("NOT"),
             raw => {
                 if raw.starts_with("!=") {
                     word.refused = Some((ParseProblem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
@@ -126,6 +176,9 @@ impl Lexer<'_> {
             '>' | '<' => {
                 let comparison = self.comparison().expect("the next character starts a comparison");
                 self.push(Token::Compare(comparison), start);
+                if self.is_where {
+                    self.cursor.skip_space();
+                }
                 self.value(comparison, start)
             }
             '[' | '{' | '"' => {

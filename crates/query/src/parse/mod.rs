@@ -11,13 +11,21 @@ mod near;
 mod parser;
 mod render;
 mod scan;
+mod split;
+mod stages;
 mod time_range;
 mod token;
 
 pub use error::{ParseError, ParseProblem, Span};
+pub use split::has_stages;
+pub use stages::StageProblem;
+
+pub(crate) use help::quote;
+pub(crate) use split::{StageKind, StageText, split, unquote, unquoted};
 
 use crate::expr::Expr;
 use crate::names::NameUse;
+use crate::pipeline::Pipeline;
 use lower::Lowered;
 
 /// Maximum query length in bytes. A longer, generated list should be split into several queries.
@@ -41,6 +49,8 @@ pub struct Query {
     pub expr: Expr,
     /// The semantic search text. It affects only the ranking, not which entries match.
     pub near: Option<String>,
+    /// The stages after the filter. A `where` before `stats`, `sort` and `limit` is part of `expr` instead.
+    pub pipeline: Option<Pipeline>,
     /// The original text.
     pub text: String,
     /// The attribute and field names in the query, including words that only look like one.
@@ -67,14 +77,25 @@ pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
     if text.len() > TEXT_BYTES_MAX {
         return Err(failed((ParseProblem::TooLong { bytes: text.len() }, Span { start: 0, end: 0 })));
     }
+    let (filter, stages) = split(text);
+    let mut lowered = if filter.trim().is_empty() && !stages.is_empty() {
+        Lowered { expr: Expr::All, near: None, names: Vec::new(), hints: Vec::new() }
+    } else {
+        parse_filter(filter, options).map_err(failed)?
+    };
+    let pipeline = stages::parse_stages(text, &stages, &mut lowered, options).map_err(failed)?;
+    let Lowered { expr, near, names, hints } = lowered;
+    Ok(Query { expr: expr.simplify(), near, pipeline, text: text.to_owned(), names, hints })
+}
+
+fn parse_filter(text: &str, options: &ParseOptions) -> Result<Lowered, (ParseProblem, Span)> {
     let read = |text: &str| lower::lower(parser::parse_tokens(lexer::lex(text)?, text.len())?, options);
     let pasted = container::prefix_of(text).and_then(|(length, prefix)| {
         // Replace the prefix with spaces, to preserve the spans of the rest.
         let line = read(&(" ".repeat(length) + &text[length..])).ok()?;
         Some(Lowered { expr: Expr::And(vec![prefix, line.expr]), ..line })
     });
-    let Lowered { expr, near, names, hints } = pasted.map_or_else(|| read(text), Ok).map_err(failed)?;
-    Ok(Query { expr: expr.simplify(), near, text: text.to_owned(), names, hints })
+    pasted.map_or_else(|| read(text), Ok)
 }
 
 #[cfg(test)]

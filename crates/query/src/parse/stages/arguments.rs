@@ -1,0 +1,202 @@
+//! Reads the arguments of one stage: names, lists, calls and sort keys. Names are resolved by the callers.
+
+use super::problem::StageProblem;
+use super::{Failure, SORT_KEYS_MAX};
+use crate::function::PERCENTILE;
+use crate::names::similar_name;
+use crate::parse::error::Span;
+use crate::parse::scan::{Cursor, quoted_text};
+use crate::parse::split::{StageKind, StageText};
+use crate::pipeline::{EntryField, Function, LIMIT_MAX, SortKey};
+use crate::reserved::{is_name_part, is_name_start};
+use crate::time::duration_ns;
+
+/// A name as it was written.
+pub(super) struct WrittenName {
+    pub(super) text: String,
+    pub(super) is_quoted: bool,
+    pub(super) span: Span,
+}
+
+impl WrittenName {
+    pub(super) fn field(&self) -> EntryField {
+        if self.is_quoted { EntryField::Named(self.text.clone()) } else { EntryField::of_name(&self.text) }
+    }
+}
+
+/// A position in the arguments of a stage.
+pub(super) struct StageArguments<'a> {
+    pub(super) cursor: Cursor<'a>,
+    kind: StageKind,
+}
+
+impl<'a> StageArguments<'a> {
+    pub(super) fn new(text: &'a str, stage: StageText) -> Self {
+        let mut cursor = Cursor::new(&text[..stage.end]);
+        cursor.at = stage.keyword.end;
+        Self { cursor, kind: stage.kind }
+    }
+
+    /// Skips spaces and returns the position of what follows.
+    pub(super) fn start(&mut self) -> usize {
+        self.cursor.skip_space();
+        self.cursor.at
+    }
+
+    /// Returns the span from `start` to here, without trailing spaces.
+    pub(super) fn span_from(&self, start: usize) -> Span {
+        Span { start, end: start + self.cursor.text[start..self.cursor.at].trim_end().len() }
+    }
+
+    pub(super) fn eat(&mut self, sign: &str) -> bool {
+        self.cursor.skip_space();
+        self.cursor.eat(sign)
+    }
+
+    /// Consumes a keyword in any case if it comes next.
+    pub(super) fn keyword(&mut self, keyword: &str) -> bool {
+        let start = self.start();
+        let is_next = self.take(is_name_part).0.eq_ignore_ascii_case(keyword);
+        if !is_next {
+            self.cursor.at = start;
+        }
+        is_next
+    }
+
+    /// Consumes the longest run of accepted characters.
+    pub(super) fn take(&mut self, accepts: impl Fn(char) -> bool) -> (&'a str, Span) {
+        let (start, rest) = (self.start(), self.cursor.rest());
+        let length = rest.find(|character| !accepts(character)).unwrap_or(rest.len());
+        self.cursor.at += length;
+        (&rest[..length], self.cursor.span_from(start))
+    }
+
+    /// Returns an error that marks the next word.
+    pub(super) fn expected(&mut self, what: &'static str) -> Failure {
+        let example = match self.kind {
+            StageKind::Stats => "| stats count() as n, p99(duration_ms) by pod, time(5m)",
+            StageKind::Where => "| where n > 10 and pod != web",
+            StageKind::Sort => "| sort duration_ms desc, pod",
+            StageKind::Limit => "| limit 10",
+            StageKind::Fields => "| fields timestamp, http.path as path",
+        };
+        StageProblem::Expected { what, example }.at(self.take(|character| !character.is_whitespace()).1)
+    }
+
+    pub(super) fn close(&mut self) -> Result<(), Failure> {
+        if self.eat(")") { Ok(()) } else { Err(self.expected("a closing parenthesis")) }
+    }
+
+    /// Checks that no argument remains.
+    pub(super) fn finish(&mut self) -> Result<(), Failure> {
+        if self.eat("|") {
+            let (name, span) = self.take(|character| !character.is_whitespace());
+            let help = suggest(name, &StageKind::ALL.map(StageKind::keyword));
+            return Err(StageProblem::UnknownStage { name: name.to_owned(), help }.at(span));
+        }
+        match self.kind {
+            _ if self.cursor.rest().is_empty() => Ok(()),
+            StageKind::Where => Err(self.expected("`and`, `or` or the end of the stage")),
+            StageKind::Limit => Err(self.expected("the end of the stage")),
+            _ => Err(self.expected("a comma or the end of the stage")),
+        }
+    }
+
+    pub(super) fn name(&mut self, what: &'static str) -> Result<WrittenName, Failure> {
+        let start = self.start();
+        let is_quoted = self.cursor.peek() == Some('"');
+        let text = if is_quoted { quoted_text(&mut self.cursor)? } else { self.take(is_name_part).0.to_owned() };
+        if text.is_empty() || !(is_quoted || text.starts_with(is_name_start)) {
+            self.cursor.at = start;
+            return Err(self.expected(what));
+        }
+        Ok(WrittenName { text, is_quoted, span: self.cursor.span_from(start) })
+    }
+
+    /// Reads an optional `as NAME`.
+    pub(super) fn alias(&mut self) -> Result<Option<String>, Failure> {
+        self.keyword("as").then(|| self.name("a column name").map(|name| name.text)).transpose()
+    }
+
+    /// Reads one to `max` items separated by commas, each with its span.
+    pub(super) fn list<T>(
+        &mut self,
+        what: &'static str,
+        max: usize,
+        mut item: impl FnMut(&mut Self) -> Result<T, Failure>,
+    ) -> Result<Vec<(T, Span)>, Failure> {
+        let mut items = Vec::new();
+        loop {
+            let start = self.start();
+            items.push((item(self)?, self.span_from(start)));
+            if items.len() > max {
+                return Err(StageProblem::TooMany { what, max }.at(self.span_from(start)));
+            }
+            if !self.eat(",") {
+                return Ok(items);
+            }
+        }
+    }
+
+    pub(super) fn limit(&mut self) -> Result<u32, Failure> {
+        let (text, span) = self.take(|character| !character.is_whitespace() && character != '|');
+        text.parse().ok().filter(|limit| (1..=LIMIT_MAX).contains(limit)).ok_or_else(|| StageProblem::BadLimit.at(span))
+    }
+
+    pub(super) fn sort_keys<T>(&mut self, mut by: impl FnMut(&mut Self) -> Result<T, Failure>) -> Result<Vec<SortKey<T>>, Failure> {
+        self.keyword("by");
+        let keys = self.list("sort keys", SORT_KEYS_MAX, |arguments| {
+            let has_minus = arguments.eat("-");
+            let by = by(arguments)?;
+            let is_descending = has_minus || (!arguments.keyword("asc") && arguments.keyword("desc"));
+            Ok(SortKey { by, is_descending })
+        })?;
+        Ok(keys.into_iter().map(|(key, _)| key).collect())
+    }
+
+    /// Reads the `(5m)` of a time bucket, if `name` starts one.
+    pub(super) fn time_step(&mut self, name: &WrittenName) -> Result<Option<i64>, Failure> {
+        if name.is_quoted || !name.text.eq_ignore_ascii_case("time") || !self.eat("(") {
+            return Ok(None);
+        }
+        let (text, span) = self.take(|character| character != ')');
+        let step_ns = duration_ns(text).flatten().filter(|step_ns| *step_ns > 0).ok_or_else(|| StageProblem::BadStep.at(span))?;
+        self.close()?;
+        Ok(Some(step_ns))
+    }
+
+    /// Reads the rest of a call that starts with `name`.
+    pub(super) fn call(&mut self, name: &WrittenName) -> Result<(Function, Option<WrittenName>), Failure> {
+        let lower = name.text.to_lowercase();
+        if lower == PERCENTILE {
+            return self.percentile();
+        }
+        let unknown = || StageProblem::UnknownFunction { name: name.text.clone(), help: suggest(&lower, &Function::names()) }.at(name.span);
+        let function = Function::of_name(&lower).ok_or_else(unknown)?;
+        if !self.eat("(") {
+            return if function.is_field_optional() { Ok((function, None)) } else { Err(self.expected("a field in parentheses")) };
+        }
+        let has_no_field = function.is_field_optional() && (self.eat("*") || self.cursor.peek() == Some(')'));
+        let field = if has_no_field { None } else { Some(self.name("a field name")?) };
+        self.close()?;
+        Ok((function, field))
+    }
+
+    fn percentile(&mut self) -> Result<(Function, Option<WrittenName>), Failure> {
+        if !self.eat("(") {
+            return Err(self.expected("a field in parentheses"));
+        }
+        let field = self.name("a field name")?;
+        let has_comma = self.eat(",");
+        let (text, span) = self.take(|character| character != ')' && !character.is_whitespace());
+        let function = Function::of_percentage(text).filter(|_| has_comma).ok_or_else(|| StageProblem::BadPercentile.at(span))?;
+        self.close()?;
+        Ok((function, Some(field)))
+    }
+}
+
+/// Suggests a similar name, or else lists all of them.
+fn suggest(name: &str, known: &[impl AsRef<str>]) -> String {
+    let known: Vec<&str> = known.iter().map(AsRef::as_ref).collect();
+    similar_name(name, known.iter().copied()).map_or_else(|| format!("write one of {}", known.join(", ")), |name| format!("did you mean {name}?"))
+}

@@ -1,0 +1,88 @@
+//! Parses the condition of a `where` after `stats`. Precedence is `not`, then `and`, then `or`.
+
+use super::Failure;
+use super::arguments::StageArguments;
+use super::problem::StageProblem;
+use super::table::TableBuilder;
+use crate::expr::{Literal, Number};
+use crate::parse::DEPTH_MAX;
+use crate::parse::error::ParseProblem;
+use crate::parse::scan::quoted_text;
+use crate::pipeline::{Comparison, Condition};
+
+/// An operator comes before its prefixes.
+const OPERATORS: [(&str, Comparison); 8] = [
+    ("==", Comparison::Equal),
+    ("!=", Comparison::NotEqual),
+    ("<=", Comparison::LessOrEqual),
+    (">=", Comparison::GreaterOrEqual),
+    ("=", Comparison::Equal),
+    (":", Comparison::Equal),
+    ("<", Comparison::Less),
+    (">", Comparison::Greater),
+];
+
+pub(super) fn parse_condition(arguments: &mut StageArguments<'_>, table: &TableBuilder) -> Result<Condition, Failure> {
+    ConditionParser { arguments, table }.any(0)
+}
+
+struct ConditionParser<'a, 'text> {
+    arguments: &'a mut StageArguments<'text>,
+    table: &'a TableBuilder,
+}
+
+impl ConditionParser<'_, '_> {
+    fn any(&mut self, depth: usize) -> Result<Condition, Failure> {
+        let mut parts = vec![self.all(depth)?];
+        while self.arguments.keyword("or") {
+            parts.push(self.all(depth)?);
+        }
+        Ok(if parts.len() == 1 { parts.remove(0) } else { Condition::Or(parts) })
+    }
+
+    fn all(&mut self, depth: usize) -> Result<Condition, Failure> {
+        let mut parts = vec![self.part(depth)?];
+        while self.arguments.keyword("and") {
+            parts.push(self.part(depth)?);
+        }
+        Ok(if parts.len() == 1 { parts.remove(0) } else { Condition::And(parts) })
+    }
+
+    fn part(&mut self, depth: usize) -> Result<Condition, Failure> {
+        let start = self.arguments.start();
+        let is_not = self.arguments.keyword("not");
+        if !is_not && !self.arguments.eat("(") {
+            return self.comparison();
+        }
+        if depth == DEPTH_MAX {
+            return Err((ParseProblem::TooDeep, self.arguments.span_from(start)));
+        }
+        if is_not {
+            return Ok(Condition::Not(Box::new(self.part(depth + 1)?)));
+        }
+        let inner = self.any(depth + 1)?;
+        self.arguments.close()?;
+        Ok(inner)
+    }
+
+    fn comparison(&mut self) -> Result<Condition, Failure> {
+        let arguments = &mut *self.arguments;
+        let column = self.table.column(arguments)?;
+        let Some((_, comparison)) = OPERATORS.into_iter().find(|(sign, _)| arguments.eat(sign)) else {
+            return Err(arguments.expected("a comparison operator"));
+        };
+        let start = arguments.start();
+        let literal = match arguments.cursor.peek() {
+            Some('"') => Literal::quoted(quoted_text(&mut arguments.cursor)?),
+            None | Some('(' | ')' | '[' | '{' | '|' | '<' | '>' | '=' | '!' | '~' | '\'') => return Err(arguments.expected("a value")),
+            Some(_) => match arguments.take(|character| !character.is_whitespace() && !matches!(character, '(' | ')' | '"' | '|')) {
+                (text, span) if text.contains('*') => return Err(StageProblem::Wildcard.at(span)),
+                (text, _) => Literal::bare(text),
+            },
+        };
+        if self.table.is_numeric(column) && Number::from_text(&literal.text).is_none() {
+            return Err((ParseProblem::NotANumber { word: literal.text }, arguments.span_from(start)));
+        }
+        Ok(Condition::Compare(column, comparison, literal))
+    }
+}

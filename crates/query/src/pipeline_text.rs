@@ -1,0 +1,162 @@
+//! The names of fields and columns, and the canonical text of a pipeline, which parses back to the same pipeline.
+
+use crate::display::quoted;
+use crate::parse::unquote;
+use crate::pipeline::{Comparison, Condition, EntryField, EntryStages, GroupKey, Pipeline, SortKey, Stats, TableStage};
+use crate::reserved::{is_name_part, is_name_start};
+use std::fmt::{self, Display, Formatter};
+
+/// The built-in fields. The first name of each is canonical.
+const BUILT_IN: [(&str, EntryField); 9] = [
+    ("timestamp", EntryField::Timestamp),
+    ("namespace", EntryField::Namespace),
+    ("deployment", EntryField::Deployment),
+    ("pod", EntryField::Pod),
+    ("container", EntryField::Container),
+    ("severity", EntryField::Severity),
+    ("level", EntryField::Severity),
+    ("pattern", EntryField::Pattern),
+    ("body", EntryField::Body),
+];
+
+/// Words that have a meaning inside a stage, and are quoted when they are names.
+const KEYWORDS: [&str; 7] = ["and", "as", "asc", "by", "desc", "not", "or"];
+
+/// The default name of a time bucket's column.
+pub(crate) const TIME_COLUMN: &str = "time";
+
+impl EntryField {
+    /// Returns the field with this name. A name in double quotes is always [`Self::Named`].
+    #[must_use]
+    pub fn of_name(name: &str) -> Self {
+        let built_in = BUILT_IN.into_iter().find(|(other, _)| *other == name);
+        built_in.map_or_else(|| Self::Named(unquote(name).unwrap_or_else(|| name.to_owned())), |(_, field)| field)
+    }
+
+    /// Returns the name without quotes.
+    fn name(&self) -> &str {
+        match self {
+            Self::Named(name) => name,
+            _ => BUILT_IN.into_iter().find(|(_, field)| field == self).map_or("", |(name, _)| name),
+        }
+    }
+}
+
+impl Display for EntryField {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Named(name) if BUILT_IN.iter().any(|(other, _)| other == name) => quoted(f, name),
+            _ => ColumnName(self.name()).fmt(f),
+        }
+    }
+}
+
+impl Stats {
+    /// Returns the names of all columns, in the order that column indexes refer to.
+    pub fn column_names(&self) -> impl Iterator<Item = &str> {
+        let keys = self.by.iter().map(|key| match key {
+            GroupKey::Field(field) => field.name.as_str(),
+            GroupKey::Time { name, .. } => name.as_str(),
+        });
+        keys.chain(self.aggregates.iter().map(|aggregate| aggregate.name.as_str()))
+    }
+}
+
+/// A name that is quoted if necessary.
+struct ColumnName<'a>(&'a str);
+
+impl Display for ColumnName<'_> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let is_keyword = KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(self.0));
+        if self.0.starts_with(is_name_start) && self.0.chars().all(is_name_part) && !is_keyword { f.write_str(self.0) } else { quoted(f, self.0) }
+    }
+}
+
+impl Display for Pipeline {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let stages = match self {
+            Self::Entries(stages) => entry_stages(stages),
+            Self::Stats(stats) => stats_stages(stats),
+        };
+        write!(f, "| {}", stages.join(" | "))
+    }
+}
+
+fn entry_stages(stages: &EntryStages) -> Vec<String> {
+    let fields = stages.fields.iter().map(|named| aliased(&named.field.to_string(), named.field.name(), &named.name));
+    let texts = [
+        (!stages.sort.is_empty()).then(|| sort(&stages.sort, EntryField::to_string)),
+        stages.limit.map(|limit| format!("limit {limit}")),
+        (!stages.fields.is_empty()).then(|| format!("fields {}", list(fields))),
+    ];
+    texts.into_iter().flatten().collect()
+}
+
+fn stats_stages(stats: &Stats) -> Vec<String> {
+    let names: Vec<&str> = stats.column_names().collect();
+    let column = |index: &usize| ColumnName(names.get(*index).copied().unwrap_or_default()).to_string();
+    let aggregates = list(stats.aggregates.iter().map(|aggregate| {
+        let call = aggregate.function.call(aggregate.field.as_ref());
+        aliased(&call, &call, &aggregate.name)
+    }));
+    let keys = list(stats.by.iter().map(|key| match key {
+        GroupKey::Field(named) => aliased(&named.field.to_string(), named.field.name(), &named.name),
+        GroupKey::Time { name, step_ns } => aliased(&format!("time({})", duration(*step_ns)), TIME_COLUMN, name),
+    }));
+    let mut texts = vec![if keys.is_empty() { format!("stats {aggregates}") } else { format!("stats {aggregates} by {keys}") }];
+    texts.extend(stats.stages.iter().map(|stage| match stage {
+        TableStage::Where(part) => format!("where {}", condition(part, &column)),
+        TableStage::Sort(keys) => sort(keys, column),
+        TableStage::Limit(limit) => format!("limit {limit}"),
+    }));
+    if !stats.output.iter().copied().eq(0..names.len()) {
+        texts.push(format!("fields {}", list(stats.output.iter().map(column))));
+    }
+    texts
+}
+
+fn list(items: impl Iterator<Item = String>) -> String {
+    items.collect::<Vec<_>>().join(", ")
+}
+
+fn aliased(text: &str, default_name: &str, name: &str) -> String {
+    if name == default_name { text.to_owned() } else { format!("{text} as {}", ColumnName(name)) }
+}
+
+fn sort<T>(keys: &[SortKey<T>], name: impl Fn(&T) -> String) -> String {
+    format!("sort {}", list(keys.iter().map(|key| name(&key.by) + if key.is_descending { " desc" } else { "" })))
+}
+
+/// Uses only the necessary parentheses, so that the text is never nested more deeply than the original.
+fn condition(whole: &Condition, column: &impl Fn(&usize) -> String) -> String {
+    let operand = |part: &Condition| match (whole, part) {
+        (Condition::Or(_), Condition::And(_)) | (_, Condition::Compare(..) | Condition::Not(_)) => condition(part, column),
+        _ => format!("({})", condition(part, column)),
+    };
+    match whole {
+        Condition::Compare(index, comparison, literal) => format!("{} {comparison} {literal}", column(index)),
+        Condition::And(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" and "),
+        Condition::Or(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" or "),
+        Condition::Not(part) => format!("not {}", operand(part)),
+    }
+}
+
+impl Display for Comparison {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Equal => "=",
+            Self::NotEqual => "!=",
+            Self::Less => "<",
+            Self::LessOrEqual => "<=",
+            Self::Greater => ">",
+            Self::GreaterOrEqual => ">=",
+        })
+    }
+}
+
+/// Formats a duration in the largest unit that divides it.
+fn duration(duration_ns: i64) -> String {
+    let units = [("d", 86_400_000_000_000), ("h", 3_600_000_000_000), ("m", 60_000_000_000), ("s", 1_000_000_000), ("ms", 1_000_000), ("us", 1_000)];
+    let (unit, unit_ns) = units.into_iter().find(|(_, unit_ns)| duration_ns % unit_ns == 0).unwrap_or(("ns", 1));
+    format!("{}{unit}", duration_ns / unit_ns)
+}
