@@ -1,4 +1,4 @@
-//! Project tasks: `cargo xtask check`, `test`, `tidy`, `soak` and `docs`.
+//! Project tasks: `cargo xtask check`, `test`, `tidy`, `soak`, `bench` and `docs`.
 //!
 //! A check that needs no second process belongs in the tests of its crate instead.
 
@@ -7,6 +7,7 @@ mod build;
 mod check;
 mod demo;
 mod docs;
+mod old_binary;
 mod programs;
 mod soak;
 mod steps;
@@ -22,6 +23,7 @@ usage: cargo xtask COMMAND
   test         the full gate: check on all crates, web UI, Kubernetes, simulation, docs and demo
   tidy         the repository rules only
   soak [NAME]  run a long test; without a name, list them
+  bench peers  compare with VictoriaLogs and ClickHouse; --help lists the options
   docs         regenerate the reference pages; with --check, only compare them
 ";
 
@@ -34,6 +36,7 @@ fn main() -> ExitCode {
         ["test"] => test::run(),
         ["tidy"] => tidy::run(),
         ["soak", arguments @ ..] => soak::run(arguments),
+        ["bench", "peers", options @ ..] => steps::run(steps::command("python3", &[&["bench/peers/run.py"], options].concat())),
         ["docs"] => docs::run(docs::Mode::Write),
         ["docs", "--check"] => docs::run(docs::Mode::Check),
         _ => {

@@ -1,0 +1,1 @@
+"""The comparison with VictoriaLogs and ClickHouse that `run.py` runs."""

@@ -1,0 +1,207 @@
+"""Formats the measurements as Markdown, and checks them against the targets."""
+
+import os
+import statistics
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from .ingest import Ingest
+from .measure import Export, Measurement, Results, Timing, TraceLookups
+from .protocol import languages
+from .queries import QUERIES
+
+LOGQL_RATIO_MAX = 1.3
+ABSENT_RATIO_MAX = 2.0
+EXPORT_RATIO_MAX = 1.0
+LONG_QUERY_MS = 200
+# Two busy cores, less the serial parts of a query and the client's share.
+CORES_MIN = 0.8 * min(2, len(os.sched_getaffinity(0)))
+
+Phase = Literal["warm", "first"]
+LANGUAGE_TITLES = {"native": "Siltstone", "logql": "Siltstone LogQL", "victoria": "VictoriaLogs", "clickhouse": "ClickHouse"}
+
+
+def figure(value: float | None) -> str:
+    if value is None:
+        return ""
+    return f"{value:.3f}" if value < 0.1 else f"{value:.2f}" if value < 10 else f"{value:,.0f}"
+
+
+def pair(timing: Timing | None) -> str:
+    return f"{figure(timing.cpu_ms)} ({figure(timing.wall_ms)})" if timing else ""
+
+
+def ratio(own: Timing | None, other: Timing | None) -> Timing | None:
+    """Both fields of the result are ratios instead of milliseconds."""
+    return Timing(own.cpu_ms / other.cpu_ms, own.wall_ms / other.wall_ms) if own and other else None
+
+
+def timing_of(measurement: Measurement | None, phase: Phase) -> Timing | None:
+    if measurement is None or measurement.failure:
+        return None
+    return measurement.warm if phase == "warm" else measurement.first
+
+
+def cell(measurement: Measurement | None, phase: Phase) -> str:
+    return "**failed**" if measurement and measurement.failure else pair(timing_of(measurement, phase))
+
+
+def cores(timing: Timing | None) -> float | None:
+    return timing.cpu_ms / timing.wall_ms if timing and timing.wall_ms > LONG_QUERY_MS else None
+
+
+def table(title: str, header: Sequence[str], rows: Iterable[Sequence[str]]) -> Iterator[str]:
+    """Omits empty columns, and the whole table if it has no rows."""
+    rows = list(rows)
+    if not rows:
+        return
+    kept = [column for column in range(len(header)) if any(row[column] for row in rows)]
+    yield f"\n## {title}\n"
+    for row in (header, ["---", *["--:"] * (len(header) - 1)], *rows):
+        yield "| " + " | ".join(row[column] for column in kept) + " |"
+
+
+def verdict(target: str, checks: dict[str, tuple[bool, str]]) -> str:
+    """One line for a target, from the outcome and the figure of each case."""
+    if not checks:
+        return f"- not measured: {target}"
+    missed = {name: shown for name, (passed, shown) in checks.items() if not passed}
+    if missed:
+        return f"- **MISS**: {target}: " + "; ".join(f"{name}: {shown}" for name, shown in missed.items())
+    return f"- PASS: {target}"
+
+
+def at_most(own: Timing | None, other: Timing | None, limit: float) -> tuple[bool, str]:
+    """Passes if both CPU time and wall time are within the limit."""
+    ratios = ratio(own, other)
+    return (max(ratios.cpu_ms, ratios.wall_ms) <= limit, pair(ratios)) if ratios else (False, "failed")
+
+
+@dataclass
+class Report:
+    description: str
+    titles: dict[str, str]
+    text_bytes: int
+    phases: list[Phase]
+    ingests: dict[str, Ingest]
+    queries: dict[int, Results] = field(default_factory=dict)
+    lookups: dict[str, TraceLookups] = field(default_factory=dict)
+    exports: dict[str, Export] = field(default_factory=dict)
+
+    def own(self, index: int) -> Measurement | None:
+        """Siltstone's native query, or LogQL if there is none."""
+        return self.queries[index].get(languages("siltstone", QUERIES[index])[0])
+
+    def label(self, index: int) -> str:
+        return f"{index}. {QUERIES[index].name}" + ("" if QUERIES[index].native else " (LogQL)")
+
+    def in_both_languages(self) -> dict[int, Results]:
+        return {index: results for index, results in self.queries.items() if "native" in results and "logql" in results}
+
+    def measurements(self) -> Iterator[tuple[str, Measurement]]:
+        for index, results in self.queries.items():
+            yield from ((f"query {index}, {LANGUAGE_TITLES[language]}", measurement) for language, measurement in results.items())
+        for name, lookups in self.lookups.items():
+            yield from ((f"{kind} trace id, {self.titles[name]}", measurement) for kind, measurement in vars(lookups).items())
+        yield from ((f"export, {self.titles[name]}", export) for name, export in self.exports.items())
+
+    def failures(self) -> dict[str, str]:
+        return {name: measurement.failure for name, measurement in self.measurements() if measurement.failure}
+
+    def ingest_table(self) -> Iterator[str]:
+        own, rows = self.ingests.get("siltstone"), []
+        for name, ingest in self.ingests.items():
+            figures = [ingest.cpu_s, ingest.wall_s, ingest.peak_rss_mb, ingest.stored_bytes / 1e6, 100 * ingest.stored_bytes / self.text_bytes]
+            ratios = [own.cpu_s / ingest.cpu_s, own.stored_bytes / ingest.stored_bytes] if own and own is not ingest else [None, None]
+            rows.append([self.titles[name], ingest.date, *map(figure, [*figures, *ratios])])
+        header = ["system", "measured", "CPU s", "wall s", "peak RSS MB", "stored MB", "% of the text", "S / it, CPU", "S / it, bytes"]
+        return table("Ingest", header, rows)
+
+    def query_table(self, phase: Phase) -> Iterator[str]:
+        rows = []
+        all_ratios: list[list[Timing]] = [[], []]
+        for index, results in self.queries.items():
+            systems = [self.own(index), results.get("victoria"), results.get("clickhouse")]
+            own, *peers = (timing_of(measurement, phase) for measurement in systems)
+            ratios = [ratio(own, peer) for peer in peers]
+            for collected, value in zip(all_ratios, ratios, strict=True):
+                collected += [value] if value else []
+            # Without a restart, the peak would include earlier queries.
+            peaks = " / ".join(figure(measurement.peak_rss_mb or None) for measurement in systems if measurement and phase == "first")
+            rows.append([self.label(index), *(cell(measurement, phase) for measurement in systems), *map(pair, ratios), figure(cores(own)), peaks])
+        if any(all_ratios):
+            mean = statistics.geometric_mean
+            means = [Timing(mean(r.cpu_ms for r in ratios), mean(r.wall_ms for r in ratios)) if ratios else None for ratios in all_ratios]
+            rows.append([f"geometric mean of {max(map(len, all_ratios))}", "", "", "", *map(pair, means), "", ""])
+        header = ["query", "Siltstone", "VictoriaLogs", "ClickHouse", "S / V", "S / C", "S cores", "peak RSS MB"]
+        return table("Queries, warm" if phase == "warm" else "Queries, first after a restart", header, rows)
+
+    def logql_table(self) -> Iterator[str]:
+        header, rows = ["query"], {index: [self.label(index)] for index in self.in_both_languages()}
+        for phase in self.phases:
+            header += [f"native, {phase}", f"LogQL, {phase}", "LogQL / native", "LogQL cores"]
+            for index, results in self.in_both_languages().items():
+                native, logql = timing_of(results["native"], phase), timing_of(results["logql"], phase)
+                rows[index] += [cell(results["native"], phase), cell(results["logql"], phase), pair(ratio(logql, native)), figure(cores(logql))]
+        return table("LogQL and native queries", header, rows.values())
+
+    def lookup_table(self) -> Iterator[str]:
+        rows = []
+        for name, lookups in self.lookups.items():
+            times = [cell(lookups.present, "warm"), cell(lookups.repeated, "warm"), cell(lookups.new, "warm"), cell(lookups.new, "first")]
+            rows.append([self.titles[name], *times, *(pair(ratio(absent.warm, lookups.present.warm)) for absent in (lookups.repeated, lookups.new))])
+        header = ["system", "present", "absent, repeated", "absent, new", "first absent", "repeated / present", "new / present"]
+        return table("Trace ids on a warm server", header, rows)
+
+    def export_table(self) -> Iterator[str]:
+        own, rows = self.exports.get("siltstone"), []
+        for name, export in self.exports.items():
+            ratios = [pair(ratio(timing_of(own, phase), timing_of(export, phase))) if own is not export else "" for phase in ("warm", "first")]
+            sizes = [f"{export.lines:,}", figure(export.size_bytes / 1e6), figure(export.peak_rss_mb or None)]
+            rows.append([self.titles[name], cell(export, "warm"), cell(export, "first"), *ratios, *sizes])
+        return table("Export", ["system", "warm", "first", "S / it, warm", "S / it, first", "lines", "MB", "peak RSS MB"], rows)
+
+    def targets(self) -> Iterator[str]:
+        answered = sum(not any(measurement.failure for measurement in results.values()) for results in self.queries.values())
+        outcome = "**FAIL**" if self.failures() else "PASS"
+        yield f"- {outcome}: every answer agrees with ClickHouse ({answered} of {len(self.queries)} queries)"
+        yield from (f"  - {name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
+        for phase in self.phases:
+            checks = {
+                f"query {index}": at_most(timing_of(results["logql"], phase), timing_of(results["native"], phase), LOGQL_RATIO_MAX)
+                for index, results in self.in_both_languages().items()
+            }
+            yield verdict(f"LogQL takes at most {LOGQL_RATIO_MAX} times the native query, {phase}", checks)
+        for phase in self.phases:
+            checks = {}
+            for index, results in self.queries.items():
+                for language in languages("siltstone", QUERIES[index]):
+                    if used := cores(timing_of(results.get(language), phase)):
+                        checks[f"query {index}" + (" LogQL" if language == "logql" else "")] = (used >= CORES_MIN, figure(used))
+            yield verdict(f"queries over {LONG_QUERY_MS} ms use at least {CORES_MIN:.1f} cores, {phase}", checks)
+        checks = {}
+        if lookups := self.lookups.get("siltstone"):
+            absent = {"repeated": lookups.repeated, "new": lookups.new}
+            checks = {kind: at_most(measurement.warm, lookups.present.warm, ABSENT_RATIO_MAX) for kind, measurement in absent.items()}
+        yield verdict(f"an absent trace id takes at most {ABSENT_RATIO_MAX:g} times a present one", checks)
+        checks = {}
+        if "siltstone" in self.exports and "victoria" in self.exports:
+            ratios = ratio(self.exports["siltstone"].warm, self.exports["victoria"].warm)
+            checks = {"warm": (ratios.wall_ms <= EXPORT_RATIO_MAX, figure(ratios.wall_ms)) if ratios else (False, "failed")}
+        yield verdict("an export takes no longer than in VictoriaLogs, by wall time", checks)
+
+    def lines(self) -> Iterator[str]:
+        yield f"# Siltstone, VictoriaLogs and ClickHouse\n\n{self.description}\n"
+        yield "Times are the server's CPU time in ms, with the wall time in parentheses, and so are ratios. S / V is Siltstone over VictoriaLogs:"
+        yield f"below 1, Siltstone is faster. Cores are CPU time over wall time, for queries over {LONG_QUERY_MS} ms."
+        yield from self.ingest_table()
+        for phase in self.phases:
+            yield from self.query_table(phase)
+        yield from self.logql_table()
+        yield from self.lookup_table()
+        yield from self.export_table()
+        estimates = [[name, figure(100 * run.relative_error)] for name, run in self.measurements() if run.relative_error >= 1e-5]
+        yield from table("Estimates", ["answer", "largest error, %"], estimates)
+        yield "\n## Targets\n"
+        yield from self.targets()

@@ -1,0 +1,271 @@
+"""Starts, stops, loads and observes the three servers. All listen on loopback only. Requires Linux."""
+
+import contextlib
+import http.client
+import json
+import os
+import socket
+import struct
+import subprocess
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from urllib.parse import urlencode
+
+from .workspace import BenchError, Workspace, progress
+
+Body = bytes | str | Mapping[str, str | int] | None
+
+QUERY_TIMEOUT_S = 120
+START_TIMEOUT_S = 120
+PUSH_SENDERS = 16
+PUSH_ATTEMPTS = 120
+FORM = "application/x-www-form-urlencoded"
+
+
+class RequestError(BenchError):
+    """A request failed. `status` is 0 if there was no complete response."""
+
+    def __init__(self, status: int, message: str) -> None:
+        super().__init__(f"HTTP {status}: {message}" if status else message)
+        self.status = status
+
+
+def free_ports(count: int) -> list[int]:
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
+        return [listener.getsockname()[1] for listener in sockets]
+
+
+def push_requests(path: Path) -> Iterator[bytes]:
+    with path.open("rb") as file:
+        while length := file.read(4):
+            yield file.read(struct.unpack("<I", length)[0])
+
+
+class Server(ABC):
+    """One system and its store. It can be started again after it has stopped."""
+
+    name: str
+    title: str
+    push_path: str
+
+    def __init__(self, workspace: Workspace) -> None:
+        self.workspace = workspace
+        self.directory = workspace.directory / self.name
+        self.store = self.directory / "store"
+        self.process: subprocess.Popen[bytes] | None = None
+        self.ports: list[int] = []
+
+    @abstractmethod
+    def command(self) -> list[str | Path]:
+        """The command line. The HTTP API listens on the first of `ports`."""
+
+    @abstractmethod
+    def ping(self) -> None:
+        """Raises RequestError unless the server is ready."""
+
+    @abstractmethod
+    def stored_bytes(self) -> int:
+        """The size of the live data, without replaced files that are not deleted yet."""
+
+    @abstractmethod
+    def count(self) -> int:
+        """The number of stored lines."""
+
+    def environment(self) -> dict[str, str]:
+        # The stores are directories. The S3 clients that are linked in must not look for the host's credentials.
+        inherited = {name: value for name, value in os.environ.items() if not name.startswith(("SILTSTONE_", "AWS_"))}
+        credentials = {"AWS_ACCESS_KEY_ID": "unused", "AWS_SECRET_ACCESS_KEY": "unused", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.ports[0]}"}
+        return inherited | credentials | {"AWS_EC2_METADATA_DISABLED": "true"}
+
+    def start(self) -> None:
+        """Starts a new process, after stopping the current one, and waits until it is ready."""
+        self.stop()
+        self.store.mkdir(parents=True, exist_ok=True)
+        self.ports = free_ports(3)
+        log = self.directory / "server.log"
+        with log.open("a") as output:
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=self.environment())
+        deadline = time.monotonic() + START_TIMEOUT_S
+        while self.is_running() and time.monotonic() < deadline:
+            with contextlib.suppress(RequestError):
+                return self.ping()
+            time.sleep(0.02)
+        raise BenchError(f"{self.title} failed to start; see {log}")
+
+    def stop(self) -> None:
+        if self.process is None:
+            return
+        self.process.terminate()
+        try:
+            self.process.wait(60)
+        except subprocess.TimeoutExpired:
+            progress(f"{self.title} did not stop within 60 s and is killed")
+            self.process.kill()
+            self.process.wait()
+        self.process = None
+
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def stream(self, path: str, body: Body = None, content_type: str = FORM, port: int | None = None) -> Iterator[bytes]:
+        """Sends a GET, or a POST if there is a body, and yields the response in chunks."""
+        payload = urlencode(body) if isinstance(body, Mapping) else body
+        connection = http.client.HTTPConnection("127.0.0.1", port or self.ports[0], timeout=QUERY_TIMEOUT_S + 30)
+        try:
+            connection.request("GET" if body is None else "POST", path, payload, {"Content-Type": content_type})
+            response = connection.getresponse()
+            if response.status >= 300:
+                raise RequestError(response.status, response.read(400).decode(errors="replace").strip())
+            while chunk := response.read(1 << 18):
+                yield chunk
+        except (OSError, http.client.HTTPException) as error:
+            raise RequestError(0, f"no complete response from {self.title}: {error!r}") from error
+        finally:
+            connection.close()
+
+    def call(self, path: str, body: Body = None, content_type: str = FORM, port: int | None = None) -> bytes:
+        return b"".join(self.stream(path, body, content_type, port))
+
+    def pid(self) -> int:
+        if self.process is None or not self.is_running():
+            raise RequestError(0, f"{self.title} has exited; see {self.directory / 'server.log'}")
+        return self.process.pid
+
+    def cpu_s(self) -> float:
+        """The CPU time of all threads, including finished ones. The clock id is that of clock_getcpuclockid(3), which Python lacks."""
+        return time.clock_gettime((~self.pid() << 3) | 2)
+
+    def peak_rss_mb(self) -> float:
+        status = Path(f"/proc/{self.pid()}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0]) * 1024 / 1e6
+
+    def wait_until_idle(self, idle_s: int = 12, timeout_s: int = 900) -> None:
+        """Waits until the server has used less than 3 % of a core for `idle_s`, so that flushes and compactions count as ingest."""
+        idle = 0
+        for _ in range(timeout_s):
+            before = self.cpu_s()
+            time.sleep(1)
+            idle = idle + 1 if self.cpu_s() - before < 0.03 else 0
+            if idle == idle_s:
+                return
+        raise BenchError(f"{self.title} is still busy {timeout_s} s after ingest")
+
+    def input_files(self) -> list[Path]:
+        return [self.workspace.push_file()]
+
+    def load(self, files: list[Path]) -> None:
+        requests, lock = push_requests(files[0]), threading.Lock()
+
+        def send(_: int) -> None:
+            while True:
+                with lock:
+                    request = next(requests, None)
+                if request is None:
+                    return
+                self.push(request)
+
+        with ThreadPoolExecutor(PUSH_SENDERS) as pool:
+            list(pool.map(send, range(PUSH_SENDERS)))
+
+    def push(self, request: bytes) -> None:
+        for attempt in range(1, PUSH_ATTEMPTS + 1):
+            try:
+                self.call(self.push_path, request, "application/x-protobuf")
+                return
+            except RequestError as error:
+                if error.status not in (429, 503) or attempt == PUSH_ATTEMPTS:
+                    raise
+                time.sleep(0.5)
+
+
+class Siltstone(Server):
+    name, title, push_path = "siltstone", "Siltstone", "/loki/api/v1/push"
+
+    def __init__(self, workspace: Workspace, binary: Path, memory: str) -> None:
+        super().__init__(workspace)
+        self.binary, self.memory = binary, memory
+
+    def command(self) -> list[str | Path]:
+        http_address, grpc_address, metrics_address = (f"127.0.0.1:{port}" for port in self.ports)
+        listen = ["--listen", grpc_address, "--listen-http", http_address, "--listen-metrics", metrics_address]
+        return [self.binary, "dev", "--data", self.store, *listen, "--memory", self.memory, "--query-timeout", f"{QUERY_TIMEOUT_S}s"]
+
+    def ping(self) -> None:
+        self.call("/readyz", port=self.ports[2])
+
+    def stored_bytes(self) -> int:
+        status = subprocess.check_output([self.binary, "status", "-o", "json", "--server", f"127.0.0.1:{self.ports[1]}"], env=self.environment())
+        return int(json.loads(status)["stored_bytes"])
+
+    def count(self) -> int:
+        return sum(namespace["entries"] for namespace in json.loads(self.call("/api/v1/namespaces"))["namespaces"])
+
+
+class VictoriaLogs(Server):
+    name, title, push_path = "victoria", "VictoriaLogs", "/insert/loki/api/v1/push?_msg_field=msg,message"
+    # What its default of 60 % yields on a machine with 4 GiB.
+    CACHE_BYTES = int(0.6 * 4 * 2**30)
+
+    def command(self) -> list[str | Path]:
+        options = {
+            "storageDataPath": self.store,
+            "httpListenAddr": f"127.0.0.1:{self.ports[0]}",
+            "retentionPeriod": "100y",
+            "memory.allowedBytes": self.CACHE_BYTES,
+            "search.maxQueryDuration": f"{QUERY_TIMEOUT_S}s",
+            "search.maxQueueDuration": f"{QUERY_TIMEOUT_S}s",
+        }
+        return [self.workspace.victoria_logs(), *(f"-{name}={value}" for name, value in options.items())]
+
+    def ping(self) -> None:
+        self.call("/health")
+
+    def stored_bytes(self) -> int:
+        return sum(int(line.split()[1]) for line in self.call("/metrics").splitlines() if line.startswith(b"vl_data_size_bytes"))
+
+    def count(self) -> int:
+        return int(json.loads(self.call("/select/logsql/query", {"query": "* | count() n"}))["n"])
+
+
+class ClickHouse(Server):
+    """Like the others, it has no schema for the fields of a line: queries extract them from the body."""
+
+    name, title = "clickhouse", "ClickHouse"
+    SCHEMA = """CREATE TABLE otel.logs (
+        Timestamp DateTime64(9, 'UTC') CODEC(Delta(8), ZSTD(1)),
+        Namespace LowCardinality(String) CODEC(ZSTD(1)), Deployment LowCardinality(String) CODEC(ZSTD(1)),
+        Pod LowCardinality(String) CODEC(ZSTD(1)), Container LowCardinality(String) CODEC(ZSTD(1)),
+        SeverityText LowCardinality(String) CODEC(ZSTD(1)), Body String CODEC(ZSTD(1)),
+        INDEX words Body TYPE text(tokenizer = splitByNonAlpha, preprocessor = lower(Body))
+    ) ENGINE = MergeTree PARTITION BY toDate(Timestamp) ORDER BY (Namespace, Timestamp) SETTINGS old_parts_lifetime = 5"""
+    INSERT = """INSERT INTO otel.logs (Timestamp, Namespace, Deployment, Pod, Container, SeverityText, Body)
+        SELECT fromUnixTimestamp64Nano(timestamp), namespace, deployment, pod, container, severity, body
+        FROM file('{}', JSONEachRow,
+            'timestamp Int64, severity String, namespace String, deployment String, pod String, container String, body String')"""
+
+    def command(self) -> list[str | Path]:
+        return [self.workspace.chdb_python(), Path(__file__).with_name("clickhouse_server.py"), self.store, str(self.ports[0])]
+
+    def ping(self) -> None:
+        # Tables are opened lazily. This makes that part of the start, not of the first query.
+        self.call("/", "SELECT count() FROM system.parts")
+
+    def input_files(self) -> list[Path]:
+        return self.workspace.ndjson_files()
+
+    def load(self, files: list[Path]) -> None:
+        self.call("/", "CREATE DATABASE otel")
+        self.call("/", self.SCHEMA)
+        with ThreadPoolExecutor(2) as pool:
+            list(pool.map(lambda path: self.call("/", self.INSERT.format(str(path).replace("'", "''")).encode()), files))
+
+    def stored_bytes(self) -> int:
+        return int(self.call("/", "SELECT sum(bytes_on_disk) FROM system.parts WHERE active AND table = 'logs'"))
+
+    def count(self) -> int:
+        return int(self.call("/", "SELECT count() FROM otel.logs"))
