@@ -1,10 +1,12 @@
 //! Command-line arguments. The doc comments are the `--help` text and the source of the CLI reference.
 
 mod dashes;
+mod export;
 mod limits;
 mod process;
 mod token;
 
+pub(crate) use export::{ExportArgs, ExportOrderArg, ExportOutput};
 pub(crate) use limits::{LimitArgs, parse_duration};
 pub(crate) use process::{AccessArg, DemoArgs, DevArgs, IndexerArgs, PortArgs, TuningArgs};
 pub(crate) use token::TokenArgs;
@@ -45,8 +47,10 @@ pub(crate) enum Command {
     /// Download a log shard registered with `siltstone import shards`.
     #[command(subcommand)]
     Shard(crate::commands::shard::ShardCommand),
-    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
+    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search. Aggregate them with | stats.
     Search(SearchArgs),
+    /// Stream all matching entries to standard output as NDJSON, CSV or raw lines.
+    Export(ExportArgs),
     /// Count matching entries exactly, optionally grouped by a field.
     Count(CountByArgs),
     /// Group matching entries by log pattern. With --new-since, show what changed.
@@ -56,7 +60,7 @@ pub(crate) enum Command {
     /// Stream matching entries as they arrive (live tail).
     Tail(TailArgs),
     /// Show how a query is parsed, its execution plan and its estimated cost.
-    Explain(CountArgs),
+    Explain(ExplainArgs),
     /// Run a Model Context Protocol (MCP) server on standard input and output, with search, count, pattern and change tools for AI assistants.
     Mcp(ServerArgs),
     /// Show server status and storage usage per namespace.
@@ -107,9 +111,9 @@ pub(crate) enum Output {
     Raw,
 }
 
-/// Options shared by all query commands.
+/// Options that select the entries of a query or an export.
 #[derive(Args, Debug, Clone)]
-pub(crate) struct QueryArgs {
+pub(crate) struct SelectionArgs {
     /// The query, for example: deployment:checkout severity>=warn "connection refused" -retry
     #[arg(value_name = "QUERY", default_value = "*")]
     pub query: String,
@@ -126,15 +130,22 @@ pub(crate) struct QueryArgs {
     /// Fail unless the result includes all writes up to this commit token (read-your-writes). import prints a token.
     #[arg(long, value_name = "TOKEN", default_value = "", hide_default_value = true)]
     pub min_commit: String,
+    /// Reject the query if its estimated cost exceeds this amount in US dollars, such as 0.0001. explain shows the estimate.
+    #[arg(long, value_name = "DOLLARS")]
+    pub max_cost: Option<siltstone_cost::Micros>,
+}
+
+/// Options shared by all query commands.
+#[derive(Args, Debug, Clone)]
+pub(crate) struct QueryArgs {
+    #[command(flatten)]
+    pub selection: SelectionArgs,
     /// For semantic search, wait up to 30 s until every matching pattern has an embedding vector.
     #[arg(long)]
     pub wait_vectors: bool,
     /// For semantic search, rank with this embedding model. Default: the serving model.
     #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
     pub model: String,
-    /// Reject the query if its estimated cost exceeds this amount in US dollars, such as 0.0001. explain shows the estimate.
-    #[arg(long, value_name = "DOLLARS")]
-    pub max_cost: Option<siltstone_cost::Micros>,
     /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
     pub output: Output,
@@ -145,7 +156,7 @@ pub(crate) struct QueryArgs {
 impl QueryArgs {
     /// Returns the number of namespaces that the result may span. A glob counts as more than one.
     pub(crate) fn namespace_count(&self) -> usize {
-        self.namespace.iter().map(|name| 1 + usize::from(name.contains('*'))).sum()
+        self.selection.namespace.iter().map(|name| 1 + usize::from(name.contains('*'))).sum()
     }
 }
 
@@ -183,10 +194,11 @@ pub(crate) struct SearchArgs {
     #[arg(long = "context", short = 'C', value_name = "N", default_value_t = 0, hide_default_value = true,
         value_parser = clap::value_parser!(u32).range(0..=1_000))]
     pub around: u32,
-    /// Maximum number of entries to return.
-    #[arg(long, short, default_value_t = 20, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub limit: u32,
-    /// Sort order: by relevance or newest first. Default: newest for table output, best for JSON and raw output.
+    /// Maximum number of entries or table rows to return, up to 10,000; export returns all entries. Default: the query's | limit stage, otherwise
+    /// 20, or 10,000 for | stats.
+    #[arg(long, short, value_name = "K", value_parser = parse_search_limit)]
+    pub limit: Option<u32>,
+    /// Sort order of a query without | sort: by relevance or newest first. Default: newest for table output, best for JSON and raw output.
     #[arg(long, value_enum)]
     pub order: Option<OrderArg>,
     /// For semantic search, return only one entry per pattern.
@@ -195,6 +207,27 @@ pub(crate) struct SearchArgs {
     /// Include the values of each entry's vectors (with --output json).
     #[arg(long)]
     pub with_vectors: bool,
+    #[command(flatten)]
+    pub vectors: VectorArgs,
+}
+
+fn parse_search_limit(text: &str) -> Result<u32, String> {
+    match text.parse::<u64>() {
+        Ok(limit) if limit > 0 => u32::try_from(limit)
+            .ok()
+            .filter(|limit| *limit <= siltstone_query::LIMIT_MAX)
+            .ok_or_else(|| "a search returns at most 10,000 rows; use `siltstone export` to get all matching entries".to_owned()),
+        _ => Err("expected a number from 1 to 10000".to_owned()),
+    }
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ExplainArgs {
+    #[command(flatten)]
+    pub query: QueryArgs,
+    /// Run the query, discard its result, and show the time, rows, bytes read, and cache hits and misses of each execution stage.
+    #[arg(long)]
+    pub analyze: bool,
     #[command(flatten)]
     pub vectors: VectorArgs,
 }

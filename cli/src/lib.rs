@@ -78,6 +78,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Import(args) => commands::import::import(&args, clock, screen).await,
         Command::Shard(command) => commands::shard::shard(&command).await,
         Command::Search(args) => commands::query::search(&args, clock, screen).await,
+        Command::Export(args) => commands::export::export(&args, clock, screen).await,
         Command::Count(args) => commands::query::count_by(&args, clock, screen).await,
         Command::Patterns(args) => commands::query::patterns(&args, clock, screen).await,
         Command::Histogram(args) => commands::query::histogram(&args, clock, screen).await,

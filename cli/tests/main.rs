@@ -5,10 +5,12 @@
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
 mod authority;
+mod aggregations;
 mod changes;
 mod costs;
 mod entry_vectors;
 mod entry_vectors_recall;
+mod export;
 mod failures;
 mod gpu_pool;
 mod grafana;
@@ -16,6 +18,7 @@ mod group;
 mod growing;
 mod in_doubt;
 mod index_kills;
+mod isolation;
 mod kill;
 mod limits;
 mod load;
@@ -29,6 +32,7 @@ mod queries;
 mod released;
 mod relevance;
 mod retention;
+mod rolling_upgrade;
 mod s3;
 mod s3_faults;
 mod s3_outage;

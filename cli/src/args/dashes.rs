@@ -103,10 +103,11 @@ mod tests {
 
     fn query(line: &[&str]) -> String {
         match parsed(line).unwrap_or_else(|error| panic!("{line:?}: {error}")).command {
-            Chosen::Search(args) => args.query.query,
-            Chosen::Count(args) => args.count.query.query,
-            Chosen::Explain(args) => args.query.query,
-            Chosen::Tail(args) => args.query.query,
+            Chosen::Search(args) => args.query.selection.query,
+            Chosen::Count(args) => args.count.query.selection.query,
+            Chosen::Explain(args) => args.query.selection.query,
+            Chosen::Export(args) => args.selection.query,
+            Chosen::Tail(args) => args.query.selection.query,
             command => panic!("{command:?}"),
         }
     }
@@ -157,6 +158,16 @@ mod tests {
     }
 
     #[test]
+    fn stages_stay_intact_whether_or_not_the_query_is_one_argument() {
+        for text in ["-retry | stats min(delta) as low, count() by pod | where low < -5 | sort low desc", "* | limit 10 | fields timestamp, path"] {
+            let words: Vec<&str> = text.split(' ').collect();
+            assert_eq!(query(&["search", "-n", "shop", text, "-l", "5"]), text);
+            assert_eq!(query(&[&["explain", "--analyze"][..], &words, &["-n", "shop"]].concat()), text);
+            assert_eq!(query(&[&["export", "-ocsv"][..], &words, &["-n", "shop", "-l20000"]].concat()), text);
+        }
+    }
+
+    #[test]
     fn a_mistyped_option_is_an_error_that_names_the_right_one() {
         for (line, wrong, right) in [
             (&["search", "-n", "shop", "--limt", "5"][..], "--limt", "--limit"),
@@ -179,7 +190,8 @@ mod tests {
     #[test]
     fn an_option_may_have_its_value_attached() {
         let Chosen::Search(search) = parsed(&["search", "-nshop", "-l5", "-ojson", "-retry"]).unwrap().command else { panic!("a search") };
-        assert_eq!((search.query.namespace, search.limit, search.query.query.as_str()), (vec!["shop".to_owned()], 5, "-retry"));
+        let selection = search.query.selection;
+        assert_eq!((selection.namespace, search.limit, selection.query.as_str()), (vec!["shop".to_owned()], Some(5), "-retry"));
         assert_eq!(search.query.output, crate::args::Output::Json);
     }
 

@@ -10,6 +10,9 @@ pub(crate) struct LimitArgs {
     /// Maximum query duration, such as 30s or 2m. Default: 10m.
     #[arg(long, env = "SILTSTONE_QUERY_TIMEOUT", value_name = "DURATION", value_parser = parse_duration)]
     query_timeout: Option<Duration>,
+    /// Log queries that take longer than this, with their execution stages. 0 disables the log. Default: 5s.
+    #[arg(long, env = "SILTSTONE_SLOW_QUERY", value_name = "DURATION", value_parser = parse_duration_or_zero)]
+    slow_query: Option<Duration>,
     /// Memory limit per query, such as 256MiB. Default: the share of --memory that is available to all queries.
     #[arg(long, env = "SILTSTONE_QUERY_MEMORY", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     query_memory: Option<u64>,
@@ -41,6 +44,7 @@ impl LimitArgs {
         let usage = &mut node.indexer.usage;
         let limits = &mut usage.limits;
         limits.timeout = self.query_timeout.unwrap_or(limits.timeout);
+        limits.slow = self.slow_query.unwrap_or(limits.slow);
         limits.memory_bytes_max = self.query_memory.unwrap_or(limits.memory_bytes_max);
         limits.rows_max = self.query_rows.map_or(limits.rows_max, NonZeroU64::get);
         limits.running_max = self.query_concurrency.map_or(limits.running_max, NonZeroUsize::get);
@@ -54,6 +58,15 @@ impl LimitArgs {
 
 /// Parses a positive duration with a unit.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let duration = text.parse::<jiff::SignedDuration>().ok().and_then(|duration| Duration::try_from(duration).ok());
-    duration.filter(|duration| !duration.is_zero()).ok_or_else(|| "expected a positive duration, such as 500ms, 30s, 2m or 1h".to_owned())
+    duration_of(text).filter(|duration| !duration.is_zero()).ok_or_else(|| "expected a positive duration, such as 500ms, 30s, 2m or 1h".to_owned())
+}
+
+/// Like [`parse_duration`], but also accepts zero, with or without a unit.
+fn parse_duration_or_zero(text: &str) -> Result<Duration, String> {
+    let duration = if text == "0" { Some(Duration::ZERO) } else { duration_of(text) };
+    duration.ok_or_else(|| "expected 0 or a duration, such as 500ms, 30s or 2m".to_owned())
+}
+
+fn duration_of(text: &str) -> Option<Duration> {
+    Duration::try_from(text.parse::<jiff::SignedDuration>().ok()?).ok()
 }

@@ -6,8 +6,8 @@ use super::import::{
 };
 use super::query;
 use crate::args::{
-    CollapseArg, CountArgs, DemoArgs, DevArgs, HistogramArgs, OrderArg, Output, PatternsArgs, QueryArgs, RowArgs, SearchArgs, ServerArgs, StatusArgs,
-    TokenArgs, VectorArgs,
+    CollapseArg, CountArgs, DemoArgs, DevArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs, QueryArgs, RowArgs, SearchArgs,
+    SelectionArgs, ServerArgs, StatusArgs, TokenArgs, VectorArgs,
 };
 use crate::client::Client;
 use crate::failure::Failure;
@@ -170,14 +170,16 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     namespaces.dedup();
     screen.line(&format!("{} {}", screen.paint("1", "An incident in these logs:"), incident.title))?;
     let ask = |query: &str, names: &[String]| QueryArgs {
-        query: query.to_owned(),
-        namespace: names.to_vec(),
-        since: None,
-        until: None,
-        min_commit: String::new(),
+        selection: SelectionArgs {
+            query: query.to_owned(),
+            namespace: names.to_vec(),
+            since: None,
+            until: None,
+            min_commit: String::new(),
+            max_cost: None,
+        },
         wait_vectors: true,
         model: String::new(),
-        max_cost: None,
         output: Output::Table,
         server: server.clone(),
     };
@@ -192,7 +194,8 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     query::histogram(&HistogramArgs { query: ask("severity>=error", &namespaces), step: Some("1h".to_owned()) }, clock, screen).await?;
     let [since, until] = hour_of(incident);
     heading(screen, shell, "What changed in that hour?", &format!("patterns --new-since {since} --until {until} --limit 8"), "*", &namespaces)?;
-    let hour = QueryArgs { until: Some(until), ..ask("*", &namespaces) };
+    let mut hour = ask("*", &namespaces);
+    hour.selection.until = Some(until);
     query::patterns(&PatternsArgs { query: hour, near: None, new_since: Some(since), limit: 8 }, clock, screen).await?;
     let quoted = format!("\"{phrase}\"");
     heading(screen, shell, "Phrase search, newest first", "search --limit 5", &quoted, &namespaces)?;
@@ -200,7 +203,7 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
         query: ask(query, names),
         rows: RowArgs::default(),
         around: 0,
-        limit,
+        limit: Some(limit),
         order,
         collapse: None,
         with_vectors: false,
@@ -223,7 +226,7 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     heading(screen, shell, "Filter by attribute", "search --limit 3", slow, &namespaces)?;
     query::search(&search(slow, &namespaces, None, 3), clock, screen).await?;
     heading(screen, shell, "Query plan", "explain", &quoted, &root)?;
-    query::explain(&CountArgs { query: ask(&quoted, &root), vectors: VectorArgs::default() }, clock, screen).await?;
+    query::explain(&ExplainArgs { query: ask(&quoted, &root), analyze: false, vectors: VectorArgs::default() }, clock, screen).await?;
     screen.line("")?;
     screen.line(&format!("{}   $ {}", screen.paint("1", "Server status"), shell.command("status")))?;
     super::status::status(&StatusArgs { output: Output::Table, server: server.clone() }, screen).await

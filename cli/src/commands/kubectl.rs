@@ -2,8 +2,10 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{cost, mcp, query, tail};
-use crate::args::{Cli, Command, CountArgs, CountByArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, ServerArgs, TailArgs};
+use super::{cost, export, mcp, query, tail};
+use crate::args::{
+    Cli, Command, CountByArgs, ExplainArgs, ExportArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, SelectionArgs, ServerArgs, TailArgs,
+};
 use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, printable};
@@ -31,9 +33,12 @@ pub(crate) struct KubectlArgs {
 enum KubectlCommand {
     /// Show cluster status: problems and how to fix them, members, indexers, versions, entries, stored bytes and backups.
     Status,
-    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
+    /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search. Aggregate them with | stats.
     #[command(mut_args(as_plugin))]
     Search(SearchArgs),
+    /// Stream all matching entries to standard output as NDJSON, CSV or raw lines.
+    #[command(mut_args(as_plugin))]
+    Export(ExportArgs),
     /// Count matching entries exactly, optionally grouped by a field.
     #[command(mut_args(as_plugin))]
     Count(CountByArgs),
@@ -48,7 +53,7 @@ enum KubectlCommand {
     Tail(TailArgs),
     /// Show how a query is parsed, its execution plan and its estimated cost.
     #[command(mut_args(as_plugin))]
-    Explain(CountArgs),
+    Explain(ExplainArgs),
     /// Show cluster costs by pool, kind of work, team and namespace.
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
@@ -107,6 +112,11 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             let _open = lead(&kubernetes, &mut args.query).await?;
             query::search(&args, clock, screen).await
         }
+        KubectlCommand::Export(mut args) => {
+            default_namespace(&kubernetes, &mut args.selection);
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
+            export::export(&args, clock, screen).await
+        }
         KubectlCommand::Count(mut args) => {
             let _open = lead(&kubernetes, &mut args.count.query).await?;
             query::count_by(&args, clock, screen).await
@@ -153,10 +163,14 @@ async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
 
 /// Routes a query to the cluster for as long as the returned port forward is alive.
 async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward, Failure> {
-    if query.namespace.is_empty() {
-        query.namespace.push(kubernetes.namespace().to_owned());
-    }
+    default_namespace(kubernetes, &mut query.selection);
     forward_requests(kubernetes, &mut query.server).await
+}
+
+fn default_namespace(kubernetes: &Kubernetes, selection: &mut SelectionArgs) {
+    if selection.namespace.is_empty() {
+        selection.namespace.push(kubernetes.namespace().to_owned());
+    }
 }
 
 /// Like `lead`, for any request.
@@ -192,7 +206,9 @@ mod tests {
     fn queries_need_no_namespace_and_take_all_their_flags() {
         let line = ["kubectl", "search", "error", "--since", "1h", "--limit", "5", "--cluster", "obs/logs"];
         let KubectlCommand::Search(search) = Plugin::parse_from(line).args.command else { panic!("it is a search") };
-        assert!(search.query.namespace.is_empty() && search.limit == 5);
+        assert!(search.query.selection.namespace.is_empty() && search.limit == Some(5));
+        let KubectlCommand::Export(export) = Plugin::parse_from(["kubectl", "export", "-o", "csv"]).args.command else { panic!("it is an export") };
+        assert!(export.selection.namespace.is_empty() && export.server.server.is_empty());
         let KubectlCommand::Search(search) = Plugin::parse_from(["kubectl", "search", "-C", "2", "--context", "prod"]).args.command else {
             panic!("it is a search")
         };
@@ -200,6 +216,6 @@ mod tests {
         let KubectlCommand::Count(count) = Plugin::parse_from(["kubectl", "count", "-n", "shop", "-n", "bank"]).args.command else {
             panic!("it is a count")
         };
-        assert_eq!(count.count.query.namespace, ["shop", "bank"]);
+        assert_eq!(count.count.query.selection.namespace, ["shop", "bank"]);
     }
 }

@@ -5,6 +5,7 @@ mod context;
 pub(crate) mod cost;
 pub(crate) mod demo;
 pub(crate) mod dev;
+pub(crate) mod export;
 pub(crate) mod import;
 pub(crate) mod indexer;
 #[cfg(feature = "kubernetes")]
@@ -20,7 +21,7 @@ pub(crate) mod status;
 pub(crate) mod tail;
 mod vectors;
 
-use crate::args::{QueryArgs, VectorArgs};
+use crate::args::{QueryArgs, SelectionArgs, VectorArgs};
 use crate::failure::Failure;
 use siltstone_core::Clock;
 use siltstone_proto::v1::QuerySpec;
@@ -35,7 +36,7 @@ fn time_of(flag: &str, text: Option<&str>, now_ns: i64) -> Result<Option<i64>, F
 }
 
 /// Builds the query specification from the arguments, with absolute times.
-pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
+fn spec_of_selection(args: &SelectionArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
     let now_ns = clock.now_ns();
     Ok(QuerySpec {
         namespaces: args.namespace.iter().map(|name| name.trim().to_owned()).collect(),
@@ -43,11 +44,14 @@ pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, 
         start_ns: time_of("--since", args.since.as_deref(), now_ns)?,
         end_ns: time_of("--until", args.until.as_deref(), now_ns)?,
         min_commit: args.min_commit.clone(),
-        wait_vectors: args.wait_vectors,
-        model: args.model.clone(),
-        vector: None,
         max_cost_micros: args.max_cost.map(|cost| cost.0),
+        ..QuerySpec::default()
     })
+}
+
+/// Like [`spec_of_selection`], including the semantic search options.
+pub(crate) fn spec_of(args: &QueryArgs, clock: &dyn Clock) -> Result<QuerySpec, Failure> {
+    Ok(QuerySpec { wait_vectors: args.wait_vectors, model: args.model.clone(), ..spec_of_selection(&args.selection, clock)? })
 }
 
 /// Like [`spec_of`], including the vector search options.

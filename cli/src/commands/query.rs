@@ -2,7 +2,7 @@
 
 use super::context::MatchContext;
 use super::{spec_of, spec_with_vectors, time_of};
-use crate::args::{CountArgs, CountByArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
+use crate::args::{CountArgs, CountByArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
 use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::table::{Table, TableItem};
@@ -14,11 +14,19 @@ use siltstone_proto::v1::{
     AnswerInfo, ChangesRequest, CostEstimate, CountByRequest, CountRequest, ExplainRequest, HistogramRequest, Order, PatternsRequest, QuerySpec,
     SearchRequest, StatusRequest,
 };
+use siltstone_query::{ParseOptions, Pipeline};
 
 pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
     let spec = spec_with_vectors(&args.query, &args.vectors, clock)?;
+    // The server reports a query that does not parse.
+    let pipeline = siltstone_query::parse(&spec.query, &ParseOptions { now_ns: clock.now_ns() }).ok().and_then(|query| query.pipeline);
+    let returns_table = pipeline.as_ref().is_some_and(Pipeline::returns_table);
+    if returns_table && (args.around > 0 || !args.rows.fields.is_empty() || args.with_vectors) {
+        return Err(Failure::usage("--context, --fields and --with-vectors apply to entries, but a query with | stats or | fields returns a table"));
+    }
     let order = match args.order {
+        None if pipeline.as_ref().is_some_and(has_own_order) => Order::Unspecified,
         // Interactive users usually want the latest entries. The default order for scripts stays as it was released.
         None if output == Output::Table && is_keyword_query(&spec, clock) => Order::Newest,
         None => Order::Unspecified,
@@ -27,7 +35,8 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     };
     let request = SearchRequest {
         spec: Some(spec.clone()),
-        limit: args.limit,
+        // With 0, the server applies the query's `limit` stage or the default.
+        limit: args.limit.unwrap_or(0),
         order: order.into(),
         collapse_patterns: args.collapse.is_some(),
         with_vectors: args.with_vectors,
@@ -36,6 +45,13 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().search(request).await?.into_inner();
     suggest_namespaces(&client, output, answer.info.as_mut()).await;
+    if let Some(table) = &answer.table {
+        return output::columns::print(screen, output, table, answer.info.as_ref());
+    }
+    if returns_table {
+        // An older server searches for the stages as text.
+        return Err(Failure::failed("the server does not support | stats and | fields; upgrade it"));
+    }
     let surrounded = match args.around {
         0 => None,
         count => Some(MatchContext::ask(&client, &answer.rows, count, &spec.min_commit).await?),
@@ -47,14 +63,20 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     output::rows::print(screen, output, &mut table, &items, height)?;
     if output == Output::Table {
         let what = output::counted(answer.rows.len() as u64, "entry", "entries");
-        // A full page suggests that there are more matches.
-        let first = if answer.rows.len() == args.limit as usize { "the first " } else { "" };
+        let first = if answer.info.as_ref().is_some_and(|info| info.truncated) { "the first " } else { "" };
         output::summary(screen, &format!("{first}{what} shown"), answer.info.as_ref())?;
         output::unknown_fields(&args.rows.fields, &answer.rows).iter().for_each(|note| screen.note(note));
     } else if let Some(info) = &answer.info {
         output::degraded(screen, info);
     }
-    Ok(())
+    output::truncated(screen, answer.rows.len(), answer.info.as_ref())
+}
+
+const fn has_own_order(pipeline: &Pipeline) -> bool {
+    match pipeline {
+        Pipeline::Entries(stages) => !stages.sort.is_empty(),
+        Pipeline::Stats(_) => true,
+    }
 }
 
 /// Whether a query has no ranking of its own: it is not a question, a `near:` query or a vector search.
@@ -125,11 +147,14 @@ pub(crate) async fn histogram(args: &HistogramArgs, clock: &dyn Clock, screen: &
     output::histogram::print(screen, args.query.output, &answer)
 }
 
-pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
-    let request = ExplainRequest { spec: Some(spec_with_vectors(&args.query, &args.vectors, clock)?) };
+pub(crate) async fn explain(args: &ExplainArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    let request = ExplainRequest { spec: Some(spec_with_vectors(&args.query, &args.vectors, clock)?), analyze: args.analyze };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().explain(request).await?.into_inner();
     suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
+    if args.analyze && answer.stages.is_empty() {
+        screen.note("note: the server reported no execution stages; it may be too old for --analyze");
+    }
     if args.query.output == Output::Json {
         return screen.json(&siltstone_render::explain_json(&answer));
     }
@@ -140,7 +165,7 @@ pub(crate) async fn explain(args: &CountArgs, clock: &dyn Clock, screen: &mut Sc
         let (cost, cpu_ms, requests) = (Micros(cost_micros), cpu_ns.div_ceil(1_000_000), output::counted(get_requests, "request", "requests"));
         screen.line(&format!("\nestimated cost ${cost} with empty caches: {cpu_ms} ms of CPU, {requests} to the object store"))?;
     }
-    output::summary(screen, "explained", answer.info.as_ref())
+    output::summary(screen, if args.analyze { "analyzed" } else { "explained" }, answer.info.as_ref())
 }
 
 /// Adds "did you mean" hints for unknown namespaces, except to JSON output. This takes an extra request, so it is done only if a name is unknown.

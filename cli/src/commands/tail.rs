@@ -31,7 +31,7 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
     let mut stream = client.search().tail(request).await?.into_inner();
     if output == Output::Table {
         // Tail responses carry no hints about the query, so get them from an explain request.
-        let mut explained = client.search().explain(ExplainRequest { spec: Some(spec.clone()) }).await?.into_inner();
+        let mut explained = client.search().explain(ExplainRequest { spec: Some(spec.clone()), analyze: false }).await?.into_inner();
         suggest_namespaces(&client, output, explained.info.as_mut()).await;
         explained.info.iter().for_each(|info| output::remarks(screen, info));
     }

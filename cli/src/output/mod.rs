@@ -1,6 +1,7 @@
 //! Output formats: tables for terminals, JSON lines for scripts, and raw bodies for pipes.
 
 pub(crate) mod changes;
+pub(crate) mod columns;
 pub(crate) mod count;
 mod entry;
 pub(crate) mod histogram;
@@ -81,7 +82,8 @@ impl Screen {
     pub(crate) fn note(&mut self, text: &str) {
         // Flush first, to keep the order when both streams go to the same terminal.
         let _ = self.out.flush();
-        eprintln!("{text}");
+        // `eprintln!` would panic if standard error is a closed pipe, as in `2>&1 | head`.
+        let _ = writeln!(io::stderr(), "{text}");
     }
 
     /// See [`TerminalStyle::paint`].
@@ -141,6 +143,17 @@ pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
     for name in &info.unknown_namespaces {
         screen.note(&format!("note: there is no namespace {name:?}; `siltstone status` lists the existing namespaces"));
     }
+}
+
+/// Reports that the limit of a search cut its result after `rows` rows. Printed for every output format, so that no script misses rows silently.
+pub(crate) fn truncated(screen: &mut Screen, rows: usize, info: Option<&AnswerInfo>) -> Result<(), Failure> {
+    screen.flush()?;
+    if info.is_some_and(|info| info.truncated) {
+        let advice = if rows < siltstone_query::LIMIT_MAX as usize { "raise --limit" } else { "--limit cannot be higher, so narrow the query" };
+        let rows = counted(rows as u64, "row", "rows");
+        screen.note(&format!("truncated: the result has more than {rows}; {advice}, or use `siltstone export` to get all matching entries"));
+    }
+    Ok(())
 }
 
 /// Age at which a view is reported as stale. Longer than a leader election in the metadata group.
