@@ -3,8 +3,10 @@
 use siltstone_core::pattern::{PatternPiece, pieces};
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_proto::v1;
+use siltstone_runtime::costs::CostEstimate;
+use siltstone_runtime::usage::StageProfile;
 use siltstone_search::changes::{BASELINE_PARTS, ChangeKind, Revision};
-use siltstone_search::native::{Comparison, QueryResponse, ResponseInfo, TailFrame};
+use siltstone_search::native::{Comparison, Explanation, QueryResponse, ResponseInfo, TailFrame};
 use siltstone_search::query::{FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts};
 use siltstone_search::view::SearchStats;
 
@@ -171,7 +173,20 @@ pub(super) fn wire_info(info: ResponseInfo) -> v1::AnswerInfo {
         view_age_ms: u64::try_from(info.view_age.as_millis()).unwrap_or(u64::MAX),
         searched: Some(v1::Searched { entries, live_entries, segments, indexers, retries }),
         ran_on: info.ran_on.unwrap_or_default().to_owned(),
+        truncated: info.is_truncated,
     }
+}
+
+pub(super) fn wire_explanation(response: QueryResponse<Explanation>) -> v1::ExplainResponse {
+    let Explanation { canonical, plan, estimate, stages } = response.found;
+    let CostEstimate { cost, cpu_ns, get_requests, entries } = estimate;
+    let cost = v1::CostEstimate { cost_micros: cost.0, cpu_ns, get_requests, entries };
+    v1::ExplainResponse { canonical, plan, info: Some(wire_info(response.info)), cost: Some(cost), stages: stages.iter().map(wire_stage).collect() }
+}
+
+fn wire_stage(stage: &StageProfile) -> v1::StageProfile {
+    let StageProfile { name, rounds, elapsed, rows, read_bytes, cache_hits, cache_misses } = *stage;
+    v1::StageProfile { name: name.to_owned(), rounds, elapsed_ms: elapsed.as_secs_f64() * 1e3, rows, read_bytes, cache_hits, cache_misses }
 }
 
 /// Formats a pattern for display, with `<*>` for each variable.

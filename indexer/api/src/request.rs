@@ -32,7 +32,7 @@ pub(super) fn rows_request_of(ask: QueryRequest, message: &SearchRequest) -> Row
 }
 
 /// The size limit for the rows of one message. gRPC clients accept 4 MiB by default, and the rest is left for metadata.
-const PAGE: PartSize = PartSize { bytes_max: 3 << 20, bytes_of: row_bytes };
+pub(super) const PAGE: PartSize = PartSize { bytes_max: 3 << 20, bytes_of: row_bytes };
 
 /// The size limit for one message of a stream, small so that the first rows arrive quickly.
 pub(super) const STREAM_PART: PartSize = PartSize { bytes_max: 256 << 10, bytes_of: row_bytes };

@@ -1,11 +1,14 @@
 //! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `siltstone_search::native`.
 
 use super::caller::{identify, status_of_auth};
-use super::convert::{wire_changes, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
+use super::convert::{wire_changes, wire_explanation, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
+use super::export::export;
+use super::prepared::{bound_spec, prepare};
 use super::request::{STREAM_PART, page_params_of, rows_request_of, search_request_of};
 use super::revoked::while_allowed;
 use super::status::status_of_answer;
 use super::stopped;
+use super::table::{table_response, table_stream};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use siltstone_access::{AccessTarget, Authenticator, Permission};
@@ -15,7 +18,6 @@ use siltstone_proto::v1::{
     Bucket, CountRequest, CountResponse, ExplainRequest, ExplainResponse, HistogramRequest, HistogramResponse, NamespaceCount, PatternsRequest,
     PatternsResponse, QuerySpec, SearchRequest, SearchResponse, TailRequest, TailResponse,
 };
-use siltstone_runtime::costs::CostEstimate;
 use siltstone_search::native::{
     ChangesParams, CountByParams, HistogramParams, Page, PatternsParams, QueryRequest, QueryResponse, SearchEngine, SearchError, TailParams,
     expand_globs,
@@ -43,16 +45,44 @@ impl SearchService {
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
+        let (scope, spec, message) = self.authenticate(request, spec_of).await?;
+        // A permission error takes precedence over other errors.
+        let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
+        let ask = search_request_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, SearchError::from)))?;
+        Ok((scope, ask, message))
+    }
+
+    /// Returns the caller's scope, and the request's spec with its namespace globs expanded.
+    async fn authenticate<T, F>(&self, request: Request<T>, spec_of: F) -> Result<(CallerScope, QuerySpec, T), Status>
+    where
+        F: FnOnce(&mut T) -> Option<QuerySpec>,
+    {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let mut message = request.into_inner();
         let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("invalid request: it has no spec"))?;
         let names = self.answers.candidates(&spec.namespaces);
         let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
-        // A permission error takes precedence over other errors.
-        let denied = scope.check_read(spec.namespaces.iter().map(String::as_str)).err();
-        let ask = search_request_of(spec).map_err(|wrong| status_of_answer(denied.map_or(wrong, SearchError::from)))?;
-        Ok((scope, ask, message))
+        Ok((scope, spec, message))
+    }
+
+    /// Runs a search whose result is one message: entries, a page of entries, or a table.
+    async fn search_once(&self, scope: &CallerScope, ask: QueryRequest, message: &SearchRequest) -> Result<SearchResponse, Status> {
+        let is_table = returns_table(&ask);
+        let ask = rows_request_of(ask, message);
+        let QueryResponse { found, info } = match page_params_of(message).map_err(status_of_answer)? {
+            Some(page) if is_table && page.after.is_some() => Err(SearchError::Page),
+            page if is_table => return table_response(self.answers.table(scope, ask).await.map_err(status_of_answer)?, page.is_some()),
+            Some(page) => self.answers.search_page(scope, ask, page).await,
+            None => self
+                .answers
+                .search(scope, ask)
+                .await
+                .map(|QueryResponse { found, info }| QueryResponse { found: Page { rows: found, next: None }, info }),
+        }
+        .map_err(status_of_answer)?;
+        let next_page = found.next.map_or_else(String::new, |next| next.to_string());
+        Ok(SearchResponse { rows: found.rows.into_iter().map(wire_row).collect(), info: Some(wire_info(info)), next_page, table: None })
     }
 
     /// Returns a check that the caller may still read the requested namespaces, for long-running streams.
@@ -76,18 +106,31 @@ impl SearchService {
 impl search_server::Search for SearchService {
     async fn search(&self, request: Request<SearchRequest>) -> Result<Response<SearchResponse>, Status> {
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
-        let ask = rows_request_of(ask, &message);
-        let QueryResponse { found, info } = match page_params_of(&message).map_err(status_of_answer)? {
-            Some(page) => self.answers.search_page(&scope, ask, page).await,
-            None => self
-                .answers
-                .search(&scope, ask)
-                .await
-                .map(|QueryResponse { found, info }| QueryResponse { found: Page { rows: found, next: None }, info }),
-        }
-        .map_err(status_of_answer)?;
-        let next_page = found.next.map_or_else(String::new, |next| next.to_string());
-        Ok(Response::new(SearchResponse { rows: found.rows.into_iter().map(wire_row).collect(), info: Some(wire_info(info)), next_page }))
+        self.search_once(&scope, ask, &message).await.map(Response::new)
+    }
+
+    async fn prepare(&self, request: Request<v1::PrepareRequest>) -> Result<Response<v1::PrepareResponse>, Status> {
+        identify(self.authenticator.as_ref(), request.metadata()).await?;
+        Ok(Response::new(v1::PrepareResponse { handle: prepare(request.into_inner()).await? }))
+    }
+
+    async fn execute(&self, request: Request<v1::ExecuteRequest>) -> Result<Response<SearchResponse>, Status> {
+        let (scope, spec, message) = self.authenticate(request, |message| message.spec.take()).await?;
+        check_read(&scope, &spec.namespaces)?;
+        let v1::ExecuteRequest { handle, values, limit, order, .. } = message;
+        let ask = search_request_of(bound_spec(handle, values, spec).await?).map_err(status_of_answer)?;
+        self.search_once(&scope, ask, &SearchRequest { limit, order, ..SearchRequest::default() }).await.map(Response::new)
+    }
+
+    type ExportStream = Pin<Box<dyn Stream<Item = Result<v1::ExportResponse, Status>> + Send>>;
+
+    async fn export(&self, request: Request<v1::ExportRequest>) -> Result<Response<Self::ExportStream>, Status> {
+        let metadata = request.metadata().clone();
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        check_read(&scope, &ask.namespaces)?;
+        let check = self.check_of(metadata, &ask);
+        let messages = export(&self.answers, &scope, ask, &message).await?;
+        Ok(Response::new(Box::pin(while_allowed(messages, check))))
     }
 
     type SearchStreamStream = Pin<Box<dyn Stream<Item = Result<SearchResponse, Status>> + Send>>;
@@ -96,6 +139,11 @@ impl search_server::Search for SearchService {
         let metadata = request.metadata().clone();
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
         let check = self.check_of(metadata, &ask);
+        if returns_table(&ask) {
+            let table = self.answers.table(&scope, rows_request_of(ask, &message)).await.map_err(status_of_answer)?;
+            let parts = futures::stream::iter(table_stream(table)?.into_iter().map(Ok));
+            return Ok(Response::new(Box::pin(while_allowed(parts, check))));
+        }
         let parts = self.answers.search_stream(&scope, rows_request_of(ask, &message), STREAM_PART).await.map_err(status_of_answer)?;
         let parts = parts.map(|part| {
             let (rows, info) = part.map_err(status_of_answer)?;
@@ -173,10 +221,17 @@ impl search_server::Search for SearchService {
     }
 
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
-        let (scope, ask, _) = self.open(request, |message| message.spec.take()).await?;
-        let QueryResponse { found, info } = self.answers.explain(&scope, ask).await.map_err(status_of_answer)?;
-        let CostEstimate { cost, cpu_ns, get_requests, entries } = found.estimate;
-        let cost = v1::CostEstimate { cost_micros: cost.0, cpu_ns, get_requests, entries };
-        Ok(Response::new(ExplainResponse { canonical: found.canonical, plan: found.plan, info: Some(wire_info(info)), cost: Some(cost) }))
+        let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        let explained = if message.analyze { self.answers.analyze(&scope, ask).await } else { self.answers.explain(&scope, ask).await };
+        Ok(Response::new(wire_explanation(explained.map_err(status_of_answer)?)))
     }
+}
+
+fn returns_table(request: &QueryRequest) -> bool {
+    request.pipeline().is_some_and(|pipeline| pipeline.returns_table())
+}
+
+/// Reports a permission error before any other validation. The engine checks the scope again.
+fn check_read(scope: &CallerScope, namespaces: &[String]) -> Result<(), Status> {
+    scope.check_read(namespaces.iter().map(String::as_str)).map_err(|denied| status_of_answer(denied.into()))
 }

@@ -54,8 +54,17 @@ pub(super) fn log_failure(kind: ErrorKind, message: &str) {
 /// Builds the status for a search error, with its code and fields as trailers.
 #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
 pub(super) fn status_of_answer(error: SearchError) -> Status {
-    let mut status = status_of(error.kind(), &error);
-    let trailers = [(CODE_TRAILER, error.code().to_owned()), (FIELD_TRAILER, error.fields().join(","))];
+    with_code(status_of(error.kind(), &error), error.code(), &error.fields().join(","))
+}
+
+/// Builds the status for an invalid request field that the search engine does not see.
+pub(super) fn invalid_argument(code: &str, field: &str, message: impl Into<String>) -> Status {
+    with_code(Status::invalid_argument(message), code, field)
+}
+
+/// Adds an error code and the comma-separated invalid fields as trailers.
+pub(super) fn with_code(mut status: Status, code: &str, fields: &str) -> Status {
+    let trailers = [(CODE_TRAILER, code), (FIELD_TRAILER, fields)];
     for (name, value) in trailers.into_iter().filter(|(_, value)| !value.is_empty()) {
         // Codes and fields are ASCII.
         if let Ok(value) = value.parse() {

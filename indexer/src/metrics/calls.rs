@@ -8,7 +8,7 @@ use std::time::Duration;
 use tonic::Code;
 
 /// Maps path suffixes to values of the `call` label. All other paths are `other`.
-const KINDS: [(&str, &str); 16] = [
+const KINDS: [(&str, &str); 18] = [
     ("siltstone.v1.Ingest/Write", "write"),
     ("LogsService/Export", "otlp"),
     ("/v1/logs", "otlp"),
@@ -18,6 +18,8 @@ const KINDS: [(&str, &str); 16] = [
     ("/loki/api/v1/tail", "tail"),
     ("siltstone.v1.Search/Search", "search"),
     ("siltstone.v1.Search/SearchStream", "search"),
+    ("siltstone.v1.Search/Execute", "search"),
+    ("siltstone.v1.Search/Export", "export"),
     ("siltstone.v1.Search/Count", "count"),
     ("siltstone.v1.Search/Histogram", "histogram"),
     ("siltstone.v1.Search/Patterns", "patterns"),

@@ -87,7 +87,7 @@ impl HardSearchClient {
         let (namespaces, min_commit) = (vec![NAMESPACE.to_owned()], written.commit_token);
         let mut spec = QuerySpec { namespaces, query: "*".to_owned(), min_commit, vector: Some(vector.clone()), ..QuerySpec::default() };
         until("the vectors have an index", LONG, async || {
-            let plan = client.search().explain(ExplainRequest { spec: Some(spec.clone()) }).await?.into_inner().plan;
+            let plan = client.search().explain(ExplainRequest { spec: Some(spec.clone()), analyze: false }).await?.into_inner().plan;
             Ok(plan.contains("bytes per vector").then_some(()))
         })
         .await?;

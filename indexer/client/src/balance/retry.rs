@@ -38,7 +38,7 @@ enum Retryability {
 impl Retryability {
     fn of(path: &str, body: &[u8]) -> Self {
         match path.strip_prefix("/siltstone.v1.").and_then(|name| name.split_once('/')) {
-            Some(("Search", "Tail" | "SearchStream")) => Self::BeforeStream,
+            Some(("Search", "Tail" | "SearchStream" | "Export")) => Self::BeforeStream,
             Some(
                 ("Search", _)
                 | ("Costs", "GetCosts")
