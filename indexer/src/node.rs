@@ -121,7 +121,7 @@ impl Indexer {
             receive_slices(&runtime.cluster, &live);
             tasks.spawn(live.sweep(runtime.metadata.watch()));
         }
-        views.join(&runtime.cluster, &runtime.usage);
+        siltstone_search::executor::join(&views, &runtime.cluster, &runtime.usage);
         let costs = CostTracker::start(config.costs, &runtime);
         if let Some(batcher) = batcher {
             GpuWorker::start(batcher, &runtime, &mut tasks);

@@ -82,8 +82,20 @@ fn is_empty(answer: &LogQlResult) -> bool {
     match answer {
         LogQlResult::Lines(lines) => lines.is_empty(),
         LogQlResult::Metric(MetricResult::Matrix(series)) => series.is_empty(),
-        LogQlResult::Metric(_) => false,
+        LogQlResult::Metric(_) | LogQlResult::ApproximateMetric(_) => false,
     }
+}
+
+/// The reference evaluator rounds after every addition and the executor only once, so the last digits of a sum may differ.
+pub(crate) fn assert_same_result(found: &LogQlResult, expected: &LogQlResult, query: &str) {
+    let mut found = found.clone();
+    if let (LogQlResult::Metric(MetricResult::Matrix(found)), LogQlResult::Metric(MetricResult::Matrix(expected))) = (&mut found, expected) {
+        let pairs = found.iter_mut().zip(expected).flat_map(|(found, expected)| found.samples.iter_mut().zip(&expected.samples));
+        pairs
+            .filter(|(found, expected)| (found.1 - expected.1).abs() <= 1e-12 * expected.1.abs().max(1.0))
+            .for_each(|(found, expected)| found.1 = expected.1);
+    }
+    assert_eq!(&found, expected, "{query}");
 }
 
 fn same<T, E>(asked: &str, found: Result<T, E>, expected: Result<T, E>) -> T
@@ -113,7 +125,9 @@ async fn indexes_answer_as_rows_do() {
                 let ask = async |answers: &LogQlEngine| {
                     answers.query_range(&scope, None, &query, MONDAY_NS + 90 * SECOND_NS, END_NS, 60 * SECOND_NS, 300, direction).await
                 };
-                if is_empty(&same(text, ask(&quick).await, ask(&plain).await)) {
+                let found = ask(&quick).await.unwrap();
+                assert_same_result(&found, &ask(&plain).await.unwrap(), text);
+                if is_empty(&found) {
                     empty.push(*text);
                 }
             }

@@ -1,6 +1,7 @@
-//! Random pipelines over the fields of random lines: results computed from pattern slots are bit-identical to those of a full scan.
+//! Random pipelines over the fields of random lines: results computed from pattern slots equal those of a full scan.
 
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
+use crate::logql::assert_same_result;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -72,6 +73,11 @@ fn query() -> impl Strategy<Value = String> {
         r#"quantile_over_time(0.9, LINES | unwrap took | __error__="" [5m]) by (BY)"#,
         r#"last_over_time(LINES | unwrap size [1m]) by (BY)"#,
         "stddev_over_time(LINES | unwrap duration(wait) [2m]) by (BY)",
+        "topk(2, sum by (BY) (count_over_time(LINES [45s])))",
+        "bottomk(1, max by (BY) (max_over_time(LINES | unwrap size [3m])))",
+        "count(sum by (took) (rate(LINES [30s])))",
+        "sum without (size, took) (count_over_time(LINES | keep pod, took, method [1m]))",
+        "absent_over_time(LINES [2s])",
     ]);
     (selector, parser, vec(stage, 1..3), errors, by, shape).prop_map(|(selector, parser, stages, errors, by, shape)| {
         shape.replace("LINES", &format!("{selector} {parser} {} {errors}", stages.join(" "))).replace("BY", by)
@@ -80,7 +86,7 @@ fn query() -> impl Strategy<Value = String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slots_answer_as_lines_do() {
-    const QUERIES: usize = 150;
+    const QUERIES: usize = 200;
     let (bed, mut random) = (Bed::start().await, TestRunner::deterministic());
     bed.write(vec(entry(), 900).new_tree(&mut random).unwrap().current()).await;
     bed.indexer.settle().await.unwrap();
@@ -96,7 +102,10 @@ async fn slots_answer_as_lines_do() {
             answers.query_range(&scope, None, &query, start_ns, end_ns, 60 * SECOND_NS, limit, direction).await.map_err(|error| error.to_string())
         };
         let found = ask(&quick).await;
-        assert_eq!(found, ask(&plain).await, "{text}");
+        match (&found, &ask(&plain).await) {
+            (Ok(found), Ok(expected)) => assert_same_result(found, expected, &text),
+            (found, expected) => assert_eq!(found, expected, "{text}"),
+        }
         let has_some = match found {
             Ok(LogQlResult::Lines(lines)) => !lines.is_empty(),
             Ok(LogQlResult::Metric(MetricResult::Matrix(series))) => !series.is_empty(),

@@ -142,9 +142,9 @@ async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
 fn hang(indexer: &Indexer) -> Arc<()> {
     let token = Arc::new(());
     let weak = Arc::downgrade(&token);
-    indexer.cluster().serve(PeerMethod::Part, move |request| {
+    indexer.cluster().serve(PeerMethod::Plan, move |request| {
         // Calls that only open segments belong to no query.
-        let held = weak.upgrade().filter(|_| request.ends_with(b"happened"));
+        let held = weak.upgrade().filter(|_| request.windows(8).any(|bytes| bytes == b"happened"));
         Box::pin(async move {
             let _held = held;
             std::future::pending().await
@@ -181,9 +181,9 @@ async fn a_part_goes_to_the_second_copy_and_then_to_the_store() {
     assert!(searched.indexers == 2 && searched.retries > 0, "{searched:?}");
     until("the call that lost is cancelled", async || Arc::strong_count(&slow) == 1).await;
 
-    // An empty list of replies, and bytes that do not decode.
-    for (holder, answer) in holders.iter().zip([&[0][..], &[0xff; 3]]) {
-        holder.cluster().serve(PeerMethod::Part, move |_| Box::pin(async move { Ok(Bytes::from_static(answer)) }));
+    // A response for no segments, and bytes that do not decode.
+    for (holder, answer) in holders.iter().zip([&[0; 5][..], &[0xff; 3]]) {
+        holder.cluster().serve(PeerMethod::Plan, move |_| Box::pin(async move { Ok(Bytes::from_static(answer)) }));
     }
     assert_eq!(bed.count(&asker).await.indexers, 1);
 }

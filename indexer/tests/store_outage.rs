@@ -124,8 +124,8 @@ async fn a_namespace_that_is_dropped_during_a_flush_is_refused_alone() {
         assert_eq!((parts, bed.rows()), (vec!["first", "last"], 4), "{fault:?}");
         assert_eq!(bed.write(&["first", "gone", "last"]).await.unwrap().accepted, 3, "{fault:?}: all go on, the name anew");
         let view = bed.indexer.views().open(&["first".to_owned(), "gone".to_owned()], None).await.unwrap();
-        let rows: Vec<_> = view.namespaces.iter().map(|namespace| namespace.describe()).collect();
-        assert_eq!(rows, ["0 segments; 3 live rows that are scanned", "0 segments; 1 live rows that are scanned"], "{fault:?}");
+        let rows: Vec<_> = view.namespaces.iter().map(|namespace| namespace.live_rows).collect();
+        assert_eq!((rows, view.searched().segments), (vec![3, 1], 0), "{fault:?}");
     }
 }
 
@@ -140,7 +140,7 @@ async fn queries_that_come_at_once_after_a_start_read_each_batch_once() {
     bed.store.inject(FaultRule::new(FaultEffect::Delay(ANSWER / 5)).on(StoreOperation::GetRange));
     let shop = ["shop".to_owned()];
     let views = futures::future::join_all((0..10).map(|_| next.views().open(&shop, None))).await;
-    assert!(views.iter().all(|view| view.as_ref().unwrap().namespaces[0].describe().contains("20 live rows")));
+    assert!(views.iter().all(|view| view.as_ref().unwrap().searched().live_entries == BATCHES));
     assert_eq!(bed.metrics.of(StoreOperation::GetRange).requests, BATCHES);
 }
 

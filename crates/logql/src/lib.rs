@@ -25,13 +25,13 @@ mod units;
 mod generate;
 
 pub use engine::{
-    ColumnPlan, ColumnRun, ColumnVerdict, Count, CountBy, LabelOrigin, LabelPushdown, PushdownFilters, RecordId, Records, SlotParser, SlotTemplate,
-    WantedLabels,
+    ColumnFilter, ColumnPlan, ColumnStep, Count, CountBy, FILTER_ERROR, LabelOrigin, LabelPushdown, PushdownFilters, RecordId, Records, SAMPLE_ERROR,
+    SlotParser, SlotTemplate, WantedLabels,
 };
 pub use entry::{Direction, Entry, LogLine, Stream, StreamForm, StreamLine, streams};
 pub use labels::Labels;
 pub use line::{ERROR_DETAILS_LABEL, ERROR_LABEL, IpRange, JsonPath, LinePattern};
-pub use metric::{EvalError, MetricEvaluator, MetricLimits, MetricResult, Sample, Series, SeriesValue, Steps, evaluate, write_number};
+pub use metric::{EvalError, MetricEvaluator, MetricLimits, MetricResult, Sample, Series, SeriesReduction, Steps, evaluate, write_number};
 pub use parse::{ParseError, TEXT_BYTES_MAX, parse, parse_selector};
 pub use query::{
     Binary, BinaryOp, Comparison, Conversion, Grouping, LabelFilter, LabelFormat, LabelPick, LabelReplace, LabelSource, LabelTest, LineFilter,

@@ -9,7 +9,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 /// A predicate over one entry.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Expr {
     /// Every entry (`*`).
     All,
@@ -70,7 +70,7 @@ pub enum Field {
 ///
 /// For a prose attribute (see [`Text`]), a value or prefix is also matched as words within the text:
 /// `stack_trace:ConnectException`.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Predicate {
     /// The value equals the literal. A bare `500` equals the text "500" and the numbers 500 and 500.0; a bare `true` equals the text and the
     /// boolean; a quoted literal equals only text. Text is compared exactly: "500.0" is not "500".
@@ -85,7 +85,7 @@ pub enum Predicate {
 }
 
 /// A value as it was written in the query.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Literal {
     /// The characters, without quotes and escapes.
     pub text: String,
@@ -121,6 +121,18 @@ impl TimeRange {
     #[must_use]
     pub const fn contains(&self, time_ns: i64) -> bool {
         time_ns >= self.start_ns && (time_ns < self.end_ns || self.end_ns == i64::MAX)
+    }
+
+    /// Whether the range contains a time of a closed interval.
+    #[must_use]
+    pub fn overlaps(&self, (first_ns, last_ns): (i64, i64)) -> bool {
+        last_ns >= self.start_ns && self.contains(first_ns.max(self.start_ns))
+    }
+
+    /// Whether the range contains all of a closed interval.
+    #[must_use]
+    pub const fn covers(&self, (first_ns, last_ns): (i64, i64)) -> bool {
+        self.contains(first_ns) && self.contains(last_ns)
     }
 
     /// Returns the intersection, which is empty (start ≥ end) if the ranges do not overlap.

@@ -2,9 +2,23 @@
 
 use crate::expr::{Literal, Number};
 use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 
 /// 2^63, the first floating-point number above every `i64`.
 const ABOVE_INT: f64 = 9_223_372_036_854_775_808.0;
+
+// A number is never NaN.
+impl Eq for Number {}
+
+impl Hash for Number {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Self::Int(int) => int.hash(state),
+            // Adding zero turns -0.0 into 0.0, which compares equal to it.
+            Self::Float(float) => (float + 0.0).to_bits().hash(state),
+        }
+    }
+}
 
 impl Number {
     /// Parses a decimal number with optional sign, fraction and exponent. Hexadecimal, infinity, NaN and overflowing values are rejected.
@@ -21,6 +35,7 @@ impl Number {
     }
 
     /// Compares exactly, without rounding: 2^53 + 1 is greater than the float 2^53. `other` must not be NaN.
+    #[inline]
     #[must_use]
     pub fn compare(self, other: Self) -> Ordering {
         match (self, other) {
@@ -32,7 +47,12 @@ impl Number {
     }
 }
 
+#[inline]
 fn compare_int_float(int: i64, float: f64) -> Ordering {
+    // Converting is monotonic, so only a tie needs the exact comparison below.
+    if let Some(order @ (Ordering::Less | Ordering::Greater)) = (int as f64).partial_cmp(&float) {
+        return order;
+    }
     if float >= ABOVE_INT {
         return Ordering::Less;
     }

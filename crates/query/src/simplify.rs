@@ -42,6 +42,14 @@ impl Expr {
         }
     }
 
+    /// Separates the time ranges that the whole expression requires from its other conditions.
+    #[must_use]
+    pub fn split_time(&self) -> (Self, TimeRange) {
+        let parts = if let Self::And(parts) = self { parts.as_slice() } else { std::slice::from_ref(self) };
+        let (times, others): (Vec<&Self>, Vec<&Self>) = parts.iter().partition(|part| matches!(part, Self::Time(_)));
+        (join(others.into_iter().cloned().collect(), true), times.iter().fold(TimeRange::ALL, |range, time| range.intersect(&time.time_bounds())))
+    }
+
     /// Returns a range that contains the timestamps of all matches, or [`TimeRange::ALL`] if the expression does not restrict time.
     #[must_use]
     pub fn time_bounds(&self) -> TimeRange {

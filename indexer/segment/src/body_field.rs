@@ -1,6 +1,7 @@
 //! Locates a body field in the patterns of a segment. Each pattern is parsed once per field name and the result is cached, because a query
 //! requests the same name repeatedly: for its rows, their count and their histogram.
 
+use crate::field_column::FieldPlace;
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_line::{FieldTemplate, PatternField};
@@ -26,6 +27,13 @@ pub(crate) struct BodyField {
 }
 
 impl BodyField {
+    /// Returns where the lines of a pattern have the field.
+    pub(crate) fn place_in(&self, pattern: u32) -> Option<FieldPlace<'_>> {
+        let find = |pairs: &[(u32, u32)]| pairs.binary_search_by_key(&pattern, |(pattern, _)| *pattern).ok().map(|place| pairs[place].1 as usize);
+        let varying = find(&self.varying).map(|template| FieldPlace::Slots(&self.templates[template]));
+        varying.or_else(|| find(&self.constants).map(|value| FieldPlace::Constant(&self.values[value])))
+    }
+
     fn memory_bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let values = self.values.iter().map(|value| size_of::<Value>() + text(value)).sum::<usize>();

@@ -31,9 +31,6 @@ pub enum SegmentError {
         /// The underlying error.
         source: FetchError,
     },
-    /// A query failed on segments that are opened lazily, in this or another process.
-    #[error(transparent)]
-    Unanswered(FetchError),
     /// The fetcher returned different data than the segment was built from (RA-1).
     #[error("the {what} of chunk {chunk} do not match the segment")]
     Mismatch {
@@ -89,7 +86,7 @@ impl SegmentError {
         match self {
             Self::Corrupt { .. } | Self::Mismatch { .. } => ErrorKind::Corrupt,
             Self::Version { .. } | Self::Unsupported { .. } => ErrorKind::Unsupported,
-            Self::Fetch { source, .. } | Self::Unanswered(source) => source.kind,
+            Self::Fetch { source, .. } => source.kind,
             Self::Input { .. } | Self::Unfolded { .. } => ErrorKind::Internal,
             Self::TooLarge { .. } => ErrorKind::Exhausted,
         }

@@ -1,7 +1,7 @@
 //! Fetches data that a segment does not store: the timestamps and variables of rows, which are read from their packs when a query needs them.
 
 use crate::error::FetchError;
-use crate::field_column::{ChunkField, FieldColumn};
+use crate::field_column::{ChunkField, ExtractedColumns};
 use siltstone_core::ChunkId;
 use siltstone_format::Rows;
 use std::sync::Arc;
@@ -13,6 +13,19 @@ pub struct ChunkRows {
     pub rows: Arc<Rows>,
     /// The offset of each row within the chunk, strictly ascending.
     pub offsets: Arc<[u16]>,
+}
+
+impl ChunkRows {
+    /// Returns the bodies of some rows, omitting those that do not exist.
+    #[must_use]
+    pub fn bodies(&self, rows: &[usize]) -> Vec<Vec<u8>> {
+        let body = |row: &usize| {
+            let mut body = Vec::new();
+            self.rows.body(*row, &mut body);
+            body
+        };
+        rows.iter().filter(|row| **row < self.rows.len()).map(body).collect()
+    }
 }
 
 /// Provides the columns of chunks. Called concurrently from query threads; an implementation may block and should cache.
@@ -27,8 +40,18 @@ pub trait ChunkFetcher: Send + Sync {
     /// Returns all rows of a chunk.
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError>;
 
-    /// Returns a body field for a chunk's rows, as computed by [`ChunkField::column`]. Fetchers that can read single slots need not load whole rows.
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
-        Ok(Arc::new(field.column(&*self.rows(chunk)?.rows)))
+    /// Returns the bodies of some rows of a chunk. Fetchers that can decode single rows need not load all of them.
+    fn bodies(&self, chunk: ChunkId, rows: &[usize]) -> Result<Vec<Vec<u8>>, FetchError> {
+        Ok(self.rows(chunk)?.bodies(rows))
+    }
+
+    /// Returns the columns that an earlier call of [`field`](Self::field) built under this name, if they are still cached.
+    fn cached_field(&self, _chunk: ChunkId, _name: &Arc<str>) -> Option<Arc<ExtractedColumns>> {
+        None
+    }
+
+    /// Returns the result of [`ChunkField::columns`] for a chunk. Fetchers that can read single slots need not load whole rows.
+    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
+        Ok(Arc::new(field.columns(&*self.rows(chunk)?.rows)))
     }
 }

@@ -1,34 +1,67 @@
-//! The values of a body field in the rows of one chunk, where they are stored in variables.
+//! Columns that are extracted from the bodies of one chunk.
 //!
-//! A chunk's column is built from only the few slots that hold the field, and is small enough to cache. Not handled here: locating the field in
-//! patterns (`body_field`), and values shared by all lines of a pattern, which need no column.
+//! They are built from only the few slots that hold their values, and are small enough to cache. Not handled here: locating a field in patterns
+//! (`body_field`).
 
-use crate::parsed_column::{ColumnParser, ParsedColumn};
-use crate::predicate::is_matching;
-use crate::query::{equal_int, int_range};
-use crate::source::text_of;
-use rustc_hash::FxHashMap;
+use crate::column::{Column, ColumnBuilder, ValueKind, first_rows};
 use siltstone_core::Value;
+use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_format::pack::ChunkBodies;
 use siltstone_line::{FieldTemplate, ValueSyntax};
-use siltstone_query::Predicate;
-use std::borrow::Cow;
 use std::sync::Arc;
 
-/// A body field and its locations in one chunk's patterns. A [`ChunkFetcher`](crate::ChunkFetcher) builds the column from it.
-#[derive(Clone, Debug)]
+/// A decimal with at most this many digits is the shortest form of its float.
+const FLOAT_DIGITS_MAX: usize = 15;
+
+/// Extracts columns from bodies by rules that the caller defines, such as the parsers of a query language.
+pub trait BodyExtractor: Sync {
+    /// Returns the cache key. For a given chunk, the same key always yields the same columns.
+    fn key(&self) -> &Arc<str>;
+
+    /// Returns the slots that it reads in the rows of a pattern.
+    fn slots(&self, pattern: &[u8]) -> Vec<u32>;
+
+    /// Builds the columns, with values for the given rows.
+    fn extract(&self, variables: &dyn ChunkVariables, rows: &Block) -> ExtractedColumns;
+}
+
+/// The columns extracted from the bodies of one chunk.
+#[derive(Clone, PartialEq, Debug)]
+pub struct ExtractedColumns {
+    /// The number of rows in the chunk.
+    pub chunk_rows: usize,
+    /// The columns.
+    pub columns: Vec<Arc<Column>>,
+    /// The rows whose values can only be determined from the whole body.
+    pub undecided: Block,
+}
+
+impl ExtractedColumns {
+    /// Returns the memory usage in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.columns.iter().map(|column| column.memory_bytes()).sum::<usize>()
+    }
+}
+
+/// What to extract from one chunk. A [`ChunkFetcher`](crate::ChunkFetcher) builds the columns from it.
 pub struct ChunkField<'a> {
     pub(crate) name: &'a Arc<str>,
     pub(crate) places: FieldLocations<'a>,
 }
 
-#[derive(Clone, Debug)]
+/// Each pattern of the chunk is represented by one of its rows.
 pub(crate) enum FieldLocations<'a> {
-    /// One row for each pattern that has the field in variables.
-    Field(Vec<(usize, &'a FieldTemplate)>),
-    /// For labels extracted by LogQL parsers: one row for each pattern, with the pattern.
-    Parsed(&'a ColumnParser, Vec<(usize, &'a [u8])>),
+    Field(Vec<(usize, FieldPlace<'a>)>),
+    Extracted(&'a dyn BodyExtractor, Vec<(usize, &'a [u8])>),
+}
+
+/// Where the rows of a pattern have a field.
+#[derive(Clone, Copy)]
+pub(crate) enum FieldPlace<'a> {
+    Constant(&'a Value),
+    Slots(&'a FieldTemplate),
 }
 
 /// Access to the variables of a chunk's rows, backed by whole rows or by single slots.
@@ -72,184 +105,96 @@ impl ChunkVariables for ChunkBodies {
 }
 
 impl ChunkField<'_> {
-    /// Returns the cache key. For a given chunk, the same name always yields the same column.
+    /// Returns the cache key. For a given chunk, the same name always yields the same columns.
     #[must_use]
-    pub fn name(&self) -> &Arc<str> {
+    pub const fn name(&self) -> &Arc<str> {
         self.name
     }
 
     /// Returns the required slots, each group with a row that has their pattern.
     #[must_use]
     pub fn slots(&self) -> Vec<(usize, Vec<u32>)> {
+        let of_field = |(row, place): &(usize, FieldPlace<'_>)| match place {
+            FieldPlace::Slots(template) => Some((*row, template.slots().collect())),
+            FieldPlace::Constant(_) => None,
+        };
         match &self.places {
-            FieldLocations::Field(places) => places.iter().map(|(row, template)| (*row, template.slots().collect())).collect(),
-            FieldLocations::Parsed(parser, places) => places.iter().map(|(row, pattern)| (*row, parser.template(pattern).slots())).collect(),
+            FieldLocations::Field(places) => places.iter().filter_map(of_field).collect(),
+            FieldLocations::Extracted(extractor, places) => places.iter().map(|(row, pattern)| (*row, extractor.slots(pattern))).collect(),
         }
     }
 
-    /// Builds the column from the chunk's variables.
+    /// Builds the columns from the chunk's variables.
     #[must_use]
-    pub fn column<V>(&self, variables: &V) -> FieldColumn
-    where
-        V: ChunkVariables,
-    {
+    pub fn columns<V: ChunkVariables>(&self, variables: &V) -> ExtractedColumns {
         let ids = variables.pattern_ids();
-        let places = match &self.places {
-            FieldLocations::Field(places) => places,
-            FieldLocations::Parsed(parser, _) => {
-                return FieldColumn { chunk_rows: ids.len(), parsed: parser.column(variables, 0..ids.len()), ..FieldColumn::default() };
+        let all = first_rows(ids.len().min(siltstone_core::CHUNK_ROWS_MAX));
+        match &self.places {
+            FieldLocations::Extracted(extractor, _) => extractor.extract(variables, &all),
+            FieldLocations::Field(places) => {
+                let mut by_pattern = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
+                for (id, place) in places.iter().filter_map(|(row, place)| Some((ids.get(*row)?, place))) {
+                    by_pattern[*id as usize] = Some(*place);
+                }
+                ExtractedColumns {
+                    chunk_rows: ids.len(),
+                    columns: vec![Arc::new(field_column(variables, &by_pattern, &all))],
+                    undecided: Block::EMPTY,
+                }
+            }
+        }
+    }
+}
+
+/// Builds the column of a field for some rows, given its place in each pattern of the chunk.
+pub(crate) fn field_column<V: ChunkVariables>(variables: &V, places: &[Option<FieldPlace<'_>>], rows: &Block) -> Column {
+    let ids = variables.pattern_ids();
+    let (mut builder, mut constants) = (ColumnBuilder::new(ids.len()), vec![None; places.len()]);
+    for row in rows {
+        let id = ids[usize::from(row)] as usize;
+        let code = match places[id] {
+            None => continue,
+            Some(FieldPlace::Constant(value)) => *constants[id].get_or_insert_with(|| builder.add_value(value)),
+            Some(FieldPlace::Slots(template)) => {
+                let Some((form, text)) = template.written(&|slot| variables.variable(usize::from(row), slot)) else { continue };
+                match str::from_utf8(&text).ok().and_then(|text| Some((canonical_kind(form, text)?, text))) {
+                    Some((kind, text)) => builder.add(kind, text),
+                    None => form.value(&text).map_or(0, |value| builder.add_value(&value)),
+                }
             }
         };
-        let mut templates = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
-        for (row, template) in places {
-            if let Some(id) = ids.get(*row) {
-                templates[*id as usize] = Some(*template);
+        builder.set(row, code);
+    }
+    builder.finish()
+}
+
+/// Returns the type of a value that is written in its canonical form, which saves parsing it and printing it again.
+fn canonical_kind(form: ValueSyntax, text: &str) -> Option<ValueKind> {
+    if form != ValueSyntax::JsonBare {
+        return (!text.contains('\\')).then_some(ValueKind::Text);
+    }
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_whole = |part: &str| is_digits(part) && (part == "0" || !part.starts_with('0'));
+    match text.split_once('.') {
+        _ if text.len() > FLOAT_DIGITS_MAX => None,
+        None => is_whole(text).then_some(ValueKind::Int),
+        Some((whole, fraction)) => (is_whole(whole) && is_digits(fraction) && !fraction.ends_with('0')).then_some(ValueKind::Float),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_canonical_number_prints_as_it_is_written(text in "-?[0-9]{0,12}\\.?[0-9]{0,8}") {
+            if let Some(kind) = canonical_kind(ValueSyntax::JsonBare, &text) {
+                let value = ValueSyntax::JsonBare.value(text.as_bytes()).unwrap();
+                prop_assert_eq!(value.to_string(), text);
+                prop_assert_eq!(kind == ValueKind::Int, matches!(value, Value::Int(_)));
             }
         }
-        let mut writer = ColumnWriter::default();
-        for (row, id) in ids.iter().enumerate() {
-            let written = templates[*id as usize].and_then(|template| template.written(&|slot| variables.variable(row, slot)));
-            if let Some((form, text)) = written {
-                writer.push(row as u16, form, text);
-            }
-        }
-        writer.column.chunk_rows = ids.len();
-        writer.column
-    }
-}
-
-/// The values of a field in the rows of one chunk. Rows are numbered by their index in the chunk, without gaps.
-#[derive(Clone, PartialEq, Debug, Default)]
-pub struct FieldColumn {
-    /// The number of rows in the chunk.
-    pub(crate) chunk_rows: usize,
-    /// JSON integers.
-    numbers: Numbers,
-    /// Strings that are integers in canonical form, such as `502` in quotes or after an `=`.
-    number_texts: Numbers,
-    /// All other values, as pairs of row and index into `values`.
-    others: Vec<(u16, u16)>,
-    values: Vec<Value>,
-    /// Used instead of the values above when parsed labels were requested.
-    pub(crate) parsed: ParsedColumn,
-}
-
-#[derive(Clone, PartialEq, Debug, Default)]
-struct Numbers {
-    rows: Vec<u16>,
-    values: Vec<i64>,
-}
-
-/// The integers that match a predicate.
-enum IntegerFilter<'p> {
-    None,
-    /// An inclusive range.
-    Between(i64, i64),
-    Prefix(&'p str),
-}
-
-impl FieldColumn {
-    /// Calls `each` for every row whose value matches, in unspecified order.
-    pub(crate) fn for_each_match<F>(&self, predicate: &Predicate, mut each: F)
-    where
-        F: FnMut(u16),
-    {
-        self.numbers.for_each_match(&wanted_numbers(predicate), &mut each);
-        self.number_texts.for_each_match(&wanted_texts(predicate), &mut each);
-        let is_wanted = self.values.iter().map(|value| is_matching(value, predicate)).collect::<Vec<_>>();
-        self.others.iter().filter(|(_, value)| is_wanted[usize::from(*value)]).for_each(|(row, _)| each(*row));
-    }
-
-    /// Calls `each` with every row that has a value, and the value as text, in unspecified order.
-    pub(crate) fn for_each_value<F>(&self, mut each: F)
-    where
-        F: FnMut(u16, &str),
-    {
-        for numbers in [&self.numbers, &self.number_texts] {
-            numbers.rows.iter().zip(&numbers.values).for_each(|(row, value)| each(*row, &value.to_string()));
-        }
-        let texts = self.values.iter().map(text_of).collect::<Vec<_>>();
-        self.others.iter().for_each(|(row, value)| each(*row, &texts[usize::from(*value)]));
-    }
-
-    /// Returns the memory usage in bytes.
-    #[must_use]
-    pub fn memory_bytes(&self) -> usize {
-        let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
-        let numbers = self.numbers.rows.len() + self.number_texts.rows.len();
-        let values = self.values.iter().map(|value| size_of::<Value>() + text(value)).sum::<usize>();
-        size_of::<Self>() + numbers * (size_of::<u16>() + size_of::<i64>()) + self.others.len() * 4 + values + self.parsed.memory_bytes()
-    }
-}
-
-impl Numbers {
-    fn push(&mut self, row: u16, value: i64) {
-        self.rows.push(row);
-        self.values.push(value);
-    }
-
-    fn for_each_match<F>(&self, wanted: &IntegerFilter<'_>, each: &mut F)
-    where
-        F: FnMut(u16),
-    {
-        let all = self.rows.iter().zip(&self.values);
-        match wanted {
-            IntegerFilter::None => {}
-            IntegerFilter::Between(first, last) => all.filter(|(_, value)| (first..=last).contains(value)).for_each(|(row, _)| each(*row)),
-            IntegerFilter::Prefix(prefix) => all.filter(|(_, value)| value.to_string().starts_with(prefix)).for_each(|(row, _)| each(*row)),
-        }
-    }
-}
-
-fn wanted_numbers(predicate: &Predicate) -> IntegerFilter<'_> {
-    let found = match predicate {
-        Predicate::Exists => Some((i64::MIN, i64::MAX)),
-        Predicate::Range(low, high) => int_range(*low, *high),
-        Predicate::Equals(literal) => literal.number.and_then(equal_int).map(|number| (number, number)),
-        Predicate::Prefix(_) => None,
-    };
-    found.map_or(IntegerFilter::None, |(first, last)| IntegerFilter::Between(first, last))
-}
-
-fn wanted_texts(predicate: &Predicate) -> IntegerFilter<'_> {
-    match predicate {
-        Predicate::Equals(literal) => {
-            whole_number(literal.text.as_bytes()).map_or(IntegerFilter::None, |number| IntegerFilter::Between(number, number))
-        }
-        Predicate::Prefix(prefix) => IntegerFilter::Prefix(prefix),
-        _ => wanted_numbers(predicate),
-    }
-}
-
-/// Parses an integer in canonical form only, so that the text and the number round-trip.
-fn whole_number(text: &[u8]) -> Option<i64> {
-    let digits = text.strip_prefix(b"-").unwrap_or(text);
-    let is_plain = match digits {
-        [b'0'] => text == b"0",
-        [b'1'..=b'9', rest @ ..] => rest.len() < 19 && rest.iter().all(u8::is_ascii_digit),
-        _ => false,
-    };
-    if is_plain { str::from_utf8(text).ok()?.parse().ok() } else { None }
-}
-
-/// Builds a column row by row.
-#[derive(Default)]
-struct ColumnWriter {
-    column: FieldColumn,
-    /// The values seen so far, keyed by their source form; `None` for null.
-    seen: FxHashMap<(ValueSyntax, Vec<u8>), Option<u16>>,
-}
-
-impl ColumnWriter {
-    fn push(&mut self, row: u16, form: ValueSyntax, text: Cow<'_, [u8]>) {
-        let column = &mut self.column;
-        if let Some(number) = whole_number(&text) {
-            return if form == ValueSyntax::JsonBare { column.numbers.push(row, number) } else { column.number_texts.push(row, number) };
-        }
-        let value = *self.seen.entry((form, text.into_owned())).or_insert_with_key(|(form, text)| {
-            column.values.push(form.value(text)?);
-            Some((column.values.len() - 1) as u16)
-        });
-        column.others.extend(value.map(|value| (row, value)));
     }
 }

@@ -6,6 +6,7 @@
 
 mod body_field;
 mod build;
+mod column;
 mod dictionary;
 mod error;
 mod fetch;
@@ -13,10 +14,10 @@ mod field_column;
 mod irregular;
 mod key;
 mod layout;
+mod leaf;
 mod merge;
 mod needle;
 mod needle_cache;
-mod parsed_column;
 mod pattern_tokens;
 mod patterns;
 mod postings;
@@ -25,20 +26,19 @@ mod query;
 mod rank;
 mod reader;
 mod scan;
-mod source;
 mod wire;
 mod words;
 
 pub use build::SegmentBuilder;
+pub use column::{Column, ColumnBuilder, difference, intersection, union};
 pub use error::{FetchError, SegmentError};
 pub use fetch::{ChunkFetcher, ChunkRows};
-pub use field_column::{ChunkField, ChunkVariables, FieldColumn};
+pub use field_column::{BodyExtractor, ChunkField, ChunkVariables, ExtractedColumns};
+pub use leaf::{
+    Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, RowPosition,
+    ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf, StoredColumn, TextStatistics, TimeOrder, first_by_time,
+};
 pub use merge::merge;
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, SegmentReader};
 pub use scan::scan_matches;
-pub use source::{
-    ColumnSelection, GroupColumn, GroupCounts, GroupValues, Matches, MemoryBudget, OutdatedSegment, PatternCount, PatternLookup, PatternRows,
-    RowPosition, RowSource, ScanSlice, ScanSource, ScoredRow, ScoringTerms, SegmentSource, SelectedRow, SelectedRows, SourcePatterns, SourcePlan,
-    TextStatistics, TimeBuckets, TimeOrder,
-};

@@ -3,7 +3,7 @@
 
 use crate::query::MatchSet;
 use siltstone_query::Needle;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// The size limit of a segment's cache. The most recently used result is always kept.
 const KEPT_BYTES_MAX: usize = 8 << 20;
@@ -28,9 +28,21 @@ impl NeedleMatches {
 pub(crate) struct NeedleCache {
     /// Most recently used last.
     kept: Mutex<Vec<Arc<NeedleMatches>>>,
+    searching: Mutex<Vec<(Needle, Weak<Mutex<()>>)>>,
 }
 
 impl NeedleCache {
+    /// Returns the lock that all concurrent searches for a needle share.
+    pub(crate) fn turn(&self, needle: &Needle) -> Arc<Mutex<()>> {
+        let mut searching = self.searching.lock().unwrap_or_else(PoisonError::into_inner);
+        searching.retain(|(_, turn)| turn.strong_count() > 0);
+        searching.iter().filter(|(other, _)| other == needle).find_map(|(_, turn)| turn.upgrade()).unwrap_or_else(|| {
+            let turn = Arc::default();
+            searching.push((needle.clone(), Arc::downgrade(&turn)));
+            turn
+        })
+    }
+
     pub(crate) fn get(&self, needle: &Needle) -> Option<Arc<NeedleMatches>> {
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let place = kept.iter().position(|text| text.needle == *needle)?;

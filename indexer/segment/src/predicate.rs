@@ -37,7 +37,8 @@ pub(crate) fn is_matching(value: &Value, predicate: &Predicate) -> bool {
     }
 }
 
-fn is_number_matching(value: Number, predicate: &Predicate) -> bool {
+#[inline]
+pub(crate) fn is_number_matching(value: Number, predicate: &Predicate) -> bool {
     match predicate {
         Predicate::Equals(literal) => literal.number.is_some_and(|number| number.compare(value) == Ordering::Equal),
         Predicate::Range(low, high) => is_between(value, *low, *high),
@@ -45,6 +46,7 @@ fn is_number_matching(value: Number, predicate: &Predicate) -> bool {
     }
 }
 
+#[inline]
 fn is_between(value: Number, low: Bound<Number>, high: Bound<Number>) -> bool {
     let is_above = match low {
         Bound::Unbounded => true,

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::{ErrorKind, Severity};
 use siltstone_query::{Expr, Field, Needle, Predicate, Text, TimeRange};
-use siltstone_segment::{GroupColumn, GroupCounts, RowSource, ScoringTerms, SegmentReader, TimeBuckets, TimeOrder, merge};
+use siltstone_segment::{Leaf, ScanRequest, ScoringTerms, SegmentReader, StoredColumn, TimeOrder, merge};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -86,7 +86,7 @@ fn ask_all(memory: &Memory, reader: SegmentReader) {
     let other = memory.reader(memory.build(|_| true));
     let _ = merge(&[&reader]);
     let _ = merge(&[&reader, &other]);
-    let source = siltstone_segment::SegmentSource::new(Arc::new(reader), Arc::new(memory.clone()));
+    let source = siltstone_segment::SegmentLeaf::new(Arc::new(reader), Arc::new(memory.clone()));
     let _ = source.field_names();
     let _ = source.attribute_names();
     for expr in expressions() {
@@ -98,15 +98,19 @@ fn ask_all(memory: &Memory, reader: SegmentReader) {
         if let Ok(found) = source.patterns(&expr) {
             found.rows.iter().for_each(|pattern| drop(found.lookup.pattern(pattern.number)));
         }
-        let _ = source.histogram(&expr, &mut TimeBuckets::new(3_000_000_000, 4));
-        let columns = vec![
-            GroupColumn::Pod,
-            GroupColumn::Severity,
-            GroupColumn::Attribute("code".to_owned()),
-            GroupColumn::InBody("code".to_owned()),
-            GroupColumn::Pattern,
+        let columns = [
+            StoredColumn::Pod,
+            StoredColumn::Severity,
+            StoredColumn::Attribute("code".to_owned()),
+            StoredColumn::InBody("code".to_owned()),
+            StoredColumn::Pattern,
         ];
-        let _ = source.count_groups(&expr, &mut GroupCounts::new(columns, vec![0, 3_000_000_000, i64::MAX], 1_000));
+        let _ = source.scan(&ScanRequest::of(&expr), &mut |batch| {
+            for column in columns.iter().filter_map(|column| batch.column(column).ok()) {
+                batch.matches().iter().for_each(|row| drop(column.value(column.code(row))));
+            }
+            Ok(true)
+        });
         let _ = source.explain(&expr);
         if let Ok(statistics) = source.statistics(&terms) {
             let _ = source.top_k(&expr, &terms, &statistics, 5);

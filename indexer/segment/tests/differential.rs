@@ -4,29 +4,29 @@ use crate::common::generate::{Case, ChunkOfEntries, case};
 use crate::common::referee;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use siltstone_segment::{OutdatedSegment, PatternCount, RowPosition, RowSource, ScoredRow, ScoringTerms, TextStatistics, TimeBuckets, TimeOrder};
+use siltstone_segment::{Leaf, OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 use std::sync::Arc;
 
 /// Returns different source layouts of the same rows.
-pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn RowSource>>)> {
+pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn Leaf>>)> {
     let memory = case.memory();
-    let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn RowSource> {
+    let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         Box::new(memory.source(memory.build(|id| keep(ids.iter().position(|other| *other == id).expect("a known chunk")))))
     };
-    let merged = |moduli: usize| -> Box<dyn RowSource> {
+    let merged = |moduli: usize| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         let pieces: Vec<_> = (0..moduli.min(ids.len()))
             .map(|index| memory.reader(memory.build(|id| ids.iter().position(|other| *other == id).expect("known") % moduli == index)))
             .collect();
         Box::new(memory.source(siltstone_segment::merge(&pieces.iter().collect::<Vec<_>>()).expect("sound pieces").into()))
     };
-    let outdated: Box<dyn RowSource> = Box::new(OutdatedSegment::new(Arc::new(memory.reader(memory.build(|_| true))), Arc::new(memory.clone())));
+    let outdated: Box<dyn Leaf> = Box::new(OutdatedSegment::new(Arc::new(memory.reader(memory.build(|_| true))), Arc::new(memory.clone())));
     let mut all = vec![
         ("one segment", vec![segment(&|_| true)]),
         ("merged of two", vec![merged(2)]),
         ("merged of three", vec![merged(3)]),
-        ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn RowSource>]),
+        ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn Leaf>]),
         ("a segment of another analyzer", vec![outdated]),
     ];
     if case.chunks.len() > 1 {
@@ -45,7 +45,7 @@ where
     all
 }
 
-fn joined(sources: &[Box<dyn RowSource>], case: &Case) -> Vec<PatternCount> {
+fn joined(sources: &[Box<dyn Leaf>], case: &Case) -> Vec<PatternCount> {
     let mut all: Vec<PatternCount> = Vec::new();
     for source in sources {
         let found = source.patterns(&case.expr).expect("patterns");
@@ -85,16 +85,6 @@ proptest! {
                 let found = sources.iter().flat_map(|source| source.by_time(&case.expr, order, case.limit, case.before).expect("rows by time"));
                 prop_assert_eq!(turned(found.collect()), wanted, "{:?} of {}: {}", order, name, case.expr);
             }
-
-            let mut buckets = TimeBuckets::new(case.step_ns, case.buckets_max);
-            for source in &sources {
-                source.histogram(&case.expr, &mut buckets).expect("a histogram");
-            }
-            let (step_ns, counts) = buckets.finish();
-            prop_assert_eq!(&counts, &referee::histogram(&matching, step_ns), "histogram of {}: {}", name, case.expr);
-            let is_needed = || referee::histogram(&matching, step_ns / 2).len() > case.buckets_max;
-            prop_assert!(step_ns == case.step_ns.min(i64::MAX as u64) || is_needed(), "a step of {} needs no {step_ns}", case.step_ns);
-            prop_assert!(counts.len() <= case.buckets_max);
 
             prop_assert_eq!(joined(&sources, &case), referee::patterns(&matching), "patterns of {}: {}", name, case.expr);
 

@@ -7,12 +7,12 @@ use siltstone_core::{ChunkId, Value};
 use siltstone_format::manifest::{ByteRange, CheckedRange};
 use siltstone_format::pack::{PackColumn, PackPatterns, PackReader, PackWriter};
 use siltstone_query::{Expr, Field, Number, ParseOptions, Predicate, parse};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, RowSource, SegmentSource};
+use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, ExtractedColumns, FetchError, Leaf, SegmentLeaf};
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// The same rows as a segment and as live rows.
-fn sources() -> [(&'static str, Box<dyn RowSource>); 2] {
+fn sources() -> [(&'static str, Box<dyn Leaf>); 2] {
     let bodies = [
         r#"{"level":"info","msg":"done","duration_ms":5,"trace_id":"4BF92F35","http":{"status":"502"}}"#,
         r#"{"level":"error","msg":"slow","duration_ms":20001,"trace_id":"4bf92f35","http":{"status":"200"}}"#,
@@ -34,7 +34,7 @@ fn sources() -> [(&'static str, Box<dyn RowSource>); 2] {
         },
     });
     let chunks = vec![ChunkOfEntries { id: 3, rows: (0..).zip(rows).collect() }];
-    let memory = Case { chunks, expr: Expr::All, limit: 1, before: None, step_ns: 1, buckets_max: 4 }.memory();
+    let memory = Case { chunks, expr: Expr::All, limit: 1, before: None }.memory();
     [("segment", Box::new(memory.source(memory.build(|_| true)))), ("live", Box::new(memory.scan()))]
 }
 
@@ -123,11 +123,11 @@ impl ChunkFetcher for Packed {
         self.memory.rows(chunk)
     }
 
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
+    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
         let entry = self.reader.chunk(chunk).expect("a chunk that was written");
         let bytes = bytes_of(&self.bytes, entry.range(PackColumn::Body));
         let variables = self.reader.decode_slots(entry, &self.patterns, bytes, &field.slots()).expect("bodies that were written");
-        Ok(Arc::new(field.column(&variables)))
+        Ok(Arc::new(field.columns(&variables)))
     }
 }
 
@@ -139,7 +139,7 @@ proptest! {
         let memory = case.memory();
         let segment = memory.build(|_| true);
         let by_rows = memory.source(segment.clone());
-        let by_slots = SegmentSource::new(Arc::new(memory.reader(segment)), Arc::new(Packed::new(memory.clone())));
+        let by_slots = SegmentLeaf::new(Arc::new(memory.reader(segment)), Arc::new(Packed::new(memory.clone())));
         let predicates = [Predicate::Range(Bound::Excluded(Number::Int(5)), Bound::Unbounded), Predicate::Prefix("a".to_owned()), Predicate::Exists];
         for name in ["code", "co", "k8s", "k8s.co", "p99"] {
             for predicate in &predicates {

@@ -4,7 +4,7 @@ use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
 use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Literal, Number, Predicate, Text};
-use siltstone_segment::{RowSource, SegmentSource};
+use siltstone_segment::{Leaf, SegmentLeaf};
 use std::ops::Bound;
 use std::path::PathBuf;
 
@@ -29,14 +29,14 @@ fn chunks() -> Vec<ChunkOfEntries> {
 }
 
 fn memory(chunks: Vec<ChunkOfEntries>) -> Memory {
-    Case { chunks, expr: Expr::All, limit: 1, before: None, step_ns: 1, buckets_max: 4 }.memory()
+    Case { chunks, expr: Expr::All, limit: 1, before: None }.memory()
 }
 
 fn golden(version: u32) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("segment-v{version}.bin"))
 }
 
-fn source(version: u32, memory: &Memory) -> SegmentSource {
+fn source(version: u32, memory: &Memory) -> SegmentLeaf {
     let path = golden(version);
     memory.source(std::fs::read(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display())).into())
 }
@@ -50,7 +50,7 @@ fn phrase(words: &[&str]) -> Expr {
 }
 
 /// Checks the expected results for the version 1 rows, in a segment of any version.
-fn check(source: &dyn RowSource) {
+fn check(source: &dyn Leaf) {
     let latency = |low| Expr::Field(Field::Attribute("latency_ms".to_owned()), Predicate::Range(Bound::Included(Number::Int(low)), Bound::Unbounded));
     for (expr, count) in [
         (term("refused"), 4),

@@ -5,7 +5,7 @@ use crate::common::Memory;
 use bytes::Bytes;
 use siltstone_core::{RowAddress, analyze};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{RowSource, SegmentReader, merge};
+use siltstone_segment::{Leaf, SegmentReader, merge};
 use siltstone_testkit::{Line, QueryKind, TextQuery, TextSearchOracle, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
 
 const FIRST_CHUNK: u64 = 40;
@@ -30,7 +30,7 @@ fn expr_of(query: &TextQuery) -> Expr {
     }
 }
 
-fn check(source: &dyn RowSource, truth: &[(Expr, Vec<RowAddress>)]) {
+fn check(source: &dyn Leaf, truth: &[(Expr, Vec<RowAddress>)]) {
     for (expr, wanted) in truth {
         assert_eq!(source.count(expr).expect("a count"), wanted.len() as u64, "{expr}");
         assert!(source.rows(expr).expect("rows").iter().eq(wanted.iter().copied()), "the rows of {expr} differ");

@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
+mod columns;
 mod common;
 mod damage;
 mod differential;
 mod fields;
 mod golden;
-mod groups;
 mod lines;
 mod patterns;

@@ -4,7 +4,7 @@ use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
 use siltstone_core::{ChunkId, RowAddress, Severity};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, PatternCount, RowSource, SegmentSource};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, Leaf, PatternCount, SegmentLeaf};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
@@ -27,7 +27,7 @@ impl ChunkFetcher for Watched {
 }
 
 /// Four chunks of ten rows. Row `n` has timestamp `n` ns, and each chunk has its own severity.
-fn sample() -> (SegmentSource, Arc<Watched>) {
+fn sample() -> (SegmentLeaf, Arc<Watched>) {
     let chunk = |id: u64| {
         let row = |offset: u16| {
             let number = id * 10 + u64::from(offset);
@@ -36,11 +36,11 @@ fn sample() -> (SegmentSource, Arc<Watched>) {
         };
         ChunkOfEntries { id, rows: (0..10).map(|offset| (offset, row(offset))).collect() }
     };
-    let case = Case { chunks: (0..4).map(chunk).collect(), expr: Expr::All, limit: 1, before: None, step_ns: 1, buckets_max: 4 };
+    let case = Case { chunks: (0..4).map(chunk).collect(), expr: Expr::All, limit: 1, before: None };
     let memory = case.memory();
     let reader = memory.reader(memory.build(|_| true));
     let watched = Arc::new(Watched { memory, looked_at: Mutex::default() });
-    (SegmentSource::new(Arc::new(reader), watched.clone()), watched)
+    (SegmentLeaf::new(Arc::new(reader), watched.clone()), watched)
 }
 
 fn times(start_ns: i64, end_ns: i64) -> Expr {

@@ -75,8 +75,8 @@ impl Shares {
     }
 }
 
-/// Lowers the limits of everything that grows, so that a process with these roles stays within `limit_bytes`. With ample memory the limits are
-/// unchanged, and queries may use the remainder.
+/// Lowers the limits of everything that grows, so that a process with these roles stays within `limit_bytes`. With ample memory the caches of
+/// segments and chunks grow, the other limits are unchanged, and queries may use the remainder.
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
     let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
@@ -93,11 +93,12 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut ingest.writer.flush_bytes, rows / 16);
 
     lower(&mut live.bytes_max, shares.of(MemoryConsumer::Live));
-    // One part for rows, one for vectors, and a quarter each for patterns and timestamps.
-    lower(&mut view.chunk_bytes_max, shares.of(MemoryConsumer::Chunks) * 2 / 5);
-    lower(&mut view.segment_bytes_max, shares.of(MemoryConsumer::Segments));
+    // One part each for rows, vectors and field columns, and a quarter each for patterns and timestamps.
+    let default = IndexerConfig::default().view;
+    scale(&mut view.chunk_bytes_max, default.chunk_bytes_max, shares.of(MemoryConsumer::Chunks) * 2 / 7);
+    scale(&mut view.segment_bytes_max, default.segment_bytes_max, shares.of(MemoryConsumer::Segments));
     if roles.has(Role::Gpu) {
-        // The only limit that is raised, because a worker's purpose is to hold indexes. The remainder is for indexes being loaded.
+        // Raised because a worker's purpose is to hold indexes. The remainder is for indexes being loaded.
         view.index_bytes_max = shares.of(MemoryConsumer::Indexes) / 5 * 4;
     }
     lower(&mut view.index_bytes_max, shares.of(MemoryConsumer::Indexes));
@@ -121,12 +122,17 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     }
 
     let kept =
-        [live.bytes_max, view.chunk_bytes_max * 5 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
+        [live.bytes_max, view.chunk_bytes_max * 7 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
     let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
     let queries = shares.of(MemoryConsumer::Queries).max(shares.bytes.saturating_sub(taken));
     // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);
+}
+
+/// Sets a cache to its share, which may also raise it. A size that differs from the default was chosen deliberately, and is only lowered.
+fn scale(bytes_max: &mut u64, default: u64, share: u64) {
+    *bytes_max = if *bytes_max == default { share } else { share.min(*bytes_max) };
 }
 
 /// The memory that the disk cache may use.
@@ -170,7 +176,7 @@ mod tests {
     /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
         let IndexerConfig { requests, ingest, seal, view, live, .. } = config;
-        let kept = view.chunk_bytes_max * 5 / 2 + view.segment_bytes_max + view.index_bytes_max + view.vector_set_bytes_max + live.bytes_max;
+        let kept = view.chunk_bytes_max * 7 / 2 + view.segment_bytes_max + view.index_bytes_max + view.vector_set_bytes_max + live.bytes_max;
         kept + cache_bytes(&config.cache)
             + view.query_bytes_max
             + requests.bytes_max as u64
@@ -189,12 +195,13 @@ mod tests {
     }
 
     #[test]
-    fn on_a_large_machine_all_stays_as_it_is() {
+    fn on_a_large_machine_only_the_search_caches_grow() {
         let (config, default) = (fitted("ingest,build,search,embed", 16 << 30), IndexerConfig::default());
-        let ViewConfig { query_bytes_max, answer_bytes_max, .. } = default.view;
-        let view = ViewConfig { query_bytes_max, answer_bytes_max, ..config.view };
+        let ViewConfig { query_bytes_max, answer_bytes_max, segment_bytes_max, chunk_bytes_max, .. } = default.view;
+        assert!(config.view.segment_bytes_max > segment_bytes_max && config.view.chunk_bytes_max > chunk_bytes_max);
+        let view = ViewConfig { query_bytes_max, answer_bytes_max, segment_bytes_max, chunk_bytes_max, ..config.view };
         assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
-        assert!(config.view.query_bytes_max > 6 << 30, "queries have what is left");
+        assert!(config.view.query_bytes_max > 4 << 30, "queries have what is left");
     }
 
     #[test]

@@ -1,18 +1,12 @@
-//! Columnar evaluation of a pipeline. It uses only the labels that the pipeline names, taken from stored labels and parsed records, without
-//! reading lines.
+//! The part of a pipeline that an engine can evaluate on columns. It uses only the labels that the pipeline names, taken from stored labels and
+//! parsed records, without reading lines.
 //!
 //! It runs up to the first stage that rewrites the line or its labels. Line filters are skipped; the engine or the evaluator applies them.
 
-use super::records::{RecordId, Records};
 use super::slots::WantedLabels;
 use crate::entry::Entry;
-use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, LineError};
 use crate::query::{Conversion, Grouping, LabelFilter, LabelPick, LabelTest, LogQuery, Parser, RangeAggregation, RangeOp, Selector, Stage};
-use rustc_hash::FxHashMap;
-
-/// The index of `__error__` in the names.
-const ERROR: usize = 0;
 
 /// Each pattern and record has one cell per name and parser. Anything beyond these limits is left to the evaluator.
 const NAMES_MAX: usize = 16;
@@ -28,33 +22,37 @@ pub struct ColumnPlan<'q> {
     by: Option<Vec<usize>>,
 }
 
+/// A step of a [`ColumnPlan`]. Labels are identified by their index in [`ColumnPlan::wanted`], where `__error__` is first.
 #[derive(Clone, Debug)]
-enum ColumnStep<'q> {
+pub enum ColumnStep<'q> {
+    /// Adds the labels of the next parser. The last error wins, but the first value of any other label wins.
     Parse,
-    Filter(Filter<'q>),
+    /// Keeps the lines that pass.
+    Filter(ColumnFilter<'q>),
+    /// Removes the labels that are picked.
     Drop(&'q [LabelPick]),
+    /// Removes the labels that are not picked, except the error.
     Keep(&'q [LabelPick]),
+    /// Takes the sample from a label, and removes the lines without it.
     Unwrap(usize, Conversion),
 }
 
 /// A [`LabelFilter`] with its names resolved to indexes.
 #[derive(Clone, Debug)]
-enum Filter<'q> {
+pub enum ColumnFilter<'q> {
+    /// A test of one label.
     Test(usize, &'q LabelTest),
-    And(Vec<Filter<'q>>),
-    Or(Vec<Filter<'q>>),
+    /// All of them hold.
+    And(Vec<ColumnFilter<'q>>),
+    /// At least one of them holds.
+    Or(Vec<ColumnFilter<'q>>),
 }
 
-/// The result of evaluating a line on columns.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum ColumnVerdict {
-    /// The query filters it out.
-    Skip,
-    /// The evaluator must read it.
-    Read,
-    /// It contributes a value to the series at this index of [`ColumnRun::into_series`].
-    Sample(u32, f64),
-}
+/// The error of a line whose label cannot be parsed for a test.
+pub const FILTER_ERROR: &str = LineError::Filter.name();
+
+/// The error of a line whose label cannot be unwrapped.
+pub const SAMPLE_ERROR: &str = LineError::Sample.name();
 
 impl LogQuery {
     /// Returns a plan that filters lines by their fields before they are read, or `None` if the query has no such filter.
@@ -118,11 +116,11 @@ impl<'q> ColumnPlan<'q> {
         Some(())
     }
 
-    fn filter_of(&mut self, filter: &'q LabelFilter) -> Option<Filter<'q>> {
+    fn filter_of(&mut self, filter: &'q LabelFilter) -> Option<ColumnFilter<'q>> {
         Some(match filter {
-            LabelFilter::Test { name, test } => Filter::Test(self.place_of(name)?, test),
-            LabelFilter::And(all) => Filter::And(all.iter().map(|filter| self.filter_of(filter)).collect::<Option<_>>()?),
-            LabelFilter::Or(any) => Filter::Or(any.iter().map(|filter| self.filter_of(filter)).collect::<Option<_>>()?),
+            LabelFilter::Test { name, test } => ColumnFilter::Test(self.place_of(name)?, test),
+            LabelFilter::And(all) => ColumnFilter::And(all.iter().map(|filter| self.filter_of(filter)).collect::<Option<_>>()?),
+            LabelFilter::Or(any) => ColumnFilter::Or(any.iter().map(|filter| self.filter_of(filter)).collect::<Option<_>>()?),
         })
     }
 
@@ -137,12 +135,6 @@ impl<'q> ColumnPlan<'q> {
             names.push(name.to_owned());
             Some(place)
         })
-    }
-
-    /// Returns the stream selector.
-    #[must_use]
-    pub const fn selector(&self) -> &'q Selector {
-        self.selector
     }
 
     /// Whether the plan produces samples, rather than only filtering lines.
@@ -169,99 +161,16 @@ impl<'q> ColumnPlan<'q> {
         self.selector.matches(&entry.labels).then(|| self.wanted.names.iter().map(value).collect())
     }
 
-    /// Starts an execution of the plan.
+    /// Returns the steps, in order.
     #[must_use]
-    pub fn run(&self) -> ColumnRun<'_> {
-        ColumnRun { plan: self, values: Vec::new(), key: Vec::new(), places: FxHashMap::default(), series: Vec::new() }
-    }
-}
-
-/// An execution of a plan.
-pub struct ColumnRun<'a> {
-    plan: &'a ColumnPlan<'a>,
-    /// The label values of the current line, by index.
-    values: Vec<Option<&'a str>>,
-    key: Vec<&'a str>,
-    places: FxHashMap<Vec<&'a str>, u32>,
-    series: Vec<Labels>,
-}
-
-impl<'a> ColumnRun<'a> {
-    /// Evaluates a line from its record and the values that [`ColumnPlan::stored`] returned for it.
-    pub fn verdict(&mut self, stored: &[Option<&'a str>], records: &'a Records, record: RecordId) -> ColumnVerdict {
-        let (plan, values) = (self.plan, &mut self.values);
-        values.clear();
-        values.extend_from_slice(stored);
-        let (mut first_cell, mut sample) = (0, 1.0);
-        for step in &plan.steps {
-            match step {
-                ColumnStep::Parse => {
-                    // The last error wins, but the first value wins.
-                    values[ERROR] = records.get(record, first_cell + ERROR).or(values[ERROR]);
-                    for (place, value) in values.iter_mut().enumerate().skip(1) {
-                        *value = value.or_else(|| records.get(record, first_cell + place));
-                    }
-                    first_cell += values.len();
-                }
-                ColumnStep::Filter(filter) if filter.passes(values) => {}
-                ColumnStep::Filter(_) => return ColumnVerdict::Skip,
-                ColumnStep::Drop(picks) | ColumnStep::Keep(picks) => {
-                    let keeps = matches!(step, ColumnStep::Keep(_));
-                    // `keep` always retains the error label.
-                    for (value, name) in values.iter_mut().zip(&plan.wanted.names).skip(usize::from(keeps)) {
-                        *value = value.filter(|value| picks.iter().any(|pick| pick.picks(name, value)) == keeps);
-                    }
-                }
-                ColumnStep::Unwrap(label, conversion) => match values[*label].map(|text| conversion.read(text)) {
-                    None => return ColumnVerdict::Skip,
-                    Some(None) => values[ERROR] = Some(LineError::Sample.name()),
-                    Some(Some(value)) => sample = value,
-                },
-            }
-        }
-        match &plan.by {
-            // Lines with errors go to the evaluator, which reports the details.
-            Some(by) if values[ERROR].is_none() => ColumnVerdict::Sample(self.series_of(by), sample),
-            _ => ColumnVerdict::Read,
-        }
+    pub fn steps(&self) -> &[ColumnStep<'q>] {
+        &self.steps
     }
 
-    fn series_of(&mut self, by: &[usize]) -> u32 {
-        self.key.clear();
-        self.key.extend(by.iter().map(|place| self.values[*place].unwrap_or_default()));
-        if let Some(known) = self.places.get(&self.key) {
-            return *known;
-        }
-        let place = self.series.len() as u32;
-        let names = by.iter().map(|place| self.plan.wanted.names[*place].as_str());
-        self.series.push(names.zip(self.key.iter().copied()).filter(|(_, value)| !value.is_empty()).collect());
-        self.places.insert(self.key.clone(), place);
-        place
-    }
-
-    /// Returns the distinct series that samples were assigned to.
+    /// Returns the labels of a sample's series, if the plan produces samples.
     #[must_use]
-    pub fn into_series(self) -> Vec<Labels> {
-        self.series
-    }
-}
-
-impl Filter<'_> {
-    /// The equivalent of [`LabelFilter::passes`].
-    fn passes(&self, values: &mut [Option<&str>]) -> bool {
-        match self {
-            Self::And(all) => all.iter().all(|filter| filter.passes(values)),
-            Self::Or(any) => any.iter().any(|filter| filter.passes(values)),
-            Self::Test(place, LabelTest::Text(test)) => test.holds(values[*place].unwrap_or_default()),
-            Self::Test(..) if values[ERROR].is_some() => true,
-            Self::Test(place, test) => {
-                let Some(value) = values[*place] else { return false };
-                test.holds(value).unwrap_or_else(|| {
-                    values[ERROR] = Some(LineError::Filter.name());
-                    true
-                })
-            }
-        }
+    pub fn series_labels(&self) -> Option<&[usize]> {
+        self.by.as_deref()
     }
 }
 

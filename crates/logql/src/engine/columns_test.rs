@@ -1,6 +1,5 @@
-//! Evaluation on slots and columns must match the evaluator on whole lines.
+//! Parsing on slots must match the evaluator on whole lines.
 
-use crate::generate::{entries, metric_query};
 use crate::*;
 use proptest::prelude::*;
 use proptest::sample::select;
@@ -75,35 +74,5 @@ proptest! {
         if let (Some((records, record)), _) = record_of(&wanted(parser, &names), &line) {
             prop_assert_eq!([0, 1, 2, 3].map(|cell| records.get(record, cell)), names.map(|name| expected.get(name)), "{}", entry.line);
         }
-    }
-
-    #[test]
-    fn columns_give_the_numbers_that_lines_give(text in metric_query(), entries in entries()) {
-        let Ok(Query::Metric(metric)) = parse(&text) else { panic!("{text}") };
-        let steps = Steps::range(0, 240_000_000_000, 20_000_000_000).unwrap();
-        let on_columns = || {
-            let mut evaluator = MetricEvaluator::new(&metric, steps, MetricLimits::default());
-            for (index, range) in evaluator.ranges().cloned().collect::<Vec<_>>().iter().enumerate() {
-                let plan = range.column_plan().or_else(|| range.log.column_plan());
-                for entry in entries.iter().filter(|entry| range.log.needs().lines.iter().all(|filter| filter.passes(&entry.line))) {
-                    let Some(plan) = &plan else {
-                        evaluator.push_to(index, entry)?;
-                        continue;
-                    };
-                    let (records, record) = record_of(plan.wanted(), entry.line.as_bytes()).0.unwrap();
-                    let mut run = plan.run();
-                    match plan.stored(entry).map_or(ColumnVerdict::Skip, |stored| run.verdict(&stored, &records, record)) {
-                        ColumnVerdict::Skip => {}
-                        ColumnVerdict::Read => evaluator.push_to(index, entry)?,
-                        ColumnVerdict::Sample(series, value) => {
-                            evaluator.push_values(index, &run.into_series(), &mut [SeriesValue { timestamp_ns: entry.timestamp_ns, series, value }])?;
-                        }
-                    }
-                }
-            }
-            evaluator.finish()
-        };
-        // Which of several errors occurs first depends on the order in which the range aggregations are fed.
-        prop_assert_eq!(on_columns().ok(), evaluate(&metric, steps, MetricLimits::default(), &entries).ok());
     }
 }

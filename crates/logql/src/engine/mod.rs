@@ -6,7 +6,7 @@ mod needs;
 mod records;
 mod slots;
 
-pub use columns::{ColumnPlan, ColumnRun, ColumnVerdict};
+pub use columns::{ColumnFilter, ColumnPlan, ColumnStep, FILTER_ERROR, SAMPLE_ERROR};
 pub use count::{Count, CountBy};
 pub use needs::{LabelOrigin, LabelPushdown, PushdownFilters};
 pub use records::{RecordId, Records};

@@ -1,7 +1,5 @@
 //! Parser output for many lines, in one contiguous buffer.
 
-use serde::{Deserialize, Serialize};
-
 /// Maximum total size of the values. Lines whose values do not fit are left to the evaluator.
 const TEXT_BYTES_MAX: usize = 16 << 20;
 
@@ -9,7 +7,7 @@ const TEXT_BYTES_MAX: usize = 16 << 20;
 const ABSENT: u32 = 1 << 31;
 
 /// A table of optional strings. A record is the output of [`SlotParser`](crate::SlotParser) for a line; lines may share a record.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Records {
     /// Where each cell ends in `text`.
     ends: Vec<u32>,
@@ -28,31 +26,6 @@ impl Records {
         let end = *self.ends.get(place).filter(|end| **end & ABSENT == 0)?;
         let start = place.checked_sub(1).map_or(0, |before| self.ends[before] & !ABSENT);
         self.text.get(start as usize..end as usize)
-    }
-
-    /// Copies a record of `width` cells from another table. Returns `None` if this table is full.
-    #[inline]
-    pub fn copy(&mut self, other: &Self, record: RecordId, width: usize) -> Option<RecordId> {
-        let copy = self.begin()?;
-        (0..width).for_each(|cell| self.push(other.get(record, cell)));
-        Some(copy)
-    }
-
-    /// Appends all records of another table, and returns the offset to add to their ids. Returns `None` if this table is full.
-    pub fn append(&mut self, other: &Self) -> Option<RecordId> {
-        self.copy(other, 0, other.cell_count())
-    }
-
-    /// Returns the total number of cells.
-    #[must_use]
-    pub const fn cell_count(&self) -> usize {
-        self.ends.len()
-    }
-
-    /// Bytes in memory.
-    #[must_use]
-    pub const fn memory_bytes(&self) -> usize {
-        self.ends.capacity() * size_of::<u32>() + self.text.capacity()
     }
 
     /// Returns the id of the next record, or `None` if the table is full.

@@ -9,11 +9,10 @@ use crate::entry::Entry;
 use crate::line::Line;
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
-use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::{PatternPiece, join, pieces};
 
 /// The labels to extract and the parsers to use, as plain data.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct WantedLabels {
     /// The parsers in query syntax: `| json | logfmt`.
     pub parsers: String,
@@ -31,10 +30,10 @@ pub struct SlotParser {
 }
 
 /// The plan for reading the lines of one pattern.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SlotTemplate(SlotStrategy);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum SlotStrategy {
     /// Each line is reconstructed and parsed.
     Whole { pattern: Box<[u8]>, slot_count: u32 },
@@ -42,7 +41,7 @@ enum SlotStrategy {
     Slots { numbers: Vec<u32>, cells: Vec<Option<Vec<ValuePart>>>, is_constant: bool },
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
 enum ValuePart {
     Text(String),
     Slot(u32),

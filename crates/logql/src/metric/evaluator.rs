@@ -3,11 +3,12 @@
 use super::aggregate::aggregate;
 use super::binary::{Value, join};
 use super::range::RangeState;
+use super::reduction::{reducers, reduction_of};
 use super::simplify::simplified;
-use super::{EvalError, Sample, SeriesValue, Steps};
+use super::{EvalError, Sample, SeriesReduction, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
-use crate::query::{LabelReplace, Metric, RangeAggregation};
+use crate::query::{LabelReplace, Metric, RangeAggregation, RangeOp, VectorOp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -49,8 +50,8 @@ pub enum MetricResult {
 
 /// Evaluates a metric query. Its range aggregations can be fed individually or together.
 ///
-/// Each takes lines in time order ([`push`](Self::push), [`push_to`](Self::push_to)), or an engine's precomputed values
-/// ([`push_values`](Self::push_values)) or counts ([`give_counts`](Self::give_counts)). A step is evaluated as soon as all range aggregations
+/// Each takes lines in time order ([`push`](Self::push), [`push_to`](Self::push_to)), or an engine's precomputed samples
+/// ([`give_samples`](Self::give_samples)) or counts ([`give_counts`](Self::give_counts)). A step is evaluated as soon as all range aggregations
 /// have passed it, so only the open windows and the result are held in memory. If several are fed sequentially, the results of the first are
 /// buffered until the others catch up.
 pub struct MetricEvaluator {
@@ -99,17 +100,29 @@ impl MetricEvaluator {
         self.advance()
     }
 
-    /// Feeds one range aggregation values that an engine extracted, in time order. The `series` must be distinct.
+    /// Returns the reduction that an engine must apply to the samples that it gives to a range aggregation.
+    pub fn reduction(&mut self, range: usize) -> Option<SeriesReduction> {
+        // Absence is derived from the series, so they are not what the query reduces.
+        let is_direct = self.ranges.get(range)?.aggregation.op != RangeOp::Absent;
+        reduction_of(reducers(&mut self.metric).into_iter().nth(range).flatten().filter(|_| is_direct)?)
+    }
+
+    /// Feeds one range aggregation its results instead of lines: the samples of each step, reduced as [`reduction`](Self::reduction) specifies.
+    /// A count of series is one sample without labels.
     ///
     /// # Panics
     /// Panics if the index is out of range.
-    pub fn push_values(&mut self, range: usize, series: &[Labels], mut values: &mut [SeriesValue]) -> Result<(), EvalError> {
-        while !values.is_empty() {
-            let taken = self.ranges[range].push_values(series, values);
-            values = &mut values[taken..];
-            self.advance()?;
+    pub fn give_samples(&mut self, range: usize, steps: Vec<Vec<Sample>>) -> Result<(), EvalError> {
+        if self.reduction(range) == Some(SeriesReduction::Count)
+            && let Some(count) = reducers(&mut self.metric).swap_remove(range)
+        {
+            count.op = VectorOp::Sum;
         }
-        Ok(())
+        for mut samples in steps {
+            samples.sort_unstable_by(|left, right| left.labels.cmp(&right.labels));
+            self.ranges[range].end_step(samples);
+        }
+        self.advance()
     }
 
     /// Feeds one range aggregation an engine's counts instead of lines: for each series, the number of lines or bytes in each step's window

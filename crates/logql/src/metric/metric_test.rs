@@ -109,13 +109,22 @@ fn a_line_that_cannot_be_read_fails_the_query_unless_it_is_left_out() {
 }
 
 #[test]
-fn an_engine_may_read_the_numbers_itself() {
-    let metric = metric(r#"max by (app) (quantile_over_time(0.5, {app="a"} | logfmt | unwrap n [4s]) by (app))"#);
-    let steps = Steps::range(0, 12 * S, 3 * S).unwrap();
-    let mut given = MetricEvaluator::new(&metric, steps, MetricLimits::default());
-    let mut values: Vec<_> = (1..=12).map(|n| crate::SeriesValue { timestamp_ns: n * S, series: 0, value: n as f64 }).collect();
-    given.push_values(0, &[Labels::from_iter([("app", "a")])], &mut values).unwrap();
-    assert_eq!(given.finish(), evaluate(&metric, steps, MetricLimits::default(), &log(12)));
+fn an_engine_may_reduce_series_only_where_the_query_passes_them_on_unchanged() {
+    use crate::SeriesReduction::{Count, Top};
+    let (lines, steps) = (r#"count_over_time({app="a"} | logfmt [4s])"#, Steps::instant(10 * S));
+    let evaluator = |text: &str| MetricEvaluator::new(&metric(&text.replace("LINES", lines)), steps, MetricLimits::default());
+    for (text, expected) in [
+        ("topk(3, sum by (n) (LINES))", Some(Top(3))),
+        ("count(LINES) > 1", Some(Count)),
+        ("count by (parity) (LINES)", None),
+        ("topk(3, avg by (n) (LINES))", None),
+        ("count(LINES > 1)", None),
+    ] {
+        assert_eq!(evaluator(text).reduction(0), expected, "{text}");
+    }
+    let mut given = evaluator("count(sum by (n) (LINES))");
+    given.give_samples(0, vec![vec![crate::Sample { labels: Default::default(), value: 4.0 }]]).unwrap();
+    assert_eq!(given.finish(), evaluate(&metric(&format!("count(sum by (n) ({lines}))")), steps, MetricLimits::default(), &log(12)));
 }
 
 #[test]

@@ -5,12 +5,14 @@ mod binary;
 mod error;
 mod evaluator;
 mod range;
+mod reduction;
 mod simplify;
 mod steps;
 mod summary;
 
 pub use error::EvalError;
 pub use evaluator::{MetricEvaluator, MetricLimits, MetricResult, Series, evaluate};
+pub use reduction::SeriesReduction;
 pub use steps::Steps;
 
 use crate::labels::Labels;
@@ -22,17 +24,6 @@ pub struct Sample {
     /// The labels of the series.
     pub labels: Arc<Labels>,
     /// The value.
-    pub value: f64,
-}
-
-/// A value that an engine extracted from a line.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub struct SeriesValue {
-    /// The time of the line.
-    pub timestamp_ns: i64,
-    /// The index of its series in the accompanying list.
-    pub series: u32,
-    /// The unwrapped value, in seconds or bytes if it has a conversion. 1 when lines are counted.
     pub value: f64,
 }
 

@@ -1,7 +1,7 @@
 //! A range aggregation over lines that arrive in time order.
 
 use super::summary::Summary;
-use super::{EvalError, Sample, SeriesValue, Steps};
+use super::{EvalError, Sample, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, Line, LineError};
@@ -56,51 +56,18 @@ impl RangeState {
         let time_ns = i128::from(entry.timestamp_ns) + i128::from(self.aggregation.offset_ns);
         let Some((first_step, last_step)) = self.steps.windows_with(time_ns, self.aggregation.range_ns) else { return Ok(()) };
         self.end_windows(first_step);
-        let Some(mut line) = self.aggregation.log.run(entry) else { return Ok(()) };
-        let Some(value) = value(&self.aggregation, &mut line) else { return Ok(()) };
-        if let Some(error) = line.get(ERROR_LABEL) {
-            let details = line.get(ERROR_DETAILS_LABEL).unwrap_or_default().to_owned();
-            return Err(EvalError::Line { error: error.to_owned(), details, labels: entry.labels.to_string() });
+        let Some((labels, value)) = self.aggregation.sample(entry)? else { return Ok(()) };
+        let (op, time_ns) = (self.aggregation.op, entry.timestamp_ns.saturating_add(self.aggregation.offset_ns));
+        let buckets = self.series.entry(Arc::new(labels)).or_default();
+        self.held += usize::from(op == RangeOp::Quantile);
+        match buckets.back_mut() {
+            Some(last) if last.first_step >= first_step && last.last_step >= last_step => last.summary.push(time_ns, value, op),
+            _ => {
+                buckets.push_back(Bucket { first_step, last_step, summary: Summary::new(time_ns, value, op) });
+                self.held += 1;
+            }
         }
-        let labels = series_labels(&self.aggregation, &line);
-        self.add(&labels, [(entry.timestamp_ns, value)], (first_step, last_step));
         Ok(())
-    }
-
-    /// Consumes the first value and all following values that fall in the same windows. Returns how many were consumed.
-    pub(super) fn push_values(&mut self, series: &[Labels], values: &mut [SeriesValue]) -> usize {
-        let (steps, offset_ns, range_ns) = (self.steps, self.aggregation.offset_ns, self.aggregation.range_ns);
-        let windows_of = |value: &SeriesValue| steps.windows(i128::from(value.timestamp_ns) + i128::from(offset_ns), range_ns);
-        let Some(windows) = values.first().map(windows_of) else { return 0 };
-        let taken = 1 + values[1..].partition_point(|value| windows_of(value) == windows);
-        if !windows.is_empty() {
-            self.end_windows(windows.start);
-            values[..taken].sort_by_key(|value| value.series);
-            for same in values[..taken].chunk_by(|left, right| left.series == right.series) {
-                let values = same.iter().map(|value| (value.timestamp_ns, value.value));
-                self.add(&series[same[0].series as usize], values, (windows.start, windows.end - 1));
-            }
-        }
-        taken
-    }
-
-    fn add(&mut self, labels: &Labels, values: impl IntoIterator<Item = (i64, f64)>, (first_step, last_step): (usize, usize)) {
-        let (op, offset_ns) = (self.aggregation.op, self.aggregation.offset_ns);
-        let buckets = match self.series.get_mut(labels) {
-            Some(buckets) => buckets,
-            None => self.series.entry(Arc::new(labels.clone())).or_default(),
-        };
-        for (timestamp_ns, value) in values {
-            let time_ns = timestamp_ns.saturating_add(offset_ns);
-            self.held += usize::from(op == RangeOp::Quantile);
-            match buckets.back_mut() {
-                Some(last) if last.first_step >= first_step && last.last_step >= last_step => last.summary.push(time_ns, value, op),
-                _ => {
-                    buckets.push_back(Bucket { first_step, last_step, summary: Summary::new(time_ns, value, op) });
-                    self.held += 1;
-                }
-            }
-        }
     }
 
     /// Accepts precomputed line or byte counts for each series and step.
@@ -145,7 +112,7 @@ impl RangeState {
         }
     }
 
-    fn end_step(&mut self, samples: Vec<Sample>) {
+    pub(super) fn end_step(&mut self, samples: Vec<Sample>) {
         let samples = match self.aggregation.op {
             RangeOp::Absent if samples.is_empty() => vec![Sample { labels: Arc::new(absent_labels(&self.aggregation)), value: 1.0 }],
             RangeOp::Absent => Vec::new(),
@@ -154,6 +121,22 @@ impl RangeState {
         self.held += samples.len();
         self.ready.push_back(samples);
         self.next += 1;
+    }
+}
+
+impl RangeAggregation {
+    /// Returns the series and the value that an entry contributes, or `None` if it is filtered out.
+    ///
+    /// # Errors
+    /// [`EvalError::Line`] if the line still has an error at the end of the pipeline.
+    pub fn sample(&self, entry: &Entry) -> Result<Option<(Labels, f64)>, EvalError> {
+        let Some(mut line) = self.log.run(entry) else { return Ok(None) };
+        let Some(value) = value(self, &mut line) else { return Ok(None) };
+        if let Some(error) = line.get(ERROR_LABEL) {
+            let details = line.get(ERROR_DETAILS_LABEL).unwrap_or_default().to_owned();
+            return Err(EvalError::Line { error: error.to_owned(), details, labels: entry.labels.to_string() });
+        }
+        Ok(Some((series_labels(self, &line), value)))
     }
 }
 
@@ -175,7 +158,9 @@ fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
 }
 
 impl Conversion {
-    pub(crate) fn read(self, text: &str) -> Option<f64> {
+    /// Converts the text of a label to a sample.
+    #[must_use]
+    pub fn read(self, text: &str) -> Option<f64> {
         match self {
             Self::Number => text.trim().parse().ok(),
             Self::Duration | Self::DurationSeconds => parse_duration_ns(text).map(|ns| ns as f64 / 1e9),

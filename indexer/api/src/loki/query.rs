@@ -2,7 +2,7 @@
 
 use super::call::LokiRequest;
 use super::error::LokiError;
-use super::shape::{QueryData, SuccessEnvelope, success};
+use super::shape::{QueryData, SuccessEnvelope, query_response, success};
 use super::{Loki, LokiResult};
 use axum::extract::State;
 use siltstone_logql::Query;
@@ -21,7 +21,7 @@ pub(super) async fn range(State(loki): State<Loki>, call: LokiRequest) -> LokiRe
     let limit = if matches!(query, Query::Log(_)) { params.lines()? } else { params.count("limit", 1)? };
     let scope = call.scope(&loki, &query.selectors()).await?;
     let answer = loki.logql.query_range(&scope, call.tenants(), &query, start_ns, end_ns, step_ns, limit, direction).await?;
-    Ok(success(QueryData::new(answer, call.form(), end_ns, begun.elapsed())))
+    Ok(query_response(answer, call.form(), end_ns, begun.elapsed()))
 }
 
 /// `query`
@@ -35,7 +35,7 @@ pub(super) async fn at(State(loki): State<Loki>, call: LokiRequest) -> LokiResul
     let time_ns = call.params.time_ns("time")?.unwrap_or_else(|| loki.clock.now_ns());
     let scope = call.scope(&loki, &query.selectors()).await?;
     let answer = loki.logql.query_at(&scope, call.tenants(), &query, time_ns).await?;
-    Ok(success(QueryData::new(answer, call.form(), time_ns, begun.elapsed())))
+    Ok(query_response(answer, call.form(), time_ns, begun.elapsed()))
 }
 
 /// `explain`, which Loki does not have.

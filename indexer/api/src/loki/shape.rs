@@ -18,11 +18,20 @@ const MS_PER_S: i64 = 1_000;
 pub(super) struct SuccessEnvelope<T> {
     status: &'static str,
     data: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<[&'static str; 1]>,
 }
 
 /// Wraps a result in the envelope.
 pub(super) const fn success<T>(data: T) -> Json<SuccessEnvelope<T>> {
-    Json(SuccessEnvelope { status: "success", data })
+    Json(SuccessEnvelope { status: "success", data, warnings: None })
+}
+
+/// Formats a query result, with a warning that Grafana shows if it is approximate.
+pub(super) fn query_response(answer: LogQlResult, form: StreamForm, time_ns: i64, took: Duration) -> Json<SuccessEnvelope<QueryData>> {
+    let warning = "quantiles are approximate (within 1 %), because their values do not fit into memory";
+    let warnings = matches!(answer, LogQlResult::ApproximateMetric(_)).then_some([warning]);
+    Json(SuccessEnvelope { status: "success", data: QueryData::new(answer, form, time_ns, took), warnings })
 }
 
 /// A query result.
@@ -125,17 +134,20 @@ impl Serialize for Seconds {
 impl QueryData {
     /// Formats a query result. `time_ns` is the timestamp of an instant result.
     pub(super) fn new(answer: LogQlResult, form: StreamForm, time_ns: i64, took: Duration) -> Self {
+        use LogQlResult::{ApproximateMetric, Metric};
         let (result_type, result, lines) = match answer {
             LogQlResult::Lines(lines) => {
                 let count = lines.len();
                 ("streams", QueryResultShape::Streams(streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect()), count)
             }
-            LogQlResult::Metric(MetricResult::Number(value)) => ("scalar", QueryResultShape::Number(sample(time_ns, value)), 0),
-            LogQlResult::Metric(MetricResult::Vector(samples)) => {
+            Metric(MetricResult::Number(value)) | ApproximateMetric(MetricResult::Number(value)) => {
+                ("scalar", QueryResultShape::Number(sample(time_ns, value)), 0)
+            }
+            Metric(MetricResult::Vector(samples)) | ApproximateMetric(MetricResult::Vector(samples)) => {
                 let samples = samples.into_iter().map(|found| VectorSample { metric: LabelMap(found.labels), value: sample(time_ns, found.value) });
                 ("vector", QueryResultShape::Vector(samples.collect()), 0)
             }
-            LogQlResult::Metric(MetricResult::Matrix(series)) => {
+            Metric(MetricResult::Matrix(series)) | ApproximateMetric(MetricResult::Matrix(series)) => {
                 let values = |samples: Vec<(i64, f64)>| samples.into_iter().map(|(time_ns, value)| sample(time_ns, value)).collect();
                 let series = series.into_iter().map(|series| MatrixSeries { metric: LabelMap(series.labels), values: values(series.samples) });
                 ("matrix", QueryResultShape::Matrix(series.collect()), 0)

@@ -5,7 +5,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use siltstone_core::ErrorKind;
 
-/// Incremented on any change to a message or its meaning, including a new analyzer. A member does the work locally if a peer's version differs.
+/// Incremented on any change to a message or its meaning, including a new analyzer. A member does the work locally if a peer's version differs,
+/// or if the peer does not serve a method. Renaming one method therefore changes its messages without affecting the others.
 pub(super) const VERSION: u32 = 1;
 
 /// The maximum message size: twice the largest client request.
@@ -30,8 +31,8 @@ pub enum PeerMethod {
     CostSummary,
     /// Returns the number of patterns waiting to be embedded.
     EmbedProgress,
-    /// Executes one part of a query.
-    Part,
+    /// Executes a query plan on some segments.
+    Plan,
     /// Searches a vector index as a worker of the GPU pool.
     Scan,
 }
@@ -47,7 +48,7 @@ impl PeerMethod {
             Self::Usage => "usage",
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::EmbedProgress => "embed_progress",
-            Self::Part => "part",
+            Self::Plan => "plan",
             Self::Scan => "scan",
         }
     }

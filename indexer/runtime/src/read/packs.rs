@@ -6,13 +6,14 @@ use super::read_ahead::ReadAhead;
 use super::{LiveRows, MemoryUsage, ReadError};
 use crate::keys;
 use crate::storage::DiskCache;
+use crate::usage::count_lookup;
 use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, PackId};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
 use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader};
 use siltstone_format::{DecodeError, Rows, VectorColumn};
-use siltstone_segment::{ChunkField, ChunkRows, FieldColumn};
+use siltstone_segment::{ChunkField, ChunkRows, ExtractedColumns};
 use siltstone_store::{ObjectKey, ObjectStore};
 use std::ops::Range;
 use std::sync::Arc;
@@ -67,8 +68,8 @@ impl Weighter<ChunkPlace, Arc<[i64]>> for Weights {
 /// The cache key of a body field in a chunk.
 type FieldPlace = (ChunkPlace, Arc<str>);
 
-impl Weighter<FieldPlace, Arc<FieldColumn>> for Weights {
-    fn weight(&self, _: &FieldPlace, column: &Arc<FieldColumn>) -> u64 {
+impl Weighter<FieldPlace, Arc<ExtractedColumns>> for Weights {
+    fn weight(&self, _: &FieldPlace, column: &Arc<ExtractedColumns>) -> u64 {
         column.memory_bytes() as u64 + 64
     }
 }
@@ -90,7 +91,7 @@ pub struct PackCache {
     packs: Cache<PackId, Arc<OpenedPack>, Weights>,
     rows: Cache<ChunkPlace, ChunkRows, Weights>,
     times: Cache<ChunkPlace, Arc<[i64]>, Weights>,
-    fields: Cache<FieldPlace, Arc<FieldColumn>, Weights>,
+    fields: Cache<FieldPlace, Arc<ExtractedColumns>, Weights>,
     vectors: Cache<ChunkPlace, ChunkVectors, Weights>,
 }
 
@@ -103,8 +104,8 @@ const PACK_SHARE: u64 = 4;
 /// Cached timestamps may use 1/N of the chunk memory. At 16 KB per chunk, that covers many chunks.
 const TIMES_SHARE: u64 = 4;
 
-/// Cached body fields may use 1/N of the chunk memory. They take about 20 KB per field and chunk.
-const FIELDS_SHARE: u64 = 4;
+/// Cached body fields may use 1/N of the chunk memory. They take 5 to 40 KB per field and chunk.
+const FIELDS_SHARE: u64 = 1;
 
 impl PackCache {
     pub fn new(store: Arc<dyn ObjectStore>, disk_cache: Option<DiskCache>, bytes_max: u64) -> Self {
@@ -163,6 +164,7 @@ impl PackCache {
 
     /// Returns all rows of a chunk, with only the field names of their vectors.
     pub async fn chunk_rows(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ReadError> {
+        count_lookup(self.rows.contains_key(&at.place()));
         self.rows.get_or_insert_async(&at.place(), self.read_chunk_rows(manifest, at, false)).await
     }
 
@@ -247,11 +249,36 @@ impl PackCache {
             let times = opened.reader.decode_timestamps(entry, &bytes).map_err(self.corrupt(&opened.key, what))?;
             Ok(times.into())
         };
+        count_lookup(self.times.contains_key(&at.place()));
         self.times.get_or_insert_async(&at.place(), read).await
     }
 
+    /// Returns the bodies of some rows of a chunk. Unless the chunk is cached, only the patterns of those rows are decoded.
+    pub async fn chunk_bodies(&self, manifest: &Manifest, at: PackedChunk<'_>, rows: &[usize]) -> Result<Vec<Vec<u8>>, ReadError> {
+        let cached = self.rows.get(&at.place());
+        count_lookup(cached.is_some());
+        if let Some(chunk) = cached {
+            return Ok(chunk.bodies(rows));
+        }
+        let opened = self.open(manifest, at).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        let what = || format!("bodies of chunk {}", at.chunk);
+        let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(entry.range(PackColumn::Body))).await?;
+        let bodies = opened.reader.decode_bodies(entry, &opened.patterns, &bytes, Some(rows)).map_err(self.corrupt(&opened.key, what))?;
+        let body = |row: &usize| {
+            let mut body = Vec::new();
+            bodies.append(*row, &mut body).then_some(body)
+        };
+        Ok(rows.iter().filter_map(body).collect())
+    }
+
+    /// Returns the result of an earlier [`chunk_field`](Self::chunk_field) if it is cached.
+    pub fn cached_field(&self, at: PackedChunk<'_>, name: &Arc<str>) -> Option<Arc<ExtractedColumns>> {
+        self.fields.get(&(at.place(), Arc::clone(name))).inspect(|_| count_lookup(true))
+    }
+
     /// Returns a body field of a chunk, decoding only the slots that contain it.
-    pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, ReadError> {
+    pub async fn chunk_field(&self, manifest: &Manifest, at: PackedChunk<'_>, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, ReadError> {
         let read = async {
             let opened = self.open(manifest, at).await?;
             let entry = entry_of(&opened, at.chunk)?;
@@ -259,8 +286,9 @@ impl PackCache {
             let range = entry.range(PackColumn::Body);
             let bytes = self.read(&opened.key, at.pack.range, what, bytes_of(range)).await?;
             let variables = opened.reader.decode_slots(entry, &opened.patterns, &bytes, &field.slots()).map_err(self.corrupt(&opened.key, what))?;
-            Ok(Arc::new(field.column(&variables)))
+            Ok(Arc::new(field.columns(&variables)))
         };
+        count_lookup(false);
         self.fields.get_or_insert_async(&(at.place(), Arc::clone(field.name())), read).await
     }
 

@@ -3,7 +3,7 @@
 use super::packs::other_namespace;
 use super::{MemoryUsage, ReadError};
 use crate::keys;
-use quick_cache::{Weighter, sync::Cache};
+use quick_cache::{OptionsBuilder, Weighter, sync::Cache};
 use siltstone_core::{NamespaceId, SegmentId};
 use siltstone_format::manifest::{Manifest, SegmentRecord};
 use siltstone_segment::SegmentReader;
@@ -39,7 +39,10 @@ const MEMORY_FACTOR: u64 = 2;
 
 impl SegmentCache {
     pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
-        Self { store, cache: Cache::with_weighter(SEGMENTS_EXPECTED, bytes_max, OpenedWeight) }
+        // One shard, because a segment that is larger than its shard would never be cached.
+        let options = OptionsBuilder::new().shards(1).estimated_items_capacity(SEGMENTS_EXPECTED).weight_capacity(bytes_max).build();
+        let options = options.expect("both capacities are set");
+        Self { store, cache: Cache::with_options(options, OpenedWeight, Default::default(), Default::default()) }
     }
 
     /// The current memory usage.
@@ -49,6 +52,7 @@ impl SegmentCache {
 
     /// Opens a segment that the manifest records for a namespace.
     pub async fn open(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
+        crate::usage::count_lookup(self.is_open(record.id));
         let opened = self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await?;
         check(manifest, namespace, record, opened.reader)
     }

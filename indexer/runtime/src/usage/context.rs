@@ -1,5 +1,6 @@
 //! The context of one unit of work: its cancellation state and its cost.
 
+use super::profile::QueryProfile;
 use super::queue::QueueTurn;
 use super::{LimitError, Resource, UsageTracker, WorkCost, WorkKind};
 use parking_lot::Mutex;
@@ -28,6 +29,8 @@ struct Work {
     is_parallel: AtomicBool,
     /// Its turn in each queue that it has passed.
     turns: Mutex<Vec<QueueTurn>>,
+    started: Instant,
+    profile: Mutex<QueryProfile>,
 }
 
 #[derive(Clone, Copy)]
@@ -57,12 +60,24 @@ impl UsageTracker {
 
 impl WorkContext {
     fn new(usage: &UsageTracker, kind: WorkKind, span: Span) -> Self {
-        let (stopped, on_stop, cost, shares, is_parallel, turns) = Default::default();
-        Self(Some(Arc::new(Work { usage: usage.clone(), kind, span, stopped, on_stop, cost, shares, is_parallel, turns })))
+        let (stopped, on_stop, cost, shares, is_parallel, turns, profile) = Default::default();
+        Self(Some(Arc::new(Work {
+            usage: usage.clone(),
+            kind,
+            span,
+            stopped,
+            on_stop,
+            cost,
+            shares,
+            is_parallel,
+            turns,
+            started: Instant::now(),
+            profile,
+        })))
     }
 
-    pub(super) fn of_query(usage: &UsageTracker, time_left: Option<Duration>) -> Self {
-        let deadline = Instant::now().checked_add(time_left.unwrap_or(usage.0.config.limits.timeout));
+    pub(super) fn of_query(usage: &UsageTracker) -> Self {
+        let deadline = Instant::now().checked_add(usage.0.config.limits.timeout);
         Self::new(usage, WorkKind::Query, Span::Query { deadline })
     }
 
@@ -201,6 +216,16 @@ impl WorkContext {
         if bytes > bytes_max { Err(work.stop(LimitError::Memory { bytes, bytes_max })) } else { Ok(()) }
     }
 
+    /// The most memory that this query may hold.
+    #[must_use]
+    pub fn memory_bytes_max(&self) -> u64 {
+        self.query().map_or(u64::MAX, |work| work.usage.0.config.limits.memory_bytes_max)
+    }
+
+    pub(super) fn with_profile<T>(&self, access: impl FnOnce(&mut QueryProfile) -> T) -> Option<T> {
+        self.query().map(|work| access(&mut work.profile.lock()))
+    }
+
     fn query(&self) -> Option<&Work> {
         self.0.as_deref().filter(|work| matches!(work.span, Span::Query { .. }))
     }
@@ -224,6 +249,26 @@ impl Work {
         WorkCost(self.cost.each_ref().map(|amount| amount.load(Ordering::Relaxed)))
     }
 
+    fn log_if_slow(&mut self) {
+        let (slow, elapsed, cost) = (self.usage.0.config.limits.slow, self.started.elapsed(), self.cost());
+        let QueryProfile { text, stages, .. } = self.profile.get_mut();
+        if text.is_empty() || slow.is_zero() || elapsed < slow {
+            return;
+        }
+        let shares = self.shares.get_mut();
+        let namespace = shares.iter().max_by_key(|(_, weight)| *weight).map_or("", |(name, _)| name);
+        tracing::warn!(
+            query = ?text,
+            namespace,
+            namespaces = shares.len(),
+            elapsed_ms = elapsed.as_millis() as u64,
+            cpu_ms = cost[Resource::CpuNs] / 1_000_000,
+            outcome = self.stopped.get().map_or("finished", LimitError::code),
+            stages = stages.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+            "slow query"
+        );
+    }
+
     /// Stops the work and returns the first reason recorded.
     fn stop(&self, reason: LimitError) -> LimitError {
         let first = self.stopped.get_or_init(|| {
@@ -237,6 +282,7 @@ impl Work {
 
 impl Drop for Work {
     fn drop(&mut self) {
+        self.log_if_slow();
         self.usage.book(self.kind, &self.shares.lock(), self.cost());
     }
 }

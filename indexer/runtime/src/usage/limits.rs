@@ -17,13 +17,22 @@ pub struct QueryLimits {
     pub running_max: usize,
     /// The maximum number of queued queries per namespace.
     pub waiting_max: usize,
+    /// Queries that take at least this long are logged. Zero disables the log.
+    pub slow: Duration,
 }
 
 impl Default for QueryLimits {
     fn default() -> Self {
         // More than the number of cores, because queries also wait for the object store and for peers.
         let running_max = (4 * std::thread::available_parallelism().map_or(1, NonZero::get)).clamp(16, 128);
-        Self { timeout: Duration::from_secs(600), memory_bytes_max: u64::MAX, rows_max: u64::MAX, running_max, waiting_max: 1_024 }
+        Self {
+            timeout: Duration::from_secs(600),
+            memory_bytes_max: u64::MAX,
+            rows_max: u64::MAX,
+            running_max,
+            waiting_max: 1_024,
+            slow: Duration::from_secs(5),
+        }
     }
 }
 

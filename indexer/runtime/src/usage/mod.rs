@@ -11,6 +11,7 @@ mod ledger;
 mod limits;
 mod metrics;
 mod parallel;
+mod profile;
 mod queue;
 mod store;
 
@@ -19,13 +20,13 @@ pub use cost::{Resource, WorkCost, WorkKind};
 pub use current::{charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};
-pub use parallel::join;
+pub use parallel::{join, on_threads};
+pub use profile::{ReadCounts, StageProfile, StageTimer, count_lookup};
 
 use ledger::Ledger;
 use parking_lot::Mutex;
 use queue::FairQueue;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::time::Instant;
 
 /// At most 1/N of the running queries may be multi-threaded. More would use more memory without finishing sooner.
@@ -78,13 +79,13 @@ impl UsageTracker {
     /// Creates the context of a query whose timeout starts now.
     #[must_use]
     pub fn query(&self) -> WorkContext {
-        WorkContext::of_query(self, None)
+        WorkContext::of_query(self)
     }
 
     /// Runs a part of a peer's query. It is not queued, because the query already has its turn at the peer and two full queues could deadlock.
-    pub async fn run_part<F: Future>(&self, namespace: &str, time_left: Option<Duration>, part: F) -> Result<F::Output, LimitError> {
-        let context = WorkContext::of_query(self, time_left);
-        context.share_among([(namespace, 1)]);
+    pub async fn run_part<F: Future>(&self, shares: Vec<(String, u64)>, part: F) -> Result<F::Output, LimitError> {
+        let context = WorkContext::of_query(self);
+        context.share_among(shares);
         context.run(part).await
     }
 

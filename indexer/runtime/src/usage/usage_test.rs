@@ -3,6 +3,7 @@
 use super::*;
 use cpu_time::ThreadTime;
 use futures::FutureExt;
+use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// Spins until the context is stopped.
@@ -56,7 +57,7 @@ async fn past_its_time_a_query_ends_whether_it_works_or_waits() {
     let timeout = Duration::from_millis(20);
     let usage = UsageTracker::new(UsageConfig { limits: QueryLimits { timeout, ..QueryLimits::default() }, ..UsageConfig::default() });
     assert_eq!(usage.query().enter(|| spawn_blocking(spin)).await.unwrap(), LimitError::Time { timeout });
-    assert_eq!(usage.run_part("shop", None, std::future::pending::<()>()).await, Err(LimitError::Time { timeout }));
+    assert_eq!(usage.run_part(vec![("shop".to_owned(), 1)], std::future::pending::<()>()).await, Err(LimitError::Time { timeout }));
     assert_eq!(usage.query().enter(|| join(|| (), spin)).1, LimitError::Time { timeout });
     assert_eq!(check(), Ok(()), "the thread is nobody's afterwards");
 }

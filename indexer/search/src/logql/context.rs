@@ -1,88 +1,105 @@
-//! What a query is asked of: a view, and what is known of it before any row is looked at.
+//! The view that a LogQL query runs on, and what is known about it before any row is read.
 
 use super::LogQlError;
+use super::groups::GroupBy;
 use super::narrow::IndexFilter;
 use crate::native::{AuthorizedView, SearchError};
-use crate::query::{Order, RowFilter};
+use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
+use crate::plan::logql::{LineProgram, StageOptions};
+use crate::plan::rank::ByTime;
+use crate::query::RowFilter;
 use siltstone_core::pattern::PatternHash;
-use siltstone_logql::{Entry, Selector};
+use siltstone_logql::{ColumnPlan, Entry, LogQuery, Selector};
 use siltstone_query::{Expr, Literal, Predicate, TimeRange};
-use siltstone_segment::RowPosition;
+use siltstone_segment::{RowPosition, TimeOrder};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Rows that are found at once: few to begin with, since many answers are short.
+/// The number of addresses per page. Pages start small, because many results are short.
 const PAGE_ROWS_MIN: usize = 128;
 pub(super) const PAGE_ROWS_MAX: usize = 8_192;
 
-/// Rows that are held at once.
+/// The number of rows that are in memory together.
 const PART_ROWS: usize = 64;
 
-/// A view that queries are asked of, on a query thread.
+/// The state of one LogQL query on a query thread.
 pub(super) struct LogQlContext {
     pub(super) view: Arc<AuthorizedView>,
     /// The patterns of each `near="…"` of the query.
     pub(super) near: BTreeMap<String, Arc<[PatternHash]>>,
-    /// Whether every row is looked at, with nothing left to indexes.
+    /// Whether every row is read and evaluated, as a reference for tests.
     pub(super) is_plain: bool,
-    /// Names of attributes; `None` where there are too many to know them all.
+    /// The names of the attributes in the query's time range, or `None` if there are too many.
     pub(super) attributes: Option<BTreeSet<String>>,
+    /// Whether a quantile came from a sketch.
+    pub(super) is_approximate: Cell<bool>,
 }
 
 impl LogQlContext {
-    /// The expression that leaves the namespaces alone that a selector may mean.
-    fn namespaces_of(&self, selector: &Selector) -> Expr {
-        let names = self.view.namespaces().iter().map(|view| view.name()).filter(|name| may_mean(selector, name));
-        let named = |name: &str| Expr::Namespace(Predicate::Equals(Literal { text: name.to_owned(), number: None, truth: None }));
-        let named: Vec<Expr> = names.map(named).collect();
-        if named.is_empty() { Expr::Nothing } else { Expr::Or(named) }
+    /// Returns a condition that selects the namespaces which a selector can match.
+    pub(super) fn namespaces_of(&self, selector: &Selector) -> Expr {
+        let views = self.view.namespaces();
+        let names = views.iter().map(|view| view.name()).filter(|name| may_mean(selector, name));
+        let named: Vec<Expr> = names.map(|name| Expr::Namespace(Predicate::Equals(Literal::quoted(name)))).collect();
+        if named.len() == views.len() { Expr::All } else { Expr::Or(named).simplify() }
     }
 
-    /// Calls `each` with the entries that may be wanted, in an order by time, until it says that it is enough. Those that it gets meet all that
-    /// `narrowed` says; the rest is up to it. Only a few rows are held at once.
+    pub(super) fn filter_of(&self, selector: &Selector, narrowed: &IndexFilter, range: TimeRange) -> RowFilter {
+        RowFilter { expr: Expr::And(vec![self.namespaces_of(selector), narrowed.expr.clone()]).simplify(), range }
+    }
+
+    pub(super) fn stage_options(&self, plan: Option<&ColumnPlan<'_>>, narrowed: &IndexFilter) -> StageOptions {
+        let stored = plan.and_then(|plan| self.columns_of(&GroupBy::these(plan.stored_names()), &BTreeSet::new()));
+        StageOptions { stored, checks_lines: !narrowed.is_exact }
+    }
+
+    /// Returns the stages of a log query that leaves can apply, unless the index already does all they could.
+    pub(super) fn line_program(&self, query: &LogQuery, narrowed: &IndexFilter) -> Option<LineProgram> {
+        let options = self.stage_options(query.column_plan().as_ref(), narrowed);
+        (!self.is_plain && (options.stored.is_some() || options.checks_lines)).then(|| LineProgram::new(query, options))
+    }
+
+    /// Calls `each` with the entries that pass `filter` and may pass `stages`, in time order, until it returns `false`.
     pub(super) fn for_each_entry<F>(
         &self,
-        selector: &Selector,
-        narrowed: &IndexFilter,
-        (range, order): (TimeRange, Order),
+        filter: &RowFilter,
+        stages: Option<&LineProgram>,
+        order: TimeOrder,
         expected: usize,
         mut each: F,
     ) -> Result<(), LogQlError>
     where
         F: FnMut(Entry) -> Result<bool, LogQlError>,
     {
-        let expr = Expr::And(vec![self.namespaces_of(selector), narrowed.expr.clone()]);
-        let filter = RowFilter { expr, range };
-        let mut streams = super::labels::StreamInterner::default();
-        let mut page_rows = expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX);
-        let mut after = None;
+        let (mut streams, mut limit, mut after) = (StreamInterner::default(), expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX), None);
         loop {
-            let hits = self.view.find(&filter, order, page_rows, after)?;
+            let hits = self.view.find(filter, ByTime { order, limit, after, stages: stages.cloned() })?;
             for part in hits.chunks(PART_ROWS) {
                 siltstone_runtime::usage::check()?;
                 self.view.begin_part();
                 for hit in part {
                     let row = self.view.read(hit)?;
                     after = Some(RowPosition { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
-                    if !each(streams.entry_of(row))? {
+                    if !each(streams.entry_of(row.entry))? {
                         return Ok(());
                     }
                 }
             }
-            if hits.len() < page_rows {
+            if hits.len() < limit {
                 return Ok(());
             }
-            page_rows = (page_rows * 2).min(PAGE_ROWS_MAX);
+            limit = (limit * 2).min(PAGE_ROWS_MAX);
         }
     }
 }
 
-/// Whether a selector may mean entries of a namespace.
+/// Whether a selector can match entries of a namespace.
 pub(super) fn may_mean(selector: &Selector, namespace: &str) -> bool {
-    selector.matchers.iter().filter(|matcher| matcher.name == super::labels::NAMESPACE).all(|matcher| matcher.test.holds(namespace))
+    selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).all(|matcher| matcher.test.holds(namespace))
 }
 
-/// From one time on, before another.
+/// Validates a time range with an inclusive start and an exclusive end.
 pub(super) fn range_of(start_ns: i64, end_ns: i64) -> Result<TimeRange, LogQlError> {
     if start_ns < end_ns { Ok(TimeRange { start_ns, end_ns }) } else { Err(SearchError::Time.into()) }
 }

@@ -2,8 +2,9 @@
 
 use super::LogQlError;
 use super::context::LogQlContext;
-use super::metric::column_plan_of;
 use super::narrow::IndexFilter;
+use super::series::function_of;
+use crate::plan::logql::SampleProgram;
 use siltstone_logql::{ColumnPlan, MetricEvaluator, MetricLimits, Query, Steps};
 
 /// The plan of a log query, or of one range aggregation in a metric query.
@@ -30,7 +31,8 @@ impl LogQlContext {
             let narrowed = self.narrow(&range.log.needs())?;
             plans.push(match self.count_of(range, &narrowed) {
                 Some(_) => LogQlPlan { lines: "none: the index counts them", ..plan_of(range.to_string(), &narrowed, None) },
-                None => plan_of(range.to_string(), &narrowed, column_plan_of(range, &narrowed).as_ref()),
+                None if function_of(range).is_err() => plan_of(range.to_string(), &narrowed, range.log.column_plan().as_ref()),
+                None => plan_of(range.to_string(), &narrowed, SampleProgram::column_plan(range).as_ref()),
             });
         }
         Ok(plans)
@@ -39,6 +41,7 @@ impl LogQlContext {
 
 fn plan_of(query: String, narrowed: &IndexFilter, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
     let lines = match columns {
+        Some(columns) if columns.makes_samples() && !narrowed.is_exact => "those that pass the filters on columns",
         Some(columns) if columns.makes_samples() => "only those whose columns cannot be read from slots",
         Some(_) => "those that pass the filters on columns",
         None => "those that the index finds",

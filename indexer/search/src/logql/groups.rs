@@ -1,51 +1,49 @@
-//! Entries counted by their labels and by time: by the engine, without a look at any row, or by looking at each.
+//! Compiles counts by stored labels and time to an aggregation over the columns from which those labels are derived.
 
 use super::LogQlError;
 use super::context::{LogQlContext, PAGE_ROWS_MAX, may_mean};
-use super::labels::{CONTAINER, DEPLOYMENT, LEVEL, LEVEL_FIELDS, POD, SENT, SERVICE, StoredFields, label_name, severity_of_word};
-use super::narrow::IndexFilter;
-use crate::query::{self, Order};
-use crate::view::NamespaceView;
+use crate::plan::aggregate::KeyColumn;
+use crate::plan::logql::labels::{CONTAINER, DEPLOYMENT, LEVEL, LEVEL_FIELDS, POD, SENT, SERVICE, StoredFields, label_name};
+use crate::query::{self, RowFilter};
 use siltstone_core::Severity;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_logql::{Entry, Labels, Selector};
-use siltstone_query::{Expr, Literal, Predicate, TimeRange};
-use siltstone_segment::GroupColumn;
+use siltstone_query::{EntryField, Expr, Literal, Predicate, TimeRange};
+use siltstone_segment::{StoredColumn, TimeOrder};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Deref;
 use std::sync::Arc;
 
-/// Counts that are held at once: 32 MB.
+/// The maximum number of counts, which take 32 MB.
 const CELLS_MAX: usize = 1 << 22;
 
-/// Attributes that tell groups apart, at most. With more of them nearly each entry is a group of its own.
+/// The maximum number of attributes to group by. With more, nearly every entry is its own group.
 const ATTRIBUTES_MAX: usize = 32;
 
-/// Which labels tell groups apart.
+/// The labels to group by.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum GroupBy {
-    /// These, wherever they come from.
+    /// These, whether they are stream labels or structured metadata.
     These(Vec<String>),
-    /// All that streams have.
+    /// All stream labels.
     Stream,
-    /// Structured metadata too.
+    /// All stream labels and structured metadata.
     All,
 }
 
-/// What is to be counted.
+/// The parameters of a count.
 pub(super) struct GroupCountRequest<'a> {
-    /// Which namespaces. What else it says of labels is for whoever gets the groups.
+    /// Selects the namespaces. The caller applies its other matchers to the groups.
     pub(super) selector: &'a Selector,
-    /// Which entries: nobody looks at their texts again.
+    /// Selects the entries. Their text is not checked again.
     pub(super) expr: Expr,
     pub(super) names: GroupBy,
-    /// Whether patterns tell groups apart too.
+    /// Whether to also group by pattern.
     pub(super) by_pattern: bool,
-    /// Parts of time begin and end here, ascending.
+    /// The bounds of the time intervals, ascending.
     pub(super) cuts_ns: Vec<i64>,
 }
 
-/// What tells a group from others.
+/// The key of a group.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct LabelGroup {
     pub(super) namespace: String,
@@ -54,7 +52,7 @@ pub(super) struct LabelGroup {
     pub(super) metadata: Labels,
 }
 
-/// Groups, with how many entries each has in each part of time.
+/// The number of entries of each group in each time interval.
 pub(super) type LabelGroupCounts = BTreeMap<LabelGroup, Vec<u64>>;
 
 impl LabelGroup {
@@ -65,7 +63,7 @@ impl LabelGroup {
 }
 
 impl GroupBy {
-    /// These names, and what `_extracted` is made from.
+    /// Groups by these names, and by the originals of those that end in `_extracted`.
     pub(super) fn these<'n>(names: impl Iterator<Item = &'n str>) -> Self {
         let names: BTreeSet<&str> = names.flat_map(|name| [Some(name), name.strip_suffix("_extracted")]).flatten().collect();
         Self::These(names.into_iter().map(str::to_owned).collect())
@@ -87,20 +85,21 @@ fn add(groups: &mut LabelGroupCounts, group: LabelGroup, counts: &[u64]) {
 }
 
 impl LogQlContext {
-    /// Counts entries. `None` where there are too many groups to hold them.
+    /// Counts entries, or returns `None` if there are too many groups.
     pub(super) fn groups(&self, ask: &GroupCountRequest<'_>) -> Result<Option<LabelGroupCounts>, LogQlError> {
         if self.is_plain { self.groups_of_rows(ask).map(Some) } else { self.groups_of_engine(ask) }
     }
 
-    /// The plain way, which the other one is compared with.
+    /// The reference implementation, which reads every row.
     fn groups_of_rows(&self, ask: &GroupCountRequest<'_>) -> Result<LabelGroupCounts, LogQlError> {
         let mut groups = LabelGroupCounts::new();
         let [first, .., last] = ask.cuts_ns.as_slice() else { return Ok(groups) };
         let range = TimeRange { start_ns: *first, end_ns: *last };
         let mut parts = Split::default();
         for view in self.view.namespaces().iter().filter(|view| may_mean(ask.selector, view.name())) {
-            let narrowed = IndexFilter { expr: Expr::And(vec![named(view), ask.expr.clone()]), is_exact: true };
-            self.for_each_entry(ask.selector, &narrowed, (range, Order::Oldest), PAGE_ROWS_MAX, |entry| {
+            let named = Expr::Namespace(Predicate::Equals(Literal::quoted(view.name())));
+            let filter = RowFilter { expr: Expr::And(vec![named, ask.expr.clone()]), range };
+            self.for_each_entry(&filter, None, TimeOrder::Oldest, PAGE_ROWS_MAX, |entry| {
                 let pattern = ask.by_pattern.then(|| {
                     split(entry.line.as_bytes(), &mut parts);
                     PatternHash::of(parts.pattern())
@@ -116,50 +115,41 @@ impl LogQlContext {
     }
 
     fn groups_of_engine(&self, ask: &GroupCountRequest<'_>) -> Result<Option<LabelGroupCounts>, LogQlError> {
-        let mut groups = LabelGroupCounts::new();
-        for view in self.view.namespaces().iter().filter(|view| may_mean(ask.selector, view.name())) {
-            let expr = ask.expr.fold_namespace(view.name());
-            let has_sent = self.attributes.as_ref().is_some_and(|attributes| attributes.contains(SENT));
-            let sent = if has_sent && ask.names == GroupBy::Stream { self.sent_names(view, &ask.cuts_ns)? } else { BTreeSet::new() };
-            let Some(mut columns) = self.columns_of(&ask.names, &sent) else { return Ok(None) };
-            columns.extend(ask.by_pattern.then_some(GroupColumn::Pattern));
-            let Some(found) = self.count(view, &expr, &columns, &ask.cuts_ns)? else { return Ok(None) };
-            let wants_level = columns.contains(&GroupColumn::Severity);
-            let mut is_silent = false;
+        let namespaces = self.namespaces_of(ask.selector);
+        let has_sent = self.attributes.as_ref().is_some_and(|attributes| attributes.contains(SENT));
+        let sent = if has_sent && ask.names == GroupBy::Stream { self.sent_names(&namespaces, &ask.cuts_ns)? } else { BTreeSet::new() };
+        let Some(mut columns) = self.columns_of(&ask.names, &sent) else { return Ok(None) };
+        let (mut groups, mut expr) = (LabelGroupCounts::new(), Expr::And(vec![namespaces, ask.expr.clone()]).simplify());
+        let groups_max = CELLS_MAX / ask.cuts_ns.len().saturating_sub(1).max(1);
+        loop {
+            let first = [Some(EntryField::Namespace), ask.by_pattern.then_some(EntryField::Pattern)].into_iter().flatten();
+            let keys = first.map(KeyColumn::Field).chain(columns.iter().cloned().map(KeyColumn::Stored)).collect();
+            let Some(found) = query::count_groups(self.view.namespaces(), &expr, keys, ask.cuts_ns.clone(), groups_max)? else { return Ok(None) };
+            let mut needs_levels = false;
             for (values, counts) in found {
-                let (stored, pattern) = stored_of(view.name(), &columns, &values);
-                if wants_level && stored.severity == Severity::UNSPECIFIED {
-                    is_silent = true;
+                let mut values = values.iter().map(Option::as_deref);
+                let namespace = values.next().flatten().unwrap_or_default();
+                let pattern = ask.by_pattern.then(|| u128::from_str_radix(values.next()??, 16).ok().map(PatternHash)).flatten();
+                let stored = StoredFields::of_columns(namespace, &columns, values);
+                if columns.contains(&StoredColumn::Severity) && stored.severity == Severity::UNSPECIFIED {
+                    needs_levels = true;
                     continue;
                 }
                 let (labels, metadata) = stored.labels();
-                add(&mut groups, ask.names.group(view.name(), pattern, &labels, &metadata), &counts);
+                add(&mut groups, ask.names.group(namespace, pattern, &labels, &metadata), &counts);
             }
-            if !is_silent {
-                continue;
+            if !needs_levels {
+                return Ok(Some(groups));
             }
-            // Those without a severity once more, by what their lines say.
-            let silent = Expr::And(vec![expr, Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED)]).simplify();
-            let mut columns: Vec<GroupColumn> = columns.into_iter().filter(|column| *column != GroupColumn::Severity).collect();
-            columns.extend(LEVEL_FIELDS.map(|name| GroupColumn::InBody(name.to_owned())));
-            let Some(found) = self.count(view, &silent, &columns, &ask.cuts_ns)? else { return Ok(None) };
-            for (values, counts) in found {
-                let (stored, pattern) = stored_of(view.name(), &columns, &values);
-                let (labels, metadata) = stored.labels();
-                add(&mut groups, ask.names.group(view.name(), pattern, &labels, &metadata), &counts);
-            }
+            // Entries without a severity are counted again, by the level in their lines.
+            expr = Expr::And(vec![expr, Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED)]).simplify();
+            columns.retain(|column| *column != StoredColumn::Severity);
+            columns.extend(LEVEL_FIELDS.map(|name| StoredColumn::InBody(name.to_owned())));
         }
-        Ok(Some(groups))
     }
 
-    fn count(&self, view: &NamespaceView, expr: &Expr, columns: &[GroupColumn], cuts_ns: &[i64]) -> Result<Option<query::CountedGroups>, LogQlError> {
-        siltstone_runtime::usage::check()?;
-        let groups_max = CELLS_MAX / cuts_ns.len().saturating_sub(1).max(1);
-        Ok(query::count_groups(view, expr, columns.to_vec(), cuts_ns.to_vec(), groups_max)?)
-    }
-
-    /// What tells entries apart that have other labels; `None` where that is too much. `sent` is what [`GroupBy::Stream`] takes of attributes.
-    pub(super) fn columns_of(&self, names: &GroupBy, sent: &BTreeSet<String>) -> Option<Vec<GroupColumn>> {
+    /// Returns the columns that determine some labels, or `None` if there are too many. `sent` names the attributes that are stream labels.
+    pub(super) fn columns_of(&self, names: &GroupBy, sent: &BTreeSet<String>) -> Option<Vec<StoredColumn>> {
         let attributes = self.attributes.as_ref()?;
         let mut columns = Vec::new();
         let is_asked = |name: &str| match names {
@@ -167,10 +157,10 @@ impl LogQlContext {
             GroupBy::Stream => name != LEVEL,
             GroupBy::All => true,
         };
-        let tags = [(DEPLOYMENT, GroupColumn::Deployment), (POD, GroupColumn::Pod), (CONTAINER, GroupColumn::Container)];
+        let tags = [(DEPLOYMENT, StoredColumn::Deployment), (POD, StoredColumn::Pod), (CONTAINER, StoredColumn::Container)];
         columns.extend(tags.into_iter().filter(|(name, _)| is_asked(name) || is_asked(SERVICE)).map(|(_, column)| column));
         if is_asked(LEVEL) {
-            columns.push(GroupColumn::Severity);
+            columns.push(StoredColumn::Severity);
         }
         let is_wanted = |name: &String| match names {
             GroupBy::Stream => sent.contains(name),
@@ -180,45 +170,18 @@ impl LogQlContext {
         if wanted.len() > ATTRIBUTES_MAX {
             return None;
         }
-        columns.extend(wanted.into_iter().map(|name| GroupColumn::Attribute(name.clone())));
-        // It tells which of them are labels of the stream.
-        columns.extend(attributes.contains(SENT).then(|| GroupColumn::Attribute(SENT.to_owned())));
+        columns.extend(wanted.into_iter().map(|name| StoredColumn::Attribute(name.clone())));
+        // This attribute specifies which of the others are stream labels.
+        columns.extend(attributes.contains(SENT).then(|| StoredColumn::Attribute(SENT.to_owned())));
         Some(columns)
     }
 
-    /// The names of all labels that senders gave in a namespace in some time.
-    fn sent_names(&self, view: &NamespaceView, cuts_ns: &[i64]) -> Result<BTreeSet<String>, LogQlError> {
+    /// Returns the names of all labels that senders supplied in some namespaces.
+    fn sent_names(&self, namespaces: &Expr, cuts_ns: &[i64]) -> Result<BTreeSet<String>, LogQlError> {
         let [first, .., last] = cuts_ns else { return Ok(BTreeSet::new()) };
-        let found = self.count(view, &Expr::All, &[GroupColumn::Attribute(SENT.to_owned())], &[*first, *last])?;
+        let keys = vec![KeyColumn::Stored(StoredColumn::Attribute(SENT.to_owned()))];
+        let found = query::count_groups(self.view.namespaces(), namespaces, keys, vec![*first, *last], CELLS_MAX)?;
         let lists = found.into_iter().flatten().filter_map(|(values, _)| values.into_iter().flatten().next());
         Ok(lists.flat_map(|names| names.split(',').map(str::to_owned).collect::<Vec<_>>()).collect())
     }
-}
-
-fn named(view: &NamespaceView) -> Expr {
-    Expr::Namespace(Predicate::Equals(Literal { text: view.name().to_owned(), number: None, truth: None }))
-}
-
-/// What entries of a group have stored, as far as it was asked for.
-pub(super) fn stored_of(
-    namespace: &str,
-    columns: &[GroupColumn],
-    values: &[Option<impl Deref<Target = str>>],
-) -> (StoredFields, Option<PatternHash>) {
-    let mut stored = StoredFields { namespace: namespace.to_owned(), ..StoredFields::default() };
-    let mut pattern = None;
-    for (column, value) in columns.iter().zip(values) {
-        let Some(value) = value.as_deref() else { continue };
-        match column {
-            GroupColumn::Deployment => stored.deployment = value.to_string(),
-            GroupColumn::Pod => stored.pod = value.to_string(),
-            GroupColumn::Container => stored.container = value.to_string(),
-            GroupColumn::Severity => stored.severity = value.parse().map_or(Severity::UNSPECIFIED, Severity::from_number),
-            GroupColumn::Attribute(name) => stored.attributes.push((name.clone(), value.to_string())),
-            GroupColumn::InBody(_) if stored.severity_of_line == Severity::UNSPECIFIED => stored.severity_of_line = severity_of_word(value),
-            GroupColumn::InBody(_) => {}
-            GroupColumn::Pattern => pattern = u128::from_str_radix(value, 16).ok().map(PatternHash),
-        }
-    }
-    (stored, pattern)
 }

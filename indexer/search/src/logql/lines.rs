@@ -1,13 +1,12 @@
 //! Log queries and field detection.
 
 use super::context::LogQlContext;
-use super::labels::StreamInterner;
 use super::{DetectedField, LogQlError};
-use crate::query::Order;
 use siltstone_logql::{
     Direction, ERROR_LABEL, Entry, Labels, LogLine, LogQuery, LogfmtOptions, Parser, Pipeline, Selector, Stage, parse_bytes, parse_duration_ns,
 };
 use siltstone_query::TimeRange;
+use siltstone_segment::TimeOrder;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of values retained per field.
@@ -16,25 +15,13 @@ const VALUES_MAX: usize = 1_000;
 impl LogQlContext {
     pub(super) fn lines(&self, query: &LogQuery, range: TimeRange, limit: usize, direction: Direction) -> Result<Vec<LogLine>, LogQlError> {
         let narrowed = self.narrow(&query.needs())?;
-        let order = if direction == Direction::Forward { Order::Oldest } else { Order::Newest };
-        let (mut lines, mut streams) = (Vec::new(), StreamInterner::default());
-        if limit == 0 {
-            return Ok(lines);
-        }
-        let mut wants_more = |entry: Entry| {
-            lines.extend(query.line(&entry));
-            lines.len() < limit
-        };
-        let rest = self.for_each_slice(query.column_plan(), &narrowed.expr, (range, order), |slice| {
-            for row in &slice.rows {
-                if !wants_more(self.read(row, &mut streams)?) {
-                    return Ok(false);
-                }
-            }
-            Ok(true)
-        })?;
-        if let Some(rest) = rest {
-            self.for_each_entry(&query.selector, &narrowed, (rest, order), limit, |entry| Ok(wants_more(entry)))?;
+        let order = if direction == Direction::Forward { TimeOrder::Oldest } else { TimeOrder::Newest };
+        let (filter, stages, mut lines) = (self.filter_of(&query.selector, &narrowed, range), self.line_program(query, &narrowed), Vec::new());
+        if limit > 0 {
+            self.for_each_entry(&filter, stages.as_ref(), order, limit, |entry| {
+                lines.extend(query.line(&entry));
+                Ok(lines.len() < limit)
+            })?;
         }
         Ok(lines)
     }

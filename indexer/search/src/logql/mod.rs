@@ -1,32 +1,33 @@
-//! LogQL execution on views. Queries use indexes where possible and scan lines otherwise.
+//! Compiles LogQL to plans, which run on the same executor as native queries.
 //!
-//! A query opens the namespaces that its selectors match, the caller may read and the tenants allow. `narrow` derives an index expression from
-//! it, `groups` counts without reading rows, and `columns` filters and unwraps fields in pattern slots. The remaining rows are read a few at a
-//! time and passed to the evaluator of `siltstone_logql`. `labels` defines the labels of an entry.
+//! A query opens the namespaces that its selectors match, the caller may read and the tenants allow. `narrow` derives its filter. `groups` and
+//! `series` turn range aggregations into aggregation plans, and `lines` pages through the rows of a log query. The evaluator of `siltstone_logql`
+//! combines series and formats lines.
 //!
-//! Not handled here: the language, HTTP and row search.
+//! Not handled here: the language, HTTP, and the stages that run on leaves (`plan::logql`).
 
-mod columns;
 mod context;
 mod error;
 mod explain;
 mod groups;
-mod labels;
 mod lines;
 mod metric;
 mod narrow;
+mod series;
 mod shards;
 mod streams;
+mod windows;
 
 pub use error::LogQlError;
 pub use explain::LogQlPlan;
-pub use labels::entry_of;
 
 use crate::native::{SearchEngine, SearchError};
+use crate::plan::logql::labels::StreamInterner;
 use crate::query;
 use context::{LogQlContext, may_mean, range_of};
 use siltstone_core::CallerScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
+use siltstone_query::TimeRange;
 use siltstone_runtime::usage::{self, WorkContext};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,6 +52,14 @@ pub enum LogQlResult {
     Lines(Vec<LogLine>),
     /// The result of a metric query.
     Metric(siltstone_logql::MetricResult),
+    /// The result of a metric query in which a quantile comes from a sketch, because its values did not fit into memory.
+    ApproximateMetric(siltstone_logql::MetricResult),
+}
+
+/// Converts a row to a LogQL entry.
+#[must_use]
+pub fn entry_of(row: query::FoundRow) -> siltstone_logql::Entry {
+    StreamInterner::default().entry_of(row.entry)
 }
 
 /// Statistics of the data that a selector matches.
@@ -125,7 +134,8 @@ impl LogQlEngine {
             Query::Log(log) => {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
                 let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?;
-                asked.work(move |asked| Ok(LogQlResult::Lines(asked.lines(&log, range, limit, direction)?))).await
+                asked.1.describe(&log.to_string());
+                asked.work(range, move |asked| Ok(LogQlResult::Lines(asked.lines(&log, range, limit, direction)?))).await
             }
         }
     }
@@ -145,8 +155,15 @@ impl LogQlEngine {
         let near = metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect();
         let selectors: Vec<&Selector> = metric.ranges().into_iter().map(|range| &range.log.selector).collect();
         let asked = self.open(scope, tenants, &selectors, near).await?;
+        let spans = metric.ranges().into_iter().map(|range| windows::span_of(range, &steps));
+        let range = spans.reduce(|all, one| TimeRange { start_ns: all.start_ns.min(one.start_ns), end_ns: all.end_ns.max(one.end_ns) });
+        asked.1.describe(&metric.to_string());
         let metric = metric.clone();
-        asked.work(move |asked| Ok(LogQlResult::Metric(asked.metric(&metric, steps)?))).await
+        let evaluate = move |asked: &LogQlContext| {
+            let result = asked.metric(&metric, steps)?;
+            Ok(if asked.is_approximate.get() { LogQlResult::ApproximateMetric(result) } else { LogQlResult::Metric(result) })
+        };
+        asked.work(range.unwrap_or(TimeRange::ALL), evaluate).await
     }
 
     /// Explains how a query would be executed.
@@ -156,7 +173,7 @@ impl LogQlEngine {
             Query::Metric(metric) => metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect(),
         };
         let (asked, query) = (self.open(scope, tenants, &query.selectors(), near).await?, query.clone());
-        asked.work(move |asked| asked.explain(&query)).await
+        asked.work(TimeRange::ALL, move |asked| asked.explain(&query)).await
     }
 
     /// Returns the label names.
@@ -185,7 +202,7 @@ impl LogQlEngine {
     ) -> Result<BTreeSet<String>, LogQlError> {
         let (range, selector, name) = (range_of(start_ns, end_ns)?, selector.cloned().unwrap_or_default(), name.to_owned());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
-        asked.work(move |asked| asked.label_values(&name, &selector, range)).await
+        asked.work(range, move |asked| asked.label_values(&name, &selector, range)).await
     }
 
     /// Returns the labels of all streams that match any of the selectors.
@@ -199,7 +216,7 @@ impl LogQlEngine {
     ) -> Result<Vec<Labels>, LogQlError> {
         let (range, selectors) = (range_of(start_ns, end_ns)?, selectors.to_vec());
         let asked = self.open(scope, tenants, &selectors.iter().collect::<Vec<_>>(), Vec::new()).await?;
-        asked.work(move |asked| asked.series(&selectors, range)).await
+        asked.work(range, move |asked| asked.series(&selectors, range)).await
     }
 
     /// Returns statistics of the data that a selector matches.
@@ -213,7 +230,7 @@ impl LogQlEngine {
     ) -> Result<LogStats, LogQlError> {
         let (range, selector) = (range_of(start_ns, end_ns)?, selector.clone());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
-        asked.work(move |asked| asked.stats(&selector, range)).await
+        asked.work(range, move |asked| asked.stats(&selector, range)).await
     }
 
     /// Returns bytes grouped by the selector's labels, largest first.
@@ -228,7 +245,7 @@ impl LogQlEngine {
     ) -> Result<Vec<(Labels, u64)>, LogQlError> {
         let (range, selector) = (range_of(start_ns, end_ns)?, selector.clone());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
-        asked.work(move |asked| asked.volume(&selector, range, limit)).await
+        asked.work(range, move |asked| asked.volume(&selector, range, limit)).await
     }
 
     /// Returns the most frequent patterns with their counts over time.
@@ -243,7 +260,7 @@ impl LogQlEngine {
     ) -> Result<Vec<LogPattern>, LogQlError> {
         let (range, selector) = (range_of(start_ns, end_ns)?, selector.clone());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
-        asked.work(move |asked| asked.patterns(&selector, range, step_ns)).await
+        asked.work(range, move |asked| asked.patterns(&selector, range, step_ns)).await
     }
 
     /// Detects fields in the newest `lines_max` lines of a query.
@@ -258,7 +275,7 @@ impl LogQlEngine {
     ) -> Result<Vec<DetectedField>, LogQlError> {
         let (range, query) = (range_of(start_ns, end_ns)?, query.clone());
         let asked = self.open(scope, tenants, &[&query.selector], near_of(&query)).await?;
-        asked.work(move |asked| asked.fields(&query, range, lines_max)).await
+        asked.work(range, move |asked| asked.fields(&query, range, lines_max)).await
     }
 
     /// Opens the namespaces that the selectors can match, and resolves the patterns of each `near` stage.
@@ -284,7 +301,7 @@ impl LogQlEngine {
             patterns.insert(text, hashes);
         }
         // Attribute names are loaded later, on the query thread.
-        Ok(OpenedLogQlQuery(LogQlContext { view, near: patterns, is_plain: self.is_plain, attributes: None }, context))
+        Ok(OpenedLogQlQuery(LogQlContext { view, near: patterns, is_plain: self.is_plain, attributes: None, is_approximate: false.into() }, context))
     }
 }
 
@@ -292,14 +309,15 @@ impl LogQlEngine {
 struct OpenedLogQlQuery(LogQlContext, WorkContext);
 
 impl OpenedLogQlQuery {
-    async fn work<T, F>(self, work: F) -> Result<T, LogQlError>
+    /// `range` contains all rows that the work reads.
+    async fn work<T, F>(self, range: TimeRange, work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,
         F: FnOnce(&LogQlContext) -> Result<T, LogQlError> + Send + 'static,
     {
         let Self(mut asked, context) = self;
         let work = move || {
-            asked.attributes = query::attribute_names(asked.view.namespaces())?;
+            asked.attributes = query::attribute_names(asked.view.namespaces(), range)?;
             work(&asked)
         };
         let worked = context.run(async { usage::spawn_blocking(work).await }).await?;

@@ -1,36 +1,36 @@
-//! From what a query needs to an expression that an engine answers.
+//! Derives an index expression from the necessary conditions of a query.
 //!
-//! All entries that the query wants match it. Of texts it says all there is to say where it can, and then nobody need look at a line; of labels it
-//! says what is sure, and leaves the rest to whoever looks at them. What is not sure is left out.
+//! Every entry of the result matches it. For line filters it is exact where possible, so that no line has to be read. For label filters it only
+//! narrows the candidates. Any condition that the index cannot decide safely is omitted.
 
 use super::LogQlError;
 use super::context::LogQlContext;
-use super::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
+use crate::plan::logql::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
 use siltstone_core::Severity;
 use siltstone_logql::{
     LabelFilter, LabelOrigin, LabelPushdown, LabelTest, LineFilter, LineTest, Matcher, PushdownFilters, Regex, RequiredLiteral, TextTest,
 };
 use siltstone_query::{Expr, Field, Literal, Needle, Predicate};
 
-/// What entries that are wanted match.
+/// A condition that every entry of the result matches.
 pub(super) struct IndexFilter {
     pub(super) expr: Expr,
-    /// Whether an entry that matches passes all that is asked of its text.
+    /// Whether every match also passes all line filters.
     pub(super) is_exact: bool,
 }
 
-/// A condition, and whether it is all that was asked.
+/// A condition, and whether it is exact.
 type IndexCondition = (Expr, bool);
 
 const UNSURE: IndexCondition = (Expr::All, false);
 
 impl LogQlContext {
-    /// The expression of what a query needs.
+    /// Returns the index expression for the necessary conditions of a query.
     pub(super) fn narrow(&self, needs: &PushdownFilters<'_>) -> Result<IndexFilter, LogQlError> {
-        // Nobody looks again at what a text means.
+        // The evaluator does not check these stages, so they always apply.
         let mut parts: Vec<Expr> = needs.near.iter().map(|text| self.of_near(text)).collect();
         for uri in &needs.shards_like {
-            parts.push(self.shards_like(uri, Expr::And(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)).collect()))?);
+            parts.push(self.shards_like(uri, needs.matchers)?);
         }
         if self.is_plain {
             return Ok(IndexFilter { expr: Expr::And(parts), is_exact: false });
@@ -53,8 +53,8 @@ impl LogQlContext {
         }
     }
 
-    /// A selector's test. Namespaces are chosen elsewhere.
-    fn of_matcher(&self, matcher: &Matcher) -> Expr {
+    /// Namespace matchers are applied when the view is opened.
+    pub(super) fn of_matcher(&self, matcher: &Matcher) -> Expr {
         if matcher.name == NAMESPACE { Expr::All } else { any_of(&matcher.test, |value| self.of_label(&matcher.name, value)) }
     }
 
@@ -92,7 +92,7 @@ impl LogQlContext {
             SERVICE => any.extend([Field::Deployment, Field::Container, Field::Pod].map(equals)),
             LEVEL => {
                 let first = severity_of_word(value);
-                // Lines of entries without a severity say it themselves.
+                // An entry without a severity takes its level from its line.
                 any.push(Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED));
                 if first != Severity::UNSPECIFIED {
                     any.push(Expr::Severity(first, Severity::from_number(first.number() + 3)));
@@ -104,7 +104,7 @@ impl LogQlContext {
     }
 }
 
-/// What holds if a test of a label holds, by what holds for each of the values that it takes.
+/// Returns a necessary condition for a label test, given one for each value that it accepts.
 fn any_of<F>(test: &TextTest, of_value: F) -> Expr
 where
     F: Fn(&str) -> Expr,
@@ -119,8 +119,8 @@ where
     }
 }
 
-/// Lines that may have a value in a field of this name: both are written there as they are, unless there are escapes. Other characters than letters
-/// and digits of a name, and what is between the names of nested objects, come as `_`.
+/// Matches the lines that may have a field with this value. Both appear literally unless the line has escapes. In a label name, `_` stands for any
+/// other character and for the nesting of objects.
 fn of_field(name: &str, value: &str) -> Expr {
     let parts = name.split('_').filter(|part| !part.is_empty()).chain([value]);
     let as_written = Expr::And(parts.map(|part| containing(part, false)).collect());
@@ -162,13 +162,12 @@ fn exactly(text: &str, ignores_case: bool) -> IndexCondition {
     if is_sure(text, ignores_case) { (containing(text, ignores_case), true) } else { UNSURE }
 }
 
-/// Lines that have a text in them, or all where that is not sure.
+/// Matches the lines that contain a text, or all lines if the index cannot decide that.
 fn containing(text: &str, ignores_case: bool) -> Expr {
     if text.is_empty() || !is_sure(text, ignores_case) { Expr::All } else { Expr::Contains(Needle { text: text.to_owned(), ignores_case }) }
 }
 
-/// Whether the engine finds just the lines that have the text. What is no UTF-8 in a body is `�` in its line; and of other letters than those of
-/// ASCII the engine does not know which are the same.
+/// Whether the index finds exactly the lines that contain the text. Invalid UTF-8 in a body is `�` in its line, and the index folds only ASCII case.
 fn is_sure(text: &str, ignores_case: bool) -> bool {
     !text.contains(char::REPLACEMENT_CHARACTER) && (!ignores_case || text.is_ascii())
 }

@@ -5,8 +5,11 @@
 use super::LogQlError;
 use super::context::LogQlContext;
 use crate::gpu::GpuPool;
-use crate::query::{self, EntryVectorQuery, Metric, Order, RowFilter, VectorSearchMode, VectorSource};
+use crate::plan::rank::ByTime;
+use crate::query::{self, EntryVectorQuery, Metric, RowFilter, VectorSearchMode, VectorSource};
+use siltstone_logql::Matcher;
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+use siltstone_segment::TimeOrder;
 
 /// The attribute that holds the location of a log shard.
 const URI: &str = "shard.uri";
@@ -15,13 +18,21 @@ const URI: &str = "shard.uri";
 const LIKE_SHARDS: usize = 20;
 
 impl LogQlContext {
-    /// Selects the nearest shards among those that match `among`. An empty URI means the newest of them, because a dashboard starts with an empty
+    /// Selects the nearest shards among those that the matchers select. An empty URI means the newest of them, because a dashboard starts with an empty
     /// field.
-    pub(super) fn shards_like(&self, uri: &str, among: Expr) -> Result<Expr, LogQlError> {
+    pub(super) fn shards_like(&self, uri: &str, matchers: &[Matcher]) -> Result<Expr, LogQlError> {
+        // The attributes of the query's time range are not enough to narrow all time.
+        let attributes = query::attribute_names(self.view.namespaces(), TimeRange::ALL)?;
+        let all_time = Self { view: self.view.clone(), near: Default::default(), is_plain: false, attributes, is_approximate: false.into() };
+        let among = Expr::And(matchers.iter().map(|matcher| all_time.of_matcher(matcher)).collect());
         let with_uri = |predicate| Expr::Field(Field::Attribute(URI.to_owned()), predicate);
         let shards = RowFilter { expr: Expr::And(vec![among, with_uri(Predicate::Exists)]), range: TimeRange::ALL };
         let named = RowFilter { expr: with_uri(Predicate::Equals(Literal::bare(uri))), range: TimeRange::ALL };
-        let Some(example) = self.view.find(if uri.is_empty() { &shards } else { &named }, Order::Newest, 1, None)?.pop() else {
+        let Some(example) = self
+            .view
+            .find(if uri.is_empty() { &shards } else { &named }, ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None })?
+            .pop()
+        else {
             return if uri.is_empty() { Ok(Expr::Nothing) } else { Err(LogQlError::NoShard { uri: uri.to_owned() }) };
         };
         let ask = EntryVectorQuery {

@@ -2,8 +2,8 @@
 
 use super::context::LogQlContext;
 use super::groups::{GroupBy, GroupCountRequest, LabelGroup, LabelGroupCounts};
-use super::labels::LEVEL;
 use super::{LogPattern, LogQlError, LogStats};
+use crate::plan::logql::labels::LEVEL;
 use crate::query;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
@@ -120,7 +120,7 @@ impl LogQlContext {
             let sums = found.entry((pattern, level)).or_insert_with(|| vec![0; counts.len()]);
             sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
         }
-        let texts = self.texts_of(&of_them)?;
+        let texts = self.texts_of(&Expr::And(vec![Expr::Time(range), of_them]))?;
         let mut patterns = Vec::new();
         for (_, pattern) in ranked {
             for ((_, level), counts) in found.range((pattern, String::new())..).take_while(|((other, _), _)| *other == pattern) {
@@ -133,11 +133,7 @@ impl LogQlContext {
 
     /// Formats patterns in LogQL syntax, such as `GET <_> took <_>`.
     fn texts_of(&self, of_patterns: &Expr) -> Result<BTreeMap<PatternHash, String>, LogQlError> {
-        let mut texts = BTreeMap::new();
-        for view in self.view.namespaces() {
-            texts.extend(query::pattern_bytes(view, of_patterns)?.into_iter().map(|(hash, bytes)| (hash, text_of(&bytes))));
-        }
-        Ok(texts)
+        Ok(query::pattern_bytes(self.view.namespaces(), of_patterns)?.into_iter().map(|(hash, bytes)| (hash, text_of(&bytes))).collect())
     }
 }
 

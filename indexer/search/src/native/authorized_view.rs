@@ -1,17 +1,17 @@
-//! An authorized view, for query languages with their own execution (`logql`).
+//! An authorized view, for LogQL.
 //!
-//! They can read rows only through this type, so every row passes the same final namespace check (NS-2).
+//! It can read rows only through this type, so every row passes the same final namespace check (NS-2).
 
 use super::error::NAMESPACES_MAX;
 use super::semantic::SemanticTarget;
 use super::service::on_query_thread;
 use super::validated::authorize_row;
 use super::{SearchEngine, SearchError};
-use crate::query::{self, FoundRow, Hit, Order, QueryError, ResumePoint, RowFilter};
+use crate::plan::rank::ByTime;
+use crate::query::{self, FoundRow, Hit, QueryError, RowFilter};
 use crate::view::{NamespaceView, View};
 use siltstone_core::CallerScope;
 use siltstone_core::pattern::PatternHash;
-use siltstone_segment::RowPosition;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -58,9 +58,10 @@ impl AuthorizedView {
         &self.view.namespaces
     }
 
-    /// Finds the first rows in time order, or those that follow `after`.
-    pub(crate) fn find(&self, filter: &RowFilter, order: Order, limit: usize, after: Option<RowPosition>) -> Result<Vec<Hit>, QueryError> {
-        let hits = query::find(&self.view.namespaces, filter, order, limit, after.map(|last| ResumePoint { rows: 0, last }))?;
+    /// Finds the first rows in time order.
+    pub(crate) fn find(&self, filter: &RowFilter, collector: ByTime) -> Result<Vec<Hit>, QueryError> {
+        let rows = query::first_rows(&self.view.namespaces, filter, collector)?;
+        let hits: Vec<Hit> = rows.into_iter().map(|(place, row)| Hit::new(place, row.address, 0.0)).collect();
         query::prefetch(&self.view.namespaces, &hits);
         Ok(hits)
     }

@@ -6,7 +6,6 @@ use crate::changes::{ComparisonPeriods, PARTS};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
-use siltstone_query::TimeRange;
 use siltstone_runtime::usage::{self, WorkContext};
 
 /// A request to compare a time window with the baseline before it.
@@ -48,7 +47,7 @@ impl SearchEngine {
             let (limit, now_ns) = (limit_of(limit)?, asked.now_ns);
             WorkContext::current().mark_parallel();
             let compare = move |views: &[NamespaceView], filter: &RowFilter| {
-                let logs_ns = query::extent(views.iter(), &TimeRange::ALL).map(|(range, _)| (range.start_ns, range.end_ns - 1));
+                let logs_ns = query::extent(views);
                 let mut periods = ComparisonPeriods::choose(baseline_ns, new_since_ns, end_ns, logs_ns.unwrap_or((now_ns, now_ns)), now_ns);
                 let hint = match logs_ns {
                     Some((_, last_ns)) if last_ns < periods.start_ns => {

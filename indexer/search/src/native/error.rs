@@ -104,6 +104,12 @@ pub enum SearchError {
         /// The requested operation.
         what: &'static str,
     },
+    /// The query's stages do not fit the operation.
+    #[error("cannot {what}: change the stages after |")]
+    Stages {
+        /// The requested operation.
+        what: &'static str,
+    },
     /// The model is not registered with the metadata group.
     #[error("semantic search failed: unknown model {model}")]
     UnknownModel {
@@ -199,7 +205,7 @@ impl SearchError {
             Self::NotAllowed { .. } => ("not_allowed", &["namespaces"]),
             Self::NoMatch { .. } => ("no_match", &["namespaces"]),
             Self::NewSince => ("time_range", &["new_since_ns", "start_ns", "end_ns"]),
-            Self::Query(_) => ("query", &["query"]),
+            Self::Query(_) | Self::Stages { .. } => ("query", &["query"]),
             Self::Time => ("time_range", &["start_ns", "end_ns"]),
             Self::CommitToken(_) => ("commit_token", &["min_commit"]),
             Self::ModelId(_) => ("model_id", &["model"]),

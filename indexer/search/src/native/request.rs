@@ -1,18 +1,19 @@
-//! What can be asked, and how the parts of it are read that every transport has as text.
+//! Request types, and parsers for the fields that every transport receives as text.
 
 use super::SearchError;
 use crate::query::{EntryVectorQuery, Order, VectorSource};
 use siltstone_core::{CommitToken, ModelId, RowAddress};
 use siltstone_cost::Micros;
+use siltstone_query::{ParseOptions, Pipeline, parse};
 
-/// Rows or patterns of one answer when nobody says how many, and at most.
+/// The default and the maximum number of rows or patterns in a result.
 pub(super) const LIMIT_DEFAULT: u32 = 20;
 pub(super) const LIMIT_MAX: u32 = 10_000;
 
-/// What every request says: where to look, for what, and how recent the answer must be.
+/// The fields of every request: the namespaces, the query, and the required freshness.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct QueryRequest {
-    /// Where: at least one.
+    /// At least one.
     pub namespaces: Vec<String>,
     /// A query, or a question in plain English where rows are searched without an order. Empty for everything.
     pub query: String,
@@ -20,15 +21,15 @@ pub struct QueryRequest {
     pub start_ns: Option<i64>,
     /// Entries before this time.
     pub end_ns: Option<i64>,
-    /// What the answer must cover.
+    /// The commit that the result must include.
     pub min_commit: Option<CommitToken>,
-    /// Where patterns rank by meaning: wait until each has its vector.
+    /// For semantic search: whether to wait until every pattern has a vector.
     pub wait_pattern_vectors: bool,
     /// The model whose vectors rank; `None` for the one that serves.
     pub model: Option<ModelId>,
     /// Entries by their own vectors.
     pub entry_vectors: Option<EntryVectorQuery>,
-    /// It is refused if its estimate is above this.
+    /// The query is rejected if its estimated cost is higher.
     pub max_cost: Option<Micros>,
 }
 
@@ -37,13 +38,13 @@ pub struct QueryRequest {
 pub struct RowsRequest {
     /// Which.
     pub ask: QueryRequest,
-    /// Rows at most; 0 for 20.
+    /// The maximum number of rows. 0 means the query's `limit` stage, or the default.
     pub limit: u32,
     /// Which come first. [`Order::Natural`] lets the query decide, which may then be a question or ask for vectors.
     pub order: Order,
-    /// One row a pattern, where patterns rank by meaning.
+    /// For semantic search: whether to return one row per pattern.
     pub collapse_patterns: bool,
-    /// Rows carry the numbers of their vectors, not the fields alone.
+    /// Whether rows include the elements of their vectors.
     pub with_entry_vectors: bool,
 }
 
@@ -72,6 +73,14 @@ pub struct TailParams {
     pub ask: QueryRequest,
     /// The newest ones that are there, to begin with.
     pub backlog: u32,
+}
+
+impl QueryRequest {
+    /// Returns the stages of the query, or `None` if it has none or does not parse.
+    #[must_use]
+    pub fn pipeline(&self) -> Option<Pipeline> {
+        self.query.contains('|').then(|| parse(&self.query, &ParseOptions { now_ns: 0 }).ok()?.pipeline)?
+    }
 }
 
 impl From<QueryRequest> for RowsRequest {

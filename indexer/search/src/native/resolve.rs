@@ -1,30 +1,30 @@
-//! What a query means on a view: `NAME:VALUE` is a field's value where an entry has such a field, and text where none has. And what is to be said of
-//! it.
+//! Resolves a query against a view, and derives hints. `NAME:VALUE` matches a field if any entry has that field, and is text otherwise.
 //!
-//! Synchronous, on query threads. What is deliberately not here: both readings of a query (`siltstone_query::names`).
+//! This code is synchronous and runs on query threads. Not handled here: the two interpretations themselves (`siltstone_query::names`).
 
+use super::plan_cache::PlanCache;
 use crate::query::{self, QueryError, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Manifest;
-use siltstone_query::{Expr, MissingFields, NameSyntax, Query, Text, TimeRange, similar_name, unknown_namespace_hint};
+use siltstone_query::{Expr, Field, MissingFields, NameSyntax, Predicate, Query, Text, TimeRange, similar_name, unknown_namespace_hint};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Remarks of one answer at most: who reads more?
+/// The maximum number of hints in a result.
 const HINTS_MAX: usize = 3;
 
 /// The longest query that a hint repeats.
 const REPEATED_MAX: usize = 80;
 
-/// A query as it was written, and the time beside it. Cheap to clone.
+/// A parsed query and the request's time range. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(super) struct ParsedQuery {
     pub(super) query: Arc<Query>,
     pub(super) range: TimeRange,
 }
 
-/// A query as it is meant on a view.
+/// A query whose names were resolved against a view.
 #[derive(Debug)]
 pub(super) struct ResolvedQuery {
     pub(super) filter: RowFilter,
@@ -32,9 +32,9 @@ pub(super) struct ResolvedQuery {
 }
 
 impl ParsedQuery {
-    /// Reads the query by what a view has.
-    pub(super) fn read(&self, views: &[NamespaceView]) -> Result<ResolvedQuery, QueryError> {
-        let missing = self.missing(views)?;
+    /// Resolves the query against the fields of a view.
+    pub(super) fn read(&self, views: &[NamespaceView], plans: &PlanCache) -> Result<ResolvedQuery, QueryError> {
+        let missing = self.missing(views, plans)?;
         let mut hints: Vec<String> = self.query.hints.iter().map(|hint| hint.text.clone()).collect();
         if !missing.is_empty() && !views.is_empty() {
             hints.extend(self.query.hints_of_missing(&missing, &query::field_names(views)?));
@@ -43,53 +43,59 @@ impl ParsedQuery {
         Ok(ResolvedQuery { filter: self.filter(MissingFields::ForGood(&missing)), hints })
     }
 
-    /// Reads the query for entries that are still to come.
-    pub(super) fn read_ahead(&self, views: &[NamespaceView]) -> Result<RowFilter, QueryError> {
-        Ok(self.filter(MissingFields::SoFar(&self.missing(views)?)))
+    /// Resolves the query for future entries, which may add fields.
+    pub(super) fn read_ahead(&self, views: &[NamespaceView], plans: &PlanCache) -> Result<RowFilter, QueryError> {
+        Ok(self.filter(MissingFields::SoFar(&self.missing(views, plans)?)))
     }
 
     fn filter(&self, missing: MissingFields<'_>) -> RowFilter {
         RowFilter { expr: self.query.where_missing(missing), range: self.range }
     }
 
-    fn missing(&self, views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryError> {
-        let mut missing = BTreeSet::new();
-        for name in self.query.fields().collect::<BTreeSet<_>>() {
-            if !query::has_field(views, name)? {
-                missing.insert(name.to_owned());
-            }
-        }
-        Ok(missing)
+    fn missing(&self, views: &[NamespaceView], plans: &PlanCache) -> Result<BTreeSet<String>, QueryError> {
+        plans.missing_fields(views, self.range.intersect(&self.query.expr.time_bounds()), self.query.fields().collect())
     }
 
-    /// What to say where nothing was found and nothing else is said; `may_rank` where an answer by meaning can be had instead.
+    /// Returns a hint for an empty result. It examines a bounded part of the data, and otherwise repeats at most the work of the query.
     pub(super) fn hint_for_empty_result(&self, views: &[NamespaceView], filter: &RowFilter, may_rank: bool) -> Result<Option<String>, QueryError> {
         if views.is_empty() {
             return Ok(None);
         }
-        for used in self.query.names.iter().filter(|used| used.written == NameSyntax::AsText) {
-            if used.is_read() || query::has_field(views, &used.name)? {
+        let (expr, range) = filter.expr.split_time();
+        let range = range.intersect(&filter.range);
+        let sample = query::hint_range(views, range);
+        for used in self.query.names.iter().filter(|used| used.written == NameSyntax::AsText).take(HINTS_MAX) {
+            let exists = Expr::Field(Field::Attribute(used.name.clone()), Predicate::Exists);
+            if used.is_read() || !query::probe(views, sample, vec![exists], &|_| true)?.is_empty() {
                 let text = &self.query.text[used.span.start..used.span.end];
                 return Ok(Some(format!("{text} is treated as text; to match the field, write {}:value", used.name)));
             }
         }
-        let Some(part) = query::missing_part(views, filter)? else {
+        let checked =
+            if sample == TimeRange::ALL || query::extent(views).is_none_or(|bounds_ns| range.covers(bounds_ns)) { TimeRange::ALL } else { range };
+        let parts = if let Expr::And(parts) = &expr { parts.as_slice() } else { std::slice::from_ref(&expr) };
+        let required: Vec<Expr> = parts.iter().filter(|part| matches!(part, Expr::Text(_) | Expr::Field(_, Predicate::Equals(_)))).cloned().collect();
+        // For a single part in a large view, the empty result is already the proof.
+        let is_known = parts.len() == 1 && sample != TimeRange::ALL;
+        let found = query::probe(views, checked, required.clone(), &|_| !is_known)?;
+        let Some((_, part)) = required.into_iter().enumerate().find(|(index, _)| !found.contains(index)) else {
             let number = negated_number(&filter.expr);
             return Ok(number.map(|number| format!("-{number} excludes entries that contain {number}; put a pasted log line in double quotes")));
         };
+        let subject = if checked == TimeRange::ALL { "no entry" } else { "no entry in the time range" };
         let written = if let Expr::Text(text) = &part { self.query.written(text) } else { None };
-        if let Some(meant) = query::suggest_replacement(views, &part, written)? {
-            return Ok(Some(format!("no entry has {part}: did you mean {meant}?")));
+        if let Some(meant) = query::suggest_replacement(views, sample, &part, written)? {
+            return Ok(Some(format!("{subject} has {part}: did you mean {meant}?")));
         }
         let text = self.query.text.trim();
-        let is_short = text.len() <= REPEATED_MAX && !text.contains(['"', '\\', ':']);
+        let is_short = text.len() <= REPEATED_MAX && !text.contains(['"', '\\', ':', '|']);
         let asked = if is_short { text } else { "…" };
         let by_meaning = if may_rank && matches!(part, Expr::Text(_)) { format!(": near:\"{asked}\" runs a semantic search") } else { String::new() };
-        Ok(Some(format!("no entry has {part}{by_meaning}")))
+        Ok(Some(format!("{subject} has {part}{by_meaning}")))
     }
 }
 
-/// The number in `-5`, which pasted lines have and which is a NOT here.
+/// Returns the number in `-5`, which is common in pasted lines but means NOT in a query.
 fn negated_number(expr: &Expr) -> Option<&str> {
     let Expr::And(parts) = expr else { return None };
     parts.iter().find_map(|part| match part {
@@ -101,7 +107,7 @@ fn negated_number(expr: &Expr) -> Option<&str> {
     })
 }
 
-/// Namespaces that the caller may read and perhaps meant (NS-2: no others are told).
+/// Suggests similar namespaces, among those that the caller may read (NS-2).
 pub(super) fn hints_of_unknown(scope: &CallerScope, manifest: &Manifest, unknown: &[String]) -> Vec<String> {
     let known = || manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name)).filter(|name| scope.may_read(name));
     unknown.iter().filter_map(|name| Some(format!("{}: did you mean {}?", unknown_namespace_hint(name), similar_name(name, known())?))).collect()

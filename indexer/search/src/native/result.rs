@@ -4,6 +4,7 @@ use crate::query::FoundRow;
 use crate::view::SearchStats;
 use siltstone_core::{CommitToken, ModelId};
 use siltstone_runtime::costs::CostEstimate;
+use siltstone_runtime::usage::StageProfile;
 use std::time::Duration;
 
 /// A query result with its metadata.
@@ -38,6 +39,8 @@ pub struct ResponseInfo {
     pub degraded: Vec<String>,
     /// For vector search, `gpu` if the GPU pool took part and `cpu` otherwise.
     pub ran_on: Option<&'static str>,
+    /// Whether the request's limit cut the result. Never set for semantic and vector searches, which rank all entries.
+    pub is_truncated: bool,
 }
 
 /// How a query is interpreted and would be executed.
@@ -49,6 +52,8 @@ pub struct Explanation {
     pub plan: String,
     /// The estimated cost.
     pub estimate: CostEstimate,
+    /// The work of each stage, if the query was executed.
+    pub stages: Vec<StageProfile>,
 }
 
 /// One message of a live tail.

@@ -9,6 +9,8 @@ use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError}
 use crate::query::{self, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows};
 use crate::view::View;
 use siltstone_core::CallerScope;
+use siltstone_query::{EntryField, EntryStages, Pipeline, SortKey};
+use siltstone_runtime::usage::StageTimer;
 use siltstone_segment::RowPosition;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -20,9 +22,10 @@ const PARTS_AHEAD: usize = 2;
 pub type RowStream = ReceiverStream<Result<(Vec<FoundRow>, Option<ResponseInfo>), SearchError>>;
 
 /// A validated request for rows.
-struct ValidatedRowsRequest {
-    asked: ValidatedRequest,
+pub(super) struct ValidatedRowsRequest {
+    pub(super) asked: ValidatedRequest,
     limit: usize,
+    stages: EntryStages,
     order: Order,
     collapse_patterns: bool,
     with_entry_vectors: bool,
@@ -50,12 +53,14 @@ impl SearchEngine {
             let (given, rows_max) = (page.after.map_or(0, |page| page.given.rows), rows.limit);
             if page.is_limit_per_page {
                 // Time orders continue after the last row; other orders rank all earlier pages again. One extra row shows whether a page follows.
-                let depth_max = if matches!(rows.order, Order::Newest | Order::Oldest) { usize::MAX } else { LIMIT_MAX as usize };
+                let depth_max =
+                    if matches!(rows.order, Order::Newest | Order::Oldest) && rows.stages.sort.is_empty() { usize::MAX } else { LIMIT_MAX as usize };
                 rows.limit = (given + rows_max + 1).min(depth_max);
             }
-            let (mut reader, info) = self.find(&rows).await?;
+            let (mut reader, mut info) = self.find(&rows).await?;
             let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
             let has_more = !reader.is_at_end() || found.len() > rows_max;
+            info.is_truncated |= page.is_limit_per_page && has_more;
             found.truncate(rows_max);
             rows.asked.authorize_rows(&mut found, rows.with_entry_vectors)?;
             let last = found
@@ -110,13 +115,41 @@ impl SearchEngine {
         Ok(ReceiverStream::new(stream))
     }
 
-    fn validate_rows_request(&self, scope: &CallerScope, ask: RowsRequest, page: Option<PageToken>) -> Result<ValidatedRowsRequest, SearchError> {
-        let RowsRequest { ask, limit, order, collapse_patterns, with_entry_vectors } = ask;
+    pub(super) fn validate_rows_request(
+        &self,
+        scope: &CallerScope,
+        ask: RowsRequest,
+        page: Option<PageToken>,
+    ) -> Result<ValidatedRowsRequest, SearchError> {
+        let rows = self.validate_any_request(scope, ask, page)?;
+        match rows.asked.wording.query.pipeline.as_ref().is_some_and(Pipeline::returns_table) {
+            true => Err(SearchError::Stages { what: "return entries for a query with stats or fields" }),
+            false => Ok(rows),
+        }
+    }
+
+    /// Validates a request whose result may also be a table.
+    pub(super) fn validate_any_request(
+        &self,
+        scope: &CallerScope,
+        ask: RowsRequest,
+        page: Option<PageToken>,
+    ) -> Result<ValidatedRowsRequest, SearchError> {
+        let RowsRequest { ask, limit, mut order, collapse_patterns, with_entry_vectors } = ask;
         // Relative times on every page are resolved against the time of the first page.
         let now_ns = page.map_or_else(|| self.clock.now_ns(), |page| page.now_ns);
         let mut asked = ValidatedRequest::new(scope, ask, order == Order::Natural, now_ns)?;
         (asked.may_rank, asked.at_view) = (true, page.map(|page| page.view));
-        let limit = limit_of(limit)?;
+        let mut stages = if let Some(Pipeline::Entries(stages)) = asked.use_pipeline() { stages } else { EntryStages::default() };
+        let limit = limit_of(if limit == 0 { stages.limit.unwrap_or(0) } else { limit })?;
+        if !stages.sort.is_empty() {
+            asked.reject_entry_vectors("sort by fields")?;
+        }
+        // A time order reads only the chunks at one end of the range.
+        if let [SortKey { by: EntryField::Timestamp, is_descending }] = stages.sort.as_slice() {
+            order = if *is_descending { Order::Newest } else { Order::Oldest };
+            stages.sort.clear();
+        }
         if asked.meaning.is_some() && order != Order::Natural {
             return Err(SearchError::NearAndOrder);
         }
@@ -126,12 +159,13 @@ impl SearchEngine {
         if collapse_patterns && asked.meaning.is_none() {
             return Err(SearchError::CollapseWithoutNear);
         }
-        Ok(ValidatedRowsRequest { asked, limit, order, collapse_patterns, with_entry_vectors, page })
+        Ok(ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, with_entry_vectors, page })
     }
 
-    async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
-        let ValidatedRowsRequest { asked, limit, order, collapse_patterns, with_entry_vectors, page } = rows;
-        let (limit, order, given) = (*limit, *order, page.map(|page| page.given));
+    pub(super) async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
+        let ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, with_entry_vectors, page } = rows;
+        let stage_limit = stages.limit.map_or(usize::MAX, |limit| limit as usize);
+        let (limit, order, given) = (stage_limit.min(*limit), *order, page.map(|page| page.given));
         let (mut hits, view, info) = if let Some(meaning) = &asked.meaning {
             let ask = move |views: &[_], filter: &_, near: &_| query::search_near(views, filter, near, limit);
             let (answer, view) = self.run_semantic(asked, meaning, *collapse_patterns, ask, |found| found.patterns_waiting).await?;
@@ -144,9 +178,16 @@ impl SearchEngine {
             let QueryResponse { found: EntryVectorRows { rows, degraded, used_gpu }, info } = answer;
             (rows, view, ResponseInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })
         } else {
-            let ask = move |views: &[_], filter: &_| query::find(views, filter, order, limit, given);
-            let (QueryResponse { found, info }, view) = self.ask(asked, ask, Vec::is_empty).await?;
-            return Ok((RowReader::new(view, found, *with_entry_vectors), info));
+            // One more row shows whether the request's limit cuts the result.
+            let (wanted, sort, skipped) = (stage_limit.min(limit + 1), stages.sort.clone(), given.map_or(0, |given| given.rows));
+            let ask = move |views: &[_], filter: &_| match sort.is_empty() {
+                true => query::find(views, filter, order, wanted, given),
+                false => query::find_sorted(views, filter, sort, wanted).map(|hits| hits.into_iter().skip(skipped).collect()),
+            };
+            let (QueryResponse { mut found, info }, view) = self.ask(asked, ask, move |found| found.is_empty() && given.is_none()).await?;
+            let is_truncated = found.len() > limit.saturating_sub(skipped);
+            found.truncate(limit.saturating_sub(skipped));
+            return Ok((RowReader::new(view, found, *with_entry_vectors), ResponseInfo { is_truncated, ..info }));
         };
         // These orders have no cursor, so skip the rows already returned.
         hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
@@ -155,9 +196,9 @@ impl SearchEngine {
 }
 
 /// Reads the rows that were found on a view.
-struct RowReader {
-    view: View,
-    hits: std::vec::IntoIter<Hit>,
+pub(super) struct RowReader {
+    pub(super) view: View,
+    pub(super) hits: std::vec::IntoIter<Hit>,
     /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
@@ -174,8 +215,8 @@ impl RowReader {
     }
 
     /// Reads as many rows as fit into `size`, and at least one if any remain.
-    fn read(&mut self, size: PartSize) -> Result<Vec<FoundRow>, QueryError> {
-        let (mut rows, mut bytes) = (Vec::new(), 0);
+    pub(super) fn read(&mut self, size: PartSize) -> Result<Vec<FoundRow>, QueryError> {
+        let (mut rows, mut bytes, timer) = (Vec::new(), 0, StageTimer::start("fetch"));
         self.view.begin_part();
         while let Some(row) = self.next()? {
             bytes += (size.bytes_of)(&row);
@@ -185,6 +226,7 @@ impl RowReader {
             }
             rows.push(row);
         }
+        timer.finish(rows.len() as u64);
         Ok(rows)
     }
 

@@ -84,9 +84,9 @@ impl SearchEngine {
                 return Err(SearchError::NoModel);
             };
             let (model, is_unknown) = (near.model.clone(), near.vector.is_zero());
-            let (ask, wording, words) = (ask.clone(), asked.wording.clone(), meaning.words.clone());
+            let (ask, plans, wording, words) = (ask.clone(), self.plans.clone(), asked.wording.clone(), meaning.words.clone());
             let answer = on_query_thread(move || {
-                let ResolvedQuery { filter, hints } = wording.read(&view.namespaces)?;
+                let ResolvedQuery { filter, hints } = wording.read(&view.namespaces, &plans)?;
                 let near = SemanticQuery { words: words.unwrap_or_else(|| filter.expr.clone()), ..near };
                 Ok((ask(&view.namespaces, &filter, &near)?, view, hints))
             });

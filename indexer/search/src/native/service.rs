@@ -1,6 +1,7 @@
 //! The search service, with one method per request type. Row searches are in `rows`.
 
 use super::pages::RetainedViews;
+use super::plan_cache::PlanCache;
 use super::request::{LIMIT_DEFAULT, limit_of};
 use super::resolve::ResolvedQuery;
 use super::validated::ValidatedRequest;
@@ -22,6 +23,7 @@ pub struct SearchEngine {
     pub(super) models: Arc<ModelCache>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pages: Arc<RetainedViews>,
+    pub(super) plans: Arc<PlanCache>,
     usage: UsageTracker,
     pub(super) gpu_pool: GpuPool,
     /// The pod prices used for cost estimates.
@@ -32,7 +34,8 @@ impl SearchEngine {
     /// Creates a service that queries `views` and embeds with `models`.
     #[must_use]
     pub fn new(views: Views, models: Arc<ModelCache>, clock: Arc<dyn Clock>) -> Self {
-        Self { views, models, clock, pages: Arc::default(), usage: UsageTracker::default(), gpu_pool: GpuPool::default(), process: Arc::default() }
+        let (pages, plans, usage, gpu_pool, process) = Default::default();
+        Self { views, models, clock, pages, plans, usage, gpu_pool, process }
     }
 
     /// Applies the query limits and usage accounting of a process.
@@ -128,12 +131,10 @@ impl SearchEngine {
     /// Explains how a query is interpreted and would be executed.
     pub async fn explain(&self, scope: &CallerScope, ask: QueryRequest) -> Result<QueryResponse<Explanation>, SearchError> {
         self.as_query(async {
-            let asked = self.asked(scope, QueryRequest { max_cost: None, ..ask }, true)?;
-            let view = self.view(&asked).await?;
-            let (wording, entry_vectors) = (asked.wording.clone(), asked.entry_vectors.clone());
-            let pool = self.gpu_pool.clone();
+            let mut asked = self.asked(scope, QueryRequest { max_cost: None, ..ask }, true)?;
+            let (pipeline, entry_vectors, pool) = (asked.use_pipeline(), asked.entry_vectors.clone(), self.gpu_pool.clone());
+            let (view, reading) = self.resolve(&asked, self.view(&asked).await?).await?;
             let explained = on_query_thread(move || {
-                let reading = wording.read(&view.namespaces)?;
                 let mut plan = query::explain(&view.namespaces, &reading.filter)?;
                 if let Some(ask) = entry_vectors {
                     plan =
@@ -147,7 +148,14 @@ impl SearchEngine {
                 canonical = format!("near:{:?} {canonical}", meaning.text);
                 plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
             }
-            Ok(QueryResponse { found: Explanation { canonical, plan, estimate: self.estimate(&asked) }, info: asked.info(&view, hints) })
+            if let Some(pipeline) = pipeline {
+                canonical = format!("{canonical} {pipeline}");
+                plan = format!("stages: {pipeline}\n{plan}");
+            }
+            Ok(QueryResponse {
+                found: Explanation { canonical, plan, estimate: self.estimate(&asked), stages: Vec::new() },
+                info: asked.info(&view, hints),
+            })
         })
         .await
     }
@@ -180,12 +188,19 @@ impl SearchEngine {
 
     /// Opens the view of the previous page if it is still retained, and the newest view otherwise.
     pub(super) async fn view(&self, asked: &ValidatedRequest) -> Result<View, SearchError> {
+        WorkContext::current().describe(&asked.wording.query.text);
         self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
         self.check_cost(asked)?;
         if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
             return Ok(self.views.open_at(&manifest, &asked.names).await?);
         }
         Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
+    }
+
+    /// Resolves a query on a view.
+    pub(super) async fn resolve(&self, asked: &ValidatedRequest, view: View) -> Result<(View, ResolvedQuery), SearchError> {
+        let (wording, plans) = (asked.wording.clone(), self.plans.clone());
+        on_query_thread(move || wording.read(&view.namespaces, &plans).map(|resolved| (view, resolved))).await
     }
 
     /// Resolves a query on a view, runs it, and returns the result with the view. If `is_nothing` holds for the result, adds a hint on what to try.
@@ -197,8 +212,9 @@ impl SearchEngine {
     {
         let view = self.view(asked).await?;
         let (wording, may_rank) = (asked.wording.clone(), asked.may_rank && view.manifest.serving_model().is_some());
+        let plans = self.plans.clone();
         let answer = on_query_thread(move || {
-            let ResolvedQuery { filter, mut hints } = wording.read(&view.namespaces)?;
+            let ResolvedQuery { filter, mut hints } = wording.read(&view.namespaces, &plans)?;
             let found = ask(&view.namespaces, &filter)?;
             if hints.is_empty() && is_nothing(&found) {
                 hints.extend(wording.hint_for_empty_result(&view.namespaces, &filter, may_rank)?);

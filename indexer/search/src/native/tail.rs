@@ -8,7 +8,7 @@ use crate::query::{self, FoundRow, Order, RowFilter};
 use crate::view::{NamespaceView, TailCursor, View};
 use rustc_hash::FxHashMap;
 use siltstone_core::CallerScope;
-use siltstone_segment::{RowSource, ScanSource};
+use siltstone_segment::{Leaf, ScanLeaf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -35,6 +35,9 @@ impl SearchEngine {
         let asked = self.asked(scope, ask, false)?;
         asked.reject_near("tail logs")?;
         asked.reject_entry_vectors("tail logs")?;
+        if asked.wording.query.pipeline.is_some() {
+            return Err(SearchError::Stages { what: "tail logs with stats, sort, limit or fields" });
+        }
         self.check_cost(&asked)?;
         let (frames, stream) = mpsc::channel(FRAMES_MAX);
         let answers = self.clone();
@@ -64,9 +67,9 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         for namespace in &view.namespaces {
             cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
         }
-        let wording = asked.wording.clone();
+        let (wording, plans) = (asked.wording.clone(), answers.plans.clone());
         let read = on_query_thread(move || {
-            let filter = wording.read_ahead(&view.namespaces)?;
+            let filter = wording.read_ahead(&view.namespaces, &plans)?;
             let rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
             Ok((filter, rows))
         });
@@ -115,7 +118,7 @@ async fn new_matches(view: NamespaceView, mut cursor: TailCursor, filter: &RowFi
         if slices.is_empty() {
             return Ok((Vec::new(), cursor));
         }
-        let source = ScanSource::new(view.id(), slices);
+        let source = ScanLeaf::new(view.id(), slices);
         let rows = query::rows_of(&view, &source, &expr)?;
         debug_assert!(rows.len() as u64 <= source.row_count(), "CT-1");
         Ok((rows, cursor))

@@ -1,4 +1,4 @@
-//! A request that was checked and understood: whether its text is a query or a question, and what ranks.
+//! Validates a request, and decides whether its text is a query or a plain-English question.
 
 use super::error::NAMESPACES_MAX;
 use super::resolve::{ParsedQuery, hints_of_unknown};
@@ -8,12 +8,12 @@ use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
 use siltstone_core::{CallerScope, CommitToken, ModelId};
 use siltstone_cost::Micros;
-use siltstone_query::{Expr, Hint, ParseOptions, Query, Span, TimeRange, parse, question_words};
+use siltstone_query::{Expr, Hint, ParseOptions, Pipeline, Query, Span, TimeRange, parse, question_words};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// What may be asked, of namespaces that the caller may read.
+/// A valid request for namespaces that the caller may read.
 pub(super) struct ValidatedRequest {
     scope: CallerScope,
     pub(super) names: Vec<String>,
@@ -24,17 +24,19 @@ pub(super) struct ValidatedRequest {
     pub(super) entry_vectors: Option<EntryVectorQuery>,
     pub(super) model: Option<ModelId>,
     pub(super) max_cost: Option<Micros>,
-    /// Whether an answer by meaning can be had instead.
+    /// Whether a hint may suggest semantic search.
     pub(super) may_rank: bool,
-    /// What relative times count from.
+    /// The reference for relative times.
     pub(super) now_ns: i64,
-    /// The view that the answer goes on from.
+    /// The view of the previous page.
     pub(super) at_view: Option<CommitToken>,
+    /// Whether the operation applies the query's stages.
+    uses_pipeline: bool,
     started: Instant,
 }
 
 impl ValidatedRequest {
-    /// Checks a request. A text that reads like a question is one only where there is an order to give.
+    /// Validates a request. A text is treated as a question only if the result can be ranked.
     pub(super) fn new(scope: &CallerScope, ask: QueryRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
         let started = Instant::now();
         let QueryRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
@@ -72,13 +74,27 @@ impl ValidatedRequest {
             may_rank: false,
             now_ns,
             at_view: None,
+            uses_pipeline: false,
             started,
         })
     }
 
-    /// What is said beside an answer of a view.
+    /// Returns the query's stages, which the caller then applies.
+    pub(super) fn use_pipeline(&mut self) -> Option<Pipeline> {
+        self.uses_pipeline = true;
+        self.wording.query.pipeline.clone()
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// Returns the metadata of a result from a view.
     pub(super) fn info(&self, view: &View, mut hints: Vec<String>) -> ResponseInfo {
         hints.extend(hints_of_unknown(&self.scope, &view.manifest, &view.unknown));
+        if self.wording.query.pipeline.is_some() && !self.uses_pipeline {
+            hints.push("the stages after | are ignored: they apply only to search and export".to_owned());
+        }
         ResponseInfo {
             view: view.token,
             view_age: view.age,
@@ -90,31 +106,35 @@ impl ValidatedRequest {
             model: None,
             ran_on: None,
             degraded: Vec::new(),
+            is_truncated: false,
         }
     }
 
-    /// What ranks by meaning has no place in an answer without an order.
+    /// Rejects semantic search in an operation whose result has no order.
     pub(super) const fn reject_near(&self, what: &'static str) -> Result<(), SearchError> {
         if self.meaning.is_some() { Err(SearchError::NearWithoutOrder { what }) } else { Ok(()) }
     }
 
-    /// Vectors of entries have no place in this kind of answer.
+    /// Rejects a vector search in an operation that does not support one.
     pub(super) const fn reject_entry_vectors(&self, what: &'static str) -> Result<(), SearchError> {
         if self.entry_vectors.is_some() { Err(SearchError::EntryVectorsHere { what }) } else { Ok(()) }
     }
 
-    /// The last step before rows leave: each one's namespace is in the caller's scope and in the query (NS-2). Of vectors the fields alone are left,
-    /// unless their numbers are asked for: whether a row had them at hand is nobody's business.
+    /// The final check before rows are returned: each is from a requested namespace that the caller may read (NS-2). Vector elements are removed
+    /// unless they were requested, so that a result does not depend on where a row is stored.
     pub(super) fn authorize_rows(&self, rows: &mut [FoundRow], with_entry_vectors: bool) -> Result<(), SearchError> {
-        let asked: BTreeSet<&str> = self.names.iter().map(String::as_str).collect();
-        rows.iter_mut().try_for_each(|row| {
-            let is_asked = asked.contains(row.entry.namespace.as_str());
-            authorize_row(&self.scope, is_asked, row, with_entry_vectors)
-        })
+        let authorize = self.authorizer();
+        rows.iter_mut().try_for_each(|row| authorize(row, with_entry_vectors))
+    }
+
+    /// Like [`authorize_rows`](Self::authorize_rows), for one row at a time.
+    pub(super) fn authorizer(&self) -> impl Fn(&mut FoundRow, bool) -> Result<(), SearchError> {
+        let requested: BTreeSet<&str> = self.names.iter().map(String::as_str).collect();
+        move |row, with_entry_vectors| authorize_row(&self.scope, requested.contains(row.entry.namespace.as_str()), row, with_entry_vectors)
     }
 }
 
-/// As [`ValidatedRequest::authorize_rows`], for one row whose namespace was asked for or not.
+/// Like [`ValidatedRequest::authorize_rows`], given whether the row's namespace was requested.
 pub(super) fn authorize_row(scope: &CallerScope, is_asked: bool, row: &mut FoundRow, with_entry_vectors: bool) -> Result<(), SearchError> {
     if !is_asked || !scope.may_read(&row.entry.namespace) {
         tracing::error!(invariant = "NS-2", address = %row.address, "blocked a result row from a namespace that was not requested");
@@ -126,12 +146,19 @@ pub(super) fn authorize_row(scope: &CallerScope, is_asked: bool, row: &mut Found
     Ok(())
 }
 
-/// A question lets everything through.
+/// A question only ranks entries; it does not filter them.
 fn query_of_question(text: &str) -> Query {
     let hint =
         "interpreted as a question: ranked by semantic similarity and matching words; join the words with AND to require all of them".to_owned();
     let span = Span { start: 0, end: text.len() };
-    Query { expr: Expr::All, near: Some(text.to_owned()), text: text.to_owned(), names: Vec::new(), hints: vec![Hint { span, text: hint }] }
+    Query {
+        expr: Expr::All,
+        near: Some(text.to_owned()),
+        text: text.to_owned(),
+        names: Vec::new(),
+        pipeline: None,
+        hints: vec![Hint { span, text: hint }],
+    }
 }
 
 #[cfg(test)]

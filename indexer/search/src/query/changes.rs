@@ -1,11 +1,13 @@
 //! Change detection. Counts patterns by deployment, level and time, scores them with `crate::changes`, and finds an example of each change.
 
-use super::groups::{count_groups, severity_of};
+use super::groups::{GroupValues, count_groups};
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::changes::{
     BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, GroupTemplate, PARTS, Series, compare, group_variants, traffic_factor,
 };
+use crate::plan::aggregate::KeyColumn;
+use crate::plan::fields::severity_of;
 use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -13,7 +15,7 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{GroupColumn, GroupValues, MemoryBudget, TimeOrder};
+use siltstone_segment::{StoredColumn, TimeOrder};
 use siltstone_vector::fusion::TextOutcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -86,7 +88,7 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
     // Two threads process the namespaces, largest first, so that they finish at about the same time.
     let mut waiting: Vec<_> = views.iter().enumerate().collect();
-    waiting.sort_by_cached_key(|(_, view)| view.sources().iter().map(|source| source.row_count()).sum::<u64>());
+    waiting.sort_by_cached_key(|(_, view)| view.manifest().totals.rows);
     let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new())));
     let work = || {
         std::iter::from_fn(|| waiting.lock().pop()).try_for_each(|(namespace, view)| {
@@ -146,22 +148,28 @@ fn rank_namespace(
 pub(super) fn series_by(
     view: &NamespaceView,
     expr: &Expr,
-    columns: Vec<GroupColumn>,
+    columns: Vec<StoredColumn>,
     periods: &ComparisonPeriods,
 ) -> Result<Option<impl Iterator<Item = (GroupValues, Box<Series>)> + use<>>, QueryError> {
-    let groups = count_groups(view, expr, columns, (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), SERIES_MAX)?;
+    let groups = count_groups(
+        std::slice::from_ref(view),
+        expr,
+        columns.into_iter().map(KeyColumn::Stored).collect(),
+        (0..=PARTS).map(|part| periods.cut_ns(part)).collect(),
+        SERIES_MAX,
+    )?;
     Ok(groups.map(|groups| groups.filter_map(|(values, counts)| Some((values, counts.try_into().ok()?)))))
 }
 
 /// Returns the pattern groups, in an order that does not depend on where rows are stored.
 fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Vec<ChangeGroup>, QueryError> {
-    let counted = series_by(view, expr, vec![GroupColumn::Pattern, GroupColumn::Deployment, GroupColumn::Severity], periods)?;
+    let counted = series_by(view, expr, vec![StoredColumn::Pattern, StoredColumn::Deployment, StoredColumn::Severity], periods)?;
     let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
     let mut counted = counted.ok_or_else(too_many)?;
-    let bytes: FxHashMap<_, Arc<[u8]>> = pattern_bytes(view, expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
-    let memory = view.reservation();
-    if !memory.try_reserve(bytes.values().map(|bytes| PATTERN_BYTES + bytes.len()).sum()) {
-        memory.check()?;
+    let bytes: FxHashMap<_, Arc<[u8]>> =
+        pattern_bytes(std::slice::from_ref(view), expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
+    let memory = view.context.reservation();
+    if !memory.try_reserve(bytes.values().map(|bytes| (PATTERN_BYTES + bytes.len()) as u64).sum()) {
         return Err(too_many());
     }
     let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -194,7 +202,7 @@ fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &
     let known = field_names(std::slice::from_ref(view))?;
     let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
     let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
-    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![GroupColumn::Deployment], periods)?;
+    let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![StoredColumn::Deployment], periods)?;
     let counted = counted.ok_or_else(|| QueryError::TooManyGroups { what: format!("deployments in {}", view.name()), most: SERIES_MAX })?;
     let groups = counted.collect::<BTreeMap<_, _>>().into_iter().map(|(mut values, series)| {
         // Rank these below the errors that explain them.
@@ -237,7 +245,7 @@ impl ChangeGroup {
         let (view, Some(part)) = (&views[self.namespace], part) else { return Ok(None) };
         let range = TimeRange { start_ns: periods.cut_ns(part), end_ns: periods.cut_ns(part + 1) };
         let filter = RowFilter { expr: Expr::And(vec![self.of_deployment(), self.condition.clone(), expr.clone()]), range };
-        Ok(first_in(view, &filter.for_namespace(view.name()), order, 1, None)?.first().map(|row| Hit::new(self.namespace, row.position.address, 0.0)))
+        Ok(first_in(view, &filter.for_namespace(view.name()), order, 1)?.first().map(|row| Hit::new(self.namespace, row.address, 0.0)))
     }
 
     fn query(&self, example: &Entry, template: &GroupTemplate) -> String {

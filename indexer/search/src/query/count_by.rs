@@ -1,20 +1,15 @@
-//! The most frequent values of a field, perhaps over time.
+//! The most frequent values of a field, optionally over time.
 
-use super::groups::{count_groups, severity_of};
 use super::histogram::bounds_of;
-use super::{QueryError, RowFilter, choose_step_ns};
+use super::{QueryError, RowFilter, choose_step_ns, for_each_partition};
+use crate::plan::Plan;
+use crate::plan::aggregate::{Aggregate, Buckets, KeyColumn};
 use crate::view::NamespaceView;
-use rustc_hash::FxHashMap;
-use siltstone_segment::{GroupColumn, MemoryBudget};
+use siltstone_query::EntryField;
+use std::cmp::Reverse;
 use std::sync::Arc;
 
-/// Values at most; fewer where each has many buckets.
-const GROUPS_MAX: usize = 250_000;
-
-/// What a value takes beside its text and its buckets.
-const VALUE_BYTES: usize = 160;
-
-/// Buckets where nobody says how long they are, and at most.
+/// The number of buckets if the request has no step, and their maximum.
 const BUCKETS_DEFAULT: usize = 100;
 const BUCKETS_MAX: usize = 1_000;
 
@@ -25,7 +20,7 @@ pub struct ValueCount {
     pub value: Arc<str>,
     /// Rows that have it.
     pub count: u64,
-    /// The same bucket by bucket, where a step was asked for.
+    /// The count per bucket, if a step was requested.
     pub series: Vec<u64>,
 }
 
@@ -38,7 +33,7 @@ pub struct ValueCounts {
     pub values_total: u64,
     /// Rows that match.
     pub rows_total: u64,
-    /// Those of them without the field.
+    /// Matching rows without the field.
     pub missing: u64,
     /// Where the first bucket begins.
     pub start_ns: i64,
@@ -46,28 +41,13 @@ pub struct ValueCounts {
     pub step_ns: i64,
 }
 
-/// The columns that hold a field. The first in which a row has a value counts.
-fn columns_of(field: &str) -> Vec<GroupColumn> {
-    match field {
-        "namespace" => Vec::new(),
-        "deployment" => vec![GroupColumn::Deployment],
-        "pod" => vec![GroupColumn::Pod],
-        "container" => vec![GroupColumn::Container],
-        "severity" | "level" => vec![GroupColumn::Severity],
-        "pattern" => vec![GroupColumn::Pattern],
-        // As in a query, a name in quotes is always a field.
-        name => [GroupColumn::Attribute, GroupColumn::InBody].map(|column| column(name.trim_matches('"').to_owned())).into(),
-    }
-}
-
-/// Counts the matching rows by a field; with a step, of which 0 is chosen here, by time too.
+/// Counts the matching rows by a field, and by time if there is a step. A step of 0 selects one.
 pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_ns: Option<u64>, limit: usize) -> Result<ValueCounts, QueryError> {
-    let asked: Vec<_> = views.iter().map(|view| (view, filter.for_namespace(view.name()))).collect();
     let mut found = ValueCounts::default();
-    // The outer parts take what lies in no bucket, such as entries of clocks that were never set.
+    // The first and last interval take the entries outside all buckets, such as those from unset clocks.
     let mut cuts_ns = vec![i64::MIN];
     if let Some(step_ns) = step_ns
-        && let Some((first_ns, last_ns)) = bounds_of(&asked)?
+        && let Some((first_ns, last_ns)) = bounds_of(views, filter)?
     {
         let first_ns = if filter.range.start_ns == i64::MIN { first_ns } else { filter.range.start_ns };
         let last_ns = if filter.range.end_ns == i64::MAX { last_ns } else { filter.range.end_ns - 1 };
@@ -84,40 +64,43 @@ pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_n
     }
     cuts_ns.push(i64::MAX);
 
-    let (columns, buckets) = (columns_of(field), cuts_ns.len().saturating_sub(3));
-    let groups_max = GROUPS_MAX / (1 + buckets / 16);
-    let too_many = || QueryError::TooManyGroups { what: format!("values of {field}"), most: groups_max };
-    let mut values: FxHashMap<Arc<str>, ValueCount> = FxHashMap::default();
-    let Some(memory) = views.first().map(NamespaceView::reservation) else { return Ok(found) };
-    for (view, expr) in &asked {
-        let mut new_bytes = 0;
-        for (group, counts) in count_groups(view, expr, columns.clone(), cuts_ns.clone(), groups_max)?.ok_or_else(too_many)? {
-            let (value, rows) = (group.into_iter().flatten().next(), counts.iter().sum::<u64>());
-            found.rows_total += rows;
-            let value = match (columns.first(), value) {
-                (None, _) => view.name().into(),
-                (Some(GroupColumn::Severity), value) => severity_of(value.as_deref()).name().into(),
-                (_, Some(value)) => value,
-                (_, None) => {
-                    found.missing += rows;
-                    continue;
-                }
+    let key = match EntryField::of_name(field) {
+        // In this request, these two have always been ordinary names.
+        EntryField::Timestamp | EntryField::Body | EntryField::Named(_) => EntryField::Named(field.trim_matches('"').to_owned()),
+        key => key,
+    };
+    let buckets = cuts_ns.len().saturating_sub(3);
+    let plan = Plan { filter: filter.clone(), collector: Aggregate::count_by(vec![KeyColumn::Field(key)], Buckets::Cuts(cuts_ns)) };
+    let keep = |values: &mut Vec<ValueCount>| {
+        values.sort_by(|left, right| right.count.cmp(&left.count).then_with(|| left.value.cmp(&right.value)));
+        values.truncate(limit);
+        values.get(limit.saturating_sub(1)).map(|last| (last.count, Arc::clone(&last.value)))
+    };
+    let mut last: Option<(u64, Arc<str>)> = None;
+    for_each_partition(views, plan, &format!("values of {field}"), |groups| {
+        for of_value in groups.by_series().chunk_by(|left, right| groups.is_same_series(*left, *right)) {
+            let count = of_value.iter().map(|group| groups.count(*group)).sum();
+            found.rows_total += count;
+            let Some(value) = groups.values(of_value[0]).next().flatten() else {
+                found.missing += count;
+                continue;
             };
-            let known = values.entry(Arc::clone(&value)).or_insert_with(|| {
-                new_bytes += VALUE_BYTES + value.len() + buckets * size_of::<u64>();
-                ValueCount { value, count: 0, series: vec![0; buckets] }
-            });
-            known.count += rows;
-            known.series.iter_mut().zip(counts.iter().skip(1)).for_each(|(sum, rows)| *sum += rows);
+            found.values_total += 1;
+            if last.as_ref().is_none_or(|(least, other)| (Reverse(count), value) < (Reverse(*least), other)) {
+                let mut series = vec![0; buckets];
+                for group in of_value {
+                    if let Some(bucket) = series.get_mut((groups.bucket(*group) as usize).wrapping_sub(1)) {
+                        *bucket = groups.count(*group);
+                    }
+                }
+                found.values.push(ValueCount { value: value.into(), count, series });
+                if found.values.len() > 2 * limit {
+                    last = keep(&mut found.values);
+                }
+            }
         }
-        if values.len() > groups_max || !memory.try_reserve(new_bytes) {
-            memory.check()?;
-            return Err(too_many());
-        }
-    }
-    found.values_total = values.len() as u64;
-    found.values = values.into_values().collect();
-    found.values.sort_unstable_by(|left, right| right.count.cmp(&left.count).then_with(|| left.value.cmp(&right.value)));
-    found.values.truncate(limit);
+        Ok::<_, QueryError>(true)
+    })?;
+    keep(&mut found.values);
     Ok(found)
 }

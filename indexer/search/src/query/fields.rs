@@ -1,76 +1,68 @@
 //! Checks which of the fields and values in a query exist in a view.
 
-use super::{QueryError, RowFilter, in_namespace};
-use crate::view::NamespaceView;
-use siltstone_query::{Expr, Field, Literal, Predicate};
-use siltstone_runtime::usage;
+use super::{QueryError, RowFilter};
+use crate::executor::{execute, execute_on};
+use crate::plan::Plan;
+use crate::plan::count::Probe;
+use crate::plan::schema::Names;
+use crate::view::{LeafRef, NamespaceView};
+use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 use std::collections::BTreeSet;
 
-/// The maximum number of fields probed for a word, so that a query with no results stays fast.
-const PROBED_FIELDS_MAX: usize = 100;
+/// The maximum number of fields probed for a word.
+const PROBED_FIELDS_MAX: usize = 32;
 
-/// Whether an entry has an attribute or a field of this name.
-pub fn has_field(views: &[NamespaceView], name: &str) -> Result<bool, QueryError> {
-    is_there(views, &Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists))
-}
+/// A hint examines at most this many sealed chunks, so that its cost does not grow with the data. A budget of work, unlike one of time, gives the
+/// same hint on every run.
+const HINT_CHUNKS_MAX: usize = 256;
 
-fn is_there(views: &[NamespaceView], expr: &Expr) -> Result<bool, QueryError> {
-    for view in views {
-        for source in view.sources() {
-            usage::check()?;
-            if source.count(expr).map_err(in_namespace(view))? > 0 {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
+/// Returns the indexes of the conditions that at least one row in a time range satisfies, among the leaves that `select` accepts.
+pub(crate) fn probe(
+    views: &[NamespaceView],
+    range: TimeRange,
+    conditions: Vec<Expr>,
+    select: &dyn Fn(&LeafRef) -> bool,
+) -> Result<BTreeSet<usize>, QueryError> {
+    execute_on(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Probe(conditions) }, &|_, leaf| select(leaf))
 }
 
 /// Returns the names of attributes and fields. The list may be incomplete if there are very many.
 pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryError> {
-    let mut names = BTreeSet::new();
-    for view in views {
-        for source in view.sources() {
-            usage::check()?;
-            names.append(&mut source.field_names().map_err(in_namespace(view))?);
-        }
-    }
-    Ok(names)
+    Ok(execute(views, Plan { filter: Expr::All.into(), collector: Names::All })?.names)
 }
 
-/// Returns the first required text or field value of a query that occurs in no entry at all, if any.
-pub fn missing_part(views: &[NamespaceView], filter: &RowFilter) -> Result<Option<Expr>, QueryError> {
-    let parts = match &filter.expr {
-        Expr::And(parts) => parts.as_slice(),
-        only => std::slice::from_ref(only),
-    };
-    for part in parts.iter().filter(|part| matches!(part, Expr::Text(_) | Expr::Field(_, Predicate::Equals(_)))) {
-        if !is_there(views, part)? {
-            return Ok(Some(part.clone()));
-        }
+/// Returns the names of all attributes in the leaves that overlap a time range, or `None` if there are too many.
+pub fn attribute_names(views: &[NamespaceView], range: TimeRange) -> Result<Option<BTreeSet<String>>, QueryError> {
+    let found = execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::Attributes })?;
+    Ok((!found.is_incomplete).then_some(found.names))
+}
+
+/// Returns the time range from which hints are derived: all time in a small view, and otherwise the newest part of the query's range.
+pub(crate) fn hint_range(views: &[NamespaceView], range: TimeRange) -> TimeRange {
+    if views.iter().map(|view| view.manifest().totals.chunks_sealed).sum::<u64>() <= HINT_CHUNKS_MAX as u64 {
+        return TimeRange::ALL;
     }
-    Ok(None)
+    let chunks = views.iter().flat_map(|view| view.manifest().sealed_chunks()).map(|(_, chunk)| (chunk.timestamp_min_ns, chunk.timestamp_max_ns));
+    let mut ends_ns: Vec<i64> = chunks.filter(|bounds_ns| range.overlaps(*bounds_ns)).map(|(_, last_ns)| last_ns).collect();
+    let older = ends_ns.len().checked_sub(HINT_CHUNKS_MAX);
+    TimeRange { start_ns: older.map_or(range.start_ns, |older| range.start_ns.max(*ends_ns.select_nth_unstable(older).1)), ..range }
 }
 
 /// Suggests a replacement for a part that matches nothing: a field whose value is the `written` word, or a value with that prefix or in another case.
-pub fn suggest_replacement(views: &[NamespaceView], part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
+pub(crate) fn suggest_replacement(views: &[NamespaceView], range: TimeRange, part: &Expr, written: Option<&str>) -> Result<Option<Expr>, QueryError> {
     let equals = |text: String| Predicate::Equals(Literal::bare(text));
-    let candidates: Vec<Expr> = match (part, written) {
+    let mut candidates: Vec<Expr> = match (part, written) {
         (Expr::Field(field, Predicate::Equals(Literal { text, .. })), _) if !text.is_empty() => {
             let values = [Predicate::Prefix(text.clone()), equals(text.to_uppercase()), equals(text.to_lowercase())];
-            values.into_iter().map(|value| Expr::Field(field.clone(), value)).collect()
+            values.into_iter().map(|value| Expr::Field(field.clone(), value)).filter(|candidate| candidate != part).collect()
         }
         (Expr::Text(_), Some(word)) => {
-            let attributes = field_names(views)?.into_iter().map(Field::Attribute);
+            // A field of the body cannot have the value, because the word would then have matched.
+            let attributes = attribute_names(views, range)?.into_iter().flatten().map(Field::Attribute);
             let fields = [Field::Deployment, Field::Pod, Field::Container].into_iter().chain(attributes).take(PROBED_FIELDS_MAX);
             fields.map(|field| Expr::Field(field, equals(word.to_owned()))).collect()
         }
         _ => Vec::new(),
     };
-    for candidate in candidates {
-        if is_there(views, &candidate)? {
-            return Ok(Some(candidate));
-        }
-    }
-    Ok(None)
+    Ok(probe(views, range, candidates.clone(), &|_| true)?.first().map(|index| candidates.swap_remove(*index)))
 }

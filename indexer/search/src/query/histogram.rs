@@ -1,78 +1,87 @@
 //! Counts over time.
 
-use super::search::first_in;
-use super::{QueryError, RowFilter, choose_step_ns, in_namespace};
+use super::search::first_rows;
+use super::{QueryError, RowFilter, choose_step_ns};
+use crate::executor::execute;
+use crate::plan::Plan;
+use crate::plan::aggregate::{Aggregate, Buckets};
+use crate::plan::rank::ByTime;
 use crate::view::NamespaceView;
-use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::usage;
-use siltstone_segment::{TimeBuckets, TimeOrder};
+use siltstone_query::TimeRange;
+use siltstone_segment::TimeOrder;
+use std::num::NonZero;
 
-/// Buckets of one answer at most: what a screen or a graph can show, many times over.
+/// The maximum number of buckets, which is many times what a chart can show.
 const BUCKETS_MAX: usize = 20_000;
 
-/// Buckets that an answer has when nobody says how many.
+/// The number of buckets if the request has no step.
 const BUCKETS_DEFAULT: usize = 40;
 
-/// 2001-01-01. Clocks that were never set say 1970, 1980 or 2000: what they dated is counted, and has no say in how long a step is.
+/// If the buckets do not fit into memory, they are counted again with a step that is this many times longer.
+const RETRY_FACTOR: u64 = 16;
+
+/// 2001-01-01. Clocks that were never set report 1970, 1980 or 2000. Their entries are counted, but do not affect the choice of the step.
 const CLOCKS_SET_NS: i64 = 978_307_200 * 1_000_000_000;
 
-/// Exact counts, bucket by bucket.
+/// Exact counts by time bucket.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Histogram {
     /// The width of a bucket; bucket starts are multiples of it.
     pub step_ns: u64,
     /// Start and count, ascending, from the first bucket with matches to the last.
     pub buckets: Vec<(i64, u64)>,
-    /// Buckets without matches are left out: there are too many.
+    /// Whether empty buckets are omitted because there are too many.
     pub is_sparse: bool,
     /// All matches.
     pub total: u64,
 }
 
-/// Counts matches by time. A step of 0 chooses one that gives some 40 buckets over the time of the matches. A step that would give more buckets with
-/// matches than an answer has room for gets longer.
+/// Counts matches by time. A step of 0 selects one that gives about 40 buckets. A step that gives too many non-empty buckets is doubled until they fit.
 pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> Result<Histogram, QueryError> {
-    let asked: Vec<_> = views.iter().map(|view| (view, filter.for_namespace(view.name()))).filter(|(_, expr)| *expr != Expr::Nothing).collect();
-    let (step_ns, buckets_max) = match step_ns {
-        0 => match bounds_of(&asked)? {
+    let (mut step_ns, buckets_max) = match step_ns {
+        0 => match bounds_of(views, filter)? {
             None => return Ok(Histogram::default()),
-            // Those of unset clocks besides.
+            // The additional buckets are for entries from unset clocks.
             Some((first_ns, last_ns)) => (choose_step_ns(last_ns.abs_diff(first_ns).into(), BUCKETS_DEFAULT), 2 * BUCKETS_DEFAULT),
         },
         step_ns => (step_ns, BUCKETS_MAX),
     };
-    let mut buckets = TimeBuckets::new(step_ns, BUCKETS_MAX);
-    for (view, expr) in asked {
-        for source in view.sources() {
-            usage::check()?;
-            source.histogram(&expr, &mut buckets).map_err(in_namespace(view))?;
+    let longer = |step_ns: u64, factor: u64| step_ns.saturating_mul(factor).min(i64::MAX.unsigned_abs());
+    let groups = loop {
+        step_ns = longer(step_ns, 1);
+        let buckets = Buckets::Step(NonZero::new(step_ns).unwrap_or(NonZero::<u64>::MIN));
+        let groups = execute(views, Plan { filter: filter.clone(), collector: Aggregate::count_by(Vec::new(), buckets) })?;
+        match longer(step_ns, RETRY_FACTOR) {
+            _ if !groups.is_overflow => break groups,
+            next_ns if next_ns > step_ns => step_ns = next_ns,
+            _ => return Err(QueryError::TooManyGroups { what: "time buckets".to_owned(), most: BUCKETS_MAX }),
         }
+    };
+    let mut counts: Vec<(i64, u64)> = (0..groups.len() as u32).map(|group| (groups.bucket(group), groups.count(group))).collect();
+    counts.sort_unstable();
+    while counts.len() > BUCKETS_MAX {
+        let pairs = counts.chunk_by(|left, right| left.0.div_euclid(2) == right.0.div_euclid(2));
+        counts = pairs.map(|pair| (pair[0].0.div_euclid(2), pair.iter().map(|(_, count)| count).sum())).collect();
+        step_ns = longer(step_ns, 2);
     }
-    let (step_ns, counts) = buckets.finish();
     Ok(filled(step_ns, &counts, buckets_max))
 }
 
-/// The times of the first match and of the last; `None` where nothing matches.
-pub(super) fn bounds_of(asked: &[(&NamespaceView, Expr)]) -> Result<Option<(i64, i64)>, QueryError> {
+/// Returns the times of the first and the last match, or `None` if nothing matches.
+pub(super) fn bounds_of(views: &[NamespaceView], filter: &RowFilter) -> Result<Option<(i64, i64)>, QueryError> {
     let first = |order: TimeOrder, range: TimeRange| {
-        let mut found = None;
-        for (view, expr) in asked {
-            let expr = if range == TimeRange::ALL { expr.clone() } else { Expr::And(vec![Expr::Time(range), expr.clone()]).simplify() };
-            let times = first_in(view, &expr, order, 1, None)?.into_iter().map(|row| order.turn(row.position).timestamp_ns);
-            found = found.into_iter().chain(times).max();
-        }
-        Ok::<_, QueryError>(found.map(|time_ns| order.turn_bounds((time_ns, time_ns)).0))
+        let filter = RowFilter { expr: filter.expr.clone(), range: filter.range.intersect(&range) };
+        first_rows(views, &filter, ByTime { order, limit: 1, after: None, stages: None }).map(|rows| rows.first().map(|(_, row)| row.timestamp_ns))
     };
-    let (Some(mut first_ns), Some(last_ns)) = (first(TimeOrder::Oldest, TimeRange::ALL)?, first(TimeOrder::Newest, TimeRange::ALL)?) else {
-        return Ok(None);
-    };
+    let Some(last_ns) = first(TimeOrder::Newest, TimeRange::ALL)? else { return Ok(None) };
+    let mut first_ns = first(TimeOrder::Oldest, TimeRange::ALL)?.unwrap_or(last_ns);
     if (first_ns..=last_ns).contains(&CLOCKS_SET_NS) {
         first_ns = first(TimeOrder::Oldest, TimeRange { start_ns: CLOCKS_SET_NS, ..TimeRange::ALL })?.unwrap_or(last_ns);
     }
     Ok(Some((first_ns, last_ns)))
 }
 
-/// The buckets with those between them that are empty, where all of them are few enough.
+/// Inserts the empty buckets, unless the total would exceed `buckets_max`.
 fn filled(step_ns: u64, counts: &[(i64, u64)], buckets_max: usize) -> Histogram {
     let start_of = |number: i64| {
         let start = i128::from(number) * i128::from(step_ns);

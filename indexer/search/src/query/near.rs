@@ -4,18 +4,20 @@
 //! The candidates are the best rows by words and the rows of the nearest patterns. Each gets a [`Fusion`] score from its words and its vector,
 //! which depends only on the row and the query (RK-1). Not handled here: models and vector storage.
 
-use super::search::{Hit, best_in, first_in};
-use super::{QueryError, RowFilter, in_namespace};
-use crate::view::NamespaceView;
+use super::search::{Hit, first_in};
+use super::{QueryError, RowFilter};
+use crate::executor::{execute, execute_on};
+use crate::plan::Plan;
+use crate::plan::patterns::{PatternTotal, PatternTotals, PatternsOfRows};
+use crate::plan::rank::{Statistics, TopK};
+use crate::view::{LeafRef, NamespaceView};
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::ModelId;
 use siltstone_core::pattern::PatternHash;
-use siltstone_embedder::pattern_text;
 use siltstone_format::vectors::QueryVector;
 use siltstone_query::Expr;
 use siltstone_runtime::read::{ReadError, VectorSet};
-use siltstone_runtime::usage;
-use siltstone_segment::{PatternLookup, ScoredRow, ScoringTerms, SegmentError, SourcePatterns, TextStatistics, TimeOrder, words_bound};
+use siltstone_segment::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder, words_bound};
 use siltstone_vector::fusion::{Fusion, TextOutcome};
 
 /// The minimum number of nearest patterns whose rows are candidates in hybrid ranking. The row limit is used if it is higher.
@@ -46,9 +48,9 @@ pub struct SemanticQuery {
 }
 
 impl SemanticQuery {
-    /// Returns the outcome that a pattern describes. If the query has no outcome, nothing can contradict it, so the pattern is not read.
-    pub(super) fn outcome_of(&self, source: &dyn PatternLookup, pattern: u32) -> Result<TextOutcome, SegmentError> {
-        if self.outcome == TextOutcome::Open { Ok(TextOutcome::Open) } else { Ok(TextOutcome::of(&pattern_text(source.bytes(pattern)?))) }
+    /// Returns the collector of the patterns to rank. If the query has no outcome, no pattern can contradict it, so their text is not read.
+    pub(super) fn totals(&self) -> PatternTotals {
+        PatternTotals { with_outcomes: self.outcome != TextOutcome::Open }
     }
 }
 
@@ -111,14 +113,6 @@ pub(super) fn similarities(near: &SemanticQuery, sets: &[VectorSet]) -> Result<F
     Ok(similarities)
 }
 
-/// Statistics of a pattern among the matching rows.
-struct PatternMatchStats {
-    rows: u64,
-    /// When it was last seen, according to [`siltstone_segment::PatternRows`].
-    latest_ns: i64,
-    outcome: TextOutcome,
-}
-
 struct NamespaceRanker<'a> {
     view: &'a NamespaceView,
     expr: &'a Expr,
@@ -126,7 +120,7 @@ struct NamespaceRanker<'a> {
     terms: ScoringTerms,
     statistics: TextStatistics,
     fusion: Fusion,
-    patterns: FxHashMap<PatternHash, PatternMatchStats>,
+    patterns: FxHashMap<PatternHash, PatternTotal>,
     similarities: FxHashMap<PatternHash, f32>,
     waiting: u64,
 }
@@ -134,24 +128,10 @@ struct NamespaceRanker<'a> {
 impl<'a> NamespaceRanker<'a> {
     fn open(view: &'a NamespaceView, expr: &'a Expr, near: &'a SemanticQuery, sets: &[VectorSet]) -> Result<Self, QueryError> {
         let terms = ScoringTerms::of(&near.words);
-        let mut statistics = TextStatistics::default();
-        let mut patterns: FxHashMap<PatternHash, PatternMatchStats> = FxHashMap::default();
-        for source in view.sources() {
-            usage::check()?;
-            if !terms.is_empty() {
-                statistics.add(&source.statistics(&terms).map_err(in_namespace(view))?);
-            }
-            let SourcePatterns { rows, lookup } = source.patterns(expr).map_err(in_namespace(view))?;
-            for pattern in rows {
-                if let Some(known) = patterns.get_mut(&pattern.hash) {
-                    known.rows += pattern.rows;
-                    known.latest_ns = known.latest_ns.max(pattern.latest_ns);
-                    continue;
-                }
-                let outcome = near.outcome_of(&*lookup, pattern.number).map_err(in_namespace(view))?;
-                patterns.insert(pattern.hash, PatternMatchStats { rows: pattern.rows, latest_ns: pattern.latest_ns, outcome });
-            }
-        }
+        let views = std::slice::from_ref(view);
+        let statistics = execute_on(views, Plan { filter: Expr::All.into(), collector: Statistics(terms.clone()) }, &|_, _| !terms.is_empty())?;
+        let statistics = statistics.into_values().next().unwrap_or_default();
+        let patterns = execute(views, Plan { filter: expr.clone().into(), collector: near.totals() })?;
         let similarities = similarities(near, sets)?;
         let waiting = patterns.keys().filter(|hash| !similarities.contains_key(hash)).count() as u64;
         let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).with_query_outcome(near.outcome);
@@ -169,7 +149,7 @@ impl<'a> NamespaceRanker<'a> {
     /// Returns the score of a row, given its pattern and its BM25 score.
     fn score(&self, hash: PatternHash, words: f32) -> f32 {
         let similarity = self.similarities.get(&hash).copied().unwrap_or(0.0);
-        let outcome = self.patterns.get(&hash).map_or(TextOutcome::Open, |pattern| pattern.outcome);
+        let outcome = self.patterns.get(&hash).map_or(TextOutcome::Open, PatternTotal::outcome);
         self.fusion.score_with(similarity, words, outcome)
     }
 
@@ -186,8 +166,8 @@ impl<'a> NamespaceRanker<'a> {
             if room == 0 {
                 break;
             }
-            let newest = first_in(self.view, &self.of_pattern(hash), TimeOrder::Newest, room, None)?;
-            rows.extend(newest.into_iter().map(|row| (ScoredRow { score, ..row }, self.ranks(hash, 0.0))));
+            let newest = first_in(self.view, &self.of_pattern(hash), TimeOrder::Newest, room)?;
+            rows.extend(newest.into_iter().map(|position| (ScoredRow { score, position }, self.ranks(hash, 0.0))));
         }
         Ok(rows)
     }
@@ -195,17 +175,18 @@ impl<'a> NamespaceRanker<'a> {
     /// Returns the best rows by words and the rows of the nearest patterns, with combined scores.
     fn by_both(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
         let mut candidates: Vec<(ScoredRow, PatternHash)> = Vec::new();
-        let words = Expr::And(vec![self.near.words.clone(), self.expr.clone()]).simplify();
+        let words = &self.near.words;
         if self.near.is_collapsed {
-            self.word_rows_by_pattern(&words, limit, &mut candidates)?;
+            self.word_rows_by_pattern(words, limit, &mut candidates)?;
         } else {
-            let rows = best_in(self.view, &words, &self.terms, &self.statistics, (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?;
+            let rows = self.best(vec![words.clone()], (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?.concat();
             self.add(rows, &mut candidates)?;
         }
         let of_each = if self.near.is_collapsed { 1 } else { limit };
-        for (_, hash) in self.nearest().into_iter().take(limit.max(PATTERNS_MIN)) {
-            let rows = best_in(self.view, &self.of_pattern(hash), &self.terms, &self.statistics, of_each)?;
-            candidates.extend(rows.into_iter().map(|row| (row, hash)));
+        let hashes: Vec<PatternHash> = self.nearest().into_iter().take(limit.max(PATTERNS_MIN)).map(|(_, hash)| hash).collect();
+        for hashes in hashes.chunks(PATTERNS_MIN) {
+            let found = self.best(hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect(), of_each)?;
+            candidates.extend(found.into_iter().zip(hashes).flat_map(|(rows, hash)| rows.into_iter().map(|row| (row, *hash))));
         }
         let mut seen = FxHashSet::default();
         candidates.retain(|(row, _)| seen.insert(row.position.address));
@@ -224,7 +205,7 @@ impl<'a> NamespaceRanker<'a> {
                 false => Expr::And(vec![words.clone(), Expr::Not(Box::new(Expr::Patterns(hashes.into())))]).simplify(),
             };
             let from = candidates.len();
-            let rows = best_in(self.view, &others, &self.terms, &self.statistics, WORD_ROWS_MIN)?;
+            let rows = self.best(vec![others], WORD_ROWS_MIN)?.concat();
             let is_last = rows.len() < WORD_ROWS_MIN;
             self.add(rows, candidates)?;
             seen.extend(candidates[from..].iter().map(|(_, hash)| *hash));
@@ -235,13 +216,19 @@ impl<'a> NamespaceRanker<'a> {
         Ok(())
     }
 
+    /// Returns the best matches by words, separately for each condition.
+    fn best(&self, conditions: Vec<Expr>, limit: usize) -> Result<Vec<Vec<ScoredRow>>, QueryError> {
+        let (count, statistics) = (conditions.len(), [(self.view.id(), self.statistics.clone())].into());
+        let collector = TopK { conditions, terms: self.terms.clone(), statistics, limit };
+        let mut found = execute(std::slice::from_ref(self.view), Plan { filter: self.expr.clone().into(), collector })?;
+        Ok((0..count).map(|index| found.remove(&index).into_iter().flatten().map(|(_, row)| row).collect()).collect())
+    }
+
     fn add(&self, rows: Vec<ScoredRow>, candidates: &mut Vec<(ScoredRow, PatternHash)>) -> Result<(), QueryError> {
-        let addresses: Vec<_> = rows.iter().map(|row| row.position.address).collect();
-        for source in self.view.sources() {
-            usage::check()?;
-            let hashes = source.patterns_of(&addresses).map_err(in_namespace(self.view))?;
-            candidates.extend(rows.iter().zip(hashes).filter_map(|(row, hash)| Some((*row, hash?))));
-        }
+        let collector = PatternsOfRows(rows.iter().map(|row| row.position.address).collect());
+        let has_rows = |_: &_, leaf: &LeafRef| rows.iter().any(|row| (leaf.bounds_ns.0..=leaf.bounds_ns.1).contains(&row.position.timestamp_ns));
+        let hashes = execute_on(std::slice::from_ref(self.view), Plan { filter: Expr::All.into(), collector }, &has_rows)?;
+        candidates.extend(rows.iter().filter_map(|row| Some((*row, *hashes.get(&row.position.address)?))));
         Ok(())
     }
 

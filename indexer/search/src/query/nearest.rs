@@ -1,13 +1,13 @@
 //! Finds the patterns most similar to a query, independently of any row filter.
 
 use super::near::similarities;
-use super::{QueryError, SemanticQuery, in_namespace};
+use super::{QueryError, SemanticQuery};
+use crate::executor::execute;
+use crate::plan::Plan;
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
 use siltstone_query::Expr;
-use siltstone_runtime::usage;
-use siltstone_segment::SourcePatterns;
 use siltstone_vector::fusion::Fusion;
 
 /// The number of candidates per requested pattern. Their text is read because a failure or success outcome can change the order.
@@ -24,21 +24,10 @@ pub fn nearest_patterns(views: &[NamespaceView], near: &SemanticQuery, count: us
     if hashes.is_empty() {
         return Ok(hashes);
     }
-    let expr = Expr::Patterns(hashes.into());
+    let totals = execute(views, Plan { filter: Expr::Patterns(hashes.into()).into(), collector: near.totals() })?;
     let fusion = Fusion::new(0.0).with_query_outcome(near.outcome);
-    let mut scores: FxHashMap<PatternHash, f32> = FxHashMap::default();
-    for view in views {
-        for source in view.sources() {
-            usage::check()?;
-            let SourcePatterns { rows, lookup } = source.patterns(&expr).map_err(in_namespace(view))?;
-            for pattern in rows {
-                let similarity = by_hash.get(&pattern.hash).copied().unwrap_or(0.0);
-                let outcome = near.outcome_of(&*lookup, pattern.number).map_err(in_namespace(view))?;
-                scores.insert(pattern.hash, fusion.score_with(similarity, 0.0, outcome));
-            }
-        }
-    }
-    let mut scored: Vec<(f32, PatternHash)> = scores.into_iter().map(|(hash, score)| (score, hash)).collect();
+    let score = |hash, outcome| fusion.score_with(by_hash.get(hash).copied().unwrap_or(0.0), 0.0, outcome);
+    let mut scored: Vec<(f32, PatternHash)> = totals.iter().map(|(hash, total)| (score(hash, total.outcome()), *hash)).collect();
     Ok(best_of(&mut scored, count))
 }
 

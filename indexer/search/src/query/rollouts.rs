@@ -6,7 +6,7 @@ use super::search::first_in;
 use crate::changes::{ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES};
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, Field, TimeRange};
-use siltstone_segment::{GroupColumn, TimeOrder};
+use siltstone_segment::{StoredColumn, TimeOrder};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
         let columns =
-            [GroupColumn::Pod, GroupColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| GroupColumn::Attribute(name.to_owned())));
+            [StoredColumn::Pod, StoredColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| StoredColumn::Attribute(name.to_owned())));
         let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
         found.is_partial |= counted.is_none();
         let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -74,5 +74,5 @@ fn first_ns(view: &NamespaceView, deployment: &str, rollout: &Rollout, periods: 
     };
     let window = Expr::Time(TimeRange { start_ns: periods.start_ns, end_ns: periods.end_ns });
     let expr = Expr::And(vec![window, having(Field::Deployment, Some(deployment)), Expr::Or(revision)]).simplify();
-    Ok(first_in(view, &expr, TimeOrder::Oldest, 1, None)?.first().map_or(periods.start_ns, |row| row.position.timestamp_ns))
+    Ok(first_in(view, &expr, TimeOrder::Oldest, 1)?.first().map_or(periods.start_ns, |row| row.timestamp_ns))
 }

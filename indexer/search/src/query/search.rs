@@ -1,16 +1,19 @@
-//! The first rows of an order. They are found first, all of them, and read as they are wanted: only the winners' columns are fetched.
+//! The first rows of an order. Their addresses are found first, and only the winners' columns are fetched.
 
-use super::{QueryError, Ranks, RowFilter, in_namespace};
+use super::{QueryError, Ranks, RowFilter};
+use crate::executor::{execute, execute_on, namespace_places};
+use crate::plan::Plan;
+use crate::plan::rank::{ByTime, Statistics, TopK};
+use crate::plan::sort::Sort;
 use crate::view::NamespaceView;
 use siltstone_core::{Entry, EntryFlags, RowAddress};
-use siltstone_query::Expr;
-use siltstone_runtime::usage;
-use siltstone_segment::{RowPosition, RowSource, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
+use siltstone_query::{EntryField, Expr, SortKey};
+use siltstone_segment::{Leaf, RowPosition, ScoringTerms, TimeOrder};
 
 /// Which rows come first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Order {
-    /// The best where the query has words that score, else the newest.
+    /// The best first if the query has scoring terms, and otherwise the newest.
     Natural,
     /// By BM25; ties newest first.
     Best,
@@ -20,47 +23,40 @@ pub enum Order {
     Oldest,
 }
 
-/// What an order means for one query.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Sorting {
-    ByWords,
-    ByTime(TimeOrder),
-}
-
 impl Order {
-    fn sorting(self, terms: &ScoringTerms) -> Sorting {
+    /// Returns the time order that this means for a query, or `None` if it ranks by words.
+    pub(crate) fn by_time(self, terms: &ScoringTerms) -> Option<TimeOrder> {
         match self {
-            Self::Natural if terms.is_empty() => Sorting::ByTime(TimeOrder::Newest),
-            Self::Natural | Self::Best => Sorting::ByWords,
-            Self::Newest => Sorting::ByTime(TimeOrder::Newest),
-            Self::Oldest => Sorting::ByTime(TimeOrder::Oldest),
+            Self::Natural | Self::Best if !terms.is_empty() => None,
+            Self::Oldest => Some(TimeOrder::Oldest),
+            _ => Some(TimeOrder::Newest),
         }
     }
 }
 
-/// A row of the answer.
+/// A result row.
 #[derive(Clone, PartialEq, Debug)]
 pub struct FoundRow {
-    /// Where it lives.
+    /// Its address.
     pub address: RowAddress,
     /// The entry, its timestamp set.
     pub entry: Entry,
-    /// What was noticed about it at arrival.
+    /// The flags set on arrival.
     pub flags: EntryFlags,
-    /// BM25, 0 where the order is by time; the score of words and vector where the order is by meaning.
+    /// The BM25 score, or 0 in time order. For semantic search, the combined score.
     pub score: f32,
-    /// Why it stands where it stands, where the order is by meaning.
+    /// For semantic search, the components of the score.
     pub ranks: Option<Ranks>,
-    /// How far its vector is, where rows are searched by their vectors.
+    /// For vector search, the distance from the query vector.
     pub distance: Option<f32>,
 }
 
-/// A row of an answer whose columns are not read yet.
+/// A result row whose columns have not been read yet.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Hit {
     /// The number of its namespace in the view.
-    pub(super) namespace: usize,
-    /// Where it lives.
+    pub(crate) namespace: usize,
+    /// Its address.
     pub address: RowAddress,
     /// As [`FoundRow::score`].
     pub score: f32,
@@ -71,7 +67,7 @@ pub struct Hit {
 }
 
 impl Hit {
-    pub(super) const fn new(namespace: usize, address: RowAddress, score: f32) -> Self {
+    pub(crate) const fn new(namespace: usize, address: RowAddress, score: f32) -> Self {
         Self { namespace, address, score, ranks: None, distance: None }
     }
 
@@ -85,7 +81,7 @@ impl Hit {
     }
 }
 
-/// Rows of an answer that somebody has already.
+/// The rows that earlier pages returned.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ResumePoint {
     /// How many.
@@ -99,99 +95,57 @@ pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: 
     find(views, filter, order, limit, None)?.iter().map(|hit| hit.read(views)).collect()
 }
 
-/// Finds the first `limit` rows in the order, without those that are `given`. Where the order is by time they go on behind the last of those,
-/// whatever has come since.
+/// Finds the first `limit` rows in the order, except those of earlier pages. A time order continues after the last of them, even if rows were added.
 pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<ResumePoint>) -> Result<Vec<Hit>, QueryError> {
-    let sorting = order.sorting(&ScoringTerms::of(&filter.expr));
-    let (limit, skipped, after) = match (sorting, given) {
-        (_, None) => (limit, 0, None),
-        (Sorting::ByWords, Some(given)) => (limit, given.rows, None),
-        (Sorting::ByTime(_), Some(given)) => (limit.saturating_sub(given.rows), 0, Some(given.last)),
-    };
-    let mut found: Vec<(usize, ScoredRow)> = Vec::new();
-    for (at, view) in views.iter().enumerate() {
-        let expr = filter.for_namespace(view.name());
-        if expr == Expr::Nothing {
-            continue;
+    let (terms, skipped) = (ScoringTerms::of(&filter.expr), given.map_or(0, |given| given.rows));
+    if let Some(order) = order.by_time(&terms) {
+        let collector = ByTime { order, limit: limit.saturating_sub(skipped), after: given.map(|given| given.last), stages: None };
+        return Ok(first_rows(views, filter, collector)?.into_iter().map(|(place, row)| Hit::new(place, row.address, 0.0)).collect());
+    }
+    // A condition on the namespace may remove terms, so namespaces are ranked together only if they have the same ones.
+    let terms_in =
+        |view: &NamespaceView| Some(filter.for_namespace(view.name())).filter(|expr| *expr != Expr::Nothing).map(|expr| ScoringTerms::of(&expr));
+    let (of_views, place_of, mut found) = (views.iter().map(terms_in).collect::<Vec<_>>(), namespace_places(views), Vec::new());
+    for (place, terms) in of_views.iter().enumerate().filter_map(|(place, terms)| Some((place, terms.as_ref()?))) {
+        if !of_views[..place].contains(&of_views[place]) {
+            let ids: Vec<_> = views.iter().zip(&of_views).filter(|(_, other)| **other == of_views[place]).map(|(view, _)| view.id()).collect();
+            let select = |view: &NamespaceView, _: &_| ids.len() == views.len() || ids.contains(&view.id());
+            let statistics = execute_on(views, Plan { filter: Expr::All.into(), collector: Statistics(terms.clone()) }, &select)?;
+            let collector = TopK { conditions: vec![Expr::All], terms: terms.clone(), statistics, limit };
+            found.extend(execute_on(views, Plan { filter: filter.clone(), collector }, &select)?.into_values().flatten());
         }
-        let rows = match sorting {
-            Sorting::ByWords => best_by_own_words(view, &expr, limit)?,
-            Sorting::ByTime(order) => first_in(view, &expr, order, limit, after)?,
-        };
-        found.extend(rows.into_iter().map(|row| (at, row)));
     }
-    found.sort_unstable_by(|(_, left), (_, right)| match sorting {
-        Sorting::ByWords => left.best_first(right),
-        Sorting::ByTime(order) => order.turn(right.position).cmp(&order.turn(left.position)),
-    });
-    found.truncate(limit);
-    Ok(found.into_iter().skip(skipped).map(|(at, row)| Hit::new(at, row.position.address, row.score)).collect())
+    found.sort_by(|(_, left), (_, right)| left.best_first(right));
+    found.into_iter().take(limit).skip(skipped).map(|(namespace, row)| Ok(Hit::new(place_of(namespace)?, row.position.address, row.score))).collect()
 }
 
-/// BM25's statistics are those of (namespace, index, view): gathered over all sources before any of them scores (RK-1).
-fn best_by_own_words(view: &NamespaceView, expr: &Expr, limit: usize) -> Result<Vec<ScoredRow>, QueryError> {
-    let terms = ScoringTerms::of(expr);
-    let mut statistics = TextStatistics::default();
-    for source in view.sources() {
-        usage::check()?;
-        statistics.add(&source.statistics(&terms).map_err(in_namespace(view))?);
-    }
-    best_in(view, expr, &terms, &statistics, limit)
+/// Finds the first rows in time order, each with the index of its namespace in `views`.
+pub(crate) fn first_rows(views: &[NamespaceView], filter: &RowFilter, collector: ByTime) -> Result<Vec<(usize, RowPosition)>, QueryError> {
+    let (rows, place_of) = (execute(views, Plan { filter: filter.clone(), collector })?, namespace_places(views));
+    rows.into_iter().map(|(namespace, row)| Ok((place_of(namespace)?, row))).collect()
 }
 
-/// The best rows by the words of `terms`, of a whole view's statistics.
-pub(super) fn best_in(
-    view: &NamespaceView,
-    expr: &Expr,
-    terms: &ScoringTerms,
-    statistics: &TextStatistics,
-    limit: usize,
-) -> Result<Vec<ScoredRow>, QueryError> {
-    let mut rows = Vec::new();
-    for source in view.sources() {
-        usage::check()?;
-        rows.extend(source.top_k(expr, terms, statistics, limit).map_err(in_namespace(view))?);
-        rows.sort_unstable_by(ScoredRow::best_first);
-        rows.truncate(limit);
-    }
-    Ok(rows)
+/// Finds the first rows of one namespace in time order.
+pub(super) fn first_in(view: &NamespaceView, expr: &Expr, order: TimeOrder, limit: usize) -> Result<Vec<RowPosition>, QueryError> {
+    let rows = first_rows(std::slice::from_ref(view), &expr.clone().into(), ByTime { order, limit, after: None, stages: None })?;
+    Ok(rows.into_iter().map(|(_, row)| row).collect())
 }
 
-/// The first rows by time. Sources are asked from the one that begins first in the order on; one that begins behind all that was found is not asked.
-pub(super) fn first_in(
-    view: &NamespaceView,
-    expr: &Expr,
-    order: TimeOrder,
-    limit: usize,
-    after: Option<RowPosition>,
-) -> Result<Vec<ScoredRow>, QueryError> {
-    let mut sources: Vec<_> = view.sources().iter().filter_map(|source| Some((order.turn_bounds(source.time_bounds_ns()?).1, source))).collect();
-    sources.sort_by_key(|(first, _)| std::cmp::Reverse(*first));
-    let mut found: Vec<RowPosition> = Vec::new();
-    for (first, source) in sources {
-        usage::check()?;
-        if found.len() >= limit && found.last().is_some_and(|last| order.turn(*last).timestamp_ns > first) {
-            break;
-        }
-        found.extend(source.by_time(expr, order, limit, after).map_err(in_namespace(view))?);
-        found.sort_unstable_by_key(|position| std::cmp::Reverse(order.turn(*position)));
-        found.truncate(limit);
-    }
-    Ok(found.into_iter().map(|position| ScoredRow { score: 0.0, position }).collect())
+/// Finds the first `limit` rows by the values of fields.
+pub(crate) fn find_sorted(views: &[NamespaceView], filter: &RowFilter, keys: Vec<SortKey<EntryField>>, limit: usize) -> Result<Vec<Hit>, QueryError> {
+    let (rows, place_of) = (execute(views, Plan { filter: filter.clone(), collector: Sort { keys, limit } })?, namespace_places(views));
+    rows.into_iter().map(|row| Ok(Hit::new(place_of(row.namespace)?, row.position.address, 0.0))).collect()
 }
 
-/// The matching rows of one source of a view, oldest first: what a tail shows.
-pub fn rows_of(view: &NamespaceView, source: &dyn RowSource, expr: &Expr) -> Result<Vec<FoundRow>, QueryError> {
-    if *expr == Expr::Nothing {
-        return Ok(Vec::new());
-    }
-    let matches = source.rows(expr).map_err(in_namespace(view))?;
+/// Returns the matches among the new rows of a live tail, oldest first.
+pub fn rows_of(view: &NamespaceView, leaf: &dyn Leaf, expr: &Expr) -> Result<Vec<FoundRow>, QueryError> {
+    let matches = leaf.rows(expr).map_err(|source| QueryError::Source { namespace: view.name().to_owned(), source })?;
     let mut rows = matches.iter().map(|address| found_row(view, address, 0.0)).collect::<Result<Vec<_>, _>>()?;
     rows.sort_by_key(|row| (row.entry.timestamp_ns, row.address));
     Ok(rows)
 }
 
-/// Gives rows the numbers of their vectors.
+/// Loads the elements of the rows' vectors.
 ///
 /// # Errors
 /// [`QueryError::View`] when they can't be fetched.

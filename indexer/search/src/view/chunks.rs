@@ -3,14 +3,14 @@
 use super::NamespaceView;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
-use siltstone_core::{ChunkId, ErrorKind};
+use siltstone_core::{ChunkId, ErrorKind, NamespaceId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
 use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk};
 use siltstone_runtime::read::{OpenedIndex, VectorIndexCache};
 use siltstone_runtime::usage::{self, WorkContext};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, FetchError, FieldColumn, ScanSlice};
+use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, ExtractedColumns, FetchError, ScanSlice};
 use siltstone_vector::ByteRange;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -33,6 +33,10 @@ impl SealedChunks {
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
     }
 
+    pub(super) fn namespace(&self) -> NamespaceId {
+        self.namespace.id
+    }
+
     fn place_of(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
         let places = self.places.get_or_init(|| {
             self.namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone()))).collect()
@@ -44,7 +48,7 @@ impl SealedChunks {
     /// Locates a chunk that the current query scans, and counts its rows against the query's limit.
     fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
         let at = self.place_of(chunk)?;
-        WorkContext::current().read_rows(at.pack.chunks.iter().find(|packed| packed.chunk == chunk).map_or(0, |packed| packed.rows.into()))?;
+        WorkContext::current().read_rows(at.pack.chunks.get(chunk).map_or(0, |packed| packed.rows.into()))?;
         Ok(at)
     }
 
@@ -134,7 +138,15 @@ impl ChunkFetcher for SealedChunks {
         self.place_to_scan(chunk).and_then(|_| self.rows(chunk)).map_err(fetch_error)
     }
 
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, FetchError> {
+    fn bodies(&self, chunk: ChunkId, rows: &[usize]) -> Result<Vec<Vec<u8>>, FetchError> {
+        self.place_to_scan(chunk).and_then(|at| self.runtime.block_on(self.packs.chunk_bodies(&self.manifest, at, rows))).map_err(fetch_error)
+    }
+
+    fn cached_field(&self, chunk: ChunkId, name: &Arc<str>) -> Option<Arc<ExtractedColumns>> {
+        self.packs.cached_field(self.place_of(chunk).ok()?, name)
+    }
+
+    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
         siltstone_runtime::usage::check().map_err(|error| fetch_error(error.into()))?;
         let at = self.place_of(chunk).map_err(fetch_error)?;
         self.runtime.block_on(self.packs.chunk_field(&self.manifest, at, field)).map_err(fetch_error)

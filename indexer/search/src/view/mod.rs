@@ -1,39 +1,53 @@
 //! A view pins one manifest version and the data that it references. A query runs on exactly one view.
 //!
-//! Opening a view loads the segments and live slices of the requested namespaces. Rows are fetched when a result needs them. Not handled here:
-//! query execution (`query`) and authorization (`native` and `logql`).
+//! Opening a view loads the live slices of the requested namespaces. Segments are opened when a plan needs them, and rows are fetched when a result
+//! does. Not handled here: query execution (`executor`) and authorization (`native` and `logql`).
 
 mod chunks;
 mod entry_vectors;
 mod follow;
+mod hedge;
+mod leaves;
 mod namespace;
 mod pins;
+mod placement;
 mod reservation;
-mod scatter;
+mod slices;
 
 pub use follow::TailCursor;
 pub use namespace::NamespaceView;
 
+pub(crate) use leaves::{LeafRef, ViewContext};
+pub(crate) use namespace::LastChunk;
+pub(crate) use placement::{Placement, ViewSize};
 pub(crate) use reservation::Reservation;
 
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use pins::{PinId, PinnedMemory, QueryMemoryPool};
-use scatter::{Placement, SegmentSplit};
-use siltstone_core::{CommitToken, ModelId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest};
+use pins::{PinId, QueryMemoryPool};
+use quick_cache::sync::Cache;
+use siltstone_core::{CommitToken, ModelId, SegmentId};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::read::{LiveRows, MemoryUsage, PackCache, ReadError, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache};
 use siltstone_runtime::storage::DiskCache;
+use siltstone_runtime::usage::StageTimer;
 use siltstone_store::ObjectStore;
-use std::collections::BTreeSet;
+use std::num::NonZero;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// All queries together get twice as many additional threads as one query may use, and at least this many, because some only wait for reads.
+const HELPERS_MIN: usize = 8;
+
+/// The number of segments whose time bounds are cached.
+const BOUNDS_MAX: usize = 1 << 16;
 
 /// The number of namespaces of one view that are read concurrently.
 const NAMESPACES_AT_ONCE: usize = 32;
 
-/// Memory limits for views.
+/// Limits for views and the queries on them.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewConfig {
     /// Bytes of opened segments.
@@ -52,6 +66,12 @@ pub struct ViewConfig {
     pub answer_bytes_max: u64,
     /// How long a query waits for its requested commit, and for memory.
     pub min_commit_wait_ms: u64,
+    /// The number of threads of one query.
+    pub threads: usize,
+    /// Work on fewer rows than this is not split across threads.
+    pub split_rows: u64,
+    /// Bytes of one thread's aggregation state. A larger aggregation uses sketches, and then several passes.
+    pub state_bytes_max: u64,
 }
 
 impl Default for ViewConfig {
@@ -65,9 +85,15 @@ impl Default for ViewConfig {
             small_view_bytes_max: 128 << 20,
             answer_bytes_max: u64::MAX,
             min_commit_wait_ms: 10_000,
+            threads: std::thread::available_parallelism().map_or(1, NonZero::get),
+            split_rows: 1 << 17,
+            state_bytes_max: 256 << 20,
         }
     }
 }
+
+/// A namespace and some of its segments.
+pub(crate) type NamespaceSegments = (Arc<NamespaceManifest>, Vec<Arc<SegmentRecord>>);
 
 /// Opens views.
 #[derive(Clone)]
@@ -84,6 +110,9 @@ struct Inner {
     indexes: Arc<VectorIndexCache>,
     live: Arc<LiveRows>,
     pins: Arc<QueryMemoryPool>,
+    /// The first and last timestamp of segments. Computing them walks all chunks of a namespace.
+    bounds_ns: Cache<SegmentId, (i64, i64)>,
+    helpers: Semaphore,
     /// Unset in a standalone process.
     placement: OnceLock<Arc<Placement>>,
 }
@@ -100,6 +129,7 @@ pub struct View {
     pub unknown: Vec<String>,
     /// The time since the last contact with the metadata group when the view was opened.
     pub age: Duration,
+    pub(crate) context: Arc<ViewContext>,
 }
 
 /// The data that a view covers and the indexers that searched it.
@@ -121,21 +151,19 @@ impl View {
     /// Returns the search statistics so far.
     #[must_use]
     pub fn searched(&self) -> SearchStats {
-        let (mut searched, mut peers) = (SearchStats::default(), BTreeSet::new());
+        let peer_stats = self.context.peer_stats.lock();
+        let mut searched = SearchStats { indexers: 1 + peer_stats.peers.len() as u32, retries: peer_stats.retries, ..SearchStats::default() };
         for namespace in &self.namespaces {
-            let answered = namespace.gather.as_ref().map(|gather| gather.answered()).unwrap_or_default();
             searched.entries += namespace.manifest().totals.rows;
             searched.live_entries += namespace.live_rows;
             searched.segments += namespace.manifest().totals.segments;
-            searched.retries += answered.retries;
-            peers.extend(answered.peers);
         }
-        SearchStats { indexers: 1 + peers.len() as u32, ..searched }
+        searched
     }
 
     /// Resets the result memory before the next part of a response that is sent in parts.
     pub(crate) fn begin_part(&self) {
-        self.namespaces.iter().for_each(NamespaceView::begin_part);
+        self.context.pinned.begin_part();
     }
 }
 
@@ -160,7 +188,8 @@ impl Views {
         let indexes = Arc::new(VectorIndexCache::new(store.clone(), config.index_bytes_max));
         let packs = Arc::new(PackCache::new(store, cache, config.chunk_bytes_max));
         let pins = Arc::new(QueryMemoryPool::new(config.query_bytes_max, config.answer_bytes_max));
-        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, placement: OnceLock::new() }) }
+        let (bounds_ns, helpers, placement) = (Cache::new(BOUNDS_MAX), Semaphore::new(HELPERS_MIN.max(2 * config.threads)), OnceLock::new());
+        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, bounds_ns, helpers, placement }) }
     }
 
     /// Opens the newest view of these namespaces that covers `min_commit`.
@@ -181,21 +210,29 @@ impl Views {
                 None => unknown.push(name.clone()),
             }
         }
-        let (known, age) = (self.split(&known), self.inner.metadata.manifest_age());
-        let pinned = self.pin(&known).await?;
-        let opening: Vec<_> = known.into_iter().map(|namespace| self.open_namespace(manifest, namespace, pinned.clone())).collect();
-        let namespaces = self.side_by_side(opening).await?;
-        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age })
+        let (timer, age) = (StageTimer::start("open"), self.inner.metadata.manifest_age());
+        let live = known.iter().map(|namespace| (PinId::Live(namespace.id), live_bytes(namespace))).collect();
+        let pinned = self.inner.pins.pin(live, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?;
+        let context = ViewContext::new(self, manifest, self.size_of(&known), pinned);
+        let namespaces = self.side_by_side(known.into_iter().map(|namespace| self.open_namespace(&context, namespace)).collect()).await?;
+        timer.finish(namespaces.iter().map(|namespace| namespace.live_rows).sum());
+        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context })
     }
 
-    /// Reserves memory for everything that a view of these namespaces holds open.
-    async fn pin(&self, namespaces: &[SegmentSplit]) -> Result<Arc<PinnedMemory>, ReadError> {
-        let mut wanted = Vec::new();
-        for SegmentSplit { namespace, here, .. } in namespaces {
-            wanted.push((PinId::Live(namespace.id), live_bytes(namespace)));
-            wanted.extend(here.iter().map(|record| (PinId::Segment(record.id), SegmentCache::memory_bytes(record))));
-        }
-        Ok(Arc::new(self.inner.pins.pin(wanted, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?))
+    /// Opens a view of only some segments, for a part of a peer's query.
+    pub(crate) async fn open_segments(&self, manifest: &Manifest, segments: &[NamespaceSegments]) -> Result<Vec<NamespaceView>, ReadError> {
+        let context = ViewContext::new(self, manifest, ViewSize::Large, self.inner.pins.pin(Vec::new(), Duration::ZERO).await?);
+        Ok(segments.iter().map(|(namespace, records)| self.sealed_view(&context, namespace, records.iter())).collect())
+    }
+
+    /// Reserves up to `wanted` additional threads for a query. When many queries run, they already use all cores and get none.
+    pub(crate) fn helper_threads(&self, wanted: usize) -> Option<SemaphorePermit<'_>> {
+        let helpers = &self.inner.helpers;
+        helpers.try_acquire_many(wanted.min(helpers.available_permits()) as u32).ok()
+    }
+
+    pub(crate) fn config(&self) -> &ViewConfig {
+        &self.inner.config
     }
 
     /// Returns the newest manifest, waiting until it covers `min_commit`.

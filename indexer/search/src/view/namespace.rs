@@ -1,21 +1,16 @@
-//! One namespace of a view: its sources, and its rows by address.
+//! One namespace of a view: its leaves, and its rows by address.
 
 use super::chunks::SealedChunks;
-use super::pins::PinnedMemory;
-use super::reservation::Reservation;
-use super::scatter::{Gather, ScatteredSource, SegmentHolder, SegmentSplit};
+use super::leaves::{LeafData, LeafRef, ViewContext};
 use super::{Inner, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, SliceRef};
+use siltstone_format::Rows;
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, SliceRef};
 use siltstone_runtime::read::ReadError;
-use siltstone_segment::{OutdatedSegment, RowSource, ScanSlice, ScanSource, SegmentReader, SegmentSource};
+use siltstone_segment::{ChunkRows, Leaf, ScanLeaf, ScanSlice};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-/// The number of segments read concurrently when a view is opened cold.
-const READS_AT_ONCE: usize = 64;
 
 /// The number of slices read concurrently. Slices are small and numerous: one per flush over the last minutes or hours.
 const SLICES_AT_ONCE: usize = 64;
@@ -23,18 +18,17 @@ const SLICES_AT_ONCE: usize = 64;
 /// One namespace at one version.
 pub struct NamespaceView {
     manifest: Arc<NamespaceManifest>,
-    sources: Vec<Box<dyn RowSource>>,
+    leaves: Vec<LeafRef>,
     live: BTreeMap<ChunkId, Vec<ScanSlice>>,
     chunks: Arc<SealedChunks>,
-    segments: usize,
-    /// The number of segments built by a different analyzer version.
-    segments_outdated: usize,
-    pub(super) live_rows: u64,
-    /// The segments that are searched on the members that hold them.
-    pub(super) gather: Option<Arc<Gather>>,
-    /// The memory reserved for the view and for the rows read from it.
-    pinned: Arc<PinnedMemory>,
+    /// The number of rows that are not sealed yet.
+    pub live_rows: u64,
+    pub(crate) context: Arc<ViewContext>,
 }
+
+/// The sealed chunk that was read last. Rows in time order mostly share their chunk with the previous row.
+#[derive(Default)]
+pub(crate) struct LastChunk(Option<(ChunkId, ChunkRows)>);
 
 impl NamespaceView {
     /// The namespace's name.
@@ -56,13 +50,12 @@ impl NamespaceView {
         totals.body_bytes as f64 / totals.rows.max(1) as f64
     }
 
-    /// All sources of rows. Their rows are disjoint.
-    #[must_use]
-    pub fn sources(&self) -> &[Box<dyn RowSource>] {
-        &self.sources
+    /// The segments and the live rows. Their rows are disjoint.
+    pub(crate) fn leaves(&self) -> &[LeafRef] {
+        &self.leaves
     }
 
-    pub(super) fn manifest(&self) -> &Arc<NamespaceManifest> {
+    pub(crate) fn manifest(&self) -> &Arc<NamespaceManifest> {
         &self.manifest
     }
 
@@ -79,94 +72,60 @@ impl NamespaceView {
         self.live.keys().copied()
     }
 
-    /// Creates an empty memory reservation for this view's query.
-    pub(crate) fn reservation(&self) -> Arc<Reservation> {
-        Reservation::new(self.pinned.clone())
-    }
-
-    pub(super) fn begin_part(&self) {
-        self.pinned.begin_part();
-    }
-
-    /// Describes the sources for a query plan.
-    #[must_use]
-    pub fn describe(&self) -> String {
-        let outdated = match self.segments_outdated {
-            0 => String::new(),
-            outdated => format!(", {outdated} of them outdated and being rebuilt"),
-        };
-        format!("{} segments{outdated}; {} live rows that are scanned", self.segments, self.live_rows)
-    }
-
     /// Reads the entry at an address. A sealed entry has only the field names of its vectors. Blocks if its columns are not in memory.
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
-        let (entry, flags) = self.read_entry(address)?;
-        self.pinned.read(&entry)?;
+        let (entry, flags) = self.read_entry(address, &mut LastChunk::default())?;
+        self.context.pinned.read(&entry)?;
         Ok((entry, flags))
     }
 
-    fn read_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
-        let offset = address.offset();
-        if let Some(slices) = self.live.get(&address.chunk()) {
-            let slice = slices.iter().find(|slice| {
-                let first = usize::from(slice.first_offset);
-                (first..first + slice.rows.len()).contains(&offset)
-            });
-            let slice = slice.ok_or(ReadError::NoRow { address })?;
-            let row = offset - usize::from(slice.first_offset);
-            return Ok((slice.rows.entry(row, self.name()), slice.rows.flags(row)));
-        }
-        let chunk = self.chunks.rows(address.chunk())?;
-        let row = u16::try_from(offset).ok().and_then(|offset| chunk.offsets.binary_search(&offset).ok()).ok_or(ReadError::NoRow { address })?;
-        Ok((chunk.rows.entry(row, self.name()), chunk.rows.flags(row)))
+    /// Accounts for a result row that is not an entry.
+    pub(crate) fn add_to_result(&self, bytes: usize) -> Result<(), ReadError> {
+        self.context.pinned.add_to_result(bytes)
     }
-}
 
-fn is_outdated(reader: &SegmentReader) -> bool {
-    reader.analyzer_version() != ANALYZER_VERSION
-}
-
-pub(super) fn source_of(reader: Arc<SegmentReader>, chunks: Arc<SealedChunks>) -> Box<dyn RowSource> {
-    match is_outdated(&reader) {
-        true => Box::new(OutdatedSegment::new(reader, chunks)),
-        false => Box::new(SegmentSource::new(reader, chunks)),
+    /// Like [`entry`](Self::entry), for a caller that drops each entry before it reads the next. The entry is not accounted for.
+    pub(crate) fn read_entry(&self, address: RowAddress, last: &mut LastChunk) -> Result<(Entry, EntryFlags), ReadError> {
+        let (offset, read) = (address.offset(), |rows: &Rows, row: usize| (rows.entry(row, self.name()), rows.flags(row)));
+        if let Some(slices) = self.live.get(&address.chunk()) {
+            let within = |slice: &ScanSlice| offset.checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len());
+            return slices.iter().find_map(|slice| Some(read(&slice.rows, within(slice)?))).ok_or(ReadError::NoRow { address });
+        }
+        let chunk = match &mut last.0 {
+            Some((id, chunk)) if *id == address.chunk() => chunk,
+            last => &mut last.insert((address.chunk(), self.chunks.rows(address.chunk())?)).1,
+        };
+        let row = u16::try_from(offset).ok().and_then(|offset| chunk.offsets.binary_search(&offset).ok()).ok_or(ReadError::NoRow { address })?;
+        Ok(read(&chunk.rows, row))
     }
 }
 
 impl Views {
-    pub(super) fn chunks_of(&self, manifest: &Manifest, namespace: &Arc<NamespaceManifest>) -> Arc<SealedChunks> {
-        Arc::new(SealedChunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), manifest.clone(), namespace.clone()))
+    /// Creates a view of some segments of a namespace, without its live rows.
+    pub(super) fn sealed_view<'r>(
+        &self,
+        context: &Arc<ViewContext>,
+        namespace: &Arc<NamespaceManifest>,
+        records: impl Iterator<Item = &'r Arc<SegmentRecord>>,
+    ) -> NamespaceView {
+        let chunks = Arc::new(SealedChunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), context.manifest.clone(), namespace.clone()));
+        let leaves = self.segment_leaves(namespace, &chunks, records);
+        NamespaceView { manifest: namespace.clone(), leaves, live: BTreeMap::new(), chunks, live_rows: 0, context: context.clone() }
     }
 
-    pub(super) async fn open_namespace(
-        &self,
-        manifest: &Manifest,
-        split: SegmentSplit,
-        pinned: Arc<PinnedMemory>,
-    ) -> Result<NamespaceView, ReadError> {
-        let (inner, namespace) = (&self.inner, &split.namespace);
-        let chunks = self.chunks_of(manifest, namespace);
-        let here = || SegmentHolder { views: self.clone(), manifest: manifest.clone(), namespace: namespace.clone(), chunks: chunks.clone() };
-        let gather = inner.placement.get().and_then(|placement| placement.scatter(&split, here));
-        let opening: Vec<_> = split.here.iter().map(|record| inner.segments.open(manifest, namespace.id, record)).collect();
-        let readers = stream::iter(opening).buffered(READS_AT_ONCE).try_collect::<Vec<_>>();
-        let (readers, live) = tokio::try_join!(readers, inner.live_slices(manifest, namespace))?;
-        let segments = namespace.segments.size();
-        let segment_rows: u64 = namespace.segments.values().map(|record| record.rows).sum();
-        let segments_outdated = readers.iter().filter(|reader| is_outdated(reader)).count();
-        let mut sources: Vec<_> = readers.into_iter().map(|reader| source_of(reader, chunks.clone())).collect();
-        if let Some(gather) = &gather {
-            sources.push(Box::new(ScatteredSource(gather.clone())));
+    pub(super) async fn open_namespace(&self, context: &Arc<ViewContext>, namespace: &Arc<NamespaceManifest>) -> Result<NamespaceView, ReadError> {
+        let mut view = self.sealed_view(context, namespace, namespace.segments.values());
+        view.live = self.inner.live_slices(&context.manifest, namespace).await?;
+        let mut scanned: Vec<ScanSlice> = view.live.values().flatten().cloned().collect();
+        view.live_rows = scanned.iter().map(|slice| slice.rows.len() as u64).sum();
+        if view.leaves.iter().map(|leaf| leaf.rows).sum::<u64>() + view.live_rows != namespace.totals.rows {
+            scanned.extend(self.uncovered(namespace, &view.chunks).await?);
         }
-        let live_rows: u64 = live.values().flatten().map(|slice| slice.rows.len() as u64).sum();
-        let mut scanned: Vec<ScanSlice> = live.values().flatten().cloned().collect();
-        if segment_rows + live_rows != namespace.totals.rows {
-            scanned.extend(self.uncovered(namespace, &chunks).await?);
+        let live = ScanLeaf::new(namespace.id, scanned);
+        if let Some(bounds_ns) = live.time_bounds_ns() {
+            view.leaves.push(LeafRef { rows: live.row_count(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
         }
-        if !scanned.is_empty() {
-            sources.push(Box::new(ScanSource::new(namespace.id, scanned)));
-        }
-        Ok(NamespaceView { manifest: namespace.clone(), sources, live, chunks, segments, segments_outdated, live_rows, gather, pinned })
+        Ok(view)
     }
 
     /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.

@@ -45,7 +45,7 @@ pub(super) struct PinnedMemory {
     ids: Vec<PinId>,
     bytes: u64,
     read: AtomicU64,
-    /// The bytes reserved for counts.
+    /// The bytes reserved for intermediate results.
     reserved: AtomicU64,
 }
 
@@ -60,13 +60,23 @@ impl PinnedMemory {
     /// # Errors
     /// [`ReadError::LongAnswer`] if this result is too large, [`ReadError::ManyAnswers`] if all results together are, or [`ReadError::Limit`].
     pub(super) fn read(&self, entry: &Entry) -> Result<(), ReadError> {
-        self.grow(&self.read, (entry.body.len() + ENTRY_BYTES) as u64)?;
-        Ok(WorkContext::current().read_rows(1)?)
+        self.add_to_result(entry.body.len() + ENTRY_BYTES)
     }
 
-    /// Reserves memory for a count, within the limits of [`read`](Self::read). The bytes must be released even if this fails.
-    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
-        self.grow(&self.reserved, bytes)
+    /// Accounts for a row of this size, like [`read`](Self::read).
+    pub(super) fn add_to_result(&self, bytes: usize) -> Result<(), ReadError> {
+        let (held, context) = (self.grow(&self.read, bytes as u64)?, WorkContext::current());
+        context.check_memory(held)?;
+        Ok(context.read_rows(1)?)
+    }
+
+    /// Reserves memory for intermediate results. They are not copied when they are sent, so they may use the limit of all results together.
+    pub(super) fn try_reserve(&self, bytes: u64) -> bool {
+        let fits = self.grow(&self.reserved, bytes).is_ok_and(|held| held <= WorkContext::current().memory_bytes_max());
+        if !fits {
+            self.release(bytes);
+        }
+        fits
     }
 
     pub(super) fn release(&self, bytes: u64) {
@@ -74,20 +84,20 @@ impl PinnedMemory {
         self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 
-    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<(), ReadError> {
+    /// Returns the bytes that the query then holds.
+    fn grow(&self, sum: &AtomicU64, bytes: u64) -> Result<u64, ReadError> {
         sum.fetch_add(bytes, Ordering::Relaxed);
         let of_all = self.pins.answer_bytes.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes);
         let read = self.read.load(Ordering::Relaxed);
         let own = read.saturating_add(self.reserved.load(Ordering::Relaxed));
         let bytes_max = self.pins.answer_bytes_max.saturating_mul(LONG_ANSWERS_MAX);
-        // Entries are copied when they are sent. A count is not, so it may use the combined limit.
         if read > self.pins.answer_bytes_max || own > bytes_max {
             return Err(ReadError::LongAnswer { bytes_max: self.pins.answer_bytes_max });
         }
         if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
             return Err(ReadError::ManyAnswers { bytes_max });
         }
-        Ok(WorkContext::current().check_memory(self.bytes.saturating_add(own))?)
+        Ok(self.bytes.saturating_add(own))
     }
 }
 
@@ -133,20 +143,30 @@ impl QueryMemoryPool {
         };
         let waited_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
         tokio::time::timeout(wait, room).await.map_err(|_| ReadError::Busy { bytes, waited_ms })?;
-        Ok(PinnedMemory {
-            pins: self.clone(),
-            ids: wanted.into_iter().map(|(id, _)| id).collect(),
-            bytes,
-            read: AtomicU64::new(0),
-            reserved: AtomicU64::new(0),
-        })
+        Ok(self.pinned(&wanted))
+    }
+
+    /// Pins an item without waiting, if it is pinned already or at most half of the memory is then in use.
+    pub(super) fn pin_spare(self: &Arc<Self>, wanted: (PinId, u64)) -> Option<PinnedMemory> {
+        let fits = self.state.lock().add(&[wanted], self.bytes_max / 2);
+        fits.then(|| self.pinned(&[wanted]))
+    }
+
+    /// Whether this many bytes could be pinned now.
+    pub(super) fn has_room(&self, bytes: u64) -> bool {
+        self.state.lock().bytes.saturating_add(bytes) <= self.bytes_max
+    }
+
+    fn pinned(self: &Arc<Self>, wanted: &[(PinId, u64)]) -> PinnedMemory {
+        let (ids, bytes) = (wanted.iter().map(|(id, _)| *id).collect(), wanted.iter().map(|(_, bytes)| bytes).sum());
+        PinnedMemory { pins: self.clone(), ids, bytes, read: AtomicU64::new(0), reserved: AtomicU64::new(0) }
     }
 }
 
 impl State {
     fn add(&mut self, wanted: &[(PinId, u64)], bytes_max: u64) -> bool {
         let new: u64 = wanted.iter().filter(|(id, _)| !self.held.contains_key(id)).map(|(_, bytes)| bytes).sum();
-        if self.bytes + new > bytes_max {
+        if new > 0 && self.bytes + new > bytes_max {
             return false;
         }
         self.bytes += new;
@@ -180,7 +200,6 @@ impl Drop for PinnedMemory {
 mod tests {
     use super::*;
     use crate::view::Reservation;
-    use siltstone_segment::MemoryBudget;
 
     const WAIT: Duration = Duration::from_secs(10);
 
@@ -232,15 +251,13 @@ mod tests {
     #[tokio::test]
     async fn counts_are_bounded_together_and_give_their_memory_back() {
         let pins = Arc::new(QueryMemoryPool::new(30, 3 << 20));
-        let count = async |bytes: usize| {
+        let count = async |bytes: u64| {
             let reservation = Reservation::new(Arc::new(pins.pin(Vec::new(), WAIT).await.unwrap()));
-            let fits = reservation.try_reserve(bytes);
-            reservation.check().map(|()| fits.then_some(reservation))
+            reservation.try_reserve(bytes).then_some(reservation)
         };
-        assert!(matches!(count(10 << 20).await, Ok(None)), "too large by itself");
+        assert!(count(10 << 20).await.is_none(), "too large by itself");
         let held = [count(3 << 20).await, count(3 << 20).await, count(3 << 20).await];
-        assert!(held.iter().all(|held| matches!(held, Ok(Some(_)))));
-        assert!(matches!(count(3 << 20).await, Err(ReadError::ManyAnswers { .. })));
+        assert!(held.iter().all(Option::is_some) && count(3 << 20).await.is_none());
         drop(held);
         assert_eq!(pins.answer_bytes.load(Ordering::Relaxed), 0);
     }

@@ -1,9 +1,7 @@
-//! Memory that a query reserves for grouped counts. It shares a limit with result entries.
+//! Memory that a query reserves for its intermediate results. It shares a limit with result entries.
 
+use super::leaves::ViewContext;
 use super::pins::PinnedMemory;
-use parking_lot::Mutex;
-use siltstone_runtime::read::ReadError;
-use siltstone_segment::MemoryBudget;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,26 +9,31 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) struct Reservation {
     pinned: Arc<PinnedMemory>,
     bytes: AtomicU64,
-    refusal: Mutex<Option<ReadError>>,
+}
+
+impl ViewContext {
+    /// Creates an empty reservation for this view's query.
+    pub(crate) fn reservation(&self) -> Reservation {
+        Reservation::new(self.pinned.clone())
+    }
 }
 
 impl Reservation {
-    pub(super) fn new(pinned: Arc<PinnedMemory>) -> Arc<Self> {
-        Arc::new(Self { pinned, bytes: AtomicU64::new(0), refusal: Mutex::default() })
+    pub(super) const fn new(pinned: Arc<PinnedMemory>) -> Self {
+        Self { pinned, bytes: AtomicU64::new(0) }
     }
 
-    /// Returns the error that stopped it from growing, unless the count alone is too large. The caller reports that case itself or falls back.
-    pub(crate) fn check(&self) -> Result<(), ReadError> {
-        self.refusal.lock().take().filter(|refusal| !matches!(refusal, ReadError::LongAnswer { .. })).map_or(Ok(()), Err)
+    /// Reserves more bytes, and returns whether they were available.
+    pub(crate) fn try_reserve(&self, bytes: u64) -> bool {
+        let fits = self.pinned.try_reserve(bytes);
+        self.bytes.fetch_add(if fits { bytes } else { 0 }, Ordering::Relaxed);
+        fits
     }
-}
 
-impl MemoryBudget for Reservation {
-    fn try_reserve(&self, bytes: usize) -> bool {
-        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-        let Err(refusal) = self.pinned.reserve(bytes as u64) else { return true };
-        self.refusal.lock().get_or_insert(refusal);
-        false
+    /// Returns bytes that were reserved earlier.
+    pub(crate) fn release(&self, bytes: u64) {
+        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.pinned.release(bytes);
     }
 }
 

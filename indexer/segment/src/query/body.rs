@@ -10,8 +10,6 @@ use super::{Evaluator, MatchSet, PatternSet, RowRestriction, equal_int};
 use crate::body_field::{BodyField, BodyFieldBuilder};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
-use crate::field_column::{ChunkField, FieldColumn, FieldLocations};
-use crate::layout::BURNED;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::predicate::is_matching;
 use siltstone_core::address::CHUNK_ROWS_BITS;
@@ -201,38 +199,10 @@ impl<'e> Evaluator<'_> {
         Ok(out.finish())
     }
 
-    /// Returns the rows of a chunk whose variable-held values match.
+    /// Returns the offsets of a chunk's rows whose values match.
     fn matching_values(&self, wanted: &BodyMatch<'_>, chunk: u32) -> Result<Block, SegmentError> {
-        let column = self.column_of(&wanted.field, chunk)?;
-        let mut block = Block::EMPTY;
-        column.for_each_match(wanted.predicate, |row| block.insert(self.reader.layout.chunks.offset_of_rank(chunk, usize::from(row))));
-        Ok(block)
-    }
-
-    /// Returns the field's values in the variables of a chunk's rows. Values shared by all lines of a pattern are in the field's `constants`.
-    pub(crate) fn column_of(&self, field: &BodyField, ordinal: u32) -> Result<Arc<FieldColumn>, SegmentError> {
-        let layout = &self.reader.layout;
-        let cells = layout.cells.patterns(ordinal);
-        let mut templates = Vec::with_capacity(cells.len());
-        for pattern in cells {
-            let place = field.varying.binary_search_by_key(pattern, |(pattern, _)| *pattern);
-            templates.push(place.ok().map(|place| &field.templates[field.varying[place].1 as usize]));
-        }
-        let mut places = Vec::new();
-        for (row, cell) in layout.cell_of_offset(ordinal)?.iter().filter(|cell| **cell != BURNED).enumerate() {
-            // The first row of each cell represents its pattern.
-            if let Some(template) = templates.get_mut(usize::from(*cell)).and_then(Option::take) {
-                places.push((row, template));
-            }
-        }
-        self.fetch_column(ordinal, &ChunkField { name: &field.key, places: FieldLocations::Field(places) })
-    }
-
-    pub(super) fn fetch_column(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<FieldColumn>, SegmentError> {
-        let chunk = self.reader.chunks()[ordinal as usize];
-        let column = self.fetcher.field(chunk.id, field);
-        let column = column.map_err(|source| SegmentError::Fetch { what: "field values", chunk: chunk.id, source })?;
-        if column.chunk_rows == chunk.rows as usize { Ok(column) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "field values" }) }
+        let (rows, chunks) = (self.body_column(&wanted.field, chunk)?.matching(wanted.predicate), &self.reader.layout.chunks);
+        Ok(if self.has_gaps(chunk) { rows.iter().map(|row| chunks.offset_of_rank(chunk, usize::from(row))).collect() } else { rows })
     }
 
     /// Returns the rows that have a text's tokens in the slots where their pattern has the field.

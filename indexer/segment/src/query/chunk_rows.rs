@@ -20,18 +20,6 @@ impl Evaluator<'_> {
         Ok(Some(block))
     }
 
-    /// Returns the number of matching rows in a chunk.
-    pub(crate) fn count_in_chunk(&self, found: &MatchSet, chunk: u32, is_chosen: &mut Vec<bool>) -> Result<u64, SegmentError> {
-        if found.rows.offsets(chunk).is_some() {
-            return Ok(self.block_of(found, chunk, is_chosen)?.map_or(0, |block| u64::from(block.count())));
-        }
-        if choose(chunk, &found.patterns, self.reader, is_chosen) == CellCoverage::None {
-            return Ok(0);
-        }
-        let counts = self.reader.layout.cells.counts(chunk).iter();
-        Ok(counts.zip(is_chosen).filter(|(_, is_chosen)| **is_chosen).map(|(count, _)| u64::from(*count)).sum())
-    }
-
     /// Returns the timestamp of the row at `offset`, given its chunk's timestamps.
     pub(crate) fn time_of(&self, chunk: u32, offset: u16, times: &[i64]) -> Result<i64, SegmentError> {
         let rank = self.reader.layout.chunks.rank_of_offset(chunk, offset);

@@ -15,7 +15,7 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::analyze::SlotContexts;
 use siltstone_core::bitmap::RowSet;
 use siltstone_query::Needle;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 
 /// The number of keys whose rows are unioned in one batch.
 const UNION_BATCH_KEYS: usize = 1 << 13;
@@ -23,6 +23,9 @@ const UNION_BATCH_KEYS: usize = 1 << 13;
 impl Evaluator<'_> {
     /// Returns the rows whose bodies contain the needle.
     pub(super) fn containing(&self, needle: &Needle) -> Result<Arc<NeedleMatches>, SegmentError> {
+        // The parts of a segment are searched concurrently, and each needs the same result.
+        let turn = self.reader.texts.turn(needle);
+        let _turn = turn.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(known) = self.reader.texts.get(needle) {
             return Ok(known);
         }
@@ -98,20 +101,11 @@ impl Evaluator<'_> {
 
     /// Filters `rows` to those whose bodies contain the needle.
     fn with_text(&self, rows: &RowSet, finder: &mut NeedleFinder) -> Result<RowSet, SegmentError> {
-        let (mut found, mut body) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
         for (ordinal, offsets) in rows.chunks() {
-            let chunk = self.rows_of_chunk(ordinal)?;
-            for offset in offsets {
-                let rank = self.reader.layout.chunks.rank_of_offset(ordinal, offset);
-                if rank >= chunk.rows.len() {
-                    return Err(SegmentError::corrupt("postings", "row out of range"));
-                }
-                body.clear();
-                chunk.rows.body(rank, &mut body);
-                if finder.is_in(&body) {
-                    found.push(u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset));
-                }
-            }
+            let ranks: Vec<usize> = offsets.iter().map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset)).collect();
+            let with_text = offsets.iter().zip(self.bodies(ordinal, &ranks)?).filter(|(_, body)| finder.is_in(body));
+            found.extend(with_text.map(|(offset, _)| u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset)));
         }
         RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
     }

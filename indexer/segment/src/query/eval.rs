@@ -14,11 +14,6 @@ use siltstone_query::{Expr, Text};
 const UNITED_KEYS_MAX: usize = 8;
 
 impl Evaluator<'_> {
-    /// The rows that match.
-    pub(crate) fn rows(&self, expr: &Expr) -> Result<RowSet, SegmentError> {
-        self.found(expr)?.to_rows(self.reader)
-    }
-
     /// Returns the matches as whole patterns and individual rows.
     pub(crate) fn found(&self, expr: &Expr) -> Result<MatchSet, SegmentError> {
         self.eval(&self.plan(expr)?, RowRestriction::All)
@@ -99,6 +94,12 @@ impl Evaluator<'_> {
             NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
             NodeKind::Contained(text) => Ok(text.found.clone()),
+            NodeKind::Shared(shared) => {
+                if shared.found.borrow().is_none() {
+                    shared.found.replace(Some(self.eval(&shared.node, RowRestriction::All)?));
+                }
+                Ok(shared.found.borrow().clone().unwrap_or_else(|| MatchSet::nothing(self.reader)))
+            }
             NodeKind::And(parts) => self.eval_and(parts),
             NodeKind::Or(parts) => {
                 let mut found = MatchSet::nothing(self.reader);

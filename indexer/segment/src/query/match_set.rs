@@ -79,15 +79,6 @@ impl MatchSet {
         }
         Ok(by_patterns + self.rows.count() - count_common(&self.rows, &self.patterns, reader)?)
     }
-
-    /// All rows as one set.
-    pub(crate) fn to_rows(&self, reader: &SegmentReader) -> Result<RowSet, SegmentError> {
-        if self.patterns.is_empty() {
-            return Ok(self.rows.clone());
-        }
-        let rows = rows_of(&self.patterns, reader)?;
-        Ok(if self.rows.is_empty() { rows } else { rows.or(&self.rows) })
-    }
 }
 
 /// Marks the cells of a chunk whose patterns are in the set.

@@ -2,12 +2,11 @@
 
 mod alignment;
 mod body;
-mod by_time;
 mod chunk_rows;
+mod columns;
 mod contained;
 mod eval;
 mod field;
-mod groups;
 mod match_set;
 mod names;
 mod pattern_set;
@@ -16,15 +15,14 @@ mod phrase;
 mod plan;
 mod prose;
 mod ranker;
-mod select;
+mod scan;
 mod time;
 mod top_k;
 
-pub(crate) use field::{equal_int, int_range};
+use field::equal_int;
 pub(crate) use match_set::MatchSet;
 pub(crate) use pattern_set::PatternSet;
 use time::RowRestriction;
-pub(crate) use time::{Overlap, overlap};
 
 use crate::error::SegmentError;
 use crate::fetch::{ChunkFetcher, ChunkRows};
@@ -35,9 +33,24 @@ use crate::reader::SegmentReader;
 pub(crate) struct Evaluator<'a> {
     pub(crate) reader: &'a SegmentReader,
     pub(crate) fetcher: &'a dyn ChunkFetcher,
+    /// If set, results are only valid for the chunks that are marked. Plans are built without it, because they fill caches.
+    pub(crate) chunks: Option<&'a [bool]>,
 }
 
 impl Evaluator<'_> {
+    /// Whether the offsets of a chunk's rows differ from their indexes.
+    fn has_gaps(&self, ordinal: u32) -> bool {
+        let chunks = &self.reader.layout.chunks;
+        chunks.span(ordinal) != chunks.rows(ordinal) as usize
+    }
+
+    /// Returns the bodies of some rows of a chunk.
+    fn bodies(&self, ordinal: u32, rows: &[usize]) -> Result<Vec<Vec<u8>>, SegmentError> {
+        let chunk = self.reader.chunks().get(ordinal as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?.id;
+        let bodies = self.fetcher.bodies(chunk, rows).map_err(|source| SegmentError::Fetch { what: "bodies", chunk, source })?;
+        if bodies.len() == rows.len() { Ok(bodies) } else { Err(SegmentError::Mismatch { chunk, what: "bodies" }) }
+    }
+
     /// All rows of a chunk.
     pub(crate) fn rows_of_chunk(&self, ordinal: u32) -> Result<ChunkRows, SegmentError> {
         let missing = SegmentError::corrupt("postings", "chunk out of range");

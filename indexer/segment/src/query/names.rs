@@ -4,8 +4,8 @@
 use super::Evaluator;
 use crate::error::SegmentError;
 use crate::key;
+use crate::leaf::TimeOrder;
 use crate::scan::{NAMES_MAX, add_field_names};
-use crate::source::TimeOrder;
 use siltstone_line::names_of_pattern;
 use std::collections::BTreeSet;
 

@@ -4,7 +4,7 @@
 use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
 use crate::layout::BURNED;
-use crate::source::{PatternCount, PatternLookup, PatternRows, SourcePatterns, TimeOrder};
+use crate::leaf::{LeafPatterns, PatternCount, PatternLookup, PatternRows, TimeOrder};
 use siltstone_core::RowAddress;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
@@ -30,7 +30,7 @@ struct FoundPatterns<'a> {
 }
 
 impl<'a> Evaluator<'a> {
-    pub(crate) fn patterns(self, expr: &Expr) -> Result<SourcePatterns<'a>, SegmentError> {
+    pub(crate) fn patterns(self, expr: &Expr) -> Result<LeafPatterns<'a>, SegmentError> {
         let mut found = self.found(expr)?;
         if !found.patterns.is_empty() && !found.rows.is_empty() {
             found.rows = super::match_set::filter(&found.rows, &found.patterns, false, self.reader)?;
@@ -51,7 +51,7 @@ impl<'a> Evaluator<'a> {
         } else {
             self.reader.patterns_by_hash()?.iter().for_each(|(hash, number)| add(*hash, *number));
         }
-        Ok(SourcePatterns { rows, lookup: Box::new(FoundPatterns { evaluator: self, found, tallies }) })
+        Ok(LeafPatterns { rows, lookup: Box::new(FoundPatterns { evaluator: self, found, tallies }) })
     }
 
     /// Counts the matches per pattern. No individual row may belong to a pattern that matched as a whole.

@@ -2,14 +2,17 @@
 
 use super::body::BodyMatch;
 use super::prose::ProsePhrase;
-use super::{Evaluator, PatternSet, field};
+use super::{Evaluator, MatchSet, PatternSet, field};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::key;
+use crate::leaf::LeafPlan;
 use crate::needle_cache::NeedleMatches;
 use crate::scan::prose::text_within;
-use crate::source::SourcePlan;
+use rustc_hash::FxHashMap;
 use siltstone_query::{Expr, Field, Text, TimeRange};
+use std::cell::RefCell;
+use std::rc::Rc;
 use std::sync::Arc;
 
 /// A plan node with an upper bound on its rows.
@@ -43,11 +46,40 @@ pub(crate) enum NodeKind<'e> {
     And(Vec<Node<'e>>),
     Or(Vec<Node<'e>>),
     Not(Box<Node<'e>>),
+    /// A subexpression that occurs several times.
+    Shared(Rc<SharedNode<'e>>),
 }
+
+/// A node that is planned and evaluated once for all its occurrences.
+#[derive(Debug)]
+pub(crate) struct SharedNode<'e> {
+    pub(super) node: Node<'e>,
+    pub(super) found: RefCell<Option<MatchSet>>,
+}
+
+/// The repeated subexpressions of a query, each with its node once it is planned.
+type SharedNodes<'e> = FxHashMap<&'e Expr, Option<Rc<SharedNode<'e>>>>;
 
 impl<'e> Evaluator<'_> {
     /// Plans an expression by looking up its keys.
     pub(crate) fn plan(&self, expr: &'e Expr) -> Result<Node<'e>, SegmentError> {
+        self.plan_part(expr, &mut expr.repeated().into_iter().map(|(part, _)| (part, None)).collect())
+    }
+
+    fn plan_part(&self, expr: &'e Expr, shared: &mut SharedNodes<'e>) -> Result<Node<'e>, SegmentError> {
+        let planned = match shared.get(expr) {
+            None => return self.plan_once(expr, shared),
+            Some(Some(planned)) => Rc::clone(planned),
+            Some(None) => {
+                let planned = Rc::new(SharedNode { node: self.plan_once(expr, shared)?, found: RefCell::default() });
+                shared.insert(expr, Some(Rc::clone(&planned)));
+                planned
+            }
+        };
+        Ok(Node { expr, rows: planned.node.rows, is_exact: planned.node.is_exact, kind: NodeKind::Shared(planned) })
+    }
+
+    fn plan_once(&self, expr: &'e Expr, shared: &mut SharedNodes<'e>) -> Result<Node<'e>, SegmentError> {
         let total = self.reader.row_count();
         let node = |kind, rows, is_exact| Node { expr, kind, rows, is_exact };
         let nothing = || node(NodeKind::Nothing, 0, true);
@@ -90,12 +122,12 @@ impl<'e> Evaluator<'_> {
             Expr::And(parts) => {
                 // A substring search scans all patterns, so plan it only if the other parts match anything.
                 let (late, early) = parts.iter().partition::<Vec<_>, _>(|part| contains_text(part));
-                let mut nodes = early.into_iter().map(|part| self.plan(part)).collect::<Result<Vec<_>, _>>()?;
+                let mut nodes = early.into_iter().map(|part| self.plan_part(part, shared)).collect::<Result<Vec<_>, _>>()?;
                 if nodes.iter().any(|node| node.rows == 0) {
                     return Ok(nothing());
                 }
                 for part in late {
-                    nodes.push(self.plan(part)?);
+                    nodes.push(self.plan_part(part, shared)?);
                 }
                 nodes.retain(|node| !matches!(node.kind, NodeKind::All));
                 // Order by ascending row count. Nodes that read values come later, so they read only the remaining chunks. Exclusions come last,
@@ -110,11 +142,11 @@ impl<'e> Evaluator<'_> {
                 }
             }
             Expr::Or(parts) => {
-                let nodes = parts.iter().map(|part| self.plan(part)).collect::<Result<Vec<_>, _>>()?;
+                let nodes = parts.iter().map(|part| self.plan_part(part, shared)).collect::<Result<Vec<_>, _>>()?;
                 self.unite(expr, nodes)
             }
             Expr::Not(part) => {
-                let inner = self.plan(part)?;
+                let inner = self.plan_part(part, shared)?;
                 let (rows, is_exact) = if inner.is_exact { (total - inner.rows.min(total), true) } else { (total, false) };
                 if rows == 0 { nothing() } else { node(NodeKind::Not(Box::new(inner)), rows, is_exact) }
             }
@@ -197,8 +229,9 @@ fn contains_text(expr: &Expr) -> bool {
 
 impl Node<'_> {
     /// Returns whether evaluation reads row values, which costs more than any lookup in the segment.
-    fn reads_values(&self) -> bool {
+    pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
+            NodeKind::Shared(shared) => shared.node.reads_values(),
             NodeKind::Body(body) => body.reads_values(),
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
@@ -206,15 +239,27 @@ impl Node<'_> {
         }
     }
 
+    /// Discards the results of shared nodes, which are only valid for the chunks that were evaluated.
+    pub(super) fn reset(&self) {
+        match &self.kind {
+            NodeKind::Shared(shared) if shared.found.take().is_some() => shared.node.reset(),
+            NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().for_each(Node::reset),
+            NodeKind::Not(part) => part.reset(),
+            _ => {}
+        }
+    }
+
     /// Describes the plan for users.
-    pub(crate) fn explain(&self) -> SourcePlan {
+    pub(crate) fn explain(&self) -> LeafPlan {
         let parts = match &self.kind {
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().map(Node::explain).collect(),
             NodeKind::Not(part) => vec![part.explain()],
+            NodeKind::Shared(shared) => vec![shared.node.explain()],
             _ => Vec::new(),
         };
         let action = match &self.kind {
             NodeKind::Nothing => format!("nothing: {}", self.expr),
+            NodeKind::Shared(_) => format!("shared: {} is evaluated once", self.expr),
             NodeKind::All => "all rows".to_owned(),
             NodeKind::Keys(entries) => {
                 let words = entries.iter().filter(|entry| entry.words != WordsRef::None).count();
@@ -231,6 +276,6 @@ impl Node<'_> {
             NodeKind::Or(_) => "unite".to_owned(),
             NodeKind::Not(_) => "all rows except".to_owned(),
         };
-        SourcePlan { action, rows: self.rows, is_exact: self.is_exact, parts }
+        LeafPlan { action, rows: self.rows, is_exact: self.is_exact, parts }
     }
 }

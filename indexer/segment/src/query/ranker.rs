@@ -5,9 +5,9 @@
 
 use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
+use crate::leaf::{RowPosition, ScoredRow, TextStatistics, TimeOrder};
 use crate::postings::{TokenChunk, TokenRows};
 use crate::rank::{Bm25, TopKHeap};
-use crate::source::{RowPosition, ScoredRow, TextStatistics, TimeOrder};
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, RowAddress};

@@ -66,6 +66,7 @@ impl Evaluator<'_> {
     /// Whether a chunk may have rows in `within`.
     pub(super) fn is_wanted(&self, chunk: u32, within: RowRestriction<'_>) -> bool {
         match within {
+            _ if self.chunks.is_some_and(|chunks| chunks.get(chunk as usize) != Some(&true)) => false,
             RowRestriction::All => true,
             RowRestriction::Rows(rows) => rows.offsets(chunk).is_some(),
             RowRestriction::Found(found) => {
@@ -75,7 +76,7 @@ impl Evaluator<'_> {
         }
     }
 
-    fn block_in(&self, chunk: u32, range: &TimeRange) -> Result<Block, SegmentError> {
+    pub(super) fn block_in(&self, chunk: u32, range: &TimeRange) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
         let chunks = &self.reader.layout.chunks;
         for (rank, time) in self.timestamps(chunk)?.iter().enumerate() {

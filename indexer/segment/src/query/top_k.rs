@@ -7,8 +7,8 @@
 use super::Evaluator;
 use super::ranker::{Ranker, Term};
 use crate::error::SegmentError;
+use crate::leaf::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder, first_by_time};
 use crate::postings::TokenRows;
-use crate::source::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 use siltstone_query::Expr;
 
 impl Evaluator<'_> {
@@ -22,7 +22,8 @@ impl Evaluator<'_> {
     pub(crate) fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
         if terms.is_empty() {
             // All scores are equal, so the newest rows rank first.
-            let newest = self.by_time(expr, TimeOrder::Newest, limit, None)?;
+            let newest =
+                first_by_time(expr, TimeOrder::Newest, limit, None, |request, visit| self.scan(request, visit), |batch| Ok(*batch.matches()))?;
             return Ok(newest.into_iter().map(|position| ScoredRow { score: 0.0, position }).collect());
         }
         let found = self.found(expr)?;

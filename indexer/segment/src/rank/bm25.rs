@@ -1,7 +1,7 @@
 //! BM25 with exact lengths. Source: Robertson and Zaragoza, "The Probabilistic Relevance Framework: BM25 and Beyond" (2009). As in Lucene, the
 //! inverse document frequency adds 1 inside the logarithm, so that no term scores below zero.
 
-use crate::source::TextStatistics;
+use crate::leaf::TextStatistics;
 
 const K1: f32 = 1.2;
 const B: f32 = 0.75;

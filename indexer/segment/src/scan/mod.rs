@@ -2,19 +2,21 @@
 //!
 //! Pattern words are checked once per pattern. Variables are read only if that is inconclusive, and only for the remaining candidate rows.
 
+mod columns;
 mod contained;
 mod field;
-mod groups;
 mod names;
 pub(crate) mod prose;
 mod text;
 
-pub(crate) use groups::number_rows;
+pub(crate) use columns::column_of_rows;
 pub(crate) use names::{NAMES_MAX, add_field_names};
 pub(crate) use text::{RowText, count_tokens};
 
+use crate::column::{difference, first_rows, intersection};
 use crate::error::SegmentError;
-use siltstone_core::bitmap::{Block, Run};
+use rustc_hash::FxHashMap;
+use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId};
 use siltstone_format::Rows;
 use siltstone_query::{Expr, Field, Text};
@@ -27,32 +29,36 @@ pub fn scan_matches(rows: &Rows, expr: &Expr) -> Result<Block, SegmentError> {
     if rows.len() > CHUNK_ROWS_MAX {
         return Err(SegmentError::Input { chunk: ChunkId(0), reason: "too many rows for one chunk" });
     }
-    Scanner { rows, text: RowText::default() }.eval(expr, &all_of(rows))
+    let shared = expr.repeated().into_iter().map(|(part, _)| (part, None)).collect();
+    Scanner { rows, text: RowText::default(), shared }.eval(expr, &first_rows(rows.len()))
 }
 
 /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which ignores attributes.
 pub(crate) fn count_bodies(rows: &Rows, term: &str) -> u64 {
-    u64::from(RowText::default().matching(rows, &Text::Term(term.to_owned()), &all_of(rows)).count())
-}
-
-/// Returns a bitmap of all rows, which must fit in a chunk.
-fn all_of(rows: &Rows) -> Block {
-    let mut all = Block::EMPTY;
-    if let Some(last) = rows.len().checked_sub(1) {
-        all.insert_run(Run { start: 0, last: last as u16 });
-    }
-    all
+    u64::from(RowText::default().matching(rows, &Text::Term(term.to_owned()), &first_rows(rows.len())).count())
 }
 
 /// Evaluates expressions on one block of rows.
 struct Scanner<'a> {
     rows: &'a Rows,
     text: RowText,
+    /// The repeated subexpressions, each with its matches once it is evaluated.
+    shared: FxHashMap<&'a Expr, Option<Block>>,
 }
 
-impl Scanner<'_> {
+impl<'a> Scanner<'a> {
     /// Returns the rows of `among` that match.
-    fn eval(&mut self, expr: &Expr, among: &Block) -> Result<Block, SegmentError> {
+    fn eval(&mut self, expr: &'a Expr, among: &Block) -> Result<Block, SegmentError> {
+        let found = match self.shared.get(expr) {
+            None => return self.eval_once(expr, among),
+            Some(Some(found)) => *found,
+            Some(None) => self.eval_once(expr, &first_rows(self.rows.len()))?,
+        };
+        self.shared.insert(expr, Some(found));
+        Ok(intersection(&found, among))
+    }
+
+    fn eval_once(&mut self, expr: &'a Expr, among: &Block) -> Result<Block, SegmentError> {
         if among.is_empty() {
             // An invalid expression is rejected even if there are no rows.
             check(expr)?;
@@ -71,12 +77,12 @@ impl Scanner<'_> {
             Expr::Or(parts) => {
                 let mut found = Block::EMPTY;
                 for part in parts {
-                    let more = self.eval(part, &minus(among, &found))?;
+                    let more = self.eval(part, &difference(among, &found))?;
                     found.0.iter_mut().zip(more.0).for_each(|(word, more)| *word |= more);
                 }
                 found
             }
-            Expr::Not(part) => minus(among, &self.eval(part, among)?),
+            Expr::Not(part) => difference(among, &self.eval(part, among)?),
             Expr::Text(text) => {
                 let found = self.text.matching(self.rows, text, among);
                 self.or_within(found, text, None, among)
@@ -100,7 +106,7 @@ impl Scanner<'_> {
 
     /// Extends `found` with the other rows of `among` that contain the text in an attribute.
     fn or_within(&self, mut found: Block, text: &Text, name: Option<&str>, among: &Block) -> Block {
-        let more = prose::matching(self.rows, text, name, &minus(among, &found));
+        let more = prose::matching(self.rows, text, name, &difference(among, &found));
         found.0.iter_mut().zip(more.0).for_each(|(word, more)| *word |= more);
         found
     }
@@ -123,10 +129,4 @@ fn check(expr: &Expr) -> Result<(), SegmentError> {
         Expr::Namespace(_) => Err(SegmentError::Unfolded { part: "a namespace predicate" }),
         _ => Ok(()),
     }
-}
-
-fn minus(left: &Block, right: &Block) -> Block {
-    let mut out = *left;
-    out.0.iter_mut().zip(right.0).for_each(|(word, other)| *word &= !other);
-    out
 }

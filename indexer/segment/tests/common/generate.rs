@@ -7,7 +7,7 @@ use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, EntryFlags, Severity, Value};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
 use siltstone_query::{Expr, Field, Literal, Needle, Number, Predicate, Text, TimeRange};
-use siltstone_segment::{RowPosition, ScanSlice, ScanSource};
+use siltstone_segment::{RowPosition, ScanLeaf, ScanSlice};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -35,8 +35,6 @@ pub(crate) struct Case {
     pub expr: Expr,
     pub limit: usize,
     pub before: Option<RowPosition>,
-    pub step_ns: u64,
-    pub buckets_max: usize,
 }
 
 fn rows_of<'a>(entries: impl Iterator<Item = &'a Row>) -> Rows {
@@ -86,7 +84,7 @@ impl Case {
     }
 
     /// Live slices: runs of offsets, cut once more in the middle.
-    pub(crate) fn scan<F>(&self, keep: F) -> ScanSource
+    pub(crate) fn scan<F>(&self, keep: F) -> ScanLeaf
     where
         F: Fn(usize) -> bool,
     {
@@ -99,7 +97,7 @@ impl Case {
                 }
             }
         }
-        ScanSource::new(NAMESPACE, slices)
+        ScanLeaf::new(NAMESPACE, slices)
     }
 }
 
@@ -451,13 +449,5 @@ pub(crate) fn case() -> impl Strategy<Value = Case> {
             timestamp_ns,
             address: siltstone_core::RowAddress::new(ChunkId(chunk), offset),
         }));
-    let step = prop::sample::select(vec![1, SECOND as u64, 3 * SECOND as u64, u64::MAX]);
-    (chunks(), expr(), 1_usize..12, before, step, 4_usize..20).prop_map(|(chunks, expr, limit, before, step_ns, buckets_max)| Case {
-        chunks,
-        expr,
-        limit,
-        before,
-        step_ns,
-        buckets_max,
-    })
+    (chunks(), expr(), 1_usize..12, before).prop_map(|(chunks, expr, limit, before)| Case { chunks, expr, limit, before })
 }

@@ -6,7 +6,7 @@ pub(crate) mod referee;
 use bytes::Bytes;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScanSlice, ScanSource, SegmentBuilder, SegmentReader, SegmentSource};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, ScanLeaf, ScanSlice, SegmentBuilder, SegmentLeaf, SegmentReader};
 use siltstone_testkit::Line;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,18 +79,18 @@ impl Memory {
         SegmentReader::open(segment).expect("our own bytes")
     }
 
-    pub(crate) fn source(&self, segment: Bytes) -> SegmentSource {
-        SegmentSource::new(Arc::new(SegmentReader::open(segment).expect("our own bytes")), Arc::new(self.clone()))
+    pub(crate) fn source(&self, segment: Bytes) -> SegmentLeaf {
+        SegmentLeaf::new(Arc::new(SegmentReader::open(segment).expect("our own bytes")), Arc::new(self.clone()))
     }
 
     /// Returns the same rows as live slices, one per run of offsets.
-    pub(crate) fn scan(&self) -> ScanSource {
+    pub(crate) fn scan(&self) -> ScanLeaf {
         let mut slices = Vec::new();
         for (id, chunk) in &self.chunks {
             let is_dense = chunk.offsets.last().is_some_and(|last| usize::from(*last) + 1 == chunk.offsets.len());
             assert!(is_dense, "live slices have no burned offsets in these tests");
             slices.push(ScanSlice { chunk: *id, first_offset: 0, rows: Arc::clone(&chunk.rows) });
         }
-        ScanSource::new(NAMESPACE, slices)
+        ScanLeaf::new(NAMESPACE, slices)
     }
 }

@@ -140,14 +140,6 @@ fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
     }
 }
 
-pub(crate) fn histogram(rows: &[Match<'_>], step_ns: u64) -> Vec<(i64, u64)> {
-    let mut counts = BTreeMap::new();
-    for Match { position, .. } in rows {
-        *counts.entry(i128::from(position.timestamp_ns).div_euclid(i128::from(step_ns)) as i64).or_default() += 1;
-    }
-    counts.into_iter().collect()
-}
-
 /// Returns the pattern counts, sorted by hash.
 pub(crate) fn patterns(rows: &[Match<'_>]) -> Vec<PatternCount> {
     let mut all: BTreeMap<PatternHash, PatternCount> = BTreeMap::new();

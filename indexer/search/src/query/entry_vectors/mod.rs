@@ -18,14 +18,15 @@ use routing::GpuRouting;
 use target::VectorTarget;
 
 use super::search::Hit;
-use super::{Counts, QueryError, RowFilter, in_namespace};
+use super::{Counts, QueryError, RowFilter};
+use crate::executor::execute;
 use crate::gpu::GpuPool;
+use crate::plan::{Addresses, Plan};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, RowAddress};
 use siltstone_query::Expr;
 use siltstone_runtime::read::OpenedIndex;
-use siltstone_runtime::usage;
 use std::sync::Arc;
 
 /// A row and its distance.
@@ -199,11 +200,7 @@ where
 
 /// Returns the rows that pass the filter in ascending order.
 fn matching(view: &NamespaceView, expr: &Expr) -> Result<Vec<RowAddress>, QueryError> {
-    let mut rows = Vec::new();
-    for source in view.sources() {
-        usage::check()?;
-        rows.extend(source.rows(expr).map_err(in_namespace(view))?.iter());
-    }
+    let mut rows = execute(std::slice::from_ref(view), Plan { filter: expr.clone().into(), collector: Addresses })?;
     rows.sort_unstable();
     Ok(rows)
 }

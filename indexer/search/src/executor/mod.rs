@@ -1,0 +1,143 @@
+//! Runs plans. The executor alone selects the leaves of a view by time, places them on threads and peers, and merges their states.
+//!
+//! A standalone process is a cluster of one: it takes the same path with no remote leaves. The code is synchronous and runs on query threads.
+//! Not handled here: what a plan computes (`plan`), and authorization, which is checked before a view is opened.
+
+mod error;
+mod local;
+mod peer;
+mod remote;
+
+pub use error::QueryError;
+pub use peer::join;
+
+use crate::plan::{Collector, Plan, RowFilter, StateMemory};
+use crate::view::{LeafRef, NamespaceView, ViewContext};
+use rustc_hash::FxHashMap;
+use siltstone_core::NamespaceId;
+use siltstone_query::{Expr, TimeRange};
+use siltstone_runtime::usage::{self, StageTimer};
+use std::cmp::Reverse;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+
+/// A collector that can finish early visits leaves in rounds, each this many times larger than the previous one.
+const ROUND_FACTOR: usize = 4;
+
+/// A plan's filter for one namespace.
+struct NamespaceFilter {
+    id: NamespaceId,
+    name: Arc<str>,
+    /// Without the time range, which most leaves are entirely within.
+    expr: Expr,
+    range: TimeRange,
+}
+
+/// A leaf that a plan must search.
+#[derive(Clone)]
+struct LeafTask {
+    namespace: Arc<NamespaceFilter>,
+    leaf: LeafRef,
+}
+
+/// One round of a plan on a view. Cheap to clone.
+#[derive(Clone)]
+struct Round<C> {
+    context: Arc<ViewContext>,
+    plan: Arc<Plan<C>>,
+    memory: Arc<StateMemory>,
+    /// The times that earlier rounds left open.
+    range: TimeRange,
+}
+
+/// Runs a plan on all leaves of some namespaces of a view.
+pub(crate) fn execute<C: Collector>(views: &[NamespaceView], plan: Plan<C>) -> Result<C::State, QueryError> {
+    execute_on(views, plan, &|_, _| true)
+}
+
+/// Runs a plan on the leaves that `select` accepts.
+pub(crate) fn execute_on<C: Collector>(
+    views: &[NamespaceView],
+    plan: Plan<C>,
+    select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
+) -> Result<C::State, QueryError> {
+    Ok(run(views, plan, select, true)?.0)
+}
+
+/// Like [`execute`], for a state that may be large. Its memory stays reserved until the second value is dropped.
+pub(crate) fn execute_reserved<C: Collector>(views: &[NamespaceView], plan: Plan<C>) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
+    run(views, plan, &|_, _| true, true)
+}
+
+fn run<C: Collector>(
+    views: &[NamespaceView],
+    plan: Plan<C>,
+    select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
+    uses_peers: bool,
+) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
+    let mut state = C::State::default();
+    let Some(context) = views.first().map(|view| &view.context) else { return Ok((state, None)) };
+    let (plan, memory) =
+        (Arc::new(plan), Arc::new(StateMemory { reservation: context.reservation(), bytes_max: context.views.config().state_bytes_max }));
+    let collector = &plan.collector;
+    let mut waiting = tasks_of(views, &plan.filter, select);
+    let (timer, leaves) = (StageTimer::start("manifest"), waiting.len());
+    waiting.retain(|LeafTask { namespace, leaf }| {
+        !(namespace.expr == Expr::All && namespace.range.covers(leaf.bounds_ns) && collector.collect_whole(namespace.id, leaf.rows, &mut state))
+    });
+    // While the state is empty, the first result replaces it, which saves merging a large one.
+    let mut is_empty = waiting.len() == leaves;
+    if !is_empty {
+        timer.finish(0);
+    }
+    let mut round_size = usize::MAX;
+    if let Some(order) = collector.order() {
+        waiting.sort_by_key(|task| Reverse(order.turn_bounds(task.leaf.bounds_ns).1));
+        // A further round costs little locally, but a round trip with peers.
+        round_size = if context.placement().is_some() { ROUND_FACTOR } else { 1 };
+    }
+    while let Some(range) = collector.remaining(&state) {
+        waiting.retain(|task| range.overlaps(task.leaf.bounds_ns));
+        if waiting.is_empty() {
+            break;
+        }
+        let tasks: Vec<LeafTask> = waiting.drain(..round_size.min(waiting.len())).collect();
+        let (timer, rows) = (StageTimer::start(C::NAME), tasks.iter().map(|task| task.leaf.rows).sum());
+        let round = Round { context: Arc::clone(context), plan: Arc::clone(&plan), memory: Arc::clone(&memory), range };
+        let (here, remote) = if uses_peers { round.send_to_peers(tasks) } else { (tasks, None) };
+        let found = round.run_here(&here, &AtomicBool::new(false))?;
+        if std::mem::take(&mut is_empty) {
+            state = found
+        } else {
+            collector.merge(&mut state, found, &memory)
+        }
+        for found in remote.map(|remote| remote.wait(context)).transpose()?.into_iter().flatten() {
+            collector.merge(&mut state, found, &memory);
+        }
+        timer.finish(rows);
+        round_size = round_size.saturating_mul(ROUND_FACTOR);
+    }
+    usage::check()?;
+    Ok((state, Some(memory)))
+}
+
+/// Returns the leaves that can have matches, by the manifest alone.
+fn tasks_of(views: &[NamespaceView], filter: &RowFilter, select: &dyn Fn(&NamespaceView, &LeafRef) -> bool) -> Vec<LeafTask> {
+    let mut tasks = Vec::new();
+    for view in views {
+        let (expr, range) = filter.for_namespace(view.name()).split_time();
+        if expr != Expr::Nothing {
+            let bounds = expr.time_bounds().intersect(&range);
+            let namespace = Arc::new(NamespaceFilter { id: view.id(), name: Arc::clone(&view.manifest().name), expr, range });
+            let leaves = view.leaves().iter().filter(|leaf| bounds.overlaps(leaf.bounds_ns) && select(view, leaf));
+            tasks.extend(leaves.map(|leaf| LeafTask { namespace: Arc::clone(&namespace), leaf: leaf.clone() }));
+        }
+    }
+    tasks
+}
+
+/// Maps the namespaces in a state back to the view. This is the executor's scope check (NS-2): any other namespace is an error.
+pub(crate) fn namespace_places(views: &[NamespaceView]) -> impl Fn(NamespaceId) -> Result<usize, QueryError> + use<> {
+    let places: FxHashMap<NamespaceId, usize> = views.iter().map(NamespaceView::id).zip(0..).collect();
+    move |namespace| places.get(&namespace).copied().ok_or(QueryError::OtherNamespace)
+}

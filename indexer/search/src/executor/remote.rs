@@ -1,0 +1,199 @@
+//! Sends leaves to the members that hold them, with one request per member and round for all namespaces.
+//!
+//! A segment is searched on its first holder, or else on the second, or else here.
+
+use super::{LeafTask, QueryError, Round};
+use crate::plan::schema::Warm;
+use crate::plan::{Collector, Plan, RowFilter};
+use crate::view::{Placement, ViewContext, ViewSize};
+use bytes::Bytes;
+use futures::future::{BoxFuture, try_join_all};
+use serde::{Deserialize, Serialize};
+use siltstone_core::{CommitIndex, Epoch, NamespaceId, SegmentId};
+use siltstone_query::{Expr, TimeRange};
+use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
+use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use tokio::task::JoinHandle;
+
+/// A request for a peer to run a plan on some segments. Segments never change, so it reads exactly the rows of the sender's view.
+#[derive(Serialize, Deserialize)]
+pub(super) struct PeerRequest {
+    /// The sender's manifest version. A peer that is behind it may not know the segments yet.
+    pub(super) version: CommitIndex,
+    pub(super) segments: BTreeMap<NamespaceId, Vec<SegmentId>>,
+    /// The [`Collector::NAME`] of the plan.
+    pub(super) collector: String,
+    #[serde(with = "serde_bytes")]
+    pub(super) plan: Vec<u8>,
+}
+
+/// The merged state of all requested segments.
+#[derive(Serialize, Deserialize)]
+pub(super) struct PeerResponse<S> {
+    pub(super) segments: usize,
+    pub(super) reads: ReadCounts,
+    pub(super) state: S,
+}
+
+/// A segment and the members that hold it.
+#[derive(Clone)]
+struct PlacedTask {
+    task: LeafTask,
+    holders: Vec<Member>,
+}
+
+/// The calls of one round. Dropping it cancels them, also on the peers.
+pub(super) struct RemoteCalls<S>(JoinHandle<Result<Vec<S>, QueryError>>);
+
+impl<S> RemoteCalls<S> {
+    pub(super) fn wait(mut self, context: &ViewContext) -> Result<Vec<S>, QueryError> {
+        let query = WorkContext::current();
+        context.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                reason = query.cancelled() => Err(reason.into()),
+                states = &mut self.0 => states.map_err(ReadError::from)?,
+            }
+        })
+    }
+}
+
+impl<S> Drop for RemoteCalls<S> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// Stops local work whose result is no longer needed.
+struct StopOnDrop(Arc<AtomicBool>);
+
+impl Drop for StopOnDrop {
+    fn drop(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+impl<C: Collector> Round<C> {
+    /// Starts the calls for the leaves that are placed on other members, and returns the rest.
+    pub(super) fn send_to_peers(&self, tasks: Vec<LeafTask>) -> (Vec<LeafTask>, Option<RemoteCalls<C::State>>) {
+        let Some(placement) = self.context.placement().cloned() else { return (tasks, None) };
+        let (here, remote) = place(&self.warming(), &placement, tasks);
+        if remote.is_empty() {
+            return (here, None);
+        }
+        let round = self.clone();
+        let calls = WorkContext::current().scope(async move { round.call_copy(&placement, remote, 0).await });
+        (here, Some(RemoteCalls(self.context.runtime.spawn(calls))))
+    }
+
+    /// Returns a round that only opens segments.
+    fn warming(&self) -> Round<Warm> {
+        let plan = Arc::new(Plan { filter: Expr::All.into(), collector: Warm });
+        Round { context: Arc::clone(&self.context), plan, memory: Arc::clone(&self.memory), range: TimeRange::ALL }
+    }
+
+    /// Searches segments on their holders of rank `copy`.
+    fn call_copy<'a>(&'a self, placement: &'a Placement, tasks: Vec<PlacedTask>, copy: usize) -> BoxFuture<'a, Result<Vec<C::State>, QueryError>> {
+        let mut by_peer: BTreeMap<Option<Epoch>, Vec<PlacedTask>> = BTreeMap::new();
+        for placed in tasks {
+            by_peer.entry(placed.holders.get(copy).filter(|member| !placement.cluster.is_me(member)).map(|peer| peer.id)).or_default().push(placed);
+        }
+        let calls = by_peer.into_iter().map(move |(peer, tasks)| self.call_holder(placement, peer.is_some(), tasks, copy));
+        Box::pin(async { Ok(try_join_all(calls).await?.into_iter().flatten().collect()) })
+    }
+
+    async fn call_holder(&self, placement: &Placement, is_peer: bool, placed: Vec<PlacedTask>, copy: usize) -> Result<Vec<C::State>, QueryError> {
+        let tasks: Vec<LeafTask> = placed.iter().map(|placed| placed.task.clone()).collect();
+        let Some(peer) = placed.first().and_then(|first| first.holders.get(copy)).filter(|_| is_peer).cloned() else {
+            return Ok(vec![self.run_here_async(tasks).await?]);
+        };
+        let first = async {
+            let state = self.call(placement, &peer, &tasks).await?;
+            self.context.peer_stats.lock().peers.insert(peer.id);
+            Some(vec![state])
+        };
+        let next = async {
+            self.context.peer_stats.lock().retries += 1;
+            self.call_copy(placement, placed, copy + 1).await
+        };
+        if copy == 0 {
+            return placement.hedges.race(first, next).await;
+        }
+        // If both copies are slow, a third that must first be read is no faster.
+        match first.await {
+            Some(states) => Ok(states),
+            None => next.await,
+        }
+    }
+
+    async fn run_here_async(&self, tasks: Vec<LeafTask>) -> Result<C::State, QueryError> {
+        let (round, guard) = (self.clone(), StopOnDrop(Arc::default()));
+        let stop = Arc::clone(&guard.0);
+        usage::spawn_blocking(move || round.run_here(&tasks, &stop)).await.map_err(ReadError::from)?
+    }
+
+    /// Returns `None` if the peer fails, or runs a version without this collector. A lasting error occurs again when the leaves are searched here.
+    async fn call(&self, placement: &Placement, peer: &Member, tasks: &[LeafTask]) -> Option<C::State> {
+        let filter = RowFilter { expr: self.plan.filter.expr.clone(), range: self.plan.filter.range.intersect(&self.range) };
+        let plan = encode(&Plan { filter, collector: &self.plan.collector }).ok()?;
+        let body = request(placement, peer, self.context.manifest.version, tasks, C::NAME, plan).await?;
+        let response: PeerResponse<C::State> = decode(&body).ok()?;
+        WorkContext::current().add_reads(response.reads);
+        (response.segments == tasks.len() && self.plan.collector.is_valid(&response.state)).then_some(response.state)
+    }
+}
+
+async fn request(placement: &Placement, peer: &Member, version: CommitIndex, tasks: &[LeafTask], collector: &str, plan: Bytes) -> Option<Bytes> {
+    let mut request = PeerRequest { version, segments: BTreeMap::new(), collector: collector.to_owned(), plan: plan.into() };
+    tasks.iter().for_each(|task| request.segments.entry(task.namespace.id).or_default().extend(task.leaf.segment().map(|segment| segment.id)));
+    let response = placement.cluster.call(peer, PeerMethod::Plan, encode(&request).ok()?).await;
+    response.inspect_err(|error| tracing::debug!(%error, "query part failed; retrying on another indexer")).ok()
+}
+
+/// Splits tasks into local and remote ones, and starts opening the copies that may be needed later.
+fn place(warming: &Round<Warm>, placement: &Arc<Placement>, tasks: Vec<LeafTask>) -> (Vec<LeafTask>, Vec<PlacedTask>) {
+    let (context, cluster) = (&warming.context, &placement.cluster);
+    let (mut here, mut remote, mut to_warm) = (Vec::new(), Vec::new(), BTreeMap::<Option<Epoch>, (Option<Member>, Vec<LeafTask>)>::new());
+    let mut is_hot = BTreeMap::new();
+    for task in tasks {
+        let Some(id) = task.leaf.segment().map(|segment| segment.id).filter(|_| context.size != ViewSize::Small || !context.is_open(&task.leaf))
+        else {
+            here.push(task);
+            continue;
+        };
+        let holders = cluster.holders(id.0);
+        let local_copies = if context.size == ViewSize::Small { holders.len() } else { 1 };
+        let is_here = holders.is_empty() || holders.iter().take(local_copies).any(|holder| cluster.is_me(holder));
+        // The second holder opens the segment in advance, so that a hedged call is fast.
+        for holder in holders.iter().skip(1).filter(|holder| placement.mark_warmed(id, holder)) {
+            let peer = Some(holder.clone()).filter(|holder| !cluster.is_me(holder));
+            to_warm.entry(peer.as_ref().map(|peer| peer.id)).or_insert((peer, Vec::new())).1.push(task.clone());
+        }
+        if is_here {
+            here.push(task);
+            continue;
+        }
+        let namespace = task.namespace.id;
+        let counts_view = || context.peer_stats.lock().namespaces.insert(namespace) && placement.has_become_hot(namespace);
+        if context.size == ViewSize::Small && *is_hot.entry(namespace).or_insert_with(counts_view) {
+            to_warm.entry(None).or_default().1.push(task.clone());
+        }
+        remote.push(PlacedTask { task, holders });
+    }
+    for (peer, tasks) in to_warm.into_values() {
+        let (round, placement) = (warming.clone(), Arc::clone(placement));
+        // Nothing waits for this. A query that needs the segments opens them itself and reports any error.
+        context.runtime.spawn(async move {
+            let shares = tasks.iter().map(|task| (task.namespace.name.to_string(), task.leaf.rows)).collect();
+            match peer {
+                Some(peer) => drop(round.call(&placement, &peer, &tasks).await),
+                None => drop(placement.usage.run_part(shares, round.run_here_async(tasks)).await),
+            }
+        });
+    }
+    (here, remote)
+}

@@ -1,0 +1,60 @@
+//! Queries whose result is a table, and `explain --analyze`, which runs a query of either kind.
+
+use super::pages::PartSize;
+use super::request::{LIMIT_MAX, limit_of};
+use super::service::on_query_thread;
+use super::{Explanation, QueryRequest, QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
+use crate::query::{self, Table};
+use siltstone_core::CallerScope;
+use siltstone_query::Pipeline;
+use siltstone_runtime::usage::WorkContext;
+
+impl SearchEngine {
+    /// Runs a query with `stats` or `fields`.
+    pub async fn table(&self, scope: &CallerScope, request: RowsRequest) -> Result<QueryResponse<Table>, SearchError> {
+        self.as_query(self.find_table(scope, request)).await
+    }
+
+    /// Runs a query, discards its result, and returns its plan with the work of each stage.
+    pub async fn analyze(&self, scope: &CallerScope, request: QueryRequest) -> Result<QueryResponse<Explanation>, SearchError> {
+        // The query runs first, because explaining it would warm the caches.
+        let run = async {
+            let info = if request.pipeline().is_some_and(|pipeline| pipeline.returns_table()) {
+                self.find_table(scope, request.clone().into()).await?.info
+            } else {
+                let (mut reader, info) = self.find(&self.validate_rows_request(scope, request.clone().into(), None)?).await?;
+                on_query_thread(move || reader.read(PartSize::ALL)).await?;
+                info
+            };
+            Ok((WorkContext::current().stages(), info))
+        };
+        let (stages, info) = self.as_query(run).await?;
+        let mut found = self.explain(scope, request).await?.found;
+        found.plan += &format!("executed in {:.2} ms\n", info.elapsed.as_secs_f64() * 1e3);
+        found.plan.extend(stages.iter().map(|stage| format!("  {stage}\n")));
+        Ok(QueryResponse { found: Explanation { stages, ..found }, info })
+    }
+
+    async fn find_table(&self, scope: &CallerScope, request: RowsRequest) -> Result<QueryResponse<Table>, SearchError> {
+        let limit = if request.limit == 0 { LIMIT_MAX as usize } else { limit_of(request.limit)? };
+        let mut rows = self.validate_any_request(scope, request, None)?;
+        match rows.asked.use_pipeline() {
+            Some(Pipeline::Stats(stats)) => {
+                rows.asked.reject_near("aggregate")?;
+                rows.asked.reject_entry_vectors("aggregate")?;
+                rows.asked.may_rank = false;
+                let has_keys = !stats.by.is_empty() && stats.stages.iter().all(|stage| !matches!(stage, siltstone_query::TableStage::Where(_)));
+                let run = move |views: &[_], filter: &_| query::stats(views, filter, &stats, limit);
+                let (QueryResponse { found: (found, is_truncated), info }, _) =
+                    self.ask(&rows.asked, run, move |(table, _)| has_keys && table.rows.is_empty()).await?;
+                Ok(QueryResponse { found, info: ResponseInfo { is_truncated, ..info } })
+            }
+            Some(Pipeline::Entries(stages)) if !stages.fields.is_empty() => {
+                let (reader, info) = self.find(&rows).await?;
+                let found = on_query_thread(move || query::fetch_fields(&reader.view.namespaces, reader.hits.as_slice(), &stages.fields)).await?;
+                Ok(QueryResponse { found, info: ResponseInfo { elapsed: rows.asked.elapsed(), ..info } })
+            }
+            _ => Err(SearchError::Stages { what: "return a table for a query without stats or fields" }),
+        }
+    }
+}

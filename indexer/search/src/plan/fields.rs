@@ -1,0 +1,109 @@
+//! Reads the fields of the query language from a batch or an entry.
+
+use super::cell::Cell;
+use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_core::{Entry, Severity};
+use siltstone_query::EntryField;
+use siltstone_segment::{Batch, Column, ColumnBuilder, SegmentError, StoredColumn, difference, intersection};
+use std::sync::Arc;
+
+/// Returns a field's column, which is valid for `rows`. A timestamp is its number of nanoseconds.
+pub(crate) fn column_of(batch: &dyn Batch, namespace: &str, field: &EntryField, rows: &Block) -> Result<Arc<Column>, SegmentError> {
+    let mut builder = ColumnBuilder::new(0);
+    match field {
+        EntryField::Namespace => return Ok(Arc::new(Column::constant(Some(namespace)))),
+        EntryField::Deployment => return batch.column(&StoredColumn::Deployment),
+        EntryField::Pod => return batch.column(&StoredColumn::Pod),
+        EntryField::Container => return batch.column(&StoredColumn::Container),
+        EntryField::Pattern => return batch.column(&StoredColumn::Pattern),
+        EntryField::Severity => {
+            let numbers = batch.column(&StoredColumn::Severity)?;
+            let Some(codes) = numbers.codes() else { return Ok(Arc::new(Column::constant(Some(severity_of(numbers.text(numbers.code(0))).name())))) };
+            let names: Vec<u16> = (0..numbers.code_count() as u16).map(|code| builder.add_text(severity_of(numbers.text(code)).name())).collect();
+            *builder.codes() = codes.iter().map(|code| names[usize::from(*code)]).collect();
+        }
+        EntryField::Timestamp => {
+            let times = batch.timestamps()?;
+            builder = ColumnBuilder::new(batch.row_count());
+            for row in rows {
+                let code = builder.add_text(&times[usize::from(row)].to_string());
+                builder.set(row, code);
+            }
+        }
+        EntryField::Body => {
+            builder = ColumnBuilder::new(batch.row_count());
+            for (row, body) in rows.iter().zip(batch.bodies(rows)?) {
+                let code = builder.add_text(&String::from_utf8_lossy(&body));
+                builder.set(row, code);
+            }
+        }
+        EntryField::Named(name) => {
+            let attribute = batch.column(&StoredColumn::Attribute(name.clone()))?;
+            let others = difference(rows, attribute.present());
+            if others.is_empty() {
+                return Ok(attribute);
+            }
+            let layers = [(attribute, difference(rows, &others)), (batch.column(&StoredColumn::InBody(name.clone()))?, others)];
+            return Ok(flatten(&layers, rows, batch.row_count()));
+        }
+    }
+    Ok(Arc::new(builder.finish()))
+}
+
+/// Combines columns, each with the disjoint rows that take their value from it, into one that is valid for `rows`.
+pub(crate) fn flatten(layers: &[(Arc<Column>, Block)], rows: &Block, row_count: usize) -> Arc<Column> {
+    let layers: Vec<_> = layers.iter().map(|(column, own)| (column, intersection(&intersection(own, rows), column.present()))).collect();
+    let layers: Vec<_> = layers.into_iter().filter(|(_, own)| !own.is_empty()).collect();
+    if let [(column, own)] = layers.as_slice()
+        && intersection(column.present(), rows) == *own
+    {
+        return Arc::clone(column);
+    }
+    let mut builder = ColumnBuilder::new(row_count);
+    for (column, own) in layers {
+        let mut codes = vec![None; column.code_count()];
+        for row in &own {
+            let code = *codes[usize::from(column.code(row))].get_or_insert_with(|| builder.add_from(column, column.code(row)));
+            builder.set(row, code);
+        }
+    }
+    Arc::new(builder.finish())
+}
+
+/// Returns the value of a row in the column of a field.
+pub(super) fn cell_in(column: &Column, field: &EntryField, row: u16) -> Cell {
+    let code = column.code(row);
+    match field {
+        EntryField::Timestamp => column.text(code).and_then(|text| text.parse().ok()).map_or(Cell::Null, Cell::Time),
+        _ => column.value(code).map_or(Cell::Null, Cell::of_value),
+    }
+}
+
+/// Returns a field of an entry that was read whole.
+pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
+    let tag = |tag: &String| if tag.is_empty() { Cell::Null } else { Cell::Text(tag.clone()) };
+    match field {
+        EntryField::Timestamp => entry.timestamp_ns.map_or(Cell::Null, Cell::Time),
+        EntryField::Namespace => tag(&entry.namespace),
+        EntryField::Deployment => tag(&entry.deployment),
+        EntryField::Pod => tag(&entry.pod),
+        EntryField::Container => tag(&entry.container),
+        EntryField::Severity => Cell::Text(entry.severity.name().to_owned()),
+        EntryField::Body => Cell::Text(String::from_utf8_lossy(&entry.body).into_owned()),
+        EntryField::Pattern => {
+            let mut parts = Split::default();
+            split(&entry.body, &mut parts);
+            Cell::Text(PatternHash::of(parts.pattern()).to_string())
+        }
+        EntryField::Named(name) => {
+            let attribute = entry.attributes.iter().find(|(other, _)| other == name).map(|(_, value)| value.clone());
+            attribute.or_else(|| siltstone_line::field(&entry.body, name)).map_or(Cell::Null, Cell::of_value)
+        }
+    }
+}
+
+/// Parses a value of [`StoredColumn::Severity`].
+pub(crate) fn severity_of(value: Option<&str>) -> Severity {
+    value.and_then(|number| number.parse().ok()).map_or(Severity::UNSPECIFIED, Severity::from_number)
+}

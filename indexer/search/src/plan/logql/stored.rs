@@ -1,0 +1,81 @@
+//! Stream labels and structured metadata as columns. They are derived once for each distinct combination of stored values.
+
+use super::labels::{LEVEL_FIELDS, StoredFields};
+use crate::plan::aggregate::{Combinations, write_key};
+use rustc_hash::FxHashMap;
+use siltstone_core::bitmap::Block;
+use siltstone_logql::{ColumnPlan, Entry};
+use siltstone_segment::{Batch, Column, ColumnBuilder, SegmentError, StoredColumn};
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// The maximum number of cached combinations. An attribute such as a trace id makes every row its own.
+const COMBINATIONS_MAX: usize = 1 << 12;
+
+/// The values of a plan's labels as constant columns, or `None` if the selector rejects the stream.
+type StreamValues = Option<Rc<[Arc<Column>]>>;
+
+/// Derives the labels that a plan reads, for the batches of one leaf.
+pub(super) struct StoredLabels<'a> {
+    namespace: &'a str,
+    /// The stored columns, followed by the body fields that supply a missing severity.
+    columns: Vec<StoredColumn>,
+    stored_count: usize,
+    known: FxHashMap<Vec<u8>, StreamValues>,
+    key: Vec<u8>,
+}
+
+impl<'a> StoredLabels<'a> {
+    pub(super) fn new(namespace: &'a str, stored: &[StoredColumn]) -> Self {
+        let columns = stored.iter().cloned().chain(LEVEL_FIELDS.map(|name| StoredColumn::InBody(name.to_owned()))).collect();
+        Self { namespace, columns, stored_count: stored.len(), known: FxHashMap::default(), key: Vec::new() }
+    }
+
+    /// Returns the matches that the selector accepts, and a column for each label of the plan.
+    pub(super) fn read(&mut self, batch: &dyn Batch, plan: &ColumnPlan<'_>) -> Result<(Block, Vec<Arc<Column>>), SegmentError> {
+        let (stored, levels) = self.columns.split_at(self.stored_count);
+        let mut columns = stored.iter().map(|column| batch.column(column)).collect::<Result<Vec<_>, _>>()?;
+        let is_unspecified = |column: &Column| (0..column.code_count() as u16).any(|code| column.text(code) == Some("0"));
+        if stored.iter().zip(&columns).any(|(name, column)| *name == StoredColumn::Severity && is_unspecified(column)) {
+            levels.iter().try_for_each(|level| batch.column(level).map(|column| columns.push(column)))?;
+        }
+        let mut varying = columns.iter().filter_map(|column| Some((column.codes()?, column.code_count()))).peekable();
+        if varying.peek().is_none() {
+            return Ok(self.values_of(&columns, 0, plan).map_or((Block::EMPTY, Vec::new()), |values| (*batch.matches(), values.to_vec())));
+        }
+        let mut rows = Vec::with_capacity(batch.row_count());
+        rows.extend(batch.matches().iter());
+        let Combinations { of_rows, examples } = Combinations::of(&rows, varying);
+        let streams: Vec<StreamValues> = examples.into_iter().map(|row| self.values_of(&columns, row, plan)).collect();
+        let mut selected = *batch.matches();
+        if streams.iter().any(Option::is_none) {
+            rows.iter().zip(&of_rows).filter(|(_, stream)| streams[usize::from(**stream)].is_none()).for_each(|(row, _)| selected.remove(*row));
+        }
+        let label = |label: usize| {
+            let mut builder = ColumnBuilder::new(batch.row_count());
+            let mut add = |column: &Column| builder.add_from(column, column.code(0));
+            let codes: Vec<u16> = streams.iter().map(|stream| stream.as_ref().map_or(0, |values| add(&values[label]))).collect();
+            if codes.iter().any(|code| *code != 0) {
+                rows.iter().zip(&of_rows).for_each(|(row, stream)| builder.set(*row, codes[usize::from(*stream)]));
+            }
+            Arc::new(builder.finish())
+        };
+        Ok((selected, (0..plan.wanted().names.len()).map(label).collect()))
+    }
+
+    fn values_of(&mut self, columns: &[Arc<Column>], row: u16, plan: &ColumnPlan<'_>) -> StreamValues {
+        let values = || columns.iter().map(|column| column.text(column.code(row)));
+        write_key(&mut self.key, 0, values());
+        if let Some(known) = self.known.get(&self.key) {
+            return known.clone();
+        }
+        let (labels, metadata) = StoredFields::of_columns(self.namespace, &self.columns, values()).labels();
+        let entry = Entry { labels: Arc::new(labels), metadata, ..Entry::default() };
+        let found: StreamValues = plan.stored(&entry).map(|values| values.into_iter().map(|value| Arc::new(Column::constant(value))).collect());
+        if self.known.len() >= COMBINATIONS_MAX {
+            self.known.clear();
+        }
+        self.known.insert(self.key.clone(), found.clone());
+        found
+    }
+}

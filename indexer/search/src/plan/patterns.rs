@@ -1,0 +1,140 @@
+//! Collectors of the patterns of matches. All patterns are counted in one round, and the details of the chosen ones are read in another.
+
+use super::{Collector, LeafInput, StateMemory};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use siltstone_core::pattern::PatternHash;
+use siltstone_core::{NamespaceId, RowAddress};
+use siltstone_embedder::pattern_text;
+use siltstone_segment::{LeafPatterns, PatternCount, SegmentError};
+use siltstone_vector::fusion::TextOutcome;
+use std::collections::hash_map::Entry;
+
+/// Counts the matches of each pattern.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternTotals {
+    /// Whether to read each pattern's text for the outcome that it describes.
+    pub(crate) with_outcomes: bool,
+}
+
+/// The matches of one pattern.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct PatternTotal {
+    pub(crate) rows: u64,
+    /// An upper bound on their timestamps, as in [`siltstone_segment::PatternRows`].
+    pub(crate) latest_ns: i64,
+    /// `None` if the pattern describes neither a failure nor a success, or was not read.
+    is_failure: Option<bool>,
+}
+
+impl PatternTotal {
+    pub(crate) const fn outcome(&self) -> TextOutcome {
+        match self.is_failure {
+            None => TextOutcome::Open,
+            Some(true) => TextOutcome::Failure,
+            Some(false) => TextOutcome::Success,
+        }
+    }
+
+    fn add(&mut self, rows: u64, latest_ns: i64) {
+        self.rows = self.rows.saturating_add(rows);
+        self.latest_ns = self.latest_ns.max(latest_ns);
+    }
+}
+
+impl Collector for PatternTotals {
+    const NAME: &'static str = "count patterns";
+    type State = FxHashMap<PatternHash, PatternTotal>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
+        state.reserve(rows.len().saturating_sub(state.len()));
+        for pattern in rows {
+            match state.entry(pattern.hash) {
+                Entry::Occupied(known) => known.into_mut().add(pattern.rows, pattern.latest_ns),
+                Entry::Vacant(place) => {
+                    let outcome = if self.with_outcomes { TextOutcome::of(&pattern_text(lookup.bytes(pattern.number)?)) } else { TextOutcome::Open };
+                    let is_failure = (outcome != TextOutcome::Open).then_some(outcome == TextOutcome::Failure);
+                    place.insert(PatternTotal { rows: pattern.rows, latest_ns: pattern.latest_ns, is_failure });
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        for (hash, more) in other {
+            state.entry(hash).and_modify(|known| known.add(more.rows, more.latest_ns)).or_insert(more);
+        }
+    }
+}
+
+/// Collects all details of each pattern, with the namespace of its example.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternDetails;
+
+impl PatternDetails {
+    fn add(state: &mut <Self as Collector>::State, namespace: NamespaceId, pattern: PatternCount) {
+        let join = |(of_example, known): &mut (NamespaceId, PatternCount)| {
+            if pattern.example > known.example {
+                *of_example = namespace;
+            }
+            known.join(&pattern);
+        };
+        state.entry(pattern.hash).and_modify(join).or_insert((namespace, pattern));
+    }
+}
+
+impl Collector for PatternDetails {
+    const NAME: &'static str = "pattern details";
+    type State = FxHashMap<PatternHash, (NamespaceId, PatternCount)>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
+        rows.iter().try_for_each(|pattern| lookup.pattern(pattern.number).map(|pattern| Self::add(state, input.namespace, pattern)))
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        other.into_values().for_each(|(namespace, pattern)| Self::add(state, namespace, pattern));
+    }
+}
+
+/// Collects each pattern as `siltstone_core::pattern` writes it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternTexts;
+
+impl Collector for PatternTexts {
+    const NAME: &'static str = "pattern texts";
+    type State = FxHashMap<PatternHash, Box<[u8]>>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
+        for pattern in rows {
+            if let Entry::Vacant(place) = state.entry(pattern.hash) {
+                place.insert(lookup.bytes(pattern.number)?.into());
+            }
+        }
+        Ok(())
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        state.extend(other);
+    }
+}
+
+/// Looks up the patterns of some rows.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternsOfRows(pub(crate) Vec<RowAddress>);
+
+impl Collector for PatternsOfRows {
+    const NAME: &'static str = "patterns of rows";
+    type State = FxHashMap<RowAddress, PatternHash>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        self.0.iter().try_for_each(|address| input.leaf.pattern_of(*address).map(|hash| state.extend(hash.map(|hash| (*address, hash)))))
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        state.extend(other);
+    }
+}

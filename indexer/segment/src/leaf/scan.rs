@@ -1,0 +1,186 @@
+//! Evaluates queries on live rows by scanning them.
+
+use super::batch::RowsBatch;
+use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, RowPosition, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
+use crate::error::SegmentError;
+use crate::rank::{Bm25, TopKHeap};
+use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, scan_matches};
+use rustc_hash::FxHashMap;
+use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::PatternHash;
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
+use siltstone_format::Rows;
+use siltstone_query::Expr;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Rows of one chunk at consecutive offsets.
+#[derive(Clone, Debug)]
+pub struct ScanSlice {
+    /// The chunk.
+    pub chunk: ChunkId,
+    /// The offset of the first row.
+    pub first_offset: u16,
+    /// The rows.
+    pub rows: Arc<Rows>,
+}
+
+impl ScanSlice {
+    fn position(&self, row: u16) -> RowPosition {
+        let address = RowAddress::new(self.chunk, usize::from(self.first_offset) + usize::from(row));
+        RowPosition { timestamp_ns: self.rows.timestamps_ns[usize::from(row)], address }
+    }
+}
+
+/// A leaf that scans the live rows of one namespace.
+pub struct ScanLeaf {
+    namespace: NamespaceId,
+    slices: Vec<ScanSlice>,
+}
+
+impl ScanLeaf {
+    /// Creates a leaf from live slices in any order. Passing a slice of another namespace is a bug (NS-1).
+    ///
+    /// # Panics
+    /// If a slice belongs to another namespace or extends past the end of its chunk.
+    #[must_use]
+    pub fn new(namespace: NamespaceId, mut slices: Vec<ScanSlice>) -> Self {
+        for slice in &slices {
+            assert_eq!(slice.rows.namespace, namespace, "NS-1: a slice of chunk {} belongs to another namespace", slice.chunk);
+            assert!(usize::from(slice.first_offset) + slice.rows.len() <= CHUNK_ROWS_MAX, "RA-1: a slice extends past its chunk");
+        }
+        slices.sort_by_key(|slice| (slice.chunk, slice.first_offset));
+        Self { namespace, slices }
+    }
+
+    /// Calls `each` with every slice and its matching rows.
+    fn for_each_match<F>(&self, expr: &Expr, mut each: F) -> Result<(), SegmentError>
+    where
+        F: FnMut(&ScanSlice, &Block),
+    {
+        for slice in &self.slices {
+            let found = scan_matches(&slice.rows, expr)?;
+            if !found.is_empty() {
+                each(slice, &found);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the patterns of the matching rows, in unspecified order.
+    pub(super) fn count_patterns(&self, expr: &Expr) -> Result<Vec<PatternCount>, SegmentError> {
+        let mut by_hash: FxHashMap<PatternHash, PatternCount> = FxHashMap::default();
+        self.for_each_match(expr, |slice, found| {
+            for row in found {
+                let RowPosition { timestamp_ns, address } = slice.position(row);
+                let pattern = slice.rows.pattern(usize::from(row));
+                let one = || PatternCount {
+                    hash: pattern.hash,
+                    bytes: pattern.bytes.clone(),
+                    count: 0,
+                    first_ns: timestamp_ns,
+                    last_ns: timestamp_ns,
+                    example: address,
+                };
+                by_hash.entry(pattern.hash).or_insert_with(one).add(timestamp_ns, address);
+            }
+        })?;
+        Ok(by_hash.into_values().collect())
+    }
+}
+
+impl Leaf for ScanLeaf {
+    fn namespace(&self) -> NamespaceId {
+        self.namespace
+    }
+
+    fn row_count(&self) -> u64 {
+        self.slices.iter().map(|slice| slice.rows.len() as u64).sum()
+    }
+
+    fn time_bounds_ns(&self) -> Option<(i64, i64)> {
+        let times = || self.slices.iter().flat_map(|slice| slice.rows.timestamps_ns.iter().copied());
+        Some((times().min()?, times().max()?))
+    }
+
+    fn scan(&self, request: &ScanRequest<'_>, visit: &mut BatchVisitor<'_>) -> Result<(), SegmentError> {
+        let slices = self.slices[request.part.of(self.slices.len())].iter();
+        let mut slices: Vec<_> = slices.filter_map(|slice| Some((slice.rows.time_range_ns()?, slice))).collect();
+        if let Some(order) = request.order {
+            slices.sort_by_key(|(bounds_ns, _)| std::cmp::Reverse(order.turn_bounds(*bounds_ns).1));
+        }
+        for (bounds_ns, ScanSlice { chunk, first_offset, rows }) in slices {
+            let (matches, offset_of) = (scan_matches(rows, request.expr)?, |row: u16| first_offset + row);
+            if !matches.is_empty() && !visit(&RowsBatch { chunk: *chunk, rows, matches, bounds_ns, offset_of: &offset_of })? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&self, expr: &Expr) -> Result<u64, SegmentError> {
+        let mut count = 0;
+        self.for_each_match(expr, |_, found| count += u64::from(found.count()))?;
+        Ok(count)
+    }
+
+    fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError> {
+        let mut statistics = TextStatistics { rows: self.row_count(), tokens: 0, row_frequencies: vec![0; terms.terms().len()] };
+        for slice in &self.slices {
+            statistics.tokens += count_tokens(&slice.rows);
+            for (frequency, term) in statistics.row_frequencies.iter_mut().zip(terms.terms()) {
+                *frequency += count_bodies(&slice.rows, term);
+            }
+        }
+        Ok(statistics)
+    }
+
+    fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
+        let scorer = Bm25::new(statistics);
+        let mut top = TopKHeap::new(limit);
+        let (mut text, mut counts) = (RowText::default(), Vec::new());
+        self.for_each_match(expr, |slice, found| {
+            for row in found {
+                let length = text.count(&slice.rows, usize::from(row), terms.terms(), &mut counts);
+                top.push(ScoredRow { score: scorer.score(&counts, length), position: slice.position(row) });
+            }
+        })?;
+        Ok(top.into_sorted())
+    }
+
+    fn patterns(&self, expr: &Expr) -> Result<LeafPatterns<'_>, SegmentError> {
+        Ok(LeafPatterns::of_scan(self.count_patterns(expr)?))
+    }
+
+    fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {
+        let of_chunk = self.slices.partition_point(|slice| slice.chunk < address.chunk());
+        let slices = self.slices[of_chunk..].iter().take_while(|slice| slice.chunk == address.chunk());
+        let within = |slice: &ScanSlice| address.offset().checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len());
+        Ok(slices.filter_map(|slice| Some(slice.rows.pattern(within(slice)?).hash)).next())
+    }
+
+    fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {
+        let mut names = BTreeSet::new();
+        for column in self.slices.iter().flat_map(|slice| &slice.rows.attributes) {
+            if !names.contains(&column.name) {
+                names.insert(column.name.clone());
+            }
+        }
+        Ok(Some(names).filter(|names| names.len() < NAMES_MAX))
+    }
+
+    fn field_names(&self) -> Result<BTreeSet<String>, SegmentError> {
+        let mut names = BTreeSet::new();
+        for slice in self.slices.iter().rev() {
+            if names.len() < NAMES_MAX {
+                add_field_names(&slice.rows, &mut names);
+            }
+        }
+        Ok(names)
+    }
+
+    fn explain(&self, expr: &Expr) -> Result<LeafPlan, SegmentError> {
+        let action = format!("scan {} live slices for {expr}", self.slices.len());
+        Ok(LeafPlan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
+    }
+}

@@ -1,0 +1,229 @@
+//! The columns of a segment's chunks. Tags and attributes come from postings, and body fields from patterns and their slots, so rows are not read.
+
+use super::Evaluator;
+use crate::body_field::BodyField;
+use crate::column::{Column, ColumnBuilder};
+use crate::dictionary::{KeyEntry, RowsRef};
+use crate::error::SegmentError;
+use crate::field_column::{BodyExtractor, ChunkField, ExtractedColumns, FieldLocations, FieldPlace};
+use crate::key;
+use crate::layout::BURNED;
+use crate::leaf::StoredColumn;
+use crate::postings::GroupRef;
+use crate::scan::column_of_rows;
+use siltstone_core::address::CHUNK_ROWS_BITS;
+use siltstone_core::bitmap::Block;
+use siltstone_core::{CHUNK_ROWS_MAX, Value};
+use siltstone_query::Field;
+use std::cell::RefCell;
+use std::sync::Arc;
+
+/// Postings are opened for the whole segment. For more values than this, such as trace ids, the chunks are read instead, which bounds the memory.
+const VALUES_MAX: usize = 1 << 14;
+
+/// Reading a chunk costs about as much as opening the postings of this many values.
+const VALUES_PER_CHUNK: usize = CHUNK_ROWS_MAX / 2;
+
+/// The columns that one scan has opened.
+pub(super) struct SegmentColumns<'a> {
+    evaluator: Evaluator<'a>,
+    values_max: usize,
+    opened: RefCell<Vec<(StoredColumn, OpenedColumn<'a>)>>,
+}
+
+/// Where the values of a column come from.
+enum OpenedColumn<'a> {
+    Constant(Arc<Column>),
+    /// The values, and their rows sorted by chunk. If `has_nan` is set, the first value is NaN, which has no dictionary key: its rows are all
+    /// those that have the field, and the other values override it.
+    Postings {
+        values: Vec<Value>,
+        rows: Vec<ValueRows<'a>>,
+        has_nan: bool,
+    },
+    Rows,
+    InBody(Arc<BodyField>),
+    Patterns,
+}
+
+/// The rows of one chunk that have a value.
+struct ValueRows<'a> {
+    chunk: u32,
+    value: u32,
+    rows: PostedRows<'a>,
+}
+
+enum PostedRows<'a> {
+    One(u16),
+    Many(GroupRef<'a>),
+}
+
+impl<'a> SegmentColumns<'a> {
+    /// Prepares for a scan of this many chunks.
+    pub(super) fn new(evaluator: Evaluator<'a>, chunks: usize) -> Self {
+        Self { evaluator, values_max: VALUES_MAX.min(chunks * VALUES_PER_CHUNK), opened: RefCell::default() }
+    }
+
+    pub(super) fn get(&self, column: &StoredColumn, ordinal: u32, matches: &Block) -> Result<Arc<Column>, SegmentError> {
+        let (evaluator, mut opened) = (&self.evaluator, self.opened.borrow_mut());
+        let place = opened.iter().position(|(other, _)| other == column).unwrap_or(opened.len());
+        if place == opened.len() {
+            opened.push((column.clone(), self.open(column)?));
+        }
+        Ok(match &opened[place].1 {
+            OpenedColumn::Constant(column) => Arc::clone(column),
+            OpenedColumn::Rows => Arc::new(column_of_rows(&evaluator.rows_of_chunk(ordinal)?.rows, matches, column)),
+            OpenedColumn::InBody(field) => evaluator.body_column(field, ordinal)?,
+            OpenedColumn::Postings { values, rows, has_nan } => {
+                let rows = &rows[rows.partition_point(|rows| rows.chunk < ordinal)..rows.partition_point(|rows| rows.chunk <= ordinal)];
+                let (nan, others) = rows.split_at(if *has_nan { rows.partition_point(|rows| rows.value == 0) } else { 0 });
+                Arc::new(evaluator.posted_column(values, [nan, others], ordinal)?)
+            }
+            OpenedColumn::Patterns => {
+                let patterns = &evaluator.reader.patterns;
+                Arc::new(evaluator.column_by_pattern(ordinal, |pattern, builder| Ok(builder.add_text(&patterns.hash(pattern)?.to_string())))?)
+            }
+        })
+    }
+
+    fn open(&self, column: &StoredColumn) -> Result<OpenedColumn<'a>, SegmentError> {
+        let prefix = match column {
+            StoredColumn::Deployment => key::field(&Field::Deployment),
+            StoredColumn::Pod => key::field(&Field::Pod),
+            StoredColumn::Container => key::field(&Field::Container),
+            StoredColumn::Severity => vec![key::SEVERITY],
+            StoredColumn::Attribute(name) => key::attribute(name),
+            StoredColumn::Pattern => return Ok(OpenedColumn::Patterns),
+            StoredColumn::InBody(name) => {
+                let field = self.evaluator.body_field(name)?;
+                let is_absent = field.constants.is_empty() && field.varying.is_empty();
+                return Ok(if is_absent { OpenedColumn::Constant(Arc::new(Column::constant(None))) } else { OpenedColumn::InBody(field) });
+            }
+        };
+        let reader = self.evaluator.reader;
+        let (mut values, mut all, mut rows) = (Vec::<(Value, KeyEntry)>::new(), None, 0_u64);
+        let mut entries = reader.dictionary.from(&prefix)?;
+        while let Some((rest, entry)) = entries.next()?.and_then(|(key, entry)| Some((key.strip_prefix(prefix.as_slice())?, entry))) {
+            let value = match rest {
+                _ if values.len() > self.values_max => return Ok(OpenedColumn::Rows),
+                [number] if *column == StoredColumn::Severity => Value::Str(number.to_string()),
+                [key::EXISTS] => {
+                    all = Some(entry);
+                    continue;
+                }
+                _ => key::value(rest).ok_or(SegmentError::corrupt("dictionary", "key without a value"))?,
+            };
+            rows = rows.saturating_add(reader.rows_len(&entry.rows)?);
+            values.push((value, entry));
+        }
+        let has_nan = all.as_ref().map(|all| reader.rows_len(&all.rows)).transpose()?.is_some_and(|all| all > rows);
+        if !has_nan && (values.is_empty() || (values.len() == 1 && rows == reader.row_count())) {
+            let mut builder = ColumnBuilder::new(0);
+            values.first().map(|(value, _)| builder.add_value(value));
+            return Ok(OpenedColumn::Constant(Arc::new(builder.finish())));
+        }
+        values.splice(..0, all.filter(|_| has_nan).map(|all| (Value::Float(f64::NAN), all)));
+        let mut rows = Vec::new();
+        for (value, (_, entry)) in (0..).zip(&values) {
+            let one = |row: u32| ValueRows { chunk: row >> CHUNK_ROWS_BITS, value, rows: PostedRows::One((row % CHUNK_ROWS_MAX as u32) as u16) };
+            match entry.rows {
+                RowsRef::None => {}
+                RowsRef::One { row, .. } => rows.push(one(row)),
+                RowsRef::Many { at, bytes, .. } => {
+                    let posting = reader.posting(at, bytes)?;
+                    posting.flat().try_for_each(|row| row.map(|row| rows.push(one(row))))?;
+                    rows.extend(posting.groups()?.into_iter().map(|group| ValueRows { chunk: group.chunk, value, rows: PostedRows::Many(group) }));
+                }
+            }
+        }
+        rows.sort_by_key(|rows| rows.chunk);
+        Ok(OpenedColumn::Postings { values: values.into_iter().map(|(value, _)| value).collect(), rows, has_nan })
+    }
+}
+
+impl Evaluator<'_> {
+    /// Builds a column from the postings of a chunk. Later layers override earlier ones.
+    fn posted_column(&self, values: &[Value], layers: [&[ValueRows<'_>]; 2], ordinal: u32) -> Result<Column, SegmentError> {
+        let layout = &self.reader.layout;
+        let (mut builder, cells) = (ColumnBuilder::new(layout.chunks.span(ordinal)), layout.cell_of_offset(ordinal)?);
+        for layer in layers.into_iter().filter(|layer| !layer.is_empty()) {
+            // The whole cells of all values are filled in one pass over the rows.
+            let mut of_cell = vec![0; layout.cells.patterns(ordinal).len()];
+            for ValueRows { value, rows, .. } in layer {
+                let code = builder.add_value(&values[*value as usize]);
+                match rows {
+                    PostedRows::One(offset) => builder.set(*offset, code),
+                    PostedRows::Many(group) => {
+                        group.split_cells(&mut of_cell, u32::from(code))?.for_each(layout, |offset| builder.set(offset, code))?
+                    }
+                }
+            }
+            for (code, cell) in builder.codes().iter_mut().zip(cells) {
+                let of_cell = of_cell.get(usize::from(*cell)).copied().unwrap_or(0) as u16;
+                *code = std::hint::select_unpredictable(of_cell == 0, *code, of_cell);
+            }
+        }
+        if self.has_gaps(ordinal) {
+            *builder.codes() = builder.codes().iter().zip(cells).filter(|(_, cell)| **cell != BURNED).map(|(code, _)| *code).collect();
+        }
+        Ok(builder.finish())
+    }
+
+    /// Builds a column in which the rows of a pattern share their value.
+    fn column_by_pattern<F>(&self, ordinal: u32, add: F) -> Result<Column, SegmentError>
+    where
+        F: Fn(u32, &mut ColumnBuilder) -> Result<u16, SegmentError>,
+    {
+        let (layout, mut builder) = (&self.reader.layout, ColumnBuilder::new(0));
+        let of_cell = layout.cells.patterns(ordinal).iter().map(|pattern| add(*pattern, &mut builder)).collect::<Result<Vec<_>, _>>()?;
+        *builder.codes() = layout.cell_of_offset(ordinal)?.iter().filter_map(|cell| of_cell.get(usize::from(*cell)).copied()).collect();
+        Ok(builder.finish())
+    }
+
+    /// Returns the column of a body field.
+    pub(super) fn body_column(&self, field: &BodyField, ordinal: u32) -> Result<Arc<Column>, SegmentError> {
+        let columns = match self.cached_columns(&field.key, ordinal) {
+            Some(columns) => columns,
+            None => {
+                let places: Vec<_> = self.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, field.place_in(pattern)?))).collect();
+                if !places.iter().any(|(_, place)| matches!(place, FieldPlace::Slots(_))) {
+                    let add = |pattern, builder: &mut ColumnBuilder| match field.place_in(pattern) {
+                        Some(FieldPlace::Constant(value)) => Ok(builder.add_value(value)),
+                        _ => Ok(0),
+                    };
+                    return self.column_by_pattern(ordinal, add).map(Arc::new);
+                }
+                self.fetch_columns(ordinal, &ChunkField { name: &field.key, places: FieldLocations::Field(places) })?
+            }
+        };
+        columns.columns.first().cloned().ok_or(SegmentError::Mismatch { chunk: self.reader.chunks()[ordinal as usize].id, what: "field values" })
+    }
+
+    pub(super) fn extract(&self, extractor: &dyn BodyExtractor, ordinal: u32) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        if let Some(columns) = self.cached_columns(extractor.key(), ordinal) {
+            return Ok(columns);
+        }
+        let places = self.first_rows(ordinal)?.map(|(row, pattern)| Ok((row, self.reader.patterns.bytes(pattern)?)));
+        let places = FieldLocations::Extracted(extractor, places.collect::<Result<_, SegmentError>>()?);
+        self.fetch_columns(ordinal, &ChunkField { name: extractor.key(), places })
+    }
+
+    /// Returns the first row of each pattern in a chunk, with the pattern.
+    fn first_rows(&self, ordinal: u32) -> Result<impl Iterator<Item = (usize, u32)>, SegmentError> {
+        let layout = &self.reader.layout;
+        let mut patterns: Vec<Option<u32>> = layout.cells.patterns(ordinal).iter().copied().map(Some).collect();
+        let cells = layout.cell_of_offset(ordinal)?.iter().filter(|cell| **cell != BURNED).enumerate();
+        Ok(cells.filter_map(move |(row, cell)| Some((row, patterns.get_mut(usize::from(*cell))?.take()?))))
+    }
+
+    fn cached_columns(&self, key: &Arc<str>, ordinal: u32) -> Option<Arc<ExtractedColumns>> {
+        let chunk = self.reader.chunks()[ordinal as usize];
+        self.fetcher.cached_field(chunk.id, key).filter(|columns| columns.chunk_rows == chunk.rows as usize)
+    }
+
+    fn fetch_columns(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        let chunk = self.reader.chunks()[ordinal as usize];
+        let columns = self.fetcher.field(chunk.id, field).map_err(|source| SegmentError::Fetch { what: "field values", chunk: chunk.id, source })?;
+        if columns.chunk_rows == chunk.rows as usize { Ok(columns) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "field values" }) }
+    }
+}
