@@ -2,6 +2,7 @@
 //!
 //! Each soak is a cargo command plus an environment variable that sets its length, so it can be repeated by hand with the command that it prints.
 
+use crate::old_binary;
 use crate::steps::{self, cargo, cargo_of_simulation};
 use anyhow::{Result, bail};
 use std::collections::BTreeMap;
@@ -21,6 +22,8 @@ enum SoakKind {
     Test,
     /// The same, after building the `siltstone` binary unless `SILTSTONE_PROGRAM` is set.
     TestWithBinary,
+    /// `cargo test --release`, after building the binary of an earlier release unless `SILTSTONE_OLD_PROGRAM` is set.
+    TestWithOldBinary,
     /// `cargo run --release`, in the simulation's workspace.
     Simulate,
 }
@@ -32,6 +35,27 @@ const SOAKS: &[Soak] = &[
         kind: SoakKind::Test,
         arguments: &["--workspace", "--lib", "--tests"],
         variable: ("PROPTEST_CASES", "20000"),
+    },
+    Soak {
+        name: "plans",
+        about: "compares random queries on random entries with a brute-force evaluator, across segments, threads and peers",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone-indexer", "--test", "integration", "plans::"],
+        variable: ("SILTSTONE_PLAN_SEEDS", "500"),
+    },
+    Soak {
+        name: "isolation",
+        about: "checks that random queries through every API reveal nothing outside the caller's scope",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "isolation::", "--", "--nocapture"],
+        variable: ("SILTSTONE_ISOLATION_QUERIES", "1000000"),
+    },
+    Soak {
+        name: "rolling-upgrade",
+        about: "compares the results of old and new indexers in one cluster while they are replaced one by one",
+        kind: SoakKind::TestWithOldBinary,
+        arguments: &["--package", "siltstone", "--test", "integration", "rolling_upgrade::", "--", "--ignored", "--nocapture"],
+        variable: ("SILTSTONE_UPGRADE_ROUNDS", "10"),
     },
     Soak {
         name: "kill",
@@ -135,6 +159,8 @@ const SOAKS: &[Soak] = &[
 
 /// Soak-specific options: the soak, the flag, and the variable that the flag sets.
 const OPTIONS: &[(&str, &str, &str)] = &[
+    ("plans", "--seed", "SILTSTONE_PLAN_SEED"),
+    ("isolation", "--seed", "SILTSTONE_ISOLATION_SEED"),
     ("kubernetes", "--parts", "SILTSTONE_KUBERNETES_PARTS"),
     ("kubernetes", "--seed", "SILTSTONE_KUBERNETES_SEED"),
     ("chaos", "--hours", "SILTSTONE_CHAOS_HOURS"),
@@ -167,7 +193,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let [name, arguments @ ..] = arguments else {
         for soak in SOAKS {
             let flags = soak.options().flat_map(|(flag, _)| ["; ", flag]).collect::<String>();
-            println!("{:<12} {} ({}, default {}{flags})", soak.name, soak.about, soak.variable.0, soak.variable.1);
+            println!("{:<15} {} ({}, default {}{flags})", soak.name, soak.about, soak.variable.0, soak.variable.1);
         }
         return Ok(());
     };
@@ -184,6 +210,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
             }
             println!("{environment} cargo test --release {shown}");
             cargo(&["test", "--release", "--locked"])
+        }
+        SoakKind::TestWithOldBinary => {
+            let old = old_binary::find_or_build()?;
+            println!("SILTSTONE_OLD_PROGRAM={} {environment} cargo test --release {shown}", old.display());
+            let mut command = cargo(&["test", "--release", "--locked"]);
+            command.env("SILTSTONE_OLD_PROGRAM", old);
+            command
         }
         SoakKind::Simulate => {
             println!("cd metadata/sim && {environment} cargo run --release -- {shown}");

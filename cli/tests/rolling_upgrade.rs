@@ -1,0 +1,184 @@
+//! Indexers of an old and of the current version share one cluster, and return the same results while they are replaced one by one.
+//!
+//! `SILTSTONE_OLD_PROGRAM` is the old binary, and `SILTSTONE_PROGRAM` optionally the new one. `SILTSTONE_UPGRADE_ROUNDS` sets the number of rounds
+//! of writes and queries between two replacements.
+
+use crate::isolation::percent_encoded;
+use crate::support::group::Group;
+use crate::support::{PATIENCE, SILTSTONE, Server, get, settle, spec, wait_until};
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use siltstone_proto::v1::cell::Kind;
+use siltstone_proto::v1::ingest_client::IngestClient;
+use siltstone_proto::v1::{CountByRequest, CountRequest, HistogramRequest, LogEntry, Order, PatternsRequest, QuerySpec, SearchRequest, WriteRequest};
+use std::ffi::{OsStr, OsString};
+use std::net::TcpStream;
+use std::process::Command;
+use std::time::{Duration, Instant};
+use tempfile::TempDir;
+
+const INDEXERS: usize = 3;
+const NAMESPACES: [&str; 4] = ["shop", "bank", "mail", "maps"];
+const BATCH_ROWS: i64 = 500;
+
+const SECOND_NS: i64 = 1_000_000_000;
+/// 2026-03-02T00:00:00Z. The entries cover the following hour.
+const START_NS: i64 = 1_772_409_600 * SECOND_NS;
+const SPAN_S: i64 = 3_600;
+
+type Predicate = fn(i64) -> bool;
+
+/// Queries, and the numbers of the entries that they match.
+const QUERIES: [(&str, Predicate); 5] = [
+    ("*", |_| true),
+    ("refused", |number| number % 3 == 0),
+    ("status>=500 -pod:web-0", |number| number % 7 == 0 && number % 5 != 0),
+    ("\"order paid\" OR severity>=error", |number| number % 3 != 0 || number % 11 == 0),
+    ("absent", |_| false),
+];
+
+const LOGQL_QUERIES: [&str; 4] = [
+    r#"{namespace=~".+"} |= "refused" | json | status >= 500"#,
+    r#"sum by (namespace, pod) (count_over_time({namespace=~".+"}[10m]))"#,
+    r#"sum by (status) (sum_over_time({namespace=~".+"} | json | unwrap took [20m]))"#,
+    r#"max_over_time({pod="web-1"} | json | unwrap took [10m]) by (namespace)"#,
+];
+
+fn entry(number: i64) -> LogEntry {
+    let message = if number % 3 == 0 { "connection refused" } else { "order paid" };
+    let body = json!({"msg": message, "status": if number % 7 == 0 { 503 } else { 200 }, "took": number * 37 % 1_000});
+    LogEntry {
+        namespace: NAMESPACES[number as usize % NAMESPACES.len()].to_owned(),
+        pod: format!("web-{}", number % 5),
+        timestamp_ns: Some(START_NS + number * 13 % SPAN_S * SECOND_NS + number),
+        severity_number: if number % 11 == 0 { 17 } else { 9 },
+        body: body.to_string().into_bytes().into(),
+        ..LogEntry::default()
+    }
+}
+
+struct Cluster {
+    /// The first `upgraded` run the new binary.
+    indexers: Vec<Server>,
+    upgraded: usize,
+    group: Group,
+    directory: TempDir,
+    /// The number of acknowledged entries, and the commit token that covers them.
+    written: i64,
+    commit: String,
+}
+
+impl Cluster {
+    /// Starts an indexer. An upgraded one reuses the data directory of its predecessor.
+    fn spawn(&self, binary: &OsStr, number: usize) -> Server {
+        let mut command = Command::new(binary);
+        command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--group", &self.group.addresses()]);
+        // Without the second flag, each indexer would copy these small segments instead of calling its peers.
+        command.args(["--flush-interval-ms", "20", "--small-view-bytes-max", "0", "--store"]).arg(self.directory.path().join("objects"));
+        Server::spawn(command.arg("--data").arg(self.directory.path().join(format!("indexer-{number}"))))
+    }
+
+    fn upgrade_next(&mut self, binary: &OsStr) {
+        let old = self.indexers.remove(self.upgraded);
+        kill_process(Pid::from_raw(old.id() as i32).unwrap(), Signal::TERM).unwrap();
+        wait_until("the old indexer stops listening", || TcpStream::connect(old.grpc).is_err());
+        drop(old);
+        let new = self.spawn(binary, self.upgraded);
+        self.indexers.insert(self.upgraded, new);
+        self.upgraded += 1;
+    }
+
+    /// Writes a batch through each indexer. Retries are deduplicated by their sequence number.
+    async fn write(&mut self) {
+        for indexer in &self.indexers {
+            let entries = (self.written..self.written + BATCH_ROWS).map(entry).collect();
+            let sequence = (self.written / BATCH_ROWS + 1) as u64;
+            let request = WriteRequest { producer: "upgrade".to_owned(), sequence, entries, flush: true, in_order: true };
+            let (mut ingest, begun) = (IngestClient::connect(format!("http://{}", indexer.grpc)).await.unwrap(), Instant::now());
+            let response = loop {
+                match ingest.write(request.clone()).await {
+                    Ok(response) => break response.into_inner(),
+                    Err(status) => assert!(status.code() == tonic::Code::Unavailable && begun.elapsed() < PATIENCE, "{status}"),
+                }
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            };
+            assert_eq!(response.accepted + response.duplicates, BATCH_ROWS as u64);
+            (self.written, self.commit) = (self.written + BATCH_ROWS, response.commit_token);
+        }
+    }
+
+    /// Returns one indexer's results, after checking its counts against the written entries.
+    async fn results_of(&self, number: usize) -> Vec<String> {
+        let (mut search, mut results) = (self.indexers[number].search().await, Vec::new());
+        let spec_of = |query: &str| Some(QuerySpec { min_commit: self.commit.clone(), ..spec(&NAMESPACES.map(str::to_owned), query) });
+        for (query, is_match) in QUERIES {
+            let (spec, expected) = (spec_of(query), (0..self.written).filter(|number| is_match(*number)).count() as u64);
+            let context = format!("`{query}` on indexer {number}, with {} upgraded", self.upgraded);
+            let count = search.count(CountRequest { spec: spec.clone() }).await.expect(&context).into_inner();
+            let histogram = search.histogram(HistogramRequest { spec: spec.clone(), step_ns: 300 * SECOND_NS }).await.expect(&context).into_inner();
+            let by_status = CountByRequest { spec: spec.clone(), field: "status".to_owned(), ..CountByRequest::default() };
+            let values = search.count_by(by_status).await.expect(&context).into_inner();
+            let patterns = search.patterns(PatternsRequest { spec: spec.clone(), limit: 0 }).await.expect(&context).into_inner();
+            assert_eq!([count.count, histogram.count, values.count, patterns.count], [expected; 4], "{context}");
+            results.push(format!("{query}: {:?} {:?} {:?}", count.by_namespace, histogram.buckets, values.values));
+            for order in [Order::Newest, Order::Oldest, Order::Best] {
+                let request = SearchRequest { spec: spec.clone(), limit: 50, order: order.into(), ..SearchRequest::default() };
+                let rows = search.search(request).await.expect(&context).into_inner().rows;
+                assert_eq!(rows.len() as u64, expected.min(50), "{context}");
+                results.extend(rows.iter().map(|row| format!("{query}, {order:?}: {} {} {:?}", row.address, row.timestamp_ns, row.body)));
+            }
+            if number < self.upgraded {
+                let request = SearchRequest { spec: spec_of(&format!("{query} | stats count(took)")), ..SearchRequest::default() };
+                let table = search.search(request).await.expect(&context).into_inner().table.unwrap();
+                assert_eq!(table.rows[0].cells[0].kind, Some(Kind::IntValue(expected as i64)), "{context}");
+            }
+        }
+        // The queries above waited for the commit, so these see it too.
+        for query in LOGQL_QUERIES {
+            let range = format!("start={START_NS}&end={}&step=600", START_NS + SPAN_S * SECOND_NS);
+            let response = get(self.indexers[number].http, &format!("/loki/api/v1/query_range?{range}&query={}", percent_encoded(query)));
+            let body: Value = response.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str(body).ok()).expect(&response);
+            assert!(body["data"]["result"].as_array().is_some_and(|result| !result.is_empty()), "{query} on indexer {number}: {response}");
+            results.push(format!("{query}: {}", body["data"]["result"]));
+        }
+        results
+    }
+
+    async fn assert_all_return(&self, expected: &[String]) {
+        for number in 0..INDEXERS {
+            let found = self.results_of(number).await;
+            assert_eq!(found.len(), expected.len());
+            for (found, expected) in found.iter().zip(expected) {
+                assert_eq!(found, expected, "indexer {number}, with {} upgraded", self.upgraded);
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs an old binary; run `cargo xtask soak rolling-upgrade`"]
+async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
+    let old = std::env::var_os("SILTSTONE_OLD_PROGRAM").expect("SILTSTONE_OLD_PROGRAM must be the path of the old binary");
+    let new: OsString = std::env::var_os("SILTSTONE_PROGRAM").unwrap_or_else(|| SILTSTONE.into());
+    let rounds: usize = std::env::var("SILTSTONE_UPGRADE_ROUNDS").map_or(3, |text| text.parse().unwrap());
+    let (group, directory) = (Group::start(), TempDir::new().unwrap());
+    let mut cluster = Cluster { indexers: Vec::new(), upgraded: 0, group, directory, written: 0, commit: String::new() };
+    cluster.indexers = (0..INDEXERS).map(|number| cluster.spawn(&old, number)).collect();
+
+    loop {
+        let mut expected = Vec::new();
+        for round in 0..rounds.max(1) {
+            // Each round seals the live rows of the previous one, so that both versions read segments that both have written.
+            settle(&cluster.indexers[round % INDEXERS]).await;
+            cluster.write().await;
+            expected = cluster.results_of(INDEXERS - 1).await;
+            cluster.assert_all_return(&expected).await;
+        }
+        println!("{} of {INDEXERS} indexers upgraded: all agree on {} entries", cluster.upgraded, cluster.written);
+        if cluster.upgraded == INDEXERS {
+            break;
+        }
+        cluster.upgrade_next(&new);
+        cluster.assert_all_return(&expected).await;
+    }
+}

@@ -1,0 +1,172 @@
+//! Random entries. Each one records the fields in its body, so that the oracle does not depend on the line parser.
+
+use crate::answers::{MONDAY_NS, SECOND_NS};
+use siltstone_core::{Entry, Severity, Value};
+
+pub(super) const NAMESPACES: [&str; 3] = ["shop", "bank", "shop-test"];
+pub(super) const PODS: [&str; 4] = ["web-1", "web-2", "pay-1", ""];
+pub(super) const MESSAGES: [&str; 5] = ["connection refused", "timeout after retry", "order paid", "refused connection timeout", "order placed"];
+
+/// The time span of the entries. It is short, so that many entries share a timestamp.
+pub(super) const SPAN_S: i64 = 400;
+
+/// A SplitMix64 generator.
+pub(super) struct Random(pub(super) u64);
+
+impl Random {
+    pub(super) fn below(&mut self, bound: usize) -> usize {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        ((mixed ^ (mixed >> 31)) % bound as u64) as usize
+    }
+
+    pub(super) fn once_in(&mut self, times: usize) -> bool {
+        self.below(times) == 0
+    }
+
+    pub(super) fn pick<T: Clone>(&mut self, items: &[T]) -> T {
+        items[self.below(items.len())].clone()
+    }
+
+    /// From one to `count_max` different items.
+    pub(super) fn several<T: Clone>(&mut self, items: &[T], count_max: usize) -> Vec<T> {
+        let mut rest = items.to_vec();
+        (0..=self.below(count_max.min(items.len()))).map(|_| rest.swap_remove(self.below(rest.len()))).collect()
+    }
+
+    pub(super) fn time_ns(&mut self) -> i64 {
+        MONDAY_NS + self.below(SPAN_S as usize) as i64 * SECOND_NS
+    }
+}
+
+/// An entry and what the oracle knows about it.
+#[derive(Clone, Debug)]
+pub(super) struct Record {
+    pub(super) entry: Entry,
+    body_fields: Vec<(&'static str, Value)>,
+    /// Set after the entry is written.
+    pub(super) address: u64,
+}
+
+impl Record {
+    /// With `is_skewed`, most entries belong to the first namespace.
+    pub(super) fn random(random: &mut Random, id: usize, is_skewed: bool) -> Self {
+        let (mut attributes, mut body_fields) = (vec![("id", Value::Int(id as i64))], Vec::new());
+        // Filters use these two, so an entry has each in at most one place.
+        for (name, value) in [("status", Value::Int(random.pick(&[200, 200, 404, 500, 503]))), ("user", Value::Str(format!("u{}", random.below(12))))]
+        {
+            match random.below(5) {
+                0 => {}
+                1 => attributes.push((name, value)),
+                _ => body_fields.push((name, value)),
+            }
+        }
+        // These can be in both places.
+        for (name, generate) in [("took", mixed_value as fn(&mut Random) -> Value), ("amount", cancelling_number)] {
+            if random.once_in(3) {
+                attributes.push((name, generate(random)));
+            }
+            if !random.once_in(4) {
+                body_fields.push((name, generate(random)));
+            }
+        }
+        if !random.once_in(8) {
+            attributes.push(("size", Value::Int(1 + random.below(1_000_000) as i64)));
+        }
+        if random.once_in(40) {
+            attributes.push(("rare", random.pick(&[Value::Float(-0.0), Value::Int(0), Value::Float(2.0), Value::Int(2), Value::Bool(true)])));
+        }
+        body_fields.push(("ms", Value::Float(1.5 + random.below(900) as f64)));
+        let body = body(random, &mut body_fields);
+        let entry = Entry {
+            namespace: if is_skewed && !random.once_in(4) { NAMESPACES[0] } else { random.pick(&NAMESPACES) }.to_owned(),
+            deployment: random.pick(&["web", "pay", ""]).to_owned(),
+            pod: random.pick(&PODS).to_owned(),
+            container: random.pick(&["app", "app", "proxy"]).to_owned(),
+            severity: Severity::from_number(random.pick(&[0, 5, 9, 10, 13, 17, 18])),
+            timestamp_ns: Some(random.time_ns() + random.pick(&[0, 0, 0, 1, SECOND_NS - 1])),
+            body: body.into_bytes(),
+            attributes: attributes.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
+            ..Entry::default()
+        };
+        Self { entry, body_fields, address: 0 }
+    }
+
+    pub(super) fn time_ns(&self) -> i64 {
+        self.entry.timestamp_ns.unwrap()
+    }
+
+    /// The sort key of the order "oldest first".
+    pub(super) fn position(&self) -> (i64, u64) {
+        (self.time_ns(), self.address)
+    }
+
+    pub(super) fn body(&self) -> &str {
+        str::from_utf8(&self.entry.body).unwrap()
+    }
+
+    pub(super) fn value(&self, field: &str) -> Option<Value> {
+        let entry = &self.entry;
+        let text = match field {
+            "timestamp" => return Some(Value::Int(self.time_ns())),
+            "namespace" => entry.namespace.as_str(),
+            "deployment" => &entry.deployment,
+            "pod" => &entry.pod,
+            "container" => &entry.container,
+            "severity" => entry.severity.name(),
+            "body" => self.body(),
+            _ => {
+                let attribute = entry.attributes.iter().find(|(name, _)| name == field).map(|(_, value)| value);
+                return attribute.or_else(|| self.body_fields.iter().find(|(name, _)| *name == field).map(|(_, value)| value)).cloned();
+            }
+        };
+        (!text.is_empty()).then(|| Value::Str(text.to_owned()))
+    }
+}
+
+/// Values of every type. Some are equal as numbers and differ as text.
+fn mixed_value(random: &mut Random) -> Value {
+    match random.below(10) {
+        0..4 => Value::Int(random.below(100) as i64 - 5),
+        4..7 => Value::Float(random.below(100) as f64 + random.pick(&[0.1, 0.25, 0.7])),
+        7 => Value::Str(random.pick(&["70", "70.0", "-3", "0.10", "9", "100"]).to_owned()),
+        8 => Value::Str(random.pick(&["slow", "Slow", "5x", "n/a"]).to_owned()),
+        _ => Value::Bool(random.once_in(2)),
+    }
+}
+
+/// Numbers whose naive floating-point sum depends on their order.
+fn cancelling_number(random: &mut Random) -> Value {
+    Value::Float(random.pick(&[1e16, -1e16, 0.1, 0.3, -0.7, 1.5, 123_456.789, 3e9 + 0.1]))
+}
+
+/// Formats a JSON, logfmt or plain body, and updates `fields` to the values that it contains.
+fn body(random: &mut Random, fields: &mut Vec<(&'static str, Value)>) -> String {
+    let message = random.pick(&MESSAGES);
+    match random.below(7) {
+        0 => {
+            fields.clear();
+            format!("{message} on try {}", random.below(30))
+        }
+        1..4 => {
+            let pairs = fields.iter_mut().map(|(name, value)| {
+                *value = Value::Str(value.to_string());
+                format!(" {name}={value}")
+            });
+            format!("msg=\"{message}\"{}", pairs.collect::<String>())
+        }
+        _ => {
+            let members = fields.iter_mut().map(|(name, value)| match value {
+                Value::Str(text) => format!(",\"{name}\":\"{text}\""),
+                // A whole number is printed without a fraction, so it is read as an integer.
+                Value::Float(number) if number.fract() == 0.0 => {
+                    *value = Value::Int(*number as i64);
+                    format!(",\"{name}\":{value}")
+                }
+                _ => format!(",\"{name}\":{value}"),
+            });
+            format!("{{\"msg\":\"{message}\"{}}}", members.collect::<String>())
+        }
+    }
+}

@@ -1,0 +1,226 @@
+//! Random `stats` pipelines.
+
+use super::bed::{Bed, Target};
+use super::data::{Random, Record};
+use super::filter::{Formula, random_filter};
+use super::oracle::{Call, Expected, compare, number_of, text_of};
+use crate::answers::{SECOND_NS, reader};
+use siltstone_core::Value;
+use siltstone_search::native::{QueryRequest, RowsRequest, Table};
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+
+const NUMERIC_FUNCTIONS: &[&str] = &["sum", "sum", "avg", "min", "max", "first", "last", "stddev", "variance", "median", "p5", "p99", "percentile"];
+
+/// The last two have about one group per entry.
+const KEYS: &[&str] =
+    &["namespace", "deployment", "pod", "container", "severity", "status", "user", "rare", "nowhere", "amount", "time", "time", "took", "size"];
+
+type Row = Vec<Expected>;
+
+/// A column, an operator and a literal.
+type Comparison = (usize, &'static str, Value);
+
+enum Stage {
+    Where(Formula<Comparison>),
+    /// Columns, and whether each is descending.
+    Sort(Vec<(usize, bool)>),
+    Limit(usize),
+}
+
+struct StatsQuery {
+    /// `time` is the time bucket.
+    keys: Vec<&'static str>,
+    step_s: i64,
+    calls: Vec<Call>,
+    stages: Vec<Stage>,
+    /// The columns of a final `fields` stage.
+    output: Option<Vec<usize>>,
+    /// Whether a stage filters or sorts by a column that may come from a sketch.
+    depends_on_sketch: bool,
+}
+
+fn random_call(random: &mut Random) -> Call {
+    let (function, field) = match random.below(10) {
+        0 | 1 => ("count", ""),
+        2 => ("count", random.pick(&["took", "pod", "rare", "nowhere"])),
+        3 | 4 => ("count_distinct", random.pick(&["took", "user", "size", "id", "pod", "severity", "namespace", "rare", "body"])),
+        5 if random.once_in(2) => (random.pick(&["min", "max"]), "timestamp"),
+        _ => (random.pick(NUMERIC_FUNCTIONS), random.pick(&["took", "took", "amount", "amount", "size", "ms", "status", "rare", "user"])),
+    };
+    Call { function, field }
+}
+
+fn satisfies(row: &Row, (column, operator, literal): &Comparison) -> bool {
+    let order = row[*column].value().and_then(|value| match number_of(literal) {
+        Some(number) => number_of(&value)?.partial_cmp(&number),
+        None => Some(text_of(&value).cmp(&text_of(literal))),
+    });
+    order.map_or(*operator == "!=", |order| match *operator {
+        "=" => order.is_eq(),
+        "!=" => order.is_ne(),
+        "<" => order.is_lt(),
+        "<=" => order.is_le(),
+        ">" => order.is_gt(),
+        _ => order.is_ge(),
+    })
+}
+
+fn sort(rows: &mut [Row], keys: &[(usize, bool)]) {
+    rows.sort_by(|left, right| {
+        let orders =
+            keys.iter().map(|(column, is_descending)| compare(left[*column].value().as_ref(), right[*column].value().as_ref(), *is_descending));
+        orders.fold(Ordering::Equal, Ordering::then)
+    });
+}
+
+impl StatsQuery {
+    fn new(keys: Vec<&'static str>, calls: Vec<Call>) -> Self {
+        Self { keys, step_s: 60, calls, stages: Vec::new(), output: None, depends_on_sketch: false }
+    }
+
+    fn random(random: &mut Random, is_large: bool) -> Self {
+        // On many entries, so many groups would take hundreds of passes.
+        let (candidates, keys_max) = if is_large { (&KEYS[..KEYS.len() - 2], 2) } else { (KEYS, 3) };
+        let mut keys = Vec::new();
+        for key in if random.once_in(5) { Vec::new() } else { random.several(candidates, keys_max) } {
+            keys.extend((!keys.contains(&key)).then_some(key));
+        }
+        let mut query = Self::new(keys, (0..=random.below(4)).map(|_| random_call(random)).collect());
+        query.step_s = random.pick(&[7, 60, 3_600]);
+        let columns: Vec<_> = (0..query.keys.len() + query.calls.len()).collect();
+        for _ in 0..random.below(4) {
+            let used = random.several(&columns, 2);
+            let comparisons: Vec<_> = used.iter().filter_map(|column| query.random_comparison(random, *column)).map(Formula::Leaf).collect();
+            let (kind, depth) = (random.below(3), random.below(3));
+            let stage = match kind {
+                0 => Stage::Limit(random.pick(&[1, 3, 10, 100])),
+                1 if !comparisons.is_empty() => Stage::Where(Formula::random(random, &comparisons, depth)),
+                _ => Stage::Sort(used.iter().map(|column| (*column, random.once_in(2))).collect()),
+            };
+            query.depends_on_sketch |= kind != 0 && used.iter().any(|column| query.call(*column).is_some_and(Call::may_use_sketch));
+            query.stages.push(stage);
+        }
+        query.output = random.once_in(4).then(|| random.several(&columns, 3));
+        query
+    }
+
+    /// Returns `None` for a column of times.
+    fn random_comparison(&self, random: &mut Random, column: usize) -> Option<Comparison> {
+        let literal = match self.call(column) {
+            Some(Call { field: "timestamp", .. }) => return None,
+            None if self.keys[column] == "time" => return None,
+            None if random.once_in(2) => Value::Str(random.pick(&["web", "shop", "u3", "error", "slow"]).to_owned()),
+            None | Some(Call { function: "count" | "count_distinct" | "sum" | "min" | "max" | "first" | "last", .. }) => {
+                Value::Int(random.pick(&[0, 1, 2, 10, 70, 404]))
+            }
+            // No result is within rounding error of these.
+            Some(_) => Value::Float(random.pick(&[0.123_456_7, 41.987_654_3, 404.135_797_1])),
+        };
+        Some((column, random.pick(&["=", "!=", "<", "<=", ">", ">", ">=", ">="]), literal))
+    }
+
+    fn call(&self, column: usize) -> Option<Call> {
+        Some(self.calls[column.checked_sub(self.keys.len())?])
+    }
+
+    fn name(&self, column: usize) -> String {
+        self.keys.get(column).map_or_else(|| format!("a{column}"), |key| (*key).to_owned())
+    }
+
+    fn text(&self) -> String {
+        let calls: Vec<_> = (self.keys.len()..).zip(&self.calls).map(|(column, call)| format!("{} as {}", call.text(), self.name(column))).collect();
+        let keys: Vec<_> = self.keys.iter().map(|key| if *key == "time" { format!("time({}s)", self.step_s) } else { (*key).to_owned() }).collect();
+        let mut stages = vec![format!("stats {}{}{}", calls.join(", "), if keys.is_empty() { "" } else { " by " }, keys.join(", "))];
+        stages.extend(self.stages.iter().map(|stage| match stage {
+            Stage::Where(formula) => {
+                format!("where {}", formula.text(&|(column, operator, literal)| format!("{} {operator} {literal}", self.name(*column))))
+            }
+            Stage::Sort(keys) => {
+                let keys = keys.iter().map(|(column, is_descending)| self.name(*column) + if *is_descending { " desc" } else { "" });
+                format!("sort {}", keys.collect::<Vec<_>>().join(", "))
+            }
+            Stage::Limit(limit) => format!("limit {limit}"),
+        }));
+        let names = |columns: &Vec<usize>| columns.iter().map(|column| self.name(*column)).collect::<Vec<_>>().join(", ");
+        stages.extend(self.output.as_ref().map(|columns| format!("fields {}", names(columns))));
+        stages.join(" | ")
+    }
+
+    /// Returns all columns of the result, or `None` if the order of its rows depends on rounding.
+    fn evaluate(&self, matches: &[&Record]) -> Option<Vec<Row>> {
+        let mut groups: BTreeMap<Vec<Option<String>>, Vec<&Record>> = BTreeMap::new();
+        if self.keys.is_empty() {
+            groups.insert(Vec::new(), Vec::new());
+        }
+        for record in matches {
+            let bucket = Value::Int(record.time_ns() - record.time_ns() % (self.step_s * SECOND_NS));
+            let key = self.keys.iter().map(|key| if *key == "time" { Some(text_of(&bucket)) } else { record.value(key).as_ref().map(text_of) });
+            groups.entry(key.collect()).or_default().push(record);
+        }
+        let row = |(key, group): (Vec<Option<String>>, Vec<&Record>)| {
+            let key = key.into_iter().zip(&self.keys).map(|(text, name)| match text {
+                Some(text) if *name == "time" => Expected::Time(text.parse().unwrap()),
+                text => text.map_or(Expected::Null, Expected::Text),
+            });
+            key.chain(self.calls.iter().map(|call| call.evaluate(&group))).collect()
+        };
+        let mut rows: Vec<Row> = groups.into_iter().map(row).collect();
+        sort(&mut rows, &(0..self.keys.len()).map(|column| (column, false)).collect::<Vec<_>>());
+        for stage in &self.stages {
+            match stage {
+                Stage::Where(formula) => rows.retain(|row| formula.holds(&|comparison| satisfies(row, comparison))),
+                Stage::Limit(limit) => rows.truncate(*limit),
+                Stage::Sort(keys) => {
+                    sort(&mut rows, keys);
+                    if rows.windows(2).any(|pair| keys.iter().any(|(column, _)| pair[0][*column].is_close_to(&pair[1][*column]))) {
+                        return None;
+                    }
+                }
+            }
+        }
+        Some(rows)
+    }
+
+    async fn check(&self, target: &Target, filter: &QueryRequest, limit: u32, rows: &[Row]) -> Table {
+        let request = QueryRequest { query: format!("{} | {}", filter.query, self.text()), ..filter.clone() };
+        let context = format!("{}, limit {limit}", target.describe(&request));
+        let response = target.engine.table(&reader(None), RowsRequest { limit, ..request.into() }).await.expect(&context);
+        let is_truncated = limit != 0 && rows.len() > limit as usize;
+        let (table, rows) = (response.found, if is_truncated { &rows[..limit as usize] } else { rows });
+        assert_eq!((table.rows.len(), response.info.is_truncated), (rows.len(), is_truncated), "{context}");
+
+        let output = self.output.clone().unwrap_or_else(|| (0..self.keys.len() + self.calls.len()).collect());
+        assert_eq!(table.columns.len(), output.len(), "{context}");
+        for (index, (found, column)) in table.columns.iter().zip(output).enumerate() {
+            assert_eq!(found.name, self.name(column), "{context}");
+            let may_be_approximate = target.has_small_state && self.call(column).is_some_and(Call::may_use_sketch);
+            assert!(may_be_approximate || !found.is_approximate, "{context}: {} is approximate", found.name);
+            for (cells, row) in table.rows.iter().zip(rows) {
+                assert!(row[column].accepts(&cells[index], found.is_approximate), "{context}: {found:?} of\n{cells:?}, expected\n{row:?}");
+            }
+        }
+        table
+    }
+}
+
+/// Checks one random query on every target.
+pub(super) async fn check_random(bed: &Bed, random: &mut Random) {
+    let (filter, matches) = random_filter(random, &bed.records);
+    let (query, limit) = (StatsQuery::random(random, bed.is_large), random.pick(&[0, 0, 0, 5]));
+    let Some(rows) = query.evaluate(&matches) else { return };
+    for target in bed.targets.iter().filter(|target| !(target.has_small_state && query.depends_on_sketch)) {
+        query.check(target, &filter, limit, &rows).await;
+    }
+}
+
+/// Checks that one group with thousands of values uses sketches exactly when its state does not fit.
+pub(super) async fn check_sketches(bed: &Bed) {
+    let calls = [("p99", "size"), ("count_distinct", "id"), ("median", "took"), ("sum", "amount")];
+    let query = StatsQuery::new(Vec::new(), calls.map(|(function, field)| Call { function, field }).into());
+    let rows = query.evaluate(&bed.records.iter().collect::<Vec<_>>()).unwrap();
+    for target in &bed.targets {
+        let table = query.check(target, &super::bed::request("*"), 0, &rows).await;
+        assert_eq!(table.columns.iter().any(|column| column.is_approximate), target.has_small_state, "{}", target.name);
+    }
+}
