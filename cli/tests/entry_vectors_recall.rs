@@ -190,7 +190,7 @@ async fn ask(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &Filte
 /// Searches with the planner's choice and with the graph forced, and prints a line for each.
 async fn measure(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &Filter) {
     let left = filter.keeps.iter().filter(|keep| **keep).count();
-    let request = ExplainRequest { spec: Some(filter.spec(&corpus.queries[0], SearchWay::Unspecified)) };
+    let request = ExplainRequest { analyze: false, spec: Some(filter.spec(&corpus.queries[0], SearchWay::Unspecified)) };
     let plan = search.explain(request).await.unwrap().into_inner().plan;
     let chosen: Vec<&str> = plan.lines().filter(|line| line.contains("µs)")).map(str::trim).collect();
     for (name, way) in [("planned", SearchWay::Unspecified), ("graph", SearchWay::Graph), ("exact", SearchWay::Exact)] {

@@ -126,7 +126,8 @@ async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
     bed.set(ALL_DAY, CAP, 1);
     bed.until(&hard, "gpu.").await;
     bed.until(&easy, "cpu.").await;
-    let explained = bed.indexers[0].search().await.explain(ExplainRequest { spec: Some(hard.spec.clone()) }).await.unwrap().into_inner().plan;
+    let explained =
+        bed.indexers[0].search().await.explain(ExplainRequest { analyze: false, spec: Some(hard.spec.clone()) }).await.unwrap().into_inner().plan;
     assert!(explained.contains("hard: at peak hours they run on the GPU pool, for 1.3584 at most"), "{explained}");
     bed.set(ALL_DAY, CAP, 0);
     tokio::join!(bed.until(&hard, "gpu."), bed.until(&easy, "gpu."), bed.until(&planned, "gpu."), bed.until(&filtered, "gpu."));

@@ -54,7 +54,7 @@ async fn a_query_past_a_limit_is_told_which_over_grpc_and_logql_and_smaller_ones
 }
 
 #[tokio::test]
-async fn a_count_by_value_is_refused_past_its_memory_and_passes_when_it_is_narrowed() {
+async fn a_count_by_value_that_exceeds_its_memory_is_exact_after_several_passes() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &["--query-memory", "4MiB"]);
     let line = |id: u32| format!("{}\n", json!({"body": format!("paid order={id}"), "pod": format!("web-{}", id % 100), "trace": id}));
@@ -64,23 +64,23 @@ async fn a_count_by_value_is_refused_past_its_memory_and_passes_when_it_is_narro
     for field in ["order", "trace"] {
         let count = |query| server.cli(&["count", "-n", "shop,shpo", query, "--by", field, "-o", "json"]);
         let (wide, narrow) = (count("*"), count("pod:web-7"));
-        assert!(!wide.status.success() && text(&wide.stderr).contains("--query-memory"), "{field}: {wide:?}");
+        assert!(text(&wide.stdout).contains("\"values_total\":40000"), "{field}: {wide:?}");
         assert!(text(&narrow.stdout).contains("\"values_total\":400") && text(&narrow.stderr).contains("shpo"), "{field}: {narrow:?}");
     }
+    let analyzed = server.ok(&["explain", "-n", "shop", "--analyze", "| stats count() by trace, order, pattern | limit 1"]);
+    assert!(analyzed.lines().any(|line| line.contains("aggregate: ") && !line.contains("rounds 1,")), "{analyzed}");
 }
 
 #[tokio::test]
-async fn more_values_or_patterns_than_can_be_counted_are_refused_with_the_limit() {
+async fn any_number_of_values_is_counted_and_too_many_patterns_are_rejected_with_the_limit() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &["--memory", "4GiB"]);
     let line = |id: u32| format!("{}\n", json!({"body": format!("paid order={id}"), "deployment": format!("web-{}", id % 100_001)}));
     let lines: String = (0..=250_000).map(line).collect();
     assert!(cli_with(&["import", "-", "--namespace", "shop"], Some(server.grpc), Some(lines.as_bytes())).status.success());
-    for (command, flag, value, limit) in [("count", "--by", "order", "more than 250000"), ("patterns", "--new-since", "1h", "more than 100000")] {
-        let refused = server.cli(&[command, "-n", "shop", flag, value]);
-        assert!(!refused.status.success() && text(&refused.stderr).contains(limit), "{refused:?}");
-    }
-    assert!(server.ok(&["count", "-n", "shop", "order>0", "--by", "order", "-o", "json"]).contains("\"values_total\":250000"));
+    let rejected = server.cli(&["patterns", "-n", "shop", "--new-since", "1h"]);
+    assert!(!rejected.status.success() && text(&rejected.stderr).contains("more than 100000"), "{rejected:?}");
+    assert!(server.ok(&["count", "-n", "shop", "--by", "order", "-o", "json"]).contains("\"values_total\":250001"));
 }
 
 #[tokio::test]

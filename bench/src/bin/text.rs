@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity, analyze};
 use siltstone_format::{EntryRef, RowsBuilder};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, RowSource, ScoringTerms, SegmentBuilder, SegmentReader, SegmentSource, TimeOrder};
+use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, Leaf, ScoringTerms, SegmentBuilder, SegmentLeaf, SegmentReader, TimeOrder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -62,7 +62,7 @@ fn main() -> anyhow::Result<()> {
         println!("           {bytes:>9} {name}");
     }
     let times = chunks.iter().map(|(id, chunk)| (*id, Arc::from(chunk.rows.timestamps_ns.as_slice()))).collect();
-    let source = SegmentSource::new(Arc::clone(&reader), Arc::new(Memory { chunks, times }));
+    let source = SegmentLeaf::new(Arc::clone(&reader), Arc::new(Memory { chunks, times }));
 
     let started = Instant::now();
     let peer = Peer::build(&lines)?;
