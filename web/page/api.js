@@ -7,9 +7,12 @@
  * @typedef {{change: string, namespace: string, deployment: string, severity: string, message: string, variants: number, count: number,
  *   factor: number | null, at: string, series: number[], query: string}} Change
  * @typedef {{namespace: string, deployment: string, at: string, message: string}} Rollout
+ * @typedef {{name: string, kind: "group" | "time" | "aggregate" | "field", approximate: boolean}} Column
+ * @typedef {string | number | boolean | null} Cell
+ * @typedef {{columns: Column[], rows: Record<string, Cell>[], truncated: boolean, info: Info}} Table
  * @typedef {{count: number, start: string | null, step_s: number, series: Record<string, number[]>}} Histogram
  * @typedef {{
- *   search: {rows: Row[], next_page: string | null, info: Info},
+ *   search: {rows: Row[], next_page: string | null, info: Info} | Table,
  *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string, new_since: string, until: string, info: Info},
  *   histogram: Histogram,
  *   count: {values: {value: string, count: number}[]},
@@ -49,6 +52,9 @@ export async function ask(endpoint, params, signal) {
   signal?.throwIfAborted();
   return answer;
 }
+
+/** Fetches an export. Fails if the response is incomplete. @type {(params: Params, signal: AbortSignal) => Promise<Blob>} */
+export const download = async (params, signal) => (await send("export", params, signal)).blob();
 
 /**
  * Yields the frames of a live tail until the server ends it.

@@ -3,6 +3,7 @@
 import { ApiError, TOKEN_KEY, ask } from "./api.js";
 import { attachCompletion } from "./complete.js";
 import { byId, dialog, input, isoTime, visible } from "./dom.js";
+import { attachExport, resetExport } from "./export.js";
 import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js";
 import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
 import { tell, viewOf } from "./views.js";
@@ -28,7 +29,7 @@ async function completeAddress(signal) {
   }
   if (!new URLSearchParams(location.search).has("since")) {
     const { rows } = await ask("search", { namespace: state.namespace, until: state.until, limit: 1 }, signal);
-    const endMs = (Math.floor(Date.parse(rows[0]?.timestamp) / 60_000) + 1) * 60_000;
+    const endMs = (Math.floor(Date.parse(String(rows[0]?.timestamp)) / 60_000) + 1) * 60_000;
     if (endMs < Date.now() - HOUR_MS + 60_000) Object.assign(state, { since: isoTime(endMs - 24 * HOUR_MS), until: isoTime(endMs) });
   }
   // Only the search endpoint recognizes questions. Rewriting one as near: gives it the same meaning in all views.
@@ -42,6 +43,8 @@ function showControls() {
   for (const tab of tabs) tab.ariaCurrent = String(tab.dataset.view === state.view);
   byId("meaning").ariaPressed = String(terms(state.query).some(isNear));
   byId("overview").hidden = input("since").disabled = input("until").disabled = state.view === "tail";
+  byId("export").hidden = state.view !== "lines";
+  resetExport();
   byId("sign-out").hidden = !sessionStorage.getItem(TOKEN_KEY);
   document.title = [state.query, state.namespace, "Siltstone"].filter(Boolean).join(" · ");
 }
@@ -67,7 +70,7 @@ async function render() {
 /** Shows an error and clears the previous results, which belong to another query. @param {Error} error */
 function showError(error) {
   byId("results").replaceChildren();
-  byId("overview").hidden = true;
+  byId("overview").hidden = byId("export").hidden = true;
   byId("error").textContent = visible(error.message);
   tell("");
   if (error instanceof ApiError && error.status === 401) {
@@ -99,7 +102,7 @@ async function copyLink() {
 
 /** @param {number} step */
 function moveFocus(step) {
-  const rows = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("summary, a.row, #results > button"))];
+  const rows = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("summary, a.row, tbody tr, #results > button"))];
   rows[Math.max(0, rows.findIndex((row) => (row.closest("li") ?? row).contains(document.activeElement)) + step)]?.focus();
 }
 
@@ -156,4 +159,5 @@ addEventListener("popstate", render);
 style.colorScheme = localStorage.getItem(THEME_KEY) ?? "";
 input("shortcuts").checked = localStorage.getItem(SHORTCUTS_KEY) !== "false";
 attachCompletion();
+attachExport();
 render();

@@ -2,7 +2,7 @@
 
 import { ask } from "./api.js";
 import { grouped, html, input } from "./dom.js";
-import { condition, fieldName } from "./state.js";
+import { condition, fieldName, splitStages } from "./state.js";
 
 const OPTIONS_MAX = 10;
 const KEPT_MS = 30_000;
@@ -27,6 +27,10 @@ function askOnce(endpoint, params) {
 async function queryOptions(typed) {
   const [namespace, since, until] = ["namespace", "since", "until"].map((id) => input(id).value);
   const [{ fields }, [name, value]] = [await askOnce("fields", { namespace }), typed.split(":")];
+  if (splitStages(input("query").value.slice(0, input("query").selectionStart ?? 0))[1]) {
+    // Stages take bare field names.
+    return fields.filter((field) => field.startsWith(typed) && field !== typed).map((field) => ({ text: fieldName(field) }));
+  }
   if (value === undefined) return fields.filter((field) => field.startsWith(name)).map((field) => ({ text: `${fieldName(field)}:` }));
   if (!fields.includes(name)) return [];
   const { values } = await askOnce("count", { namespace, since, until, by: name, limit: 1000 });

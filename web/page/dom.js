@@ -1,7 +1,12 @@
 // DOM and formatting helpers. Strings are only ever inserted as text nodes.
 
+/** @import {Cell, Column} from "./api.js" */
+
 // Control, invisible and bidirectional characters.
 const DECEPTIVE = /[\0-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
+
+// More than a table cell should show. A line can be a megabyte long.
+const CELL_LENGTH_MAX = 600;
 
 /** @param {string} text */
 export const visible = (text) => text.replace(DECEPTIVE, (letter) => `\\u{${letter.charCodeAt(0).toString(16)}}`);
@@ -47,6 +52,17 @@ export const isoTime = (timeMs) => new Date(timeMs).toISOString().slice(0, 19);
 
 /** Month, day and time of an ISO time. @param {string} time */
 export const shortTime = (time, end = 19) => time.slice(5, end).replace("T", " ");
+
+/** Rounds to three decimals, or to three significant digits if that is more precise. @param {number} number */
+export const numberText = (number) => number.toLocaleString("en-US", Math.abs(number) < 1 ? { maximumSignificantDigits: 3 } : {});
+
+/** Formats a table cell. Only aggregates are rounded, because a field may be an id. @type {(column: Column, value: Cell) => string} */
+export function cellText({ kind }, value) {
+  if (value === null) return "–";
+  if (kind === "aggregate" && typeof value === "number") return numberText(value);
+  const text = kind === "time" ? String(value).replace("T", " ").replace(/(\.0+|(\.\d+?)0*)?Z$/, "$2") : String(value);
+  return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
+}
 
 /**
  * Draws bars of width 1, stacked on `below`, as one path. Up is negative.

@@ -34,6 +34,26 @@ export const condition = (name, value) => `${fieldName(name)}:${/^[\w.@+-]+$/.te
 /** Splits a query at spaces, except inside quotes and brackets. @param {string} query */
 export const terms = (query) => [...(query.match(/(?:"(?:\\.|[^"\\])*"?|:\([^)]*\)|:[[{][^\]}]*[\]}]|[^\s"])+/g) ?? [])];
 
+/** Splits a query into its filter and its stages, which start with `|`. Mirrors `has_stages` in the query crate. @param {string} query */
+export function splitStages(query) {
+  let depth = 0;
+  for (const { 0: token, index } of query.matchAll(/"(?:\\.|[^"\\])*"?|\\.|[()]|\|\s*(?:stats|where|sort|limit|fields)(?=\s|$)/g)) {
+    if (token[0] === "|" && !depth) return [query.slice(0, index).trim(), query.slice(index)];
+    depth = Math.max(0, depth + Number(token === "(") - Number(token === ")"));
+  }
+  return [query, ""];
+}
+
+/** The keywords of a query's stages. @param {string} query */
+export const stageNames = (query) => [...splitStages(query)[1].matchAll(/"(?:\\.|[^"\\])*"?|\|\s*(\w+)/g)].flatMap(([, name]) => name ?? []);
+
+/** Changes the filter of a query, keeping its stages. @param {string} query @param {(filter: string) => string} change */
+function withFilter(query, change) {
+  const [filter, stages] = splitStages(query);
+  const changed = change(filter);
+  return changed === filter ? query : [changed, stages].filter(Boolean).join(" ");
+}
+
 /** @param {string} term */
 export const isNear = (term) => term.startsWith("near:");
 
@@ -43,21 +63,25 @@ export function isQuestion(query) {
   return isPlain && /^(how|what|who|why)\b\S*\s+\S+\s+\S|\S\s+[^\s?]+\s*\?$/i.test(query);
 }
 
-/** The filter part of a query. A near: term only ranks, so it is removed. @param {string} query */
-export const filterOf = (query) => terms(query).filter((term) => !isNear(term)).join(" ");
-
-/** The query with one more condition. @param {string} more */
-export function narrowed(more, query = current().query) {
-  const [parts, filter] = [terms(query), filterOf(query)];
-  const all = parts.includes("OR") ? [...parts.filter(isNear), `(${filter})`] : parts;
-  return (all.at(-1) === more ? all : [...all, more]).join(" ");
+/** The query without what does not select entries: a near: term, and all stages but the leading `where` ones. @param {string} query */
+export function filterOf(query) {
+  const [filter, stages] = splitStages(query);
+  const conditions = stages.match(/^(?:\|\s*where\b(?:"(?:\\.|[^"\\])*"|[^"|])*)*/)?.[0] ?? "";
+  return [...terms(filter).filter((term) => !isNear(term)), conditions].join(" ").trim();
 }
 
-/** Converts keywords to a near: term and back, keeping field filters. @param {string} query */
-export function toggledMeaning(query) {
-  const parts = terms(query);
+/** The query with one more condition, before its stages. @param {string} more */
+export const narrowed = (more, query = current().query) => withFilter(query, (filter) => {
+  const parts = terms(filter);
+  const all = parts.includes("OR") ? [...parts.filter(isNear), `(${filterOf(filter)})`] : parts;
+  return (all.at(-1) === more ? all : [...all, more]).join(" ");
+});
+
+/** Converts keywords to a near: term and back, keeping field filters and stages. @param {string} query */
+export const toggledMeaning = (query) => withFilter(query, (filter) => {
+  const parts = terms(filter);
   if (parts.some(isNear)) return parts.map((term) => (isNear(term) ? term.slice(5).replace(/^"|"$/g, "").replace(/\\(.)/g, "$1") : term)).join(" ");
   const conditions = parts.filter((term) => !parts.includes("OR") && /^(-\S|[\w.@/-]+[:<>]\S)/.test(term));
   const words = parts.filter((term) => !conditions.includes(term)).join(" ").replaceAll('"', "");
-  return words ? [`near:${quoted(words)}`, ...conditions].join(" ") : query;
-}
+  return words ? [`near:${quoted(words)}`, ...conditions].join(" ") : filter;
+});

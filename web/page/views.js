@@ -1,13 +1,17 @@
-// The views below the histogram: lines, patterns, changes, or the live tail.
+// The views below the histogram: lines or a table, patterns, changes, or the live tail.
 
 import { ApiError, ask, tail } from "./api.js";
 import { button, byId, counted, grouped, html, shortTime, visible } from "./dom.js";
 import { patternItem, rolloutItem, rowItem } from "./lists.js";
-import { filterOf, go } from "./state.js";
+import { plotOf } from "./plot.js";
+import { filterOf, go, stageNames } from "./state.js";
+import { emptyTable } from "./table.js";
 
 /** @typedef {(state: import("./state.js").State, signal: AbortSignal) => Promise<import("./api.js").Rollout[] | void>} View */
 
 const PAGE_ROWS = 50;
+const TABLE_PAGE_ROWS = 100;
+const FIELDS_ROWS_MAX = 500;
 const PATTERNS_FIRST = 25;
 const PATTERNS_MAX = 1000;
 const TAIL_ROWS_MAX = 500;
@@ -31,7 +35,7 @@ const list = (items) => html("ul", { class: "card" }, ...items);
 
 /** A button that loads more items and focuses the first new one. @param {() => Promise<unknown>} load */
 function moreButton(load) {
-  const rows = () => /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll("summary, a.row"));
+  const rows = () => /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll("summary, a.row, tbody tr"));
   const more = button("Show more", () => {
     const shown = rows().length;
     more.remove();
@@ -44,18 +48,41 @@ function moreButton(load) {
   return more;
 }
 
+const allTimeButton = () => button("Search all time", () => go({ since: "", until: "" }));
+
+/** @param {import("./api.js").Table} answer @param {import("./state.js").State} state */
+function showTable({ columns, rows, truncated, info }, { query, since, until }) {
+  const { element, append } = emptyTable(columns, rows, query);
+  /** @param {number} start */
+  function showFrom(start) {
+    const end = start + TABLE_PAGE_ROWS;
+    append(rows.slice(start, end));
+    if (end < rows.length) results.append(moreButton(async () => showFrom(end)));
+  }
+  results.replaceChildren(...(rows.length ? [...plotOf(columns, rows), element] : since || until ? [allTimeButton()] : []));
+  showFrom(0);
+  const notes = [truncated && "more rows exist", columns.some(({ approximate }) => approximate) && "≈ marks approximate columns"];
+  tell([rows.length ? counted(rows.length, "row") : "No rows", ...notes].filter(Boolean).join(" · "), info);
+}
+
 /** @type {View} */
-async function lines({ namespace, query, since, until }, signal) {
-  const shown = list([]);
+async function lines(state, signal) {
+  const { namespace, query, since, until } = state;
+  const [shown, stages] = [list([]), stageNames(query)];
+  // Tables have no pages, and a limit parameter would cut the result of a limit stage.
+  const limit = stages.includes("stats") || stages.includes("limit") ? undefined : stages.includes("fields") ? FIELDS_ROWS_MAX : PAGE_ROWS;
   /** @param {string} [page] */
   async function load(page) {
-    const { rows, next_page, info } = await ask("search", { namespace, query, since, until, page, limit: PAGE_ROWS }, signal);
+    const answer = await ask("search", { namespace, query, since, until, page, limit }, signal);
+    if ("columns" in answer) return showTable(answer, state);
+    const { rows, next_page, info } = answer;
     shown.append(...rows.map(rowItem));
     if (!page) results.replaceChildren(shown);
     if (next_page) results.append(moreButton(() => load(next_page)));
     const count = shown.children.length;
-    if (!count && (since || until)) results.append(button("Search all time", () => go({ since: "", until: "" })));
-    const order = rows[0]?.pattern_count ? "one per pattern, most similar first" : "newest first";
+    if (!count && (since || until)) results.append(allTimeButton());
+    const unsorted = rows[0]?.pattern_count ? "one per pattern, most similar first" : "newest first";
+    const order = stages.includes("sort") ? "in the order of the sort stage" : unsorted;
     tell(count ? `${counted(count, "line")}, ${order}` : "No matching lines", info);
   }
   await load();

@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 use siltstone_client::neighbours;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
 use siltstone_query::{is_semantic_query, unknown_namespace_hint};
+use siltstone_render::table::table_json;
 use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
 
 const LIMIT_DEFAULT: u32 = 20;
@@ -17,7 +18,7 @@ const LIMIT_MAX: u32 = 1_000;
 
 type ApiResult = Result<Value, WebError>;
 
-/// Handles every endpoint except `tail`.
+/// Handles every endpoint except the streaming ones, `tail` and `export`.
 pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -> ApiResult {
     match endpoint {
         "search" => search(backend, params).await,
@@ -30,14 +31,14 @@ pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -
         "explain" => explain(backend, params).await,
         "namespaces" => namespaces(backend, params).await,
         _ => {
-            let known = "search, count, histogram, patterns, changes, context, tail, fields, explain and namespaces".to_owned();
+            let known = "search, count, histogram, patterns, changes, context, tail, export, fields, explain and namespaces".to_owned();
             Err(WebError::NotFound { name: endpoint.to_owned(), known })
         }
     }
 }
 
 /// Builds the query specification for an endpoint that also accepts the parameters in `more`.
-fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError> {
+pub(crate) fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec>, WebError> {
     params.reject_unknown(&[Params::OF_SPEC, more].concat())?;
     params.spec()
 }
@@ -86,7 +87,8 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
     };
     let request = v1::SearchRequest {
         spec,
-        limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)?,
+        // The server's default depends on the query's stages.
+        limit: if params.text("limit").is_some() { params.limit(LIMIT_DEFAULT, LIMIT_MAX)? } else { 0 },
         order: order.into(),
         collapse_patterns: params.parsed("collapse")?.unwrap_or(order == Order::Unspecified),
         with_vectors: false,
@@ -96,7 +98,10 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
     };
     let answer = backend.search().search(request).await?.into_inner();
     let next_page = (!answer.next_page.is_empty()).then(|| format!("{now_ns}_{}", answer.next_page));
-    Ok(with_info(json!({"rows": rows_json(&answer.rows), "next_page": next_page}), answer.info))
+    let mut result = answer.table.as_ref().map_or_else(|| json!({"rows": rows_json(&answer.rows)}), table_json);
+    result["next_page"] = next_page.into();
+    result["truncated"] = answer.info.as_ref().is_some_and(|info| info.truncated).into();
+    Ok(with_info(result, answer.info))
 }
 
 async fn count(backend: &Backend, params: &Params) -> ApiResult {
@@ -167,7 +172,8 @@ async fn fields(backend: &Backend, params: &Params) -> ApiResult {
 }
 
 async fn explain(backend: &Backend, params: &Params) -> ApiResult {
-    let answer = backend.search().explain(v1::ExplainRequest { spec: spec_of(params, &["near"])? }).await?.into_inner();
+    let request = v1::ExplainRequest { spec: spec_of(params, &["near", "analyze"])?, analyze: params.parsed("analyze")?.unwrap_or(false) };
+    let answer = backend.search().explain(request).await?.into_inner();
     Ok(with_info(siltstone_render::explain_json(&answer), answer.info))
 }
 

@@ -2,7 +2,7 @@
 
 use crate::backend::Backend;
 use crate::params::Params;
-use crate::{WebError, api};
+use crate::{WebError, api, export};
 use axum::body::{Body, to_bytes};
 use axum::extract::{Path, Request, State};
 use axum::http::{Uri, header};
@@ -45,6 +45,7 @@ async fn answer(State(backend): State<Backend>, Path(endpoint): Path<String>, re
         form => params.add_form(form),
     }
     let response = match endpoint.as_str() {
+        "export" => export::export(&backend, &params).await?,
         "tail" => lines(api::tail(&backend, &params).await?),
         endpoint => Json(api::answer(endpoint, &backend, &params).await?).into_response(),
     };

@@ -6,6 +6,7 @@
 mod api;
 mod backend;
 mod error;
+mod export;
 mod http;
 #[cfg(feature = "mcp")]
 mod mcp;

@@ -11,7 +11,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// Path, type and content.
-const FILES: [(&str, &str, &str); 11] = [
+const FILES: [(&str, &str, &str); 14] = [
     ("/", "text/html; charset=utf-8", include_str!("../page/index.html")),
     ("/page/style.css", "text/css; charset=utf-8", include_str!("../page/style.css")),
     ("/page/icon.svg", "image/svg+xml", include_str!("../page/icon.svg")),
@@ -19,9 +19,12 @@ const FILES: [(&str, &str, &str); 11] = [
     ("/page/app.js", SCRIPT, include_str!("../page/app.js")),
     ("/page/complete.js", SCRIPT, include_str!("../page/complete.js")),
     ("/page/dom.js", SCRIPT, include_str!("../page/dom.js")),
+    ("/page/export.js", SCRIPT, include_str!("../page/export.js")),
     ("/page/histogram.js", SCRIPT, include_str!("../page/histogram.js")),
     ("/page/lists.js", SCRIPT, include_str!("../page/lists.js")),
+    ("/page/plot.js", SCRIPT, include_str!("../page/plot.js")),
     ("/page/state.js", SCRIPT, include_str!("../page/state.js")),
+    ("/page/table.js", SCRIPT, include_str!("../page/table.js")),
     ("/page/views.js", SCRIPT, include_str!("../page/views.js")),
 ];
 

@@ -1,5 +1,7 @@
 """Tests the JSON API and the CLI against counts computed from the sample file."""
 
+import csv
+import io
 import json
 import re
 import shlex
@@ -7,12 +9,13 @@ from collections import Counter
 from datetime import datetime
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
+from urllib.request import Request, urlopen
 
 import pytest
-from harness import HOUR, TEAM, Server, serving
+from harness import ADMIN, HOUR, PATIENCE_S, TEAM, Server, serving
 
-ENDPOINTS = ["search", "count", "histogram", "patterns", "changes", "fields", "explain", "tail"]
+ENDPOINTS = ["search", "count", "histogram", "patterns", "changes", "fields", "explain", "tail", "export"]
 
 
 def time_ms(text: str) -> int:
@@ -21,6 +24,12 @@ def time_ms(text: str) -> int:
 
 def values(answer: Any) -> dict[str, int]:
     return {value["value"]: value["count"] for value in answer["values"]}
+
+
+def export(server: Server, **params: object) -> tuple[Any, str]:
+    request = Request(f"{server.url}/api/v1/export?{urlencode(params)}", headers={"authorization": f"Bearer {ADMIN}"})
+    with urlopen(request, timeout=PATIENCE_S) as response:
+        return response.headers, response.read().decode()
 
 
 @pytest.mark.parametrize("field", ["namespace", "deployment", "pod", "container", "severity", "latency_ms"])
@@ -60,6 +69,55 @@ def test_pages_give_every_row_once_also_past_ten_thousand(server: Server, entrie
     best = {"namespace": "shop", "query": "timeout", "order": "best"}
     first = server.ask("search", limit=3, **best)
     assert first["rows"] + server.ask("search", limit=3, page=first["next_page"], **best)["rows"] == server.ask("search", limit=6, **best)["rows"]
+
+
+def test_stats_return_a_table_that_only_a_limit_parameter_truncates(server: Server, entries: list[Any]) -> None:
+    expected = Counter(entry["deployment"] for entry in entries if entry["namespace"] == "shop")
+    query = "* | stats count() as n by deployment | sort n desc"
+    answer = server.ask("search", namespace="shop", query=query)
+    assert answer["columns"] == [{"name": name, "kind": kind, "approximate": False} for name, kind in [("deployment", "group"), ("n", "aggregate")]]
+    assert {row["deployment"]: row["n"] for row in answer["rows"]} == expected
+    assert (answer["truncated"], answer["next_page"]) == (False, None) and "elapsed_ms" in answer["info"]
+    cut = [server.ask("search", namespace="shop", query=query, limit=2), server.ask("search", namespace="shop", query=f"{query} | limit 2")]
+    assert [(one["rows"], one["truncated"]) for one in cut] == [(answer["rows"][:2], True), (answer["rows"][:2], False)]
+    buckets = server.ask("search", namespace="shop", query="* | stats count() as n by time(30m) as start")["rows"]
+    expected = Counter(entry["timestamp_ms"] // 1_800_000 * 1_800_000 for entry in entries if entry["namespace"] == "shop")
+    assert {time_ms(row["start"]): row["n"] for row in buckets} == expected and len(buckets) > 20
+
+
+def test_entries_are_sorted_limited_and_projected(server: Server) -> None:
+    server.write("sorting", *({"body": "request done", "took": at * 7 % 30} for at in range(30)))
+    answer = server.ask("search", namespace="sorting", query="* | sort took desc | limit 25")
+    assert ([row["attributes"]["took"] for row in answer["rows"]], answer["next_page"], answer["truncated"]) == (list(range(29, 4, -1)), None, False)
+    assert server.ask("search", namespace="sorting", query="* | sort took | limit 2 | fields took")["rows"] == [{"took": 0}, {"took": 1}]
+    plain = [server.ask("search", namespace="sorting"), server.ask("search", namespace="sorting", limit=100)]
+    assert [(len(one["rows"]), one["truncated"]) for one in plain] == [(20, True), (30, False)]
+
+
+def test_explain_has_stages_only_with_analyze(server: Server) -> None:
+    assert "stages" not in server.ask("explain", namespace="shop", query="timeout")
+    assert any(stage["rows"] for stage in server.ask("explain", namespace="shop", query="timeout", analyze="true")["stages"])
+
+
+def test_an_export_has_every_match_in_order(server: Server, entries: list[Any]) -> None:
+    expected = sorted(entry["timestamp_ms"] for entry in entries if entry["namespace"] == "shop")
+    headers, text = export(server, namespace="shop", order="oldest")
+    assert [time_ms(json.loads(line)["timestamp"]) for line in text.split("\n")[:-1]] == expected
+    names = ["content-type", "content-disposition", "x-content-type-options", "transfer-encoding"]
+    assert [headers[name] for name in names] == ["application/x-ndjson", 'attachment; filename="siltstone.ndjson"', "nosniff", "chunked"]
+    lines = export(server, namespace="shop", limit=1500)[1].split("\n")[:-1]
+    assert [time_ms(json.loads(line)["timestamp"]) for line in lines] == expected[::-1][:1500]
+    assert export(server, namespace="shop", query="nosuchwordanywhere")[1] == ""
+
+
+def test_an_export_is_csv_or_raw(server: Server) -> None:
+    bodies = ["=1+1", 'a "b", c']
+    server.write("exporting", {"body": bodies[0], "timestamp": "2026-01-01T00:00:00Z"}, {"body": bodies[1], "timestamp": "2026-01-01T00:00:01Z"})
+    assert export(server, namespace="exporting", format="raw", order="oldest")[1].splitlines() == bodies
+    headers, text = export(server, namespace="exporting", format="csv", order="oldest")
+    assert headers["content-type"] == "text/csv; charset=utf-8"
+    assert [row["body"] for row in csv.DictReader(io.StringIO(text))] == ["'=1+1", bodies[1]]
+    assert export(server, namespace="exporting", format="csv", query="* | stats count() as n")[1].splitlines() == ["n", "2"]
 
 
 def test_all_patterns_add_up_and_the_query_of_each_finds_its_entries(server: Server, entries: list[Any]) -> None:
@@ -119,6 +177,12 @@ def test_a_glob_tells_nothing_of_other_namespaces(server: Server) -> None:
     ("search?query=(x", "unclosed parenthesis"),
     ("search?limit=1001", "from 1 to 1000"),
     ("search?page=7_x", "`page`"),
+    ("search?query=x+%7C+stats+nosuch(x)", "nosuch"),
+    ("export?query=(x", "unclosed parenthesis"),
+    ("export?format=xml", "`format`"),
+    ("export?order=best", "`order`"),
+    ("export?limit=0", "`limit`"),
+    ("explain?analyze=maybe", "`analyze`"),
     ("count?since=soon", "`since`"),
     ("count?since=1h&until=2h", "`since` must be before `until`"),
     ("count?max_cost=0", "`max_cost`"),

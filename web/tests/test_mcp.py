@@ -73,5 +73,24 @@ def test_every_tool_is_listed_answers_briefly_and_leads_on(server: Server, entri
     asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
 
 
+def test_search_returns_a_compact_table(server: Server) -> None:
+    async def session() -> None:
+        async with connected(server, "http", "auto") as client:
+
+            async def call(tool: str, query: str) -> Any:
+                return (await client.call_tool(tool, {"namespace": "shop", "query": query})).structured_content
+
+            query = "* | stats count() as n by deployment | sort n desc"
+            table, rows = await call("search", query), server.ask("search", namespace="shop", query=query)["rows"]
+            assert (table["columns"], table["truncated"]) == (["deployment", "n"], False)
+            assert table["rows"] == [[row["deployment"], row["n"]] for row in rows]
+            wide = await call("search", "* | limit 60 | fields timestamp, body")
+            assert len(wide["rows"]) == 50 and wide["truncated"] and len(json.dumps(wide)) < ANSWER_BYTES_MAX
+            follow_up = (await call("patterns", "timeout | limit 2"))["next"][0]["arguments"]["query"]
+            assert follow_up.startswith("timeout pattern:") and follow_up.endswith(" | limit 2")
+
+    asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
+
+
 def test_a_wrong_token_does_not_connect(server: Server) -> None:
     assert [server.send("/mcp", token, b"{}")[0] for token in (None, "wrong")] == [401, 401]

@@ -198,3 +198,81 @@ def test_nothing_overlaps_and_all_is_accessible(page: Page, width: int, scheme: 
         assert not page.evaluate(MISPLACED)
         if AXE.exists():
             assert not [(rule["id"], rule["nodes"][0]) for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")]
+
+
+def test_stats_show_a_table_and_bars_and_a_group_narrows_the_filter(page: Page, server: Server) -> None:
+    stages = "| stats count() as n by deployment | sort n desc"
+    query = f"severity:error OR severity:warn {stages}"
+    rows = server.ask("search", namespace="shop", query=query, **HOUR)["rows"]
+    visit(page, namespace="shop", query=query, **HOUR)
+    expect(page.get_by_role("columnheader")).to_have_text(["deployment", "n"])
+    expect(page.get_by_role("cell")).to_have_text([text for row in rows for text in (row["deployment"], f"{row['n']:,}")])
+    expect(page.get_by_role("cell").nth(1)).to_have_css("text-align", "right")
+    expect(page.locator(".bars [data-series]")).to_have_count(len(rows))
+    expect(page.locator("#total")).to_have_text(f"{sum(row['n'] for row in rows):,} entries")
+    for key in ["j", "Tab", "Enter"]:
+        page.keyboard.press(key)
+    assert settled(page)["query"] == f"(severity:error OR severity:warn) deployment:{rows[0]['deployment']} {stages}"
+    expect(page.locator("tbody tr")).to_have_count(1)
+    page.get_by_role("button", name="Patterns").click()
+    settled(page)
+    expect(page.get_by_role("status")).to_contain_text("most frequent first")
+    expect(page.get_by_role("status")).not_to_contain_text("stage")
+
+
+def test_time_buckets_show_lines_that_keys_can_read(page: Page, server: Server) -> None:
+    names = ["<b>web</b>", *"abcdefghi"]
+    times = [f"2026-01-01T00:{minute:02}:00Z" for minute in range(12)]
+    lines: list[dict[str, object]] = [{"body": "ok", "timestamp": at, "job": job, "took": 100 - names.index(job)} for at in times for job in names]
+    server.write("plot", *lines)
+    visit(page, namespace="plot", since="", query="* | stats max(took) as slowest, count() as n by job, time(1m)")
+    expect(page.locator(".legend span")).to_have_text(names[:8])
+    expect(page.locator(".legend")).to_contain_text("The largest 8 of 10 series")
+    chart = page.get_by_role("slider", name="Chart of slowest")
+    chart.press("ArrowRight")
+    expect(chart).to_have_attribute("aria-valuetext", re.compile("^01-01 00:01: <b>web</b> 100 · a 99"))
+    page.get_by_role("button", name="n", exact=True).click()
+    expect(page.get_by_role("slider", name="Chart of n")).to_be_visible()
+    expect(page.locator("tbody tr")).to_have_count(100)
+    page.get_by_role("button", name="Show more").click()
+    expect(page.locator("tbody tr")).to_have_count(120)
+    expect(page.locator("tbody tr").nth(100)).to_be_focused()
+    expect(page.locator("main b")).to_have_count(0)
+
+
+def test_sorted_entries_keep_their_order_and_fields_have_no_chart(page: Page, server: Server) -> None:
+    lines: list[dict[str, object]] = [{"body": f"a | b took {took}", "took": took} for took in (2, 3, 1)]
+    server.write("sorted", *lines)
+    visit(page, namespace="sorted", query='"a | b" | sort took desc')
+    expect(page.locator("summary .message")).to_have_text([f"a | b took {took}" for took in (3, 2, 1)])
+    visit(page, namespace="sorted", query="* | sort took | limit 2 | fields took, absent")
+    expect(page.get_by_role("cell")).to_have_text(["1", "–", "2", "–"])
+    expect(page.locator(".plot")).to_have_count(0)
+
+
+def test_an_export_is_saved_with_the_token_and_a_failed_one_is_reported(page: Page, server: Server) -> None:
+    visit(page, namespace="shop", query="severity:error", **HOUR)
+    with page.expect_download() as saved:
+        page.get_by_role("button", name="Export NDJSON").click()
+    assert saved.value.path().read_bytes().count(b"\n") == server.ask("count", namespace="shop", query="severity:error", **HOUR)["count"]
+    visit(page, namespace="shop", query="* | stats count() as n by deployment", **HOUR)
+    with page.expect_download() as saved:
+        page.get_by_role("button", name="Export CSV").click()
+    assert (saved.value.suggested_filename, saved.value.path().read_text().splitlines()[0]) == ("siltstone.csv", "deployment,n")
+    page.route("**/api/v1/export", lambda route: route.fulfill(status=429, json={"error": "too many queries"}))
+    page.get_by_role("button", name="Export CSV").click()
+    expect(page.locator("#export-status")).to_have_text("Export failed: too many queries")
+
+
+@pytest.mark.parametrize(("width", "scheme"), [(1440, "light"), (1024, "dark"), (360, "light")])
+def test_tables_and_charts_fit_and_are_accessible(page: Page, width: int, scheme: Literal["light", "dark"]) -> None:
+    page.set_viewport_size({"width": width, "height": 900})
+    page.emulate_media(color_scheme=scheme)
+    for name, by in {"bars": "deployment", "series": "deployment, time(5m)"}.items():
+        visit(page, namespace="shop", query=f"* | stats count() as n, p99(latency_ms) as p by {by}", **HOUR)
+        expect(page.get_by_role("region", name="Result chart")).to_be_visible()
+        page.screenshot(path=SCREENSHOTS / f"{name}-{width}-{scheme}.png", animations="disabled", caret="initial")
+        assert not page.evaluate(MISPLACED) and page.evaluate("document.documentElement.scrollWidth") <= width
+        if AXE.exists():
+            page.evaluate(AXE.read_text())
+            assert not [(rule["id"], rule["nodes"][0]) for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")]

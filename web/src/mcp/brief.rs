@@ -1,11 +1,15 @@
 //! Compact results for AI assistants, with suggested follow-up calls. No I/O.
 
+use super::stages::split_stages;
 use serde_json::{Value, json};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 
 /// The byte budget shared by the texts of a list, and the minimum for each.
 const TEXTS_BYTES: usize = 3_000;
 const TEXT_BYTES_MIN: usize = 200;
+
+/// The minimum for each cell of a table. It fits a timestamp or a trace id.
+const CELL_BYTES_MIN: usize = 48;
 
 const NAMESPACES_MAX: usize = 50;
 const ROLLOUTS_MAX: usize = 20;
@@ -30,25 +34,29 @@ fn merged(mut object: Value, more: &Value) -> Value {
     object
 }
 
+fn cut(whole: &str, bytes_max: usize) -> String {
+    if whole.len() > bytes_max { format!("{}…", &whole[..whole.floor_char_boundary(bytes_max)]) } else { whole.to_owned() }
+}
+
 /// Returns the named fields of each item, plus one text truncated to its share of the budget.
 fn items(items: &[Value], names: &[&str], text: &str) -> Value {
     let bytes_max = (TEXTS_BYTES / items.len().max(1)).max(TEXT_BYTES_MIN);
-    let cut = |whole: &str| if whole.len() > bytes_max { format!("{}…", &whole[..whole.floor_char_boundary(bytes_max)]) } else { whole.to_owned() };
-    items.iter().map(|item| merged(pick(item, names), &json!({text: item[text].as_str().map(cut)}))).collect()
+    items.iter().map(|item| merged(pick(item, names), &json!({text: item[text].as_str().map(|whole| cut(whole, bytes_max))}))).collect()
 }
 
 fn call(tool: &str, why: &str, arguments: Value, more: &Value) -> Value {
     json!({"tool": tool, "why": why, "arguments": merged(arguments, more)})
 }
 
-/// Returns the scope of a call with an additional condition.
+/// Returns the scope of a call with an additional condition before the query's stages.
 fn narrowed(arguments: &Value, condition: &str) -> Value {
+    let (filter, stages) = split_stages(arguments["query"].as_str().unwrap_or_default());
     // `near:` is not allowed in parentheses, and cannot be combined with OR.
-    let query = match arguments["query"].as_str().unwrap_or_default() {
+    let query = match filter.trim_end() {
         query if query.contains("OR") && !query.contains("near:") => format!("({query}) {condition}"),
         query => format!("{query} {condition}"),
     };
-    merged(pick(arguments, SCOPE), &json!({"query": query.trim()}))
+    merged(pick(arguments, SCOPE), &json!({"query": format!("{query} {stages}").trim()}))
 }
 
 pub(super) fn with_hints(mut brief: Value, answer: &Value) -> Value {
@@ -123,7 +131,26 @@ pub(super) fn histogram(answer: &Value, arguments: &Value) -> Value {
     merged(pick(answer, &["count", "step_s"]), &json!({"buckets": counts, "next": next.as_slice()}))
 }
 
+/// Returns rows as arrays, so that the column names appear only once.
+fn table(answer: &Value) -> Value {
+    let (columns, rows) = (list(&answer["columns"]), list(&answer["rows"]));
+    let names: Vec<_> = columns.iter().filter_map(|column| column["name"].as_str()).collect();
+    let texts = rows.iter().flat_map(|row| names.iter().filter(move |name| row[**name].is_string())).count();
+    let bytes_max = (TEXTS_BYTES / texts.max(1)).max(CELL_BYTES_MIN);
+    let cell = |value: &Value| value.as_str().map_or_else(|| value.clone(), |whole| cut(whole, bytes_max).into());
+    let rows: Value = rows.iter().map(|row| names.iter().map(|name| cell(&row[*name])).collect::<Value>()).collect();
+    let mut brief = json!({"columns": names, "rows": rows, "truncated": answer["truncated"], "next": []});
+    let approximate: Vec<_> = columns.iter().filter(|column| column["approximate"] == true).map(|column| column["name"].clone()).collect();
+    if !approximate.is_empty() {
+        brief["approximate"] = approximate.into();
+    }
+    brief
+}
+
 pub(super) fn search(answer: &Value, arguments: &Value) -> Value {
+    if answer["columns"].is_array() {
+        return table(answer);
+    }
     let rows: Vec<_> = list(&answer["rows"]).iter().map(with_attributes).collect();
     let around = rows.first().map(|row| call("context", "show the context of the first line", pick(row, ROW_KEYS), &json!({"limit": 5})));
     let more = answer["next_page"].as_str().map(|page| call("search", "fetch the next page", arguments.clone(), &json!({"page": page})));

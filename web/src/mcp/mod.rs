@@ -3,6 +3,7 @@
 //! Over HTTP there are no sessions: any indexer can handle any call, with the permissions of the token sent with it.
 
 mod brief;
+mod stages;
 mod tools;
 
 use crate::WebError;

@@ -6,6 +6,7 @@ use crate::params::Params;
 use crate::{WebError, api};
 use serde_json::{Map, Value, json};
 use siltstone_core::{Clock, SystemClock};
+use siltstone_query::{ParseOptions, Pipeline};
 
 /// Limits are small, because every line costs the assistant tokens.
 const LIMIT_DEFAULT: u32 = 10;
@@ -85,7 +86,11 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "search",
-        description: "Returns individual lines, newest first. Long lines are truncated; a smaller limit shows more of each.",
+        description: "Returns individual lines, newest first. Long lines are truncated; a smaller limit shows more of each. Stages after the \
+            query's filter sort or aggregate: `status>=500 | stats count() as n, p99(duration_ms) as p by deployment, time(5m) | where n > 10 \
+            | sort n desc | limit 10`, or `* | sort duration_ms desc | limit 10 | fields timestamp, path, duration_ms`. Functions: count, \
+            count_distinct, sum, avg, min, max, median and percentiles such as p99. With stats or fields, the result is a table of up to 50 \
+            rows, as arrays in the order of `columns`.",
         endpoint: "search",
         required: &[NAMESPACE],
         optional: &[QUERY, NEAR, SINCE, UNTIL, ("order", "newest, oldest or best."), LIMIT, ("page", "The page token from `next`.")],
@@ -115,12 +120,22 @@ impl Tool {
         Map::from_iter([("type".into(), json!("object")), ("properties".into(), properties.collect()), ("required".into(), required)])
     }
 
+    /// The default must not cut a `limit` stage or a table of aggregates, whose rows are short.
+    fn default_limit(&self, params: &Params) -> u32 {
+        let query = params.text("query").filter(|_| self.endpoint == "search");
+        match query.and_then(|query| siltstone_query::parse(query, &ParseOptions { now_ns: params.now_ns }).ok()?.pipeline) {
+            Some(Pipeline::Stats(_)) => LIMIT_MAX,
+            Some(Pipeline::Entries(stages)) => stages.limit.map_or(LIMIT_DEFAULT, |limit| limit.min(LIMIT_MAX)),
+            None => LIMIT_DEFAULT,
+        }
+    }
+
     pub(super) async fn call(&self, backend: &Backend, arguments: Map<String, Value>) -> Result<Value, WebError> {
         let mut params = Params::new(SystemClock.now_ns());
         params.add_json(&arguments);
         params.reject_unknown(&self.parameters().map(|(name, _)| name).collect::<Vec<_>>())?;
         if self.optional.contains(&LIMIT) {
-            params.add_form(format!("limit={}", params.limit(LIMIT_DEFAULT, LIMIT_MAX)?).as_bytes());
+            params.add_form(format!("limit={}", params.limit(self.default_limit(&params), LIMIT_MAX)?).as_bytes());
         }
         let answer = api::answer(self.endpoint, backend, &params).await?;
         Ok(brief::with_hints((self.brief)(&answer, &arguments.into()), &answer))

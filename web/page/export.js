@@ -1,0 +1,46 @@
+// The export buttons. A link cannot carry the token, so the export is fetched into a blob, which the browser then saves.
+
+import { ApiError, download } from "./api.js";
+import { byId, html, visible } from "./dom.js";
+import { current } from "./state.js";
+
+// The browser reads the blob after the click returns.
+const BLOB_KEPT_MS = 60_000;
+
+const controls = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("#export button"))];
+
+/** @type {AbortController | undefined} */
+let running;
+
+/** @param {string} text */
+const report = (text) => (byId("export-status").textContent = visible(text));
+
+/** Clears the message of a finished export. A running one continues when the query changes. */
+export function resetExport() {
+  if (!running) report("");
+}
+
+/** Runs an export. Meanwhile, its button cancels it. @param {HTMLElement} control */
+async function run(control) {
+  const [{ namespace, query, since, until }, { format }, label] = [current(), control.dataset, control.textContent];
+  const { signal } = (running = new AbortController());
+  for (const other of controls) other.hidden = other !== control;
+  control.textContent = "Cancel export";
+  report("Exporting…");
+  try {
+    const href = URL.createObjectURL(await download({ namespace, query, since, until, format }, signal));
+    html("a", { href, download: `siltstone.${format}` }).click();
+    setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
+    report("Export complete.");
+  } catch (error) {
+    const reason = error instanceof ApiError ? error.message : "The download was interrupted or is too large for the browser. Nothing was saved.";
+    report(signal.aborted ? "Export cancelled." : `Export failed: ${reason}`);
+  }
+  running = undefined;
+  control.textContent = label;
+  for (const other of controls) other.hidden = false;
+}
+
+export function attachExport() {
+  for (const control of controls) control.onclick = () => (running ? running.abort() : run(control));
+}
