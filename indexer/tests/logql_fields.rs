@@ -78,6 +78,7 @@ fn query() -> impl Strategy<Value = String> {
         "count(sum by (took) (rate(LINES [30s])))",
         "sum without (size, took) (count_over_time(LINES | keep pod, took, method [1m]))",
         "absent_over_time(LINES [2s])",
+        "sum by (BY) (count_over_time(LINES [1s]))",
     ]);
     (selector, parser, vec(stage, 1..3), errors, by, shape).prop_map(|(selector, parser, stages, errors, by, shape)| {
         shape.replace("LINES", &format!("{selector} {parser} {} {errors}", stages.join(" "))).replace("BY", by)

@@ -5,7 +5,7 @@ use crate::plan::{Collector, LeafInput};
 use parking_lot::Mutex;
 use siltstone_query::Expr;
 use siltstone_runtime::usage;
-use siltstone_segment::LeafPart;
+use siltstone_segment::{LeafPart, TimeOrder};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -21,7 +21,7 @@ impl<C: Collector> Round<C> {
         let (context, config) = (&self.context, self.context.views.config());
         let mut cold: Vec<_> = tasks.iter().map(|task| &task.leaf).filter(|leaf| !context.is_open(leaf)).collect();
         if cold.len() > 1 {
-            context.runtime.block_on(context.prefetch(&cold))?;
+            context.wait(context.prefetch(&cold, stop))?;
             cold.retain(|leaf| !context.is_open(leaf));
         }
         let rows: u64 = tasks.iter().map(|task| task.leaf.rows).sum();
@@ -50,7 +50,9 @@ impl<C: Collector> Round<C> {
         for task in tasks {
             let is_divided = threads > 1 && task.leaf.rows > part_rows && self.plan.collector.is_divisible(&task.namespace.expr);
             let count = if is_divided { task.leaf.rows.div_ceil(part_rows) as usize } else { 1 };
-            units.extend((0..count).map(|index| (task, LeafPart { index, count })));
+            // Chunks are nearly in time order.
+            let is_reversed = self.plan.collector.order() == Some(TimeOrder::Newest);
+            units.extend((0..count).map(|index| (task, LeafPart { index: if is_reversed { count - 1 - index } else { index }, count })));
         }
         if threads > 1 && self.plan.collector.order().is_none() {
             // The largest go first, so that threads finish together. A substring is searched once per leaf, and the leaf's other parts wait for it.
@@ -70,7 +72,7 @@ impl<C: Collector> Round<C> {
             return Ok(());
         }
         let timed = (!range.covers(leaf.bounds_ns)).then(|| Expr::And(vec![Expr::Time(range), namespace.expr.clone()]).simplify());
-        let opened = self.context.runtime.block_on(self.context.open(leaf))?;
+        let opened = self.context.wait(self.context.open(leaf))?;
         let expr = timed.as_ref().unwrap_or(&namespace.expr);
         let input = LeafInput { leaf: &*opened.leaf, namespace: namespace.id, namespace_name: &namespace.name, expr, part, memory: &self.memory };
         self.plan.collector.collect(&input, state).map_err(|source| QueryError::Source { namespace: namespace.name.to_string(), source })

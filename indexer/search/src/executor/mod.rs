@@ -61,24 +61,30 @@ pub(crate) fn execute_on<C: Collector>(
     plan: Plan<C>,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
 ) -> Result<C::State, QueryError> {
-    Ok(run(views, plan, select, true)?.0)
+    Ok(run(views, plan, select, None)?.0)
 }
 
 /// Like [`execute`], for a state that may be large. Its memory stays reserved until the second value is dropped.
 pub(crate) fn execute_reserved<C: Collector>(views: &[NamespaceView], plan: Plan<C>) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
-    run(views, plan, &|_, _| true, true)
+    run(views, plan, &|_, _| true, None)
 }
 
+/// `bytes_for_peer` is set if the plan is part of a peer's query. All leaves are then searched here, and it limits the state.
 fn run<C: Collector>(
     views: &[NamespaceView],
     plan: Plan<C>,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
-    uses_peers: bool,
+    bytes_for_peer: Option<u64>,
 ) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
     let mut state = C::State::default();
     let Some(context) = views.first().map(|view| &view.context) else { return Ok((state, None)) };
-    let (plan, memory) =
-        (Arc::new(plan), Arc::new(StateMemory { reservation: context.reservation(), bytes_max: context.views.config().state_bytes_max }));
+    let (plan, memory) = (
+        Arc::new(plan),
+        Arc::new(StateMemory {
+            reservation: context.reservation(),
+            bytes_max: context.views.config().state_bytes_max.min(bytes_for_peer.unwrap_or(u64::MAX)),
+        }),
+    );
     let collector = &plan.collector;
     let mut waiting = tasks_of(views, &plan.filter, select);
     let (timer, leaves) = (StageTimer::start("manifest"), waiting.len());
@@ -104,7 +110,7 @@ fn run<C: Collector>(
         let tasks: Vec<LeafTask> = waiting.drain(..round_size.min(waiting.len())).collect();
         let (timer, rows) = (StageTimer::start(C::NAME), tasks.iter().map(|task| task.leaf.rows).sum());
         let round = Round { context: Arc::clone(context), plan: Arc::clone(&plan), memory: Arc::clone(&memory), range };
-        let (here, remote) = if uses_peers { round.send_to_peers(tasks) } else { (tasks, None) };
+        let (here, remote) = if bytes_for_peer.is_none() { round.send_to_peers(tasks) } else { (tasks, None) };
         let found = round.run_here(&here, &AtomicBool::new(false))?;
         if std::mem::take(&mut is_empty) {
             state = found

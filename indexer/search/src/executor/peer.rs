@@ -24,7 +24,7 @@ use std::time::Duration;
 const VERSION_WAIT: Duration = Duration::from_millis(200);
 
 /// Decodes a plan, runs it, and encodes the response.
-type Handler = fn(&[NamespaceView], &[u8]) -> Result<Bytes, PeerError>;
+type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
 const HANDLERS: [(&str, Handler); 17] = [
@@ -48,8 +48,9 @@ const HANDLERS: [(&str, Handler); 17] = [
 ];
 
 const fn handler<C: Collector>() -> (&'static str, Handler) {
-    (C::NAME, |views, plan| {
-        let (state, _memory) = run(views, decode::<Plan<C>>(plan)?, &|_, _| true, false).map_err(|error| rejected(error.kind(), &error))?;
+    (C::NAME, |views, plan, state_bytes_max| {
+        let (state, _memory) =
+            run(views, decode::<Plan<C>>(plan)?, &|_, _| true, Some(state_bytes_max)).map_err(|error| rejected(error.kind(), &error))?;
         encode(&PeerResponse { segments: views.iter().map(|view| view.leaves().len()).sum(), reads: WorkContext::current().reads(), state })
     })
 }
@@ -78,7 +79,7 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
     let shares = segments.iter().map(|(namespace, records)| (namespace.name.to_string(), records.iter().map(|record| record.rows).sum())).collect();
     let part = async {
         let namespaces = views.open_segments(&manifest, &segments).await?;
-        usage::spawn_blocking(move || handler(&namespaces, &request.plan)).await.map_err(ReadError::from)
+        usage::spawn_blocking(move || handler(&namespaces, &request.plan, request.state_bytes_max)).await.map_err(ReadError::from)
     };
     usage.run_part(shares, part).await.map_err(ReadError::from).flatten().map_err(|error| rejected(error.kind(), &error))?
 }
@@ -127,7 +128,7 @@ mod tests {
                 prop_assert!(encode(&response).unwrap().len() <= bytes.len());
             }
             for (_, handler) in HANDLERS {
-                prop_assert!(handler(&[], &bytes).map_or(true, |response| response.len() < 16));
+                prop_assert!(handler(&[], &bytes, 0).map_or(true, |response| response.len() < 16));
             }
         }
     }

@@ -13,11 +13,19 @@ use siltstone_core::{CommitIndex, Epoch, NamespaceId, SegmentId};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
 use siltstone_runtime::read::ReadError;
+use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 use tokio::task::JoinHandle;
+
+/// An encoded state is no larger than it is in memory, and must fit into a peer message.
+const PEER_STATE_BYTES_MAX: u64 = 96 << 20;
+
+/// The time that a healthy peer may need per row for a plan that reads columns. Hedging earlier would run every long query twice.
+const SCAN_NS_PER_ROW: u64 = 500;
 
 /// A request for a peer to run a plan on some segments. Segments never change, so it reads exactly the rows of the sender's view.
 #[derive(Serialize, Deserialize)]
@@ -25,6 +33,8 @@ pub(super) struct PeerRequest {
     /// The sender's manifest version. A peer that is behind it may not know the segments yet.
     pub(super) version: CommitIndex,
     pub(super) segments: BTreeMap<NamespaceId, Vec<SegmentId>>,
+    /// The memory limit of the state, which the sender must be able to receive from all its peers together.
+    pub(super) state_bytes_max: u64,
     /// The [`Collector::NAME`] of the plan.
     pub(super) collector: String,
     #[serde(with = "serde_bytes")]
@@ -51,14 +61,7 @@ pub(super) struct RemoteCalls<S>(JoinHandle<Result<Vec<S>, QueryError>>);
 
 impl<S> RemoteCalls<S> {
     pub(super) fn wait(mut self, context: &ViewContext) -> Result<Vec<S>, QueryError> {
-        let query = WorkContext::current();
-        context.runtime.block_on(async {
-            tokio::select! {
-                biased;
-                reason = query.cancelled() => Err(reason.into()),
-                states = &mut self.0 => states.map_err(ReadError::from)?,
-            }
-        })
+        context.wait(async { Ok((&mut self.0).await?) })?
     }
 }
 
@@ -121,7 +124,8 @@ impl<C: Collector> Round<C> {
             self.call_copy(placement, placed, copy + 1).await
         };
         if copy == 0 {
-            return placement.hedges.race(first, next).await;
+            let rows: u64 = tasks.iter().filter(|task| self.plan.collector.is_divisible(&task.namespace.expr)).map(|task| task.leaf.rows).sum();
+            return placement.hedges.race(Duration::from_nanos(rows.saturating_mul(SCAN_NS_PER_ROW)), first, next).await;
         }
         // If both copies are slow, a third that must first be read is no faster.
         match first.await {
@@ -140,15 +144,24 @@ impl<C: Collector> Round<C> {
     async fn call(&self, placement: &Placement, peer: &Member, tasks: &[LeafTask]) -> Option<C::State> {
         let filter = RowFilter { expr: self.plan.filter.expr.clone(), range: self.plan.filter.range.intersect(&self.range) };
         let plan = encode(&Plan { filter, collector: &self.plan.collector }).ok()?;
-        let body = request(placement, peer, self.context.manifest.version, tasks, C::NAME, plan).await?;
+        let body = request(placement, peer, &self.context, tasks, C::NAME, plan).await?;
         let response: PeerResponse<C::State> = decode(&body).ok()?;
         WorkContext::current().add_reads(response.reads);
         (response.segments == tasks.len() && self.plan.collector.is_valid(&response.state)).then_some(response.state)
     }
 }
 
-async fn request(placement: &Placement, peer: &Member, version: CommitIndex, tasks: &[LeafTask], collector: &str, plan: Bytes) -> Option<Bytes> {
-    let mut request = PeerRequest { version, segments: BTreeMap::new(), collector: collector.to_owned(), plan: plan.into() };
+async fn request(placement: &Placement, peer: &Member, context: &ViewContext, tasks: &[LeafTask], collector: &str, plan: Bytes) -> Option<Bytes> {
+    let config = context.views.config();
+    let own_bytes = config.state_bytes_max.min(config.answer_bytes_max).min(WorkContext::current().memory_bytes_max());
+    let state_bytes_max = (own_bytes.saturating_mul(2) / placement.cluster.members(Role::Search).len().max(2) as u64).min(PEER_STATE_BYTES_MAX);
+    let mut request = PeerRequest {
+        version: context.manifest.version,
+        state_bytes_max,
+        segments: BTreeMap::new(),
+        collector: collector.to_owned(),
+        plan: plan.into(),
+    };
     tasks.iter().for_each(|task| request.segments.entry(task.namespace.id).or_default().extend(task.leaf.segment().map(|segment| segment.id)));
     let response = placement.cluster.call(peer, PeerMethod::Plan, encode(&request).ok()?).await;
     response.inspect_err(|error| tracing::debug!(%error, "query part failed; retrying on another indexer")).ok()
@@ -169,7 +182,7 @@ fn place(warming: &Round<Warm>, placement: &Arc<Placement>, tasks: Vec<LeafTask>
         let local_copies = if context.size == ViewSize::Small { holders.len() } else { 1 };
         let is_here = holders.is_empty() || holders.iter().take(local_copies).any(|holder| cluster.is_me(holder));
         // The second holder opens the segment in advance, so that a hedged call is fast.
-        for holder in holders.iter().skip(1).filter(|holder| placement.mark_warmed(id, holder)) {
+        for holder in holders.iter().skip(1).filter(|holder| context.size != ViewSize::Large && placement.mark_warmed(id, holder)) {
             let peer = Some(holder.clone()).filter(|holder| !cluster.is_me(holder));
             to_warm.entry(peer.as_ref().map(|peer| peer.id)).or_insert((peer, Vec::new())).1.push(task.clone());
         }

@@ -22,7 +22,7 @@ pub use error::LogQlError;
 pub use explain::LogQlPlan;
 
 use crate::native::{SearchEngine, SearchError};
-use crate::plan::logql::labels::StreamInterner;
+use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::query;
 use context::{LogQlContext, may_mean, range_of};
 use siltstone_core::CallerScope;
@@ -135,7 +135,14 @@ impl LogQlEngine {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
                 let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?;
                 asked.1.describe(&log.to_string());
-                asked.work(range, move |asked| Ok(LogQlResult::Lines(asked.lines(&log, range, limit, direction)?))).await
+                // Without tests of labels, only the segments that have the first rows need to be opened.
+                let tests_labels = log.selector.matchers.iter().any(|matcher| matcher.name != NAMESPACE)
+                    || log.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Labels(_)));
+                asked
+                    .work(if tests_labels { range } else { TimeRange { end_ns: range.start_ns, ..range } }, move |asked| {
+                        Ok(LogQlResult::Lines(asked.lines(&log, range, limit, direction)?))
+                    })
+                    .await
             }
         }
     }
@@ -309,7 +316,7 @@ impl LogQlEngine {
 struct OpenedLogQlQuery(LogQlContext, WorkContext);
 
 impl OpenedLogQlQuery {
-    /// `range` contains all rows that the work reads.
+    /// `range` contains all rows whose labels the work looks up by name.
     async fn work<T, F>(self, range: TimeRange, work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,

@@ -52,7 +52,7 @@ impl LogQlContext {
         let input = SampleProgram::new(metric, index, range, self.stage_options(SampleProgram::column_plan(range).as_ref(), narrowed));
         let collector = Aggregate {
             input,
-            buckets: Buckets::Cuts(windows.cuts_ns.clone()),
+            buckets: Buckets::CutsWithGaps(windows.cuts_ns.clone(), windows.gaps()),
             functions: Vec::from_iter(function),
             partition: Partition::default(),
         };

@@ -33,6 +33,13 @@ impl Windows {
         Self { cuts_ns, windows }
     }
 
+    /// Returns whether each interval is in no window, which happens if the step is longer than the range.
+    pub(super) fn gaps(&self) -> Vec<bool> {
+        let mut gaps = vec![false; self.cuts_ns.len()];
+        self.windows.windows(2).filter(|pair| pair[0].1 < pair[1].0).for_each(|pair| gaps[pair[0].1..pair[1].0].fill(true));
+        gaps
+    }
+
     /// Returns the steps whose windows contain any of some ascending intervals, each with the range of those that it contains.
     pub(super) fn covering<'a>(&'a self, intervals: &'a [usize]) -> impl Iterator<Item = (usize, Range<usize>)> + 'a {
         let mut step = 0;

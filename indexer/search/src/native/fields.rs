@@ -4,7 +4,7 @@ use super::request::limit_of;
 use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::query::{self, ValueCounts};
 use siltstone_core::CallerScope;
-use siltstone_query::similar_name;
+use siltstone_query::{TimeRange, similar_name};
 use std::collections::BTreeSet;
 
 /// The fields that exist in every namespace.
@@ -32,12 +32,12 @@ impl SearchEngine {
             asked.reject_near("count by a field")?;
             asked.reject_entry_vectors("count by a field")?;
             let (limit, step_ns) = (limit_of(limit)?, step_ns.map(u64::try_from).transpose().map_err(|_| SearchError::Step)?);
-            let count = move |views: &[_], filter: &_| {
+            let count = move |views: &[_], filter: &query::RowFilter| {
                 let found = query::count_by(views, filter, &field, step_ns, limit)?;
                 if found.values_total > 0 || found.rows_total == 0 {
                     return Ok((found, None));
                 }
-                let names = query::field_names(views)?;
+                let names = query::field_names(views, query::hint_range(views, filter.range))?;
                 let meant = similar_name(&field, names.iter().map(String::as_str).chain(TAGS)).filter(|meant| *meant != field);
                 let meant = meant.map(|name| format!(": did you mean {name}?")).unwrap_or_default();
                 Ok((found, Some(format!("no matching entry has the field {field:?}{meant}"))))
@@ -52,7 +52,7 @@ impl SearchEngine {
     /// Returns the names of tags, attributes and fields parsed from bodies.
     pub async fn fields(&self, scope: &CallerScope, ask: QueryRequest) -> Result<QueryResponse<BTreeSet<String>>, SearchError> {
         self.as_query(async {
-            let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views), |_| false).await?;
+            let (mut answer, _) = self.ask(&self.asked(scope, ask, false)?, |views, _| query::field_names(views, TimeRange::ALL), |_| false).await?;
             answer.found.extend(TAGS.map(str::to_owned));
             Ok(answer)
         })

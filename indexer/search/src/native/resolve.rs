@@ -37,7 +37,7 @@ impl ParsedQuery {
         let missing = self.missing(views, plans)?;
         let mut hints: Vec<String> = self.query.hints.iter().map(|hint| hint.text.clone()).collect();
         if !missing.is_empty() && !views.is_empty() {
-            hints.extend(self.query.hints_of_missing(&missing, &query::field_names(views)?));
+            hints.extend(self.query.hints_of_missing(&missing, &query::field_names(views, query::hint_range(views, self.range))?));
         }
         hints.truncate(HINTS_MAX);
         Ok(ResolvedQuery { filter: self.filter(MissingFields::ForGood(&missing)), hints })

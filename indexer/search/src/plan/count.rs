@@ -1,9 +1,9 @@
 //! Collectors that count matches or check for their existence.
 
-use super::{Collector, LeafInput, StateMemory};
+use super::{Collector, LeafInput, StateMemory, reads_values};
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
-use siltstone_query::{Expr, Field, Predicate, TimeRange};
+use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::{LeafPart, ScanRequest, SegmentError, TimeOrder};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,8 +36,7 @@ impl Collector for Count {
 
     /// The index counts other filters faster than a scan would on several threads.
     fn is_divisible(&self, expr: &Expr) -> bool {
-        matches!(expr, Expr::Field(Field::Attribute(_), Predicate::Range(..) | Predicate::Prefix(_)))
-            || expr.parts().iter().any(|part| self.is_divisible(part))
+        reads_values(expr)
     }
 
     fn collect_whole(&self, namespace: NamespaceId, rows: u64, state: &mut Self::State) -> bool {

@@ -20,7 +20,7 @@ use crate::view::Reservation;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
-use siltstone_query::{Expr, TimeRange};
+use siltstone_query::{Expr, Field, Predicate, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{Batch, Leaf, LeafPart, ScanRequest, SegmentError, TimeOrder};
 
@@ -119,6 +119,11 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
     fn is_valid(&self, _state: &Self::State) -> bool {
         true
     }
+}
+
+/// Whether a filter may read the values of every row, instead of looking up keys.
+fn reads_values(expr: &Expr) -> bool {
+    matches!(expr, Expr::Field(Field::Attribute(_), Predicate::Range(..) | Predicate::Prefix(_))) || expr.parts().iter().any(reads_values)
 }
 
 /// Keeps the first `limit` items of an order, sorted.

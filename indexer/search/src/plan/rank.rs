@@ -1,12 +1,12 @@
 //! Collectors of the first rows by time or by BM25 score. They return addresses and sort keys; the winners' columns are fetched later.
 
 use super::logql::LineProgram;
-use super::{Collector, LeafInput, StateMemory, keep_first};
+use super::{Collector, LeafInput, StateMemory, keep_first, reads_values};
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{Batch, RowPosition, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder, first_by_time};
+use siltstone_segment::{Batch, RowPosition, ScanRequest, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder, first_by_time};
 use std::collections::BTreeMap;
 
 /// Collects the first `limit` rows in time order that follow `after`.
@@ -37,7 +37,7 @@ impl Collector for ByTime {
             self.order,
             self.limit,
             self.after,
-            |request, visit| input.leaf.scan(request, &mut |batch| Ok(visit(batch)? && usage::check().is_ok())),
+            |request, visit| input.leaf.scan(&ScanRequest { part: input.part, ..*request }, &mut |batch| Ok(visit(batch)? && usage::check().is_ok())),
             accept,
         )?;
         state.extend(found.into_iter().map(|position| (input.namespace, position)));
@@ -48,6 +48,10 @@ impl Collector for ByTime {
     fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
         state.extend(other);
         self.keep(state);
+    }
+
+    fn is_divisible(&self, expr: &Expr) -> bool {
+        self.stages.is_some() || reads_values(expr)
     }
 
     fn order(&self) -> Option<TimeOrder> {

@@ -199,7 +199,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Comp
 
 /// Returns one group for each deployment with server errors.
 fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Vec<ChangeGroup>, QueryError> {
-    let known = field_names(std::slice::from_ref(view))?;
+    let known = field_names(std::slice::from_ref(view), expr.time_bounds())?;
     let fields = STATUS_FIELDS.into_iter().filter(|name| known.contains(*name));
     let condition = Expr::Or(fields.flat_map(|name| SERVER_ERRORS.map(|code| having(Field::Attribute(name.to_owned()), Some(code)))).collect());
     let counted = series_by(view, &Expr::And(vec![expr.clone(), condition.clone()]).simplify(), vec![StoredColumn::Deployment], periods)?;

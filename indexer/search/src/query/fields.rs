@@ -12,6 +12,9 @@ use std::collections::BTreeSet;
 /// The maximum number of fields probed for a word.
 const PROBED_FIELDS_MAX: usize = 32;
 
+/// The length of a span id, the shortest common id.
+const ID_BYTES_MIN: usize = 16;
+
 /// A hint examines at most this many sealed chunks, so that its cost does not grow with the data. A budget of work, unlike one of time, gives the
 /// same hint on every run.
 const HINT_CHUNKS_MAX: usize = 256;
@@ -26,9 +29,9 @@ pub(crate) fn probe(
     execute_on(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Probe(conditions) }, &|_, leaf| select(leaf))
 }
 
-/// Returns the names of attributes and fields. The list may be incomplete if there are very many.
-pub fn field_names(views: &[NamespaceView]) -> Result<BTreeSet<String>, QueryError> {
-    Ok(execute(views, Plan { filter: Expr::All.into(), collector: Names::All })?.names)
+/// Returns the names of attributes and fields in the leaves that overlap a time range. The list may be incomplete if there are very many.
+pub fn field_names(views: &[NamespaceView], range: TimeRange) -> Result<BTreeSet<String>, QueryError> {
+    Ok(execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::All })?.names)
 }
 
 /// Returns the names of all attributes in the leaves that overlap a time range, or `None` if there are too many.
@@ -54,7 +57,9 @@ pub(crate) fn suggest_replacement(views: &[NamespaceView], range: TimeRange, par
     let mut candidates: Vec<Expr> = match (part, written) {
         (Expr::Field(field, Predicate::Equals(Literal { text, .. })), _) if !text.is_empty() => {
             let values = [Predicate::Prefix(text.clone()), equals(text.to_uppercase()), equals(text.to_lowercase())];
-            values.into_iter().map(|value| Expr::Field(field.clone(), value)).filter(|candidate| candidate != part).collect()
+            // Testing a prefix reads the field's values, and a long value is more likely an id that does not exist than an incomplete one.
+            let is_id = range != TimeRange::ALL && text.len() >= ID_BYTES_MIN && matches!(field, Field::Attribute(_));
+            values.into_iter().skip(usize::from(is_id)).map(|value| Expr::Field(field.clone(), value)).filter(|candidate| candidate != part).collect()
         }
         (Expr::Text(_), Some(word)) => {
             // A field of the body cannot have the value, because the word would then have matched.

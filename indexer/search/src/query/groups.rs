@@ -3,7 +3,7 @@
 use super::{QueryError, RowFilter};
 use crate::executor::execute_reserved;
 use crate::plan::Plan;
-use crate::plan::aggregate::{Aggregate, AggregateInput, Buckets, Groups, KeyColumn};
+use crate::plan::aggregate::{Aggregate, AggregateInput, Buckets, Groups, KeyColumn, Partition};
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, TimeRange};
 use std::sync::Arc;
@@ -24,7 +24,9 @@ pub(crate) fn for_each_partition<I: AggregateInput, E: From<QueryError>>(
         plan.collector.partition = partition;
         let (mut groups, _memory) = execute_reserved(views, plan.clone())?;
         if groups.is_overflow {
-            waiting.extend(partition.split().ok_or_else(|| QueryError::NoMemory { what: what.to_owned() })?);
+            // Partitions are about equally large, so the others would overflow too.
+            let smaller: Option<Vec<_>> = waiting.into_iter().chain([partition]).map(Partition::split).collect();
+            waiting = smaller.ok_or_else(|| QueryError::NoMemory { what: what.to_owned() })?.concat();
         } else if !each(&mut groups)? {
             break;
         }

@@ -3,6 +3,7 @@
 use super::{QueryError, Ranks, RowFilter};
 use crate::executor::{execute, execute_on, namespace_places};
 use crate::plan::Plan;
+use crate::plan::count::Probe;
 use crate::plan::rank::{ByTime, Statistics, TopK};
 use crate::plan::sort::Sort;
 use crate::view::NamespaceView;
@@ -102,9 +103,18 @@ pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: us
         let collector = ByTime { order, limit: limit.saturating_sub(skipped), after: given.map(|given| given.last), stages: None };
         return Ok(first_rows(views, filter, collector)?.into_iter().map(|(place, row)| Hit::new(place, row.address, 0.0)).collect());
     }
+    // Statistics need every segment of a namespace, so segments outside the time range are opened only if there is something to score.
+    let range = filter.range.intersect(&filter.expr.time_bounds());
+    let has_other_segments = views.iter().flat_map(NamespaceView::leaves).any(|leaf| !range.overlaps(leaf.bounds_ns));
+    if has_other_segments && execute(views, Plan { filter: filter.clone(), collector: Probe(vec![Expr::All]) })?.is_empty() {
+        return Ok(Vec::new());
+    }
     // A condition on the namespace may remove terms, so namespaces are ranked together only if they have the same ones.
-    let terms_in =
-        |view: &NamespaceView| Some(filter.for_namespace(view.name())).filter(|expr| *expr != Expr::Nothing).map(|expr| ScoringTerms::of(&expr));
+    let terms_in = |view: &NamespaceView| {
+        Some(filter.for_namespace(view.name()))
+            .filter(|expr| *expr != Expr::Nothing && view.leaves().iter().any(|leaf| range.overlaps(leaf.bounds_ns)))
+            .map(|expr| ScoringTerms::of(&expr))
+    };
     let (of_views, place_of, mut found) = (views.iter().map(terms_in).collect::<Vec<_>>(), namespace_places(views), Vec::new());
     for (place, terms) in of_views.iter().enumerate().filter_map(|(place, terms)| Some((place, terms.as_ref()?))) {
         if !of_views[..place].contains(&of_views[place]) {

@@ -18,11 +18,17 @@ impl Default for Hedges {
 }
 
 impl Hedges {
-    /// Returns the first response and drops the other call. `second` starts when `first` has failed or is slow; only its error is reported.
-    pub(crate) async fn race<T, E>(&self, first: impl Future<Output = Option<T>>, second: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+    /// Returns the first response and drops the other call. `second` starts when `first` has failed or takes much longer than `expected`;
+    /// only its error is reported.
+    pub(crate) async fn race<T, E>(
+        &self,
+        expected: Duration,
+        first: impl Future<Output = Option<T>>,
+        second: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, E> {
         tokio::pin!(first, second);
         let hedge = async {
-            tokio::time::sleep(SLOW).await;
+            tokio::time::sleep(expected + SLOW).await;
             let _permit = self.0.acquire().await;
             (&mut second).await
         };
@@ -62,7 +68,7 @@ mod tests {
             (900, None, Err("away"), Err("away"), 900),
         ] {
             let begun = Instant::now();
-            assert_eq!(Hedges::default().race(after(first_ms, first), after(10, second)).await, answer);
+            assert_eq!(Hedges::default().race(Duration::ZERO, after(first_ms, first), after(10, second)).await, answer);
             assert_eq!(begun.elapsed().as_millis(), virtual_ms);
         }
     }
@@ -70,7 +76,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn without_room_for_second_calls_only_a_failure_leads_to_one() {
         let hedges = Hedges(Semaphore::new(0));
-        assert_eq!(hedges.race(after(900, Some(1)), after(0, Ok::<_, ()>(2))).await, Ok(1));
-        assert_eq!(hedges.race(after(900, None), after(0, Ok::<_, ()>(2))).await, Ok(2));
+        assert_eq!(hedges.race(Duration::ZERO, after(900, Some(1)), after(0, Ok::<_, ()>(2))).await, Ok(1));
+        assert_eq!(hedges.race(Duration::ZERO, after(900, None), after(0, Ok::<_, ()>(2))).await, Ok(2));
     }
 }

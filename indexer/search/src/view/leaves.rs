@@ -18,6 +18,7 @@ use siltstone_segment::{Leaf, OutdatedSegment, SegmentLeaf};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Handle;
 
@@ -74,13 +75,23 @@ pub(crate) struct ViewContext {
     pub(crate) peer_stats: Mutex<PeerStats>,
     /// The memory reserved for live rows and for the result.
     pub(super) pinned: Arc<PinnedMemory>,
+    may_retain: AtomicBool,
     retained: Mutex<(FxHashMap<SegmentId, OpenLeaf>, u64)>,
 }
 
 impl ViewContext {
     pub(super) fn new(views: &Views, manifest: &Manifest, size: ViewSize, pinned: PinnedMemory) -> Arc<Self> {
         let (views, manifest, pinned) = (views.clone(), manifest.clone(), Arc::new(pinned));
-        Arc::new(Self { views, manifest, size, runtime: Handle::current(), peer_stats: Mutex::default(), pinned, retained: Mutex::default() })
+        Arc::new(Self {
+            views,
+            manifest,
+            size,
+            runtime: Handle::current(),
+            peer_stats: Mutex::default(),
+            pinned,
+            may_retain: true.into(),
+            retained: Mutex::default(),
+        })
     }
 
     /// Returns the cluster's placement, or `None` in a standalone process.
@@ -93,10 +104,26 @@ impl ViewContext {
         leaf.segment().is_none_or(|record| self.views.inner.segments.is_open(record.id) || self.retained.lock().0.contains_key(&record.id))
     }
 
+    /// Blocks a query thread until a read completes or the query is stopped.
+    pub(crate) fn wait<T>(&self, read: impl Future<Output = Result<T, ReadError>>) -> Result<T, ReadError> {
+        let query = WorkContext::current();
+        self.runtime.block_on(async {
+            tokio::select! {
+                biased;
+                result = read => result,
+                reason = query.cancelled() => Err(reason.into()),
+            }
+        })
+    }
+
     /// Opens as many of these leaves concurrently as the view can retain.
-    pub(crate) async fn prefetch(&self, leaves: &[&LeafRef]) -> Result<(), ReadError> {
+    pub(crate) async fn prefetch(&self, leaves: &[&LeafRef], stop: &AtomicBool) -> Result<(), ReadError> {
         let opening: Vec<_> = leaves.iter().map(|leaf| self.open_retained(leaf)).collect();
-        stream::iter(opening).buffer_unordered(CONCURRENT_READS).try_for_each(|_| async { Ok(()) }).await
+        stream::iter(opening)
+            .take_while(|_| std::future::ready(!stop.load(Ordering::Relaxed)))
+            .buffer_unordered(CONCURRENT_READS)
+            .try_for_each(|_| async { Ok(()) })
+            .await
     }
 
     /// Opens a leaf, waiting for memory if necessary.
@@ -111,6 +138,7 @@ impl ViewContext {
         let (inner, wanted) = (&self.views.inner, (PinId::Segment(record.id), SegmentCache::memory_bytes(record)));
         if !inner.pins.has_room(wanted.1) {
             // Otherwise the query could wait for itself.
+            self.may_retain.store(false, Ordering::Relaxed);
             self.release();
         }
         self.read(record, chunks, inner.pins.pin(vec![wanted], Duration::from_millis(inner.config.min_commit_wait_ms)).await?).await
@@ -119,6 +147,7 @@ impl ViewContext {
     /// Releases the retained segments.
     pub(crate) fn release(&self) {
         drop(std::mem::take(&mut *self.retained.lock()));
+        self.pinned.set_retained(0);
     }
 
     /// Returns `None` unless the leaf is a segment that the view can retain.
@@ -130,13 +159,14 @@ impl ViewContext {
             if let Some(opened) = retained.get(&record.id) {
                 return Ok(Some(opened.clone()));
             }
-            let fits = *retained_bytes + bytes <= WorkContext::current().memory_bytes_max() / 2;
+            let fits = self.may_retain.load(Ordering::Relaxed) && *retained_bytes + bytes <= WorkContext::current().memory_bytes_max() / 4;
             let Some(pin) = fits.then(|| self.views.inner.pins.pin_spare((PinId::Segment(record.id), bytes))).flatten() else { return Ok(None) };
             *retained_bytes += bytes;
+            self.pinned.set_retained(*retained_bytes);
             pin
         };
         let opened = self.read(record, chunks, pin).await?;
-        self.retained.lock().0.insert(record.id, opened.clone());
+        self.retained.lock().0.extend(self.may_retain.load(Ordering::Relaxed).then(|| (record.id, opened.clone())));
         Ok(Some(opened))
     }
 

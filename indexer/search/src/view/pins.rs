@@ -47,6 +47,8 @@ pub(super) struct PinnedMemory {
     read: AtomicU64,
     /// The bytes reserved for intermediate results.
     reserved: AtomicU64,
+    /// The bytes of the segments that the query retains. They have their own pins, but count toward its limit.
+    retained: AtomicU64,
 }
 
 impl PinnedMemory {
@@ -79,6 +81,10 @@ impl PinnedMemory {
         fits
     }
 
+    pub(super) fn set_retained(&self, bytes: u64) {
+        self.retained.store(bytes, Ordering::Relaxed);
+    }
+
     pub(super) fn release(&self, bytes: u64) {
         self.reserved.fetch_sub(bytes, Ordering::Relaxed);
         self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -97,7 +103,7 @@ impl PinnedMemory {
         if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
             return Err(ReadError::ManyAnswers { bytes_max });
         }
-        Ok(self.bytes.saturating_add(own))
+        Ok((self.bytes + self.retained.load(Ordering::Relaxed)).saturating_add(own))
     }
 }
 
@@ -159,7 +165,7 @@ impl QueryMemoryPool {
 
     fn pinned(self: &Arc<Self>, wanted: &[(PinId, u64)]) -> PinnedMemory {
         let (ids, bytes) = (wanted.iter().map(|(id, _)| *id).collect(), wanted.iter().map(|(_, bytes)| bytes).sum());
-        PinnedMemory { pins: self.clone(), ids, bytes, read: AtomicU64::new(0), reserved: AtomicU64::new(0) }
+        PinnedMemory { pins: self.clone(), ids, bytes, read: AtomicU64::new(0), reserved: AtomicU64::new(0), retained: AtomicU64::new(0) }
     }
 }
 

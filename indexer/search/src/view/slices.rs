@@ -32,7 +32,7 @@ impl Placement {
         // Without a second copy, a first that is slow is not waited for.
         let second = async { Ok::<_, ()>(self.fetch_from(peers.get(1), &missing, live).await.unwrap_or_default()) };
         let first = async { self.fetch_from(peers.first(), &missing, live).await.filter(|fetched| *fetched == missing.len()) };
-        let _ = self.hedges.race(first, second).await;
+        let _ = self.hedges.race(std::time::Duration::ZERO, first, second).await;
     }
 
     /// Returns the number of slices that a peer provided.

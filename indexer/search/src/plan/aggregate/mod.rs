@@ -17,6 +17,7 @@ pub(crate) use groups::{Groups, write_key};
 
 use super::fields::column_of;
 use super::{Collector, LeafInput, StateMemory};
+use buckets::BatchBuckets;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
@@ -67,8 +68,8 @@ pub(crate) struct InputColumns {
     pub(crate) rejected: Option<RowPosition>,
 }
 
-/// Turns the batches of one leaf into columns.
-pub(crate) type InputReader<'a> = Box<dyn FnMut(&dyn Batch) -> Result<InputColumns, SegmentError> + 'a>;
+/// Turns some rows of each batch of one leaf into columns.
+pub(crate) type InputReader<'a> = Box<dyn FnMut(&dyn Batch, &Block) -> Result<InputColumns, SegmentError> + 'a>;
 
 /// The source of an aggregation's keys and values.
 pub(crate) trait AggregateInput: Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
@@ -96,14 +97,14 @@ impl AggregateInput for FieldInput {
     const NAME: &'static str = "aggregate";
 
     fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError> {
-        Ok(Box::new(move |batch| {
-            let field = |field| column_of(batch, namespace, field, batch.matches());
+        Ok(Box::new(move |batch, rows| {
+            let field = |field| column_of(batch, namespace, field, rows);
             let keys = self.keys.iter().map(|key| match key {
                 KeyColumn::Field(key) => field(key),
                 KeyColumn::Stored(column) => batch.column(column),
             });
             let (keys, values) = (keys.collect::<Result<_, _>>()?, self.values.iter().map(field).collect::<Result<_, _>>()?);
-            Ok(InputColumns { rows: *batch.matches(), keys, values, rejected: None })
+            Ok(InputColumns { rows: *rows, keys, values, rejected: None })
         }))
     }
 }
@@ -120,8 +121,14 @@ impl<I> Aggregate<I> {
         matches!(self.buckets, Buckets::Step(_))
     }
 
-    fn add(&self, batch: &dyn Batch, InputColumns { mut rows, keys, values, .. }: InputColumns, state: &mut Groups) -> Result<(), SegmentError> {
-        let (buckets, mut key) = (self.buckets.assign(batch, &mut rows)?, Vec::new());
+    fn add(
+        &self,
+        batch: &dyn Batch,
+        buckets: &BatchBuckets,
+        InputColumns { rows, keys, values, .. }: InputColumns,
+        state: &mut Groups,
+    ) -> Result<(), SegmentError> {
+        let mut key = Vec::new();
         let mut group_of = |row: u16, state: &mut Groups| {
             write_key(&mut key, buckets.of(row), keys.iter().map(|column| column.text(column.code(row))));
             self.partition.contains(if self.splits_buckets() { &key } else { groups::series_of(&key) }).then(|| state.insert(&key))
@@ -157,11 +164,13 @@ impl<I: AggregateInput> Collector for Aggregate<I> {
     fn collect(&self, input: &LeafInput<'_>, state: &mut Groups) -> Result<(), SegmentError> {
         let mut read = self.input.reader(input.namespace_name)?;
         input.scan(|batch| {
-            if self.remaining(state).is_some_and(|range| range.overlaps(batch.time_bounds_ns())) {
-                let columns = read(batch)?;
+            let mut rows = *batch.matches();
+            let buckets = self.buckets.assign(batch, &mut rows)?;
+            if !rows.is_empty() && self.remaining(state).is_some_and(|range| range.overlaps(batch.time_bounds_ns())) {
+                let columns = read(batch, &rows)?;
                 state.rejected = state.rejected.into_iter().chain(columns.rejected.map(|position| (position, input.namespace))).min();
                 if !columns.rows.is_empty() {
-                    self.add(batch, columns, state)?;
+                    self.add(batch, &buckets, columns, state)?;
                     state.fit(input.memory, self.splits_buckets());
                 }
             }

@@ -71,7 +71,7 @@ impl Quantiles {
             let at_rank = |mut rank: u64| bins.iter().find(|(_, count)| rank.checked_sub(*count).map(|rest| rank = rest).is_none());
             (centre_of(at_rank(rank)?.0), at_rank(rank + 1).map(|(bin, _)| centre_of(*bin)))
         };
-        Some(low * (1.0 - fraction) + high.unwrap_or(low) * fraction)
+        Some(high.filter(|high| *high != low).map_or(low, |high| low * (1.0 - fraction) + high * fraction))
     }
 }
 

@@ -81,15 +81,15 @@ impl<'a> StageFilter<'a> {
 
     /// Returns the rows that may pass.
     pub(super) fn candidates(&mut self, batch: &dyn Batch) -> Result<Block, SegmentError> {
-        let state = self.run(batch)?;
+        let state = self.run(batch, batch.matches())?;
         Ok(union(&state.passed, &state.undecided))
     }
 
-    fn run(&mut self, batch: &dyn Batch) -> Result<ColumnState, SegmentError> {
+    fn run(&mut self, batch: &dyn Batch, among: &Block) -> Result<ColumnState, SegmentError> {
         let mut state = match &mut self.columns {
-            None => ColumnState::undecided(*batch.matches()),
+            None => ColumnState::undecided(*among),
             Some((plan, stored, extractor)) => {
-                let (selected, labels) = stored.read(batch, plan)?;
+                let (selected, labels) = stored.read(batch, among, plan)?;
                 let parsed = extractor.filter(|_| !selected.is_empty()).map(|extractor| batch.extract(extractor)).transpose()?;
                 ColumnState::run(plan, selected, labels, parsed.as_deref())
             }

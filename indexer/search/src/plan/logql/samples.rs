@@ -60,8 +60,8 @@ impl AggregateInput for SampleProgram {
         let mut filter = StageFilter::new(&range.log, plan, extractor.as_ref(), &self.options, namespace);
         filter.lines.retain(|_| by.is_some());
         let mut streams = StreamInterner::default();
-        Ok(Box::new(move |batch| {
-            let state = filter.run(batch)?;
+        Ok(Box::new(move |batch, rows| {
+            let state = filter.run(batch, rows)?;
             let (mut columns, undecided) = match &by {
                 Some(by) => of_columns(state, by, batch.row_count()),
                 None => (

@@ -31,8 +31,8 @@ impl<'a> StoredLabels<'a> {
         Self { namespace, columns, stored_count: stored.len(), known: FxHashMap::default(), key: Vec::new() }
     }
 
-    /// Returns the matches that the selector accepts, and a column for each label of the plan.
-    pub(super) fn read(&mut self, batch: &dyn Batch, plan: &ColumnPlan<'_>) -> Result<(Block, Vec<Arc<Column>>), SegmentError> {
+    /// Returns the rows that the selector accepts, and a column for each label of the plan.
+    pub(super) fn read(&mut self, batch: &dyn Batch, among: &Block, plan: &ColumnPlan<'_>) -> Result<(Block, Vec<Arc<Column>>), SegmentError> {
         let (stored, levels) = self.columns.split_at(self.stored_count);
         let mut columns = stored.iter().map(|column| batch.column(column)).collect::<Result<Vec<_>, _>>()?;
         let is_unspecified = |column: &Column| (0..column.code_count() as u16).any(|code| column.text(code) == Some("0"));
@@ -41,13 +41,13 @@ impl<'a> StoredLabels<'a> {
         }
         let mut varying = columns.iter().filter_map(|column| Some((column.codes()?, column.code_count()))).peekable();
         if varying.peek().is_none() {
-            return Ok(self.values_of(&columns, 0, plan).map_or((Block::EMPTY, Vec::new()), |values| (*batch.matches(), values.to_vec())));
+            return Ok(self.values_of(&columns, 0, plan).map_or((Block::EMPTY, Vec::new()), |values| (*among, values.to_vec())));
         }
         let mut rows = Vec::with_capacity(batch.row_count());
-        rows.extend(batch.matches().iter());
+        rows.extend(among.iter());
         let Combinations { of_rows, examples } = Combinations::of(&rows, varying);
         let streams: Vec<StreamValues> = examples.into_iter().map(|row| self.values_of(&columns, row, plan)).collect();
-        let mut selected = *batch.matches();
+        let mut selected = *among;
         if streams.iter().any(Option::is_none) {
             rows.iter().zip(&of_rows).filter(|(_, stream)| streams[usize::from(**stream)].is_none()).for_each(|(row, _)| selected.remove(*row));
         }
