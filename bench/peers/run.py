@@ -15,7 +15,7 @@ from pathlib import Path
 
 from comparison.ingest import ingest
 from comparison.measure import measure_absent, measure_export, measure_query
-from comparison.queries import EXPORT_COUNT, QUERIES, TRACE, trace
+from comparison.queries import EXPORT_COUNT, QUERIES
 from comparison.reference import Reference
 from comparison.report import Report, cell
 from comparison.servers import ClickHouse, Server, Siltstone, VictoriaLogs
@@ -97,7 +97,7 @@ def compare_systems(arguments: argparse.Namespace, cleanup: ExitStack) -> Report
         progress(f"{index}. {query.name}: " + ", ".join(f"{language} {run.failure or cell(run, 'warm')}" for language, run in results.items()))
     if "absent" in arguments.queries:
         progress("absent trace ids")
-        report.lookups = {server.name: measure_absent(server, reference.answer(trace(TRACE))) for server in servers}
+        report.lookups = {server.name: measure_absent(server, reference) for server in servers}
     if "export" in arguments.queries:
         progress("export")
         report.exports = measure_export(servers, reference.answer(EXPORT_COUNT))

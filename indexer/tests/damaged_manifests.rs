@@ -8,6 +8,8 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_runtime::read::LiveRows;
+use siltstone_query::Expr;
+use siltstone_search::query::{Order, search};
 use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::MemoryStore;
 use std::sync::Arc;
@@ -57,7 +59,12 @@ impl Bed {
 }
 
 async fn tell(views: &Views, manifest: &Manifest) -> String {
-    let Err(error) = views.open_at(manifest, &["shop".to_owned()]).await else { panic!("a damaged view is opened") };
+    let read = async {
+        let view = views.open_at(manifest, &["shop".to_owned()]).await?;
+        // Segments are opened when they are searched.
+        tokio::task::spawn_blocking(move || search(&view.namespaces, &Expr::All.into(), Order::Newest, 1)).await.unwrap()
+    };
+    let Err(error) = read.await else { panic!("a damaged view is searched") };
     assert_eq!(error.kind(), ErrorKind::Corrupt, "{error}");
     error.to_string()
 }

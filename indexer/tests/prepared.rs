@@ -2,7 +2,7 @@
 
 use crate::answers::{MONDAY_NS, SECOND_NS};
 use crate::export::{TestServer, codes, entry, spec, with_token};
-use siltstone_core::{Entry, EntryVector, Value};
+use siltstone_core::{Entry, EntryVector};
 use siltstone_proto::v1::parameter_value::Kind;
 use siltstone_proto::v1::{
     ExecuteRequest, Order, Parameter, ParameterType, ParameterValue, PrepareRequest, QuerySpec, SearchResponse, TimeRange, VectorValue,
@@ -74,9 +74,10 @@ async fn a_handle_grants_no_permissions() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn query_syntax_in_a_text_value_remains_a_value() {
     let names = ["ada", "*", "a*", "x OR *", "x\" OR \"ada", "x\\", "x) OR (ada", "x | stats count()", "$user", "/.*/", "[a TO z]", "x\nOR *"];
-    let of_user = |(second, name): (i64, &str)| Entry { attributes: vec![("user".to_owned(), Value::Str(name.to_owned()))], ..entry(second, name) };
+    // A tag is compared whole, whereas an attribute with spaces also matches by its words.
+    let of_user = |(second, name): (i64, &str)| Entry { pod: name.to_owned(), ..entry(second, name) };
     let server = TestServer::start((0..).zip(names).map(of_user).collect()).await;
-    let handle = prepare(&server, "user:$user", &[("user", ParameterType::Text)]).await.unwrap();
+    let handle = prepare(&server, "pod:$user", &[("user", ParameterType::Text)]).await.unwrap();
     for name in names {
         assert_eq!(bodies(execute(&server, request(&handle, vec![("user", text(name))])).await.unwrap()), [name]);
     }

@@ -9,6 +9,7 @@ from typing import TypeVar
 
 from .protocol import Language, Values, compare, export_request, languages, parse, request, tolerance
 from .queries import TRACE, Query, trace
+from .reference import Reference
 from .servers import RequestError, Server
 
 T = TypeVar("T")
@@ -105,22 +106,29 @@ class TraceLookups:
     """On a warm server. `first` of `new` is the first absent id that the process sees."""
 
     present: Measurement
+    new_present: Measurement
     repeated: Measurement
     new: Measurement
 
 
-def measure_absent(server: Server, expected: Values) -> TraceLookups:
-    """Searches in turn for a trace id that exists, for one that does not, and for a random one."""
+def measure_absent(server: Server, reference: Reference) -> TraceLookups:
+    """Searches in turn for trace ids that exist and that do not, both repeated and new. A new id of either kind reads index pages."""
+    expected = reference.answer(trace(TRACE))
     restart(server)
     language = languages(server.name, trace(TRACE))[0]
-    lookups = TraceLookups(Measurement(), Measurement(), Measurement())
+    lookups = TraceLookups(Measurement(), Measurement(), Measurement(), Measurement())
     run_query(server, language, trace(TRACE), expected, lookups.present)
     absent = secrets.token_hex(16)
     lookups.new.first = run_query(server, language, trace(absent), [], lookups.new)
-    for _ in range(REPEATS_MAX):
-        turns = [(lookups.present, TRACE, expected), (lookups.repeated, absent, []), (lookups.new, secrets.token_hex(16), [])]
-        for measurement, trace_id, lines in turns:
-            if measurement.needs_repeat() and (timing := run_query(server, language, trace(trace_id), lines, measurement)):
+    for sampled in reference.sampled_traces():
+        turns: list[tuple[Measurement, Query, Values]] = [
+            (lookups.present, trace(TRACE), expected),
+            (lookups.repeated, trace(absent), []),
+            (lookups.new_present, sampled, reference.answer(sampled)),
+            (lookups.new, trace(secrets.token_hex(16)), []),
+        ]
+        for measurement, query, lines in turns:
+            if measurement.needs_repeat() and (timing := run_query(server, language, query, lines, measurement)):
                 measurement.repeats.append(timing)
     return lookups
 

@@ -267,3 +267,6 @@ QUERIES = [
 
 # The number of lines that an export must return.
 EXPORT_COUNT = Query("export", "number", None, "", sql("count()", SHOP.clickhouse), since=EXPORT_START, until=EXPORT_END)
+
+# Trace ids that exist, one for each repeat of a lookup that must not find its id in a cache.
+TRACE_SAMPLE = Query("trace ids", "table", None, "", sql(f"DISTINCT {text('trace_id')} k, 1", "k LIKE 'ab%'", "ORDER BY cityHash64(k) LIMIT 7"))

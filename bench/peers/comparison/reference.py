@@ -2,7 +2,7 @@
 
 from .ingest import ingest
 from .protocol import Values, parse, request
-from .queries import EXPORT_COUNT, QUERIES, Query
+from .queries import EXPORT_COUNT, QUERIES, TRACE_SAMPLE, Query, trace
 from .servers import ClickHouse
 from .workspace import Workspace, load, progress, save
 
@@ -17,7 +17,7 @@ class Reference:
     def __init__(self, workspace: Workspace) -> None:
         path = workspace.directory / "answers.json"
         self.answers: dict[str, Values] = load(path) or {}
-        missing = [query for query in (*QUERIES, EXPORT_COUNT) if statement(query) not in self.answers]
+        missing = [query for query in (*QUERIES, EXPORT_COUNT, TRACE_SAMPLE) if statement(query) not in self.answers]
         if not missing:
             return
         server = ClickHouse(workspace)
@@ -27,9 +27,14 @@ class Reference:
             server.start()
             for query in missing:
                 self.answers[statement(query)] = parse("clickhouse", query, server.call("/", statement(query))).values
+            for query in self.sampled_traces():
+                self.answers[statement(query)] = parse("clickhouse", query, server.call("/", statement(query))).values
         finally:
             server.stop()
         save(path, self.answers)
 
     def answer(self, query: Query) -> Values:
         return self.answers[statement(query)]
+
+    def sampled_traces(self) -> list[Query]:
+        return [trace(str(trace_id)) for trace_id in self.answer(TRACE_SAMPLE)]

@@ -149,9 +149,11 @@ class Report:
     def lookup_table(self) -> Iterator[str]:
         rows = []
         for name, lookups in self.lookups.items():
-            times = [cell(lookups.present, "warm"), cell(lookups.repeated, "warm"), cell(lookups.new, "warm"), cell(lookups.new, "first")]
-            rows.append([self.titles[name], *times, *(pair(ratio(absent.warm, lookups.present.warm)) for absent in (lookups.repeated, lookups.new))])
-        header = ["system", "present", "absent, repeated", "absent, new", "first absent", "repeated / present", "new / present"]
+            pairs = [(lookups.present, lookups.repeated), (lookups.new_present, lookups.new)]
+            times = [cell(measurement, "warm") for both in pairs for measurement in both]
+            rows.append([self.titles[name], *times, cell(lookups.new, "first"), *(pair(ratio(absent.warm, found.warm)) for found, absent in pairs)])
+        kinds = ["present, repeated", "absent, repeated", "present, new", "absent, new", "first absent"]
+        header = ["system", *kinds, "absent / present, repeated", "absent / present, new"]
         return table("Trace ids on a warm server", header, rows)
 
     def export_table(self) -> Iterator[str]:
@@ -182,8 +184,8 @@ class Report:
             yield verdict(f"queries over {LONG_QUERY_MS} ms use at least {CORES_MIN:.1f} cores, {phase}", checks)
         checks = {}
         if lookups := self.lookups.get("siltstone"):
-            absent = {"repeated": lookups.repeated, "new": lookups.new}
-            checks = {kind: at_most(measurement.warm, lookups.present.warm, ABSENT_RATIO_MAX) for kind, measurement in absent.items()}
+            pairs = {"repeated": (lookups.repeated, lookups.present), "new": (lookups.new, lookups.new_present)}
+            checks = {kind: at_most(absent.warm, present.warm, ABSENT_RATIO_MAX) for kind, (absent, present) in pairs.items()}
         yield verdict(f"an absent trace id takes at most {ABSENT_RATIO_MAX:g} times a present one", checks)
         checks = {}
         if "siltstone" in self.exports and "victoria" in self.exports:

@@ -24,21 +24,27 @@ pub(crate) struct BodyField {
     pub(crate) templates: Vec<FieldTemplate>,
     /// Pairs of pattern (ascending) and index into `templates`.
     pub(crate) varying: Vec<(u32, u32)>,
+    /// For each pattern: 0 without the field, and otherwise 1 plus an index into `values` followed by `templates`.
+    places: Vec<u32>,
 }
 
 impl BodyField {
+    /// Returns the index in `values` of a pattern's constant.
+    pub(crate) fn constant_in(&self, pattern: u32) -> Option<usize> {
+        self.places.get(pattern as usize)?.checked_sub(1).map(|place| place as usize).filter(|place| *place < self.values.len())
+    }
+
     /// Returns where the lines of a pattern have the field.
     pub(crate) fn place_in(&self, pattern: u32) -> Option<FieldPlace<'_>> {
-        let find = |pairs: &[(u32, u32)]| pairs.binary_search_by_key(&pattern, |(pattern, _)| *pattern).ok().map(|place| pairs[place].1 as usize);
-        let varying = find(&self.varying).map(|template| FieldPlace::Slots(&self.templates[template]));
-        varying.or_else(|| find(&self.constants).map(|value| FieldPlace::Constant(&self.values[value])))
+        let place = self.places.get(pattern as usize)?.checked_sub(1)? as usize;
+        Some(self.values.get(place).map_or_else(|| FieldPlace::Slots(&self.templates[place - self.values.len()]), FieldPlace::Constant))
     }
 
     fn memory_bytes(&self) -> usize {
         let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
         let values = self.values.iter().map(|value| size_of::<Value>() + text(value)).sum::<usize>();
         // A template owns a few small allocations.
-        values + (self.constants.len() + self.varying.len()) * 8 + self.templates.len() * 150
+        values + (self.constants.len() + self.varying.len()) * 8 + self.templates.len() * 150 + self.places.len() * 4
     }
 }
 
@@ -58,6 +64,7 @@ impl BodyFieldBuilder {
             constants: Vec::new(),
             templates: Vec::new(),
             varying: Vec::new(),
+            places: Vec::new(),
         };
         Self { field, values: FxHashMap::default(), templates: FxHashMap::default() }
     }
@@ -90,7 +97,15 @@ impl BodyFieldBuilder {
     }
 
     pub(crate) fn finish(self) -> Arc<BodyField> {
-        Arc::new(self.field)
+        let mut field = self.field;
+        let first_template = field.values.len() as u32;
+        for (pattern, place) in
+            field.constants.iter().copied().chain(field.varying.iter().map(|(pattern, template)| (*pattern, first_template + template)))
+        {
+            field.places.resize(field.places.len().max(pattern as usize + 1), 0);
+            field.places[pattern as usize] = place + 1;
+        }
+        Arc::new(field)
     }
 }
 

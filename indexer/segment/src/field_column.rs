@@ -9,6 +9,7 @@ use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_format::pack::ChunkBodies;
 use siltstone_line::{FieldTemplate, ValueSyntax};
+use std::any::Any;
 use std::sync::Arc;
 
 /// A decimal with at most this many digits is the shortest form of its float.
@@ -19,11 +20,17 @@ pub trait BodyExtractor: Sync {
     /// Returns the cache key. For a given chunk, the same key always yields the same columns.
     fn key(&self) -> &Arc<str>;
 
-    /// Returns the slots that it reads in the rows of a pattern.
-    fn slots(&self, pattern: &[u8]) -> Vec<u32>;
+    /// Analyzes a pattern.
+    fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule>;
 
-    /// Builds the columns, with values for the given rows.
-    fn extract(&self, variables: &dyn ChunkVariables, rows: &Block) -> ExtractedColumns;
+    /// Builds the columns, with values for the given rows. `rules` has this extractor's rule for each pattern id of those rows.
+    fn extract(&self, variables: &dyn ChunkVariables, rules: &[Option<&dyn PatternRule>], rows: &Block) -> ExtractedColumns;
+}
+
+/// How a [`BodyExtractor`] reads the rows of one pattern.
+pub trait PatternRule: Any + Send + Sync {
+    /// Returns the slots that it reads.
+    fn slots(&self) -> Vec<u32>;
 }
 
 /// The columns extracted from the bodies of one chunk.
@@ -54,7 +61,7 @@ pub struct ChunkField<'a> {
 /// Each pattern of the chunk is represented by one of its rows.
 pub(crate) enum FieldLocations<'a> {
     Field(Vec<(usize, FieldPlace<'a>)>),
-    Extracted(&'a dyn BodyExtractor, Vec<(usize, &'a [u8])>),
+    Extracted(&'a dyn BodyExtractor, Vec<(usize, &'a dyn PatternRule)>),
 }
 
 /// Where the rows of a pattern have a field.
@@ -69,9 +76,6 @@ pub trait ChunkVariables {
     /// Returns the pattern id of each row.
     fn pattern_ids(&self) -> &[u32];
 
-    /// The pattern of a row.
-    fn pattern_bytes(&self, row: usize) -> &[u8];
-
     /// Returns the variable in a slot of a row, or an empty slice if there is none.
     fn variable(&self, row: usize, slot: u32) -> &[u8];
 }
@@ -79,10 +83,6 @@ pub trait ChunkVariables {
 impl ChunkVariables for Rows {
     fn pattern_ids(&self) -> &[u32] {
         &self.pattern_ids
-    }
-
-    fn pattern_bytes(&self, row: usize) -> &[u8] {
-        &self.pattern(row).bytes
     }
 
     fn variable(&self, row: usize, slot: u32) -> &[u8] {
@@ -93,10 +93,6 @@ impl ChunkVariables for Rows {
 impl ChunkVariables for ChunkBodies {
     fn pattern_ids(&self) -> &[u32] {
         self.pattern_ids()
-    }
-
-    fn pattern_bytes(&self, row: usize) -> &[u8] {
-        &self.pattern(row).bytes
     }
 
     fn variable(&self, row: usize, slot: u32) -> &[u8] {
@@ -120,7 +116,7 @@ impl ChunkField<'_> {
         };
         match &self.places {
             FieldLocations::Field(places) => places.iter().filter_map(of_field).collect(),
-            FieldLocations::Extracted(extractor, places) => places.iter().map(|(row, pattern)| (*row, extractor.slots(pattern))).collect(),
+            FieldLocations::Extracted(_, places) => places.iter().map(|(row, rule)| (*row, rule.slots())).collect(),
         }
     }
 
@@ -130,20 +126,20 @@ impl ChunkField<'_> {
         let ids = variables.pattern_ids();
         let all = first_rows(ids.len().min(siltstone_core::CHUNK_ROWS_MAX));
         match &self.places {
-            FieldLocations::Extracted(extractor, _) => extractor.extract(variables, &all),
+            FieldLocations::Extracted(extractor, places) => extractor.extract(variables, &by_pattern_id(ids, places), &all),
             FieldLocations::Field(places) => {
-                let mut by_pattern = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
-                for (id, place) in places.iter().filter_map(|(row, place)| Some((ids.get(*row)?, place))) {
-                    by_pattern[*id as usize] = Some(*place);
-                }
-                ExtractedColumns {
-                    chunk_rows: ids.len(),
-                    columns: vec![Arc::new(field_column(variables, &by_pattern, &all))],
-                    undecided: Block::EMPTY,
-                }
+                let column = field_column(variables, &by_pattern_id(ids, places), &all);
+                ExtractedColumns { chunk_rows: ids.len(), columns: vec![Arc::new(column)], undecided: Block::EMPTY }
             }
         }
     }
+}
+
+/// Indexes items that are given for one row of each pattern by the pattern's id in the chunk.
+fn by_pattern_id<T: Copy>(ids: &[u32], items: &[(usize, T)]) -> Vec<Option<T>> {
+    let mut by_id = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
+    items.iter().filter_map(|(row, item)| Some((ids.get(*row)?, item))).for_each(|(id, item)| by_id[*id as usize] = Some(*item));
+    by_id
 }
 
 /// Builds the column of a field for some rows, given its place in each pattern of the chunk.

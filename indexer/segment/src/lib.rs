@@ -33,7 +33,7 @@ pub use build::SegmentBuilder;
 pub use column::{Column, ColumnBuilder, difference, intersection, union};
 pub use error::{FetchError, SegmentError};
 pub use fetch::{ChunkFetcher, ChunkRows};
-pub use field_column::{BodyExtractor, ChunkField, ChunkVariables, ExtractedColumns};
+pub use field_column::{BodyExtractor, ChunkField, ChunkVariables, ExtractedColumns, PatternRule};
 pub use leaf::{
     Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, RowPosition,
     ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf, StoredColumn, TextStatistics, TimeOrder, first_by_time,

@@ -36,7 +36,8 @@ pub(super) async fn check_search(bed: &Bed, random: &mut Random) {
     let keys = if random.once_in(4) { Vec::new() } else { random.several(FIELDS, 3) };
     let keys: Vec<_> = keys.into_iter().map(|field| (field, random.once_in(2))).collect();
     let order = if keys.is_empty() && random.once_in(2) { Order::Oldest } else { Order::Newest };
-    if order == Order::Newest {
+    // Sorting by ascending timestamp alone is the order `Oldest`, also for ties.
+    if order == Order::Newest && keys != [("timestamp", false)] {
         matches.reverse();
     }
     if !keys.is_empty() {

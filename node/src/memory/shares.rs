@@ -95,6 +95,7 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut live.bytes_max, shares.of(MemoryConsumer::Live));
     // One part each for rows, vectors and field columns, and a quarter each for patterns and timestamps.
     let default = IndexerConfig::default().view;
+    let is_chunk_default = view.chunk_bytes_max == default.chunk_bytes_max;
     scale(&mut view.chunk_bytes_max, default.chunk_bytes_max, shares.of(MemoryConsumer::Chunks) * 2 / 7);
     scale(&mut view.segment_bytes_max, default.segment_bytes_max, shares.of(MemoryConsumer::Segments));
     if roles.has(Role::Gpu) {
@@ -124,7 +125,13 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let kept =
         [live.bytes_max, view.chunk_bytes_max * 7 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
     let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
-    let queries = shares.of(MemoryConsumer::Queries).max(shares.bytes.saturating_sub(taken));
+    let mut queries = shares.of(MemoryConsumer::Queries).max(shares.bytes.saturating_sub(taken));
+    // Half of the memory that other consumers leave unused caches chunks and their columns.
+    if is_chunk_default && roles.has(Role::Search) {
+        let spare = (queries - shares.of(MemoryConsumer::Queries)) / 2;
+        view.chunk_bytes_max += spare * 2 / 7;
+        queries -= spare;
+    }
     // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);
@@ -201,7 +208,7 @@ mod tests {
         assert!(config.view.segment_bytes_max > segment_bytes_max && config.view.chunk_bytes_max > chunk_bytes_max);
         let view = ViewConfig { query_bytes_max, answer_bytes_max, segment_bytes_max, chunk_bytes_max, ..config.view };
         assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
-        assert!(config.view.query_bytes_max > 4 << 30, "queries have what is left");
+        assert!(config.view.query_bytes_max > 3 << 30, "queries get half of the unused memory");
     }
 
     #[test]

@@ -72,9 +72,12 @@ pub(super) fn object<'n>(cells: impl Iterator<Item = (&'n str, Cell)>, out: &mut
 
 /// Appends attributes as an object with sorted keys.
 pub(super) fn attributes(pairs: &[(String, Value)], out: &mut Vec<u8>) {
-    let sorted: BTreeMap<&str, &Value> = pairs.iter().map(|(name, value)| (name.as_str(), value)).collect();
+    if !pairs.is_sorted_by(|left, right| left.0 < right.0) {
+        // Stored attributes are already sorted and distinct.
+        return attributes(&Vec::from_iter(BTreeMap::from_iter(pairs.iter().cloned())), out);
+    }
     out.push(b'{');
-    for (index, (name, value)) in sorted.into_iter().enumerate() {
+    for (index, (name, value)) in pairs.iter().enumerate() {
         key(index, name, out);
         match value {
             Value::Str(text) => json(text, out),

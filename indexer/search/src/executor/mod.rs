@@ -24,6 +24,9 @@ use std::sync::atomic::AtomicBool;
 /// A collector that can finish early visits leaves in rounds, each this many times larger than the previous one.
 const ROUND_FACTOR: usize = 4;
 
+/// A round that must read segments takes further ones up to this many rows, because they cost less than another round trip.
+const COLD_ROUND_ROWS: u64 = 1 << 19;
+
 /// A plan's filter for one namespace.
 struct NamespaceFilter {
     id: NamespaceId,
@@ -106,6 +109,18 @@ fn run<C: Collector>(
         waiting.retain(|task| range.overlaps(task.leaf.bounds_ns));
         if waiting.is_empty() {
             break;
+        }
+        if !context.is_open(&waiting[0].leaf) {
+            let mut rows = 0;
+            round_size = round_size.max(
+                waiting
+                    .iter()
+                    .take_while(|task| {
+                        rows += task.leaf.rows;
+                        rows <= COLD_ROUND_ROWS
+                    })
+                    .count(),
+            );
         }
         let tasks: Vec<LeafTask> = waiting.drain(..round_size.min(waiting.len())).collect();
         let (timer, rows) = (StageTimer::start(C::NAME), tasks.iter().map(|task| task.leaf.rows).sum());

@@ -4,11 +4,11 @@ use super::LogQlError;
 use super::context::LogQlContext;
 use super::narrow::IndexFilter;
 use super::windows::{Windows, span_of};
-use crate::executor::namespace_places;
+use crate::executor::{execute, namespace_places};
 use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, Buckets, Groups, Partition};
 use crate::plan::logql::labels::StreamInterner;
-use crate::plan::logql::{SampleProgram, series_labels};
+use crate::plan::logql::{SampleProgram, key_names, series_labels};
 use crate::query::{Hit, for_each_partition};
 use siltstone_logql::{Metric, MetricLimits, RangeAggregation, RangeOp, Sample, SeriesReduction, Steps};
 use siltstone_query::Function;
@@ -56,8 +56,17 @@ impl LogQlContext {
             functions: Vec::from_iter(function),
             partition: Partition::default(),
         };
+        let plan = Plan { filter, collector };
+        if reduction == Some(SeriesReduction::Count)
+            && function.is_none()
+            && key_names(range).is_some_and(|names| names.len() == 1)
+            && !windows.overlap()
+            && let Some(counts) = self.count_series(plan.clone(), &windows, steps)?
+        {
+            return Ok(Some(counts));
+        }
         let (mut found, mut is_complete) = (StepSamples::new(steps.len(), reduction), true);
-        for_each_partition(views, Plan { filter, collector }, "series", |groups| {
+        for_each_partition(views, plan, "series", |groups| {
             if let Some((position, namespace)) = groups.rejected {
                 // The line evaluator reports the line's error, if it has one.
                 let row = self.view.read(&Hit::new(namespace_places(views)(namespace)?, position.address, 0.0))?;
@@ -67,6 +76,24 @@ impl LogQlContext {
             Ok::<_, LogQlError>(is_complete)
         })?;
         Ok(is_complete.then(|| found.finish()))
+    }
+
+    /// Computes `count(sum by (label) (…))`, LogQL's distinct count, as one. Returns `None` unless that gives an exact result.
+    fn count_series(
+        &self,
+        mut plan: Plan<Aggregate<SampleProgram>>,
+        windows: &Windows,
+        steps: &Steps,
+    ) -> Result<Option<Vec<Vec<Sample>>>, LogQlError> {
+        (plan.collector.input.is_key_value, plan.collector.functions) = (true, vec![Function::CountDistinct]);
+        let (mut groups, mut samples) = (execute(self.view.namespaces(), plan)?, vec![Vec::new(); steps.len()]);
+        let order = groups.by_series();
+        let intervals: Vec<usize> = order.iter().map(|group| groups.bucket(*group) as usize).collect();
+        for (step, within) in windows.covering(&intervals) {
+            let (count, false) = groups.finish(0, Function::CountDistinct, &order[within]) else { return Ok(None) };
+            samples[step].extend(count.as_float().map(|value| Sample { labels: Arc::default(), value }));
+        }
+        Ok((!groups.is_overflow && groups.rejected.is_none()).then_some(samples))
     }
 
     /// Returns `false` if there are too many samples, or one is not finite.

@@ -33,6 +33,11 @@ impl Windows {
         Self { cuts_ns, windows }
     }
 
+    /// Whether any window shares time with the next.
+    pub(super) fn overlap(&self) -> bool {
+        self.windows.windows(2).any(|pair| pair[1].0 < pair[0].1)
+    }
+
     /// Returns whether each interval is in no window, which happens if the step is longer than the range.
     pub(super) fn gaps(&self) -> Vec<bool> {
         let mut gaps = vec![false; self.cuts_ns.len()];

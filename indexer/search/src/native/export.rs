@@ -12,7 +12,7 @@ use crate::plan::rank::ByTime;
 use crate::query::{self, FoundRow, Hit, QueryError};
 use crate::view::{LastChunk, View};
 use futures::stream::{self, StreamExt};
-use siltstone_core::CallerScope;
+use siltstone_core::{CallerScope, RowAddress};
 use siltstone_query::{EntryField, Pipeline};
 use siltstone_runtime::usage;
 use siltstone_segment::{RowPosition, TimeOrder};
@@ -24,8 +24,9 @@ use tokio_stream::wrappers::ReceiverStream;
 const PAGE_ROWS: usize = 1 << 16;
 const PART_ROWS: usize = 1 << 11;
 
-/// A part takes no more rows once it has this size.
-const PART_BYTES: usize = 1 << 20;
+/// The maximum size of a part, unless it has only one row.
+const PART_BYTES: usize = 2 << 20;
+const ROW_BYTES_EXPECTED: usize = 768;
 
 /// The maximum number of parts that are encoded concurrently.
 const CONCURRENT_PARTS_MAX: usize = 8;
@@ -166,20 +167,35 @@ impl Export {
 
     /// Returns a part and the rows that did not fit into it.
     fn encode(&self, mut rows: Vec<(usize, RowPosition)>) -> Result<(ExportPart, Vec<(usize, RowPosition)>), SearchError> {
-        usage::check()?;
-        let (mut part, mut last, authorize) = (ExportPart::default(), LastChunk::default(), self.request.authorizer());
-        part.data.reserve((rows.len() * 512).min(PART_BYTES));
-        for (place, RowPosition { address, .. }) in rows.iter().copied() {
-            if part.data.len() >= PART_BYTES {
-                break;
+        let mut count = rows.len();
+        loop {
+            if let Some(data) = self.try_encode(&rows[..count])? {
+                return Ok((ExportPart { data, rows: count as u64, info: None }, rows.split_off(count)));
             }
-            let (entry, flags) = self.view.namespaces[place].read_entry(address, &mut last)?;
-            let mut row = FoundRow { address, entry, flags, score: 0.0, ranks: None, distance: None };
-            authorize(&mut row, false)?;
-            (self.encode)(&row, &mut part.data);
-            part.rows += 1;
+            count = count.div_ceil(4);
         }
-        rows.drain(..part.rows as usize);
-        Ok((part, rows))
+    }
+
+    /// Returns `None` if several rows exceed the size of a part. Rows are read in address order, so that each chunk is visited once, sequentially.
+    fn try_encode(&self, rows: &[(usize, RowPosition)]) -> Result<Option<Vec<u8>>, SearchError> {
+        usage::check()?;
+        let mut by_address: Vec<usize> = (0..rows.len()).collect();
+        by_address.sort_unstable_by_key(|index| rows[*index].1.address);
+        let (mut encoded, mut ranges) = (Vec::with_capacity(rows.len() * ROW_BYTES_EXPECTED), vec![0..0; rows.len()]);
+        let (mut last, authorize) = (LastChunk::default(), self.request.authorizer());
+        let (address, entry, flags) = (RowAddress::from_u64(0), Default::default(), Default::default());
+        let mut row = FoundRow { address, entry, flags, score: 0.0, ranks: None, distance: None };
+        for index in by_address {
+            let (place, RowPosition { address, .. }) = rows[index];
+            (row.address, row.flags) = (address, self.view.namespaces[place].read_entry(address, &mut last, &mut row.entry)?);
+            authorize(&mut row, false)?;
+            let start = encoded.len();
+            (self.encode)(&row, &mut encoded);
+            ranges[index] = start..encoded.len();
+            if encoded.len() > PART_BYTES && rows.len() > 1 {
+                return Ok(None);
+            }
+        }
+        Ok(Some(ranges.into_iter().map(|range| &encoded[range]).collect::<Vec<_>>().concat()))
     }
 }

@@ -8,6 +8,7 @@ use crate::query::{self, Table};
 use siltstone_core::CallerScope;
 use siltstone_query::Pipeline;
 use siltstone_runtime::usage::WorkContext;
+use std::time::Instant;
 
 impl SearchEngine {
     /// Runs a query with `stats` or `fields`.
@@ -18,6 +19,7 @@ impl SearchEngine {
     /// Runs a query, discards its result, and returns its plan with the work of each stage.
     pub async fn analyze(&self, scope: &CallerScope, request: QueryRequest) -> Result<QueryResponse<Explanation>, SearchError> {
         // The query runs first, because explaining it would warm the caches.
+        let started = Instant::now();
         let run = async {
             let info = if request.pipeline().is_some_and(|pipeline| pipeline.returns_table()) {
                 self.find_table(scope, request.clone().into()).await?.info
@@ -26,7 +28,7 @@ impl SearchEngine {
                 on_query_thread(move || reader.read(PartSize::ALL)).await?;
                 info
             };
-            Ok((WorkContext::current().stages(), info))
+            Ok((WorkContext::current().stages(), ResponseInfo { elapsed: started.elapsed(), ..info }))
         };
         let (stages, info) = self.as_query(run).await?;
         let mut found = self.explain(scope, request).await?.found;

@@ -1,6 +1,7 @@
 //! Change detection. Counts patterns by deployment, level and time, scores them with `crate::changes`, and finds an example of each change.
 
 use super::groups::{GroupValues, count_groups};
+use super::prefetch::open_segments;
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::changes::{
@@ -86,6 +87,7 @@ type RankedChangeGroup = (f64, ChangeAssessment, ChangeGroup);
 /// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
 pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
+    open_segments(views, &filter)?;
     // Two threads process the namespaces, largest first, so that they finish at about the same time.
     let mut waiting: Vec<_> = views.iter().enumerate().collect();
     waiting.sort_by_cached_key(|(_, view)| view.manifest().totals.rows);

@@ -1,8 +1,7 @@
 //! Counts over time.
 
 use super::search::first_rows;
-use super::{QueryError, RowFilter, choose_step_ns};
-use crate::executor::execute;
+use super::{QueryError, RowFilter, choose_step_ns, for_each_partition};
 use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, Buckets};
 use crate::plan::rank::ByTime;
@@ -17,7 +16,7 @@ const BUCKETS_MAX: usize = 20_000;
 /// The number of buckets if the request has no step.
 const BUCKETS_DEFAULT: usize = 40;
 
-/// If the buckets do not fit into memory, they are counted again with a step that is this many times longer.
+/// If there are this many times too many buckets, they are counted again with a step that is this many times longer.
 const RETRY_FACTOR: u64 = 16;
 
 /// 2001-01-01. Clocks that were never set report 1970, 1980 or 2000. Their entries are counted, but do not affect the choice of the step.
@@ -47,17 +46,21 @@ pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> R
         step_ns => (step_ns, BUCKETS_MAX),
     };
     let longer = |step_ns: u64, factor: u64| step_ns.saturating_mul(factor).min(i64::MAX.unsigned_abs());
-    let groups = loop {
+    let mut counts: Vec<(i64, u64)> = Vec::new();
+    loop {
         step_ns = longer(step_ns, 1);
         let buckets = Buckets::Step(NonZero::new(step_ns).unwrap_or(NonZero::<u64>::MIN));
-        let groups = execute(views, Plan { filter: filter.clone(), collector: Aggregate::count_by(Vec::new(), buckets) })?;
-        match longer(step_ns, RETRY_FACTOR) {
-            _ if !groups.is_overflow => break groups,
-            next_ns if next_ns > step_ns => step_ns = next_ns,
-            _ => return Err(QueryError::TooManyGroups { what: "time buckets".to_owned(), most: BUCKETS_MAX }),
+        let mut fits = true;
+        for_each_partition(views, Plan { filter: filter.clone(), collector: Aggregate::count_by(Vec::new(), buckets) }, "time buckets", |groups| {
+            fits = counts.len() + groups.len() <= BUCKETS_MAX * RETRY_FACTOR as usize;
+            counts.extend((0..groups.len() as u32).take_while(|_| fits).map(|group| (groups.bucket(group), groups.count(group))));
+            Ok::<_, QueryError>(fits)
+        })?;
+        if fits {
+            break;
         }
-    };
-    let mut counts: Vec<(i64, u64)> = (0..groups.len() as u32).map(|group| (groups.bucket(group), groups.count(group))).collect();
+        (step_ns, counts) = (longer(step_ns, RETRY_FACTOR), Vec::new());
+    }
     counts.sort_unstable();
     while counts.len() > BUCKETS_MAX {
         let pairs = counts.chunk_by(|left, right| left.0.div_euclid(2) == right.0.div_euclid(2));

@@ -4,6 +4,7 @@
 //! The candidates are the best rows by words and the rows of the nearest patterns. Each gets a [`Fusion`] score from its words and its vector,
 //! which depends only on the row and the query (RK-1). Not handled here: models and vector storage.
 
+use super::prefetch::open_segments;
 use super::search::{Hit, first_in};
 use super::{QueryError, RowFilter};
 use crate::executor::{execute, execute_on};
@@ -78,6 +79,7 @@ pub struct SemanticRows {
 
 /// Finds the `limit` rows most similar to the query.
 pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQuery, limit: usize) -> Result<SemanticRows, QueryError> {
+    open_segments(views, filter)?;
     let mut answer = SemanticRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
     for (at, view) in views.iter().enumerate() {

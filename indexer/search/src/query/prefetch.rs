@@ -1,7 +1,10 @@
-//! Prefetches the chunks of hits concurrently, since their rows are then read sequentially.
+//! Reads data concurrently that a query then uses sequentially.
 
-use super::Hit;
-use crate::view::NamespaceView;
+use super::{Hit, QueryError, RowFilter};
+use crate::executor::execute;
+use crate::plan::Plan;
+use crate::plan::schema::Warm;
+use crate::view::{NamespaceView, ViewSize};
 use siltstone_core::ChunkId;
 use std::collections::BTreeSet;
 
@@ -13,5 +16,15 @@ pub fn prefetch(views: &[NamespaceView], hits: &[Hit]) {
     let mut seen: BTreeSet<ChunkId> = BTreeSet::new();
     for hit in hits.iter().filter(|hit| seen.insert(hit.address.chunk())).take(CHUNKS_MAX) {
         views[hit.namespace].prefetch(hit.address.chunk());
+    }
+}
+
+/// Opens the segments of all namespaces in one round, for a query that then runs its plans one namespace at a time.
+pub(super) fn open_segments(views: &[NamespaceView], filter: &RowFilter) -> Result<(), QueryError> {
+    // A view that is larger than the cache would only read them twice.
+    if views.len() > 1 && views[0].context.size != ViewSize::Large {
+        execute(views, Plan { filter: filter.clone(), collector: Warm })
+    } else {
+        Ok(())
     }
 }

@@ -26,7 +26,7 @@ pub struct NamespaceView {
     pub(crate) context: Arc<ViewContext>,
 }
 
-/// The sealed chunk that was read last. Rows in time order mostly share their chunk with the previous row.
+/// The sealed chunk that was read last. Rows in address order mostly share it with the previous row.
 #[derive(Default)]
 pub(crate) struct LastChunk(Option<(ChunkId, ChunkRows)>);
 
@@ -74,7 +74,8 @@ impl NamespaceView {
 
     /// Reads the entry at an address. A sealed entry has only the field names of its vectors. Blocks if its columns are not in memory.
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
-        let (entry, flags) = self.read_entry(address, &mut LastChunk::default())?;
+        let mut entry = Entry::default();
+        let flags = self.read_entry(address, &mut LastChunk::default(), &mut entry)?;
         self.context.pinned.read(&entry)?;
         Ok((entry, flags))
     }
@@ -84,9 +85,21 @@ impl NamespaceView {
         self.context.pinned.add_to_result(bytes)
     }
 
-    /// Like [`entry`](Self::entry), for a caller that drops each entry before it reads the next. The entry is not accounted for.
-    pub(crate) fn read_entry(&self, address: RowAddress, last: &mut LastChunk) -> Result<(Entry, EntryFlags), ReadError> {
-        let (offset, read) = (address.offset(), |rows: &Rows, row: usize| (rows.entry(row, self.name()), rows.flags(row)));
+    /// Like [`entry`](Self::entry), for a caller that needs one entry at a time. Its buffers are reused, and it is not accounted for.
+    pub(crate) fn read_entry(&self, address: RowAddress, last: &mut LastChunk, entry: &mut Entry) -> Result<EntryFlags, ReadError> {
+        let offset = address.offset();
+        let mut read = |rows: &Rows, row: usize| {
+            self.name().clone_into(&mut entry.namespace);
+            rows.deployment.value(row).clone_into(&mut entry.deployment);
+            rows.pod.value(row).clone_into(&mut entry.pod);
+            rows.container.value(row).clone_into(&mut entry.container);
+            (entry.timestamp_ns, entry.severity, entry.vectors) = (Some(rows.timestamps_ns[row]), rows.severity(row), rows.vectors_of(row).collect());
+            entry.attributes.clear();
+            entry.attributes.extend(rows.attributes_of(row).map(|(name, value)| (name.to_owned(), value)));
+            entry.body.clear();
+            rows.body(row, &mut entry.body);
+            rows.flags(row)
+        };
         if let Some(slices) = self.live.get(&address.chunk()) {
             let within = |slice: &ScanSlice| offset.checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len());
             return slices.iter().find_map(|slice| Some(read(&slice.rows, within(slice)?))).ok_or(ReadError::NoRow { address });

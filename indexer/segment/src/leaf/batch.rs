@@ -145,7 +145,11 @@ impl Batch for RowsBatch<'_> {
     }
 
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        Ok(Arc::new(extractor.extract(&**self.rows, &self.matches)))
+        let mut rules = vec![None; self.rows.patterns.len()];
+        for id in self.matches.iter().map(|row| self.rows.pattern_ids[usize::from(row)] as usize) {
+            rules[id].get_or_insert_with(|| extractor.rule(&self.rows.patterns[id].bytes));
+        }
+        Ok(Arc::new(extractor.extract(&**self.rows, &rules.iter().map(Option::as_deref).collect::<Vec<_>>(), &self.matches)))
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {

@@ -5,12 +5,13 @@ use crate::body_field::BodyField;
 use crate::column::{Column, ColumnBuilder};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
-use crate::field_column::{BodyExtractor, ChunkField, ExtractedColumns, FieldLocations, FieldPlace};
+use crate::field_column::{BodyExtractor, ChunkField, ExtractedColumns, FieldLocations, FieldPlace, PatternRule};
 use crate::key;
 use crate::layout::BURNED;
 use crate::leaf::StoredColumn;
 use crate::postings::GroupRef;
 use crate::scan::column_of_rows;
+use rustc_hash::FxHashMap;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
@@ -29,7 +30,11 @@ pub(super) struct SegmentColumns<'a> {
     evaluator: Evaluator<'a>,
     values_max: usize,
     opened: RefCell<Vec<(StoredColumn, OpenedColumn<'a>)>>,
+    rules: RefCell<ExtractorRules>,
 }
+
+/// The key of an extractor, and its rule for each pattern that was needed so far.
+type ExtractorRules = (Option<Arc<str>>, Vec<Option<Arc<dyn PatternRule>>>);
 
 /// Where the values of a column come from.
 enum OpenedColumn<'a> {
@@ -61,7 +66,7 @@ enum PostedRows<'a> {
 impl<'a> SegmentColumns<'a> {
     /// Prepares for a scan of this many chunks.
     pub(super) fn new(evaluator: Evaluator<'a>, chunks: usize) -> Self {
-        Self { evaluator, values_max: VALUES_MAX.min(chunks * VALUES_PER_CHUNK), opened: RefCell::default() }
+        Self { evaluator, values_max: VALUES_MAX.min(chunks * VALUES_PER_CHUNK), opened: RefCell::default(), rules: RefCell::default() }
     }
 
     pub(super) fn get(&self, column: &StoredColumn, ordinal: u32, matches: &Block) -> Result<Arc<Column>, SegmentError> {
@@ -84,6 +89,23 @@ impl<'a> SegmentColumns<'a> {
                 Arc::new(evaluator.column_by_pattern(ordinal, |pattern, builder| Ok(builder.add_text(&patterns.hash(pattern)?.to_string())))?)
             }
         })
+    }
+
+    pub(super) fn extract(&self, extractor: &dyn BodyExtractor, ordinal: u32) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        let (evaluator, (key, rules)) = (&self.evaluator, &mut *self.rules.borrow_mut());
+        if let Some(columns) = evaluator.cached_columns(extractor.key(), ordinal) {
+            return Ok(columns);
+        }
+        if key.as_ref() != Some(extractor.key()) {
+            (*key, *rules) = (Some(Arc::clone(extractor.key())), vec![None; evaluator.reader.patterns.len()]);
+        }
+        for pattern in evaluator.reader.layout.cells.patterns(ordinal) {
+            if rules[*pattern as usize].is_none() {
+                rules[*pattern as usize] = Some(extractor.rule(evaluator.reader.patterns.bytes(*pattern)?));
+            }
+        }
+        let places = evaluator.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, rules[pattern as usize].as_deref()?))).collect();
+        evaluator.fetch_columns(ordinal, &ChunkField { name: extractor.key(), places: FieldLocations::Extracted(extractor, places) })
     }
 
     fn open(&self, column: &StoredColumn) -> Result<OpenedColumn<'a>, SegmentError> {
@@ -170,13 +192,14 @@ impl Evaluator<'_> {
     }
 
     /// Builds a column in which the rows of a pattern share their value.
-    fn column_by_pattern<F>(&self, ordinal: u32, add: F) -> Result<Column, SegmentError>
+    fn column_by_pattern<F>(&self, ordinal: u32, mut add: F) -> Result<Column, SegmentError>
     where
-        F: Fn(u32, &mut ColumnBuilder) -> Result<u16, SegmentError>,
+        F: FnMut(u32, &mut ColumnBuilder) -> Result<u16, SegmentError>,
     {
         let (layout, mut builder) = (&self.reader.layout, ColumnBuilder::new(0));
         let of_cell = layout.cells.patterns(ordinal).iter().map(|pattern| add(*pattern, &mut builder)).collect::<Result<Vec<_>, _>>()?;
-        *builder.codes() = layout.cell_of_offset(ordinal)?.iter().filter_map(|cell| of_cell.get(usize::from(*cell)).copied()).collect();
+        let cells = layout.cell_of_offset(ordinal)?.iter().map(|cell| of_cell.get(usize::from(*cell)).copied());
+        *builder.codes() = if self.has_gaps(ordinal) { cells.flatten().collect() } else { cells.map(Option::unwrap_or_default).collect() };
         Ok(builder.finish())
     }
 
@@ -185,27 +208,21 @@ impl Evaluator<'_> {
         let columns = match self.cached_columns(&field.key, ordinal) {
             Some(columns) => columns,
             None => {
-                let places: Vec<_> = self.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, field.place_in(pattern)?))).collect();
-                if !places.iter().any(|(_, place)| matches!(place, FieldPlace::Slots(_))) {
-                    let add = |pattern, builder: &mut ColumnBuilder| match field.place_in(pattern) {
-                        Some(FieldPlace::Constant(value)) => Ok(builder.add_value(value)),
-                        _ => Ok(0),
+                let patterns = self.reader.layout.cells.patterns(ordinal);
+                if field.varying.is_empty() || !patterns.iter().any(|pattern| matches!(field.place_in(*pattern), Some(FieldPlace::Slots(_)))) {
+                    let mut codes = FxHashMap::default();
+                    let add = |pattern, builder: &mut ColumnBuilder| {
+                        Ok(field
+                            .constant_in(pattern)
+                            .map_or(0, |value| *codes.entry(value).or_insert_with(|| builder.add_value(&field.values[value]))))
                     };
                     return self.column_by_pattern(ordinal, add).map(Arc::new);
                 }
+                let places = self.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, field.place_in(pattern)?))).collect();
                 self.fetch_columns(ordinal, &ChunkField { name: &field.key, places: FieldLocations::Field(places) })?
             }
         };
         columns.columns.first().cloned().ok_or(SegmentError::Mismatch { chunk: self.reader.chunks()[ordinal as usize].id, what: "field values" })
-    }
-
-    pub(super) fn extract(&self, extractor: &dyn BodyExtractor, ordinal: u32) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        if let Some(columns) = self.cached_columns(extractor.key(), ordinal) {
-            return Ok(columns);
-        }
-        let places = self.first_rows(ordinal)?.map(|(row, pattern)| Ok((row, self.reader.patterns.bytes(pattern)?)));
-        let places = FieldLocations::Extracted(extractor, places.collect::<Result<_, SegmentError>>()?);
-        self.fetch_columns(ordinal, &ChunkField { name: extractor.key(), places })
     }
 
     /// Returns the first row of each pattern in a chunk, with the pattern.

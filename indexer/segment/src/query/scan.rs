@@ -101,7 +101,7 @@ impl Batch for SegmentBatch<'_, '_> {
     }
 
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.evaluator.extract(extractor, self.ordinal)
+        self.columns.extract(extractor, self.ordinal)
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {

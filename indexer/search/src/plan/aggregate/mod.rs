@@ -12,7 +12,7 @@ mod groups;
 mod quantiles;
 
 pub(crate) use buckets::Buckets;
-pub(crate) use combine::Combinations;
+pub(crate) use combine::{Combinations, list_of};
 pub(crate) use groups::{Groups, write_key};
 
 use super::fields::column_of;
@@ -141,16 +141,22 @@ impl<I> Aggregate<I> {
             }
             return Ok(());
         }
-        let mut list = Vec::with_capacity(rows.count() as usize);
-        list.extend(rows.iter());
+        let list = list_of(&rows);
         let Combinations { of_rows, examples } = Combinations::of(&list, varying);
         let groups: Vec<Option<u32>> = examples.into_iter().map(|row| group_of(row, state)).collect();
-        let mut grouped = Vec::with_capacity(if self.functions.is_empty() { 0 } else { list.len() });
-        for (row, group) in list.into_iter().zip(of_rows).filter_map(|(row, combination)| Some((row, groups[usize::from(combination)]?))) {
-            state.counts[group as usize] += 1;
-            if !self.functions.is_empty() {
-                grouped.push((row, group));
-            }
+        // Consecutive rows often share a combination, so they count in different lanes, which do not wait for each other.
+        let mut counts = vec![[0_u16; 4]; groups.len()];
+        of_rows.iter().enumerate().for_each(|(index, combination)| counts[*combination as usize][index % 4] += 1);
+        for (group, lanes) in groups.iter().zip(counts).filter_map(|(group, lanes)| Some(((*group)?, lanes))) {
+            state.counts[group as usize] += u64::from(lanes.iter().sum::<u16>());
+        }
+        if self.functions.is_empty() {
+            return Ok(());
+        }
+        let mut grouped: Vec<(u16, u32)> =
+            list.into_iter().zip(of_rows).map(|(row, combination)| (row, groups[combination as usize].unwrap_or(u32::MAX))).collect();
+        if groups.contains(&None) {
+            grouped.retain(|(_, group)| *group != u32::MAX);
         }
         state.grow_functions(self.functions.iter().copied());
         state.functions.iter_mut().zip(values).try_for_each(|(function, column)| function.get_mut().add(batch, &column, &grouped))

@@ -4,7 +4,8 @@ use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::bitmap::Block;
 use siltstone_logql::{Records, SlotParser, SlotTemplate, WantedLabels};
-use siltstone_segment::{BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns};
+use siltstone_segment::{BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns, PatternRule};
+use std::any::Any;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -21,8 +22,17 @@ pub(super) struct LabelExtractor {
 
 #[derive(Default)]
 struct Templates {
-    by_pattern: FxHashMap<u128, Arc<SlotTemplate>>,
-    distinct: FxHashSet<Arc<SlotTemplate>>,
+    by_pattern: FxHashMap<u128, Arc<LabelRule>>,
+    distinct: FxHashSet<Arc<LabelRule>>,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct LabelRule(SlotTemplate);
+
+impl PatternRule for LabelRule {
+    fn slots(&self) -> Vec<u32> {
+        self.0.slots()
+    }
 }
 
 impl LabelExtractor {
@@ -32,12 +42,12 @@ impl LabelExtractor {
         Some(Self { key: format!("labels {:?}{}", wanted.names, wanted.parsers).into(), parser, templates: Mutex::default() })
     }
 
-    fn template(&self, pattern: &[u8]) -> Arc<SlotTemplate> {
+    fn template(&self, pattern: &[u8]) -> Arc<LabelRule> {
         let hash = xxh3_128(pattern);
         if let Some(known) = self.templates.lock().by_pattern.get(&hash) {
             return Arc::clone(known);
         }
-        let (template, mut templates) = (Arc::new(self.parser.template(pattern)), self.templates.lock());
+        let (template, mut templates) = (Arc::new(LabelRule(self.parser.template(pattern))), self.templates.lock());
         if templates.by_pattern.len() >= PATTERNS_MAX || templates.distinct.len() >= TEMPLATES_MAX {
             *templates = Templates::default();
         }
@@ -53,19 +63,22 @@ impl BodyExtractor for LabelExtractor {
         &self.key
     }
 
-    fn slots(&self, pattern: &[u8]) -> Vec<u32> {
-        self.template(pattern).slots()
+    fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule> {
+        self.template(pattern)
     }
 
-    fn extract(&self, variables: &dyn ChunkVariables, rows: &Block) -> ExtractedColumns {
+    fn extract(&self, variables: &dyn ChunkVariables, rules: &[Option<&dyn PatternRule>], rows: &Block) -> ExtractedColumns {
         let ids = variables.pattern_ids();
-        let mut templates = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
+        // Each pattern's template, and its record if all its rows share one.
+        let mut templates: Vec<_> = rules.iter().map(|rule| (rule.and_then(|rule| (rule as &dyn Any).downcast_ref::<LabelRule>()), None)).collect();
         let mut builders: Vec<_> = (0..self.parser.width()).map(|_| ColumnBuilder::new(ids.len())).collect();
         let (mut records, mut undecided) = (Records::default(), Block::EMPTY);
         for row in rows {
             let index = usize::from(row);
-            let (template, shared) = templates[ids[index] as usize].get_or_insert_with(|| (self.template(variables.pattern_bytes(index)), None));
-            let Some(record) = self.parser.record(template, |slot| variables.variable(index, slot), shared, &mut records) else {
+            let (template, shared) = &mut templates[ids[index] as usize];
+            let Some(record) =
+                template.and_then(|template| self.parser.record(&template.0, |slot| variables.variable(index, slot), shared, &mut records))
+            else {
                 undecided.insert(row);
                 continue;
             };

@@ -9,7 +9,7 @@ mod samples;
 mod steps;
 mod stored;
 
-pub(crate) use samples::{SampleProgram, series_labels};
+pub(crate) use samples::{SampleProgram, key_names, series_labels};
 
 use extract::LabelExtractor;
 use serde::{Deserialize, Serialize};

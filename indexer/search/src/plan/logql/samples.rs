@@ -22,6 +22,8 @@ pub(crate) struct SampleProgram {
     text: String,
     index: usize,
     options: StageOptions,
+    /// Whether the only label of a series becomes the value, so that a function can count the series without a group for each.
+    pub(crate) is_key_value: bool,
     /// A peer parses the text on first use.
     #[serde(skip)]
     compiled: Compiled<RangeAggregation>,
@@ -30,7 +32,7 @@ pub(crate) struct SampleProgram {
 impl SampleProgram {
     /// `range` is at `index` in the [`MetricEvaluator`] of `metric`.
     pub(crate) fn new(metric: &Metric, index: usize, range: &RangeAggregation, options: StageOptions) -> Self {
-        Self { text: metric.to_string(), index, options, compiled: Arc::new(OnceLock::from(Some(Self::compile(range.clone())))) }
+        Self { text: metric.to_string(), index, options, is_key_value: false, compiled: Arc::new(OnceLock::from(Some(Self::compile(range.clone())))) }
     }
 
     /// Returns the part of a range aggregation that runs on columns.
@@ -71,6 +73,13 @@ impl AggregateInput for SampleProgram {
             };
             if !undecided.is_empty() {
                 columns = combine(columns, of_lines(range, batch, &undecided, namespace, &mut streams)?, batch.row_count());
+            }
+            if self.is_key_value {
+                // Lines without the label are a series too.
+                let layers =
+                    |key: Arc<Column>| [(Arc::new(Column::constant(Some(""))), difference(&columns.rows, key.present())), (key, columns.rows)];
+                columns.values =
+                    std::mem::take(&mut columns.keys).into_iter().map(|key| flatten(&layers(key), &columns.rows, batch.row_count())).collect();
             }
             Ok(columns)
         }))
@@ -144,7 +153,7 @@ fn combine(first: InputColumns, second: InputColumns, row_count: usize) -> Input
 }
 
 /// Returns the labels that have a key column each, or `None` if one column holds all labels of a series.
-fn key_names(range: &RangeAggregation) -> Option<&[String]> {
+pub(crate) fn key_names(range: &RangeAggregation) -> Option<&[String]> {
     match &range.grouping {
         _ if range.op == RangeOp::Absent => Some(&[]),
         Some(Grouping::By(names)) => Some(names),

@@ -1,7 +1,7 @@
 //! Stream labels and structured metadata as columns. They are derived once for each distinct combination of stored values.
 
 use super::labels::{LEVEL_FIELDS, StoredFields};
-use crate::plan::aggregate::{Combinations, write_key};
+use crate::plan::aggregate::{Combinations, list_of, write_key};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 use siltstone_logql::{ColumnPlan, Entry};
@@ -11,6 +11,9 @@ use std::sync::Arc;
 
 /// The maximum number of cached combinations. An attribute such as a trace id makes every row its own.
 const COMBINATIONS_MAX: usize = 1 << 12;
+
+/// If one column varies and has at most this many codes, they identify the streams directly.
+const FEW_CODES: usize = 128;
 
 /// The values of a plan's labels as constant columns, or `None` if the selector rejects the stream.
 type StreamValues = Option<Rc<[Arc<Column>]>>;
@@ -39,32 +42,43 @@ impl<'a> StoredLabels<'a> {
         if stored.iter().zip(&columns).any(|(name, column)| *name == StoredColumn::Severity && is_unspecified(column)) {
             levels.iter().try_for_each(|level| batch.column(level).map(|column| columns.push(column)))?;
         }
-        let mut varying = columns.iter().filter_map(|column| Some((column.codes()?, column.code_count()))).peekable();
-        if varying.peek().is_none() {
-            return Ok(self.values_of(&columns, 0, plan).map_or((Block::EMPTY, Vec::new()), |values| (*among, values.to_vec())));
-        }
-        let mut rows = Vec::with_capacity(batch.row_count());
-        rows.extend(among.iter());
-        let Combinations { of_rows, examples } = Combinations::of(&rows, varying);
-        let streams: Vec<StreamValues> = examples.into_iter().map(|row| self.values_of(&columns, row, plan)).collect();
-        let mut selected = *among;
-        if streams.iter().any(Option::is_none) {
-            rows.iter().zip(&of_rows).filter(|(_, stream)| streams[usize::from(**stream)].is_none()).for_each(|(row, _)| selected.remove(*row));
-        }
+        let varying: Vec<(&[u16], usize)> = columns.iter().filter_map(|column| Some((column.codes()?, column.code_count()))).collect();
+        let combined: Vec<u16>;
+        // The stream of each row, and the labels of each stream.
+        let (of_rows, streams): (&[u16], Vec<StreamValues>) = match varying.as_slice() {
+            [] => {
+                return Ok(self
+                    .values_of(&columns, |column| column.code(0), plan)
+                    .map_or((Block::EMPTY, Vec::new()), |values| (*among, values.to_vec())));
+            }
+            [(codes, count)] if *count <= FEW_CODES => (
+                codes,
+                (0..*count as u16).map(|code| self.values_of(&columns, |column| column.codes().map_or(column.code(0), |_| code), plan)).collect(),
+            ),
+            _ => {
+                let (rows, mut codes) = (list_of(among), vec![0; batch.row_count()]);
+                let Combinations { of_rows, examples } = Combinations::of(&rows, varying.iter().copied());
+                rows.iter().zip(of_rows).for_each(|(row, stream)| codes[usize::from(*row)] = stream as u16);
+                combined = codes;
+                (&combined, examples.into_iter().map(|row| self.values_of(&columns, |column| column.code(row), plan)).collect())
+            }
+        };
+        let is_selected = |row: &u16| streams[usize::from(of_rows[usize::from(*row)])].is_some();
+        let selected = if streams.iter().all(Option::is_some) { *among } else { among.iter().filter(is_selected).collect() };
         let label = |label: usize| {
-            let mut builder = ColumnBuilder::new(batch.row_count());
+            let mut builder = ColumnBuilder::new(0);
             let mut add = |column: &Column| builder.add_from(column, column.code(0));
             let codes: Vec<u16> = streams.iter().map(|stream| stream.as_ref().map_or(0, |values| add(&values[label]))).collect();
             if codes.iter().any(|code| *code != 0) {
-                rows.iter().zip(&of_rows).for_each(|(row, stream)| builder.set(*row, codes[usize::from(*stream)]));
+                *builder.codes() = of_rows.iter().map(|stream| codes[usize::from(*stream)]).collect();
             }
             Arc::new(builder.finish())
         };
         Ok((selected, (0..plan.wanted().names.len()).map(label).collect()))
     }
 
-    fn values_of(&mut self, columns: &[Arc<Column>], row: u16, plan: &ColumnPlan<'_>) -> StreamValues {
-        let values = || columns.iter().map(|column| column.text(column.code(row)));
+    fn values_of(&mut self, columns: &[Arc<Column>], code_in: impl Fn(&Column) -> u16, plan: &ColumnPlan<'_>) -> StreamValues {
+        let values = || columns.iter().map(|column| column.text(code_in(column)));
         write_key(&mut self.key, 0, values());
         if let Some(known) = self.known.get(&self.key) {
             return known.clone();

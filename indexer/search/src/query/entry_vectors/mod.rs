@@ -17,6 +17,7 @@ pub use request::{EntryVectorQuery, VectorSearchMode, VectorSource};
 use routing::GpuRouting;
 use target::VectorTarget;
 
+use super::prefetch::open_segments;
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter};
 use crate::executor::execute;
@@ -103,6 +104,9 @@ pub fn search_entry_vectors(
     pool: &GpuPool,
 ) -> Result<EntryVectorRows, QueryError> {
     let asked = ask.resolve(views)?;
+    if filter.expr != Expr::All {
+        open_segments(views, filter)?;
+    }
     let mut found: Vec<(usize, Neighbour)> = Vec::new();
     let mut answer = EntryVectorRows::default();
     for (at, view) in views.iter().enumerate() {
