@@ -3,13 +3,14 @@
 use crate::pipeline::{EntryField, Function};
 
 /// The functions that have a fixed name and no argument other than a field.
-const SIMPLE: [Function; 10] = [
+const SIMPLE: [Function; 11] = [
     Function::Count,
     Function::CountDistinct,
     Function::Sum,
     Function::Avg,
     Function::Min,
     Function::Max,
+    Function::Range,
     Function::Stddev,
     Function::Variance,
     Function::First,
@@ -30,6 +31,7 @@ impl Function {
             Self::Avg => "avg",
             Self::Min => "min",
             Self::Max => "max",
+            Self::Range => "range",
             Self::Percentile(fraction) => return format!("p{}", percentage(*fraction)),
             Self::Stddev => "stddev",
             Self::Variance => "variance",

@@ -132,6 +132,8 @@ pub enum Function {
     First,
     /// `last`: the number in the newest entry that has one.
     Last,
+    /// `range`: the largest number minus the smallest.
+    Range,
 }
 
 /// One item of `sort`. Numbers and numeric text come before other text, and missing values come last in both directions.

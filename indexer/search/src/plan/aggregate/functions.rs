@@ -125,7 +125,11 @@ impl Accumulator for Extremes {
     }
 
     fn finish(&mut self, function: Function) -> Cell {
-        self.0.map_or(Cell::Null, |(min, max)| Cell::of_number(if function == Function::Min { min } else { max }))
+        self.0.map_or(Cell::Null, |(min, max)| match (function, min, max) {
+            (Function::Range, Number::Int(min), Number::Int(max)) if max.checked_sub(min).is_some() => Cell::Int(max - min),
+            (Function::Range, ..) => Cell::of_float(float_of(max) - float_of(min)),
+            _ => Cell::of_number(if function == Function::Min { min } else { max }),
+        })
     }
 }
 
@@ -375,7 +379,7 @@ functions! {
     Function::Count => ValueCount,
     Function::CountDistinct => DistinctValues,
     Function::Sum | Function::Avg => Total,
-    Function::Min | Function::Max => Extremes,
+    Function::Min | Function::Max | Function::Range => Extremes,
     Function::Percentile(_) => Quantiles,
     Function::Stddev | Function::Variance => Moments,
     Function::First | Function::Last => Endpoints,
