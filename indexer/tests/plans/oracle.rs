@@ -137,6 +137,7 @@ impl Call {
             ("max", "timestamp") => Expected::Time(group[group.len() - 1].time_ns()),
             ("min", _) => Expected::Exact(numbers.iter().copied().fold(f64::MAX, f64::min)),
             ("max", _) => Expected::Exact(numbers.iter().copied().fold(f64::MIN, f64::max)),
+            ("range", _) => rounded(numbers.iter().copied().fold(f64::MIN, f64::max) - numbers.iter().copied().fold(f64::MAX, f64::min)),
             ("first", _) => Expected::Exact(numbers[0]),
             ("last", _) => Expected::Exact(numbers[numbers.len() - 1]),
             ("sum", _) => Expected::Exact(exact_sum(&numbers)),

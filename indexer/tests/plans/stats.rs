@@ -10,7 +10,8 @@ use siltstone_search::native::{QueryRequest, RowsRequest, Table};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-const NUMERIC_FUNCTIONS: &[&str] = &["sum", "sum", "avg", "min", "max", "first", "last", "stddev", "variance", "median", "p5", "p99", "percentile"];
+const NUMERIC_FUNCTIONS: &[&str] =
+    &["sum", "sum", "avg", "min", "max", "range", "first", "last", "stddev", "variance", "median", "p5", "p99", "percentile"];
 
 /// The last two have about one group per entry.
 const KEYS: &[&str] =
