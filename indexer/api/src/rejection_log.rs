@@ -80,33 +80,40 @@ impl RejectionLog {
             let key = if groups.len() < KEPT_OF_REQUEST || groups.contains_key(&key) { key } else { (reason, "", "") };
             groups.entry(key).or_insert((0, refusal)).0 += 1;
         }
+        // One time for the whole request, so that its groups are always listed in the same order.
+        let now_ms = self.clock.now_ms();
         for ((reason, namespace, deployment), (entries, example)) in groups {
-            self.add(RefusedEntries {
-                reason: reason.to_owned(),
-                entries,
-                namespace: namespace.to_owned(),
-                principal: principal.0.clone(),
-                user_agent: plain(agent),
-                deployment: plain(deployment),
-                message: plain(&example.reason.to_string()),
-                ..RefusedEntries::default()
-            });
+            self.add(
+                now_ms,
+                RefusedEntries {
+                    reason: reason.to_owned(),
+                    entries,
+                    namespace: namespace.to_owned(),
+                    principal: principal.0.clone(),
+                    user_agent: plain(agent),
+                    deployment: plain(deployment),
+                    message: plain(&example.reason.to_string()),
+                    ..RefusedEntries::default()
+                },
+            );
         }
     }
 
     /// Records a request that was rejected as a whole.
     pub(super) fn note_request(&self, principal: Option<&Principal>, agent: &str, reason: &str, message: &str) {
-        self.add(RefusedEntries {
-            reason: reason.to_owned(),
-            principal: principal.map(|principal| principal.0.clone()).unwrap_or_default(),
-            user_agent: plain(agent),
-            message: plain(message),
-            ..RefusedEntries::default()
-        });
+        self.add(
+            self.clock.now_ms(),
+            RefusedEntries {
+                reason: reason.to_owned(),
+                principal: principal.map(|principal| principal.0.clone()).unwrap_or_default(),
+                user_agent: plain(agent),
+                message: plain(message),
+                ..RefusedEntries::default()
+            },
+        );
     }
 
-    fn add(&self, new: RefusedEntries) {
-        let now_ms = self.clock.now_ms();
+    fn add(&self, now_ms: i64, new: RefusedEntries) {
         if let Some((count, new)) = self.kept.lock().add(new, now_ms) {
             let RefusedEntries { reason, namespace, principal, user_agent, deployment, message, .. } = new;
             tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "rejected data that the sender will not retry");
