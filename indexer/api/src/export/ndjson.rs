@@ -26,7 +26,7 @@ pub(super) fn entry(row: &FoundRow, out: &mut Vec<u8>) {
     }
     out.extend_from_slice(b",\"body\":");
     if let Ok(text) = std::str::from_utf8(body) {
-        json(text, out);
+        string(text, out);
     } else {
         json(&String::from_utf8_lossy(body), out);
         out.extend_from_slice(b",\"body_hex\":\"");
@@ -36,12 +36,12 @@ pub(super) fn entry(row: &FoundRow, out: &mut Vec<u8>) {
     tag(b",\"container\":", container, out);
     tag(b",\"deployment\":", deployment, out);
     out.extend_from_slice(b",\"namespace\":");
-    json(namespace, out);
+    string(namespace, out);
     tag(b",\"pod\":", pod, out);
     out.extend_from_slice(b",\"score\":");
     json(&f64::from(*score), out);
     out.extend_from_slice(b",\"severity\":");
-    json(severity.name(), out);
+    string(severity.name(), out);
     out.extend_from_slice(b",\"timestamp\":");
     quoted_time(timestamp_ns.unwrap_or_default(), out);
     if flags.is_timestamp_future() {
@@ -63,7 +63,7 @@ pub(super) fn object<'n>(cells: impl Iterator<Item = (&'n str, Cell)>, out: &mut
             Cell::Bool(truth) => json(&truth, out),
             Cell::Int(number) => json(&number, out),
             Cell::Float(number) => json(&number, out),
-            Cell::Text(text) => json(&text, out),
+            Cell::Text(text) => string(&text, out),
             Cell::Time(time_ns) => quoted_time(time_ns, out),
         }
     }
@@ -80,7 +80,7 @@ pub(super) fn attributes(pairs: &[(String, Value)], out: &mut Vec<u8>) {
     for (index, (name, value)) in pairs.iter().enumerate() {
         key(index, name, out);
         match value {
-            Value::Str(text) => json(text, out),
+            Value::Str(text) => string(text, out),
             Value::Int(number) => json(number, out),
             // JSON has no NaN and no infinities.
             Value::Float(number) if !number.is_finite() => json(&number.to_string(), out),
@@ -113,7 +113,7 @@ fn quoted_time(time_ns: i64, out: &mut Vec<u8>) {
 fn tag(prefix: &[u8], value: &str, out: &mut Vec<u8>) {
     if !value.is_empty() {
         out.extend_from_slice(prefix);
-        json(value, out);
+        string(value, out);
     }
 }
 
@@ -121,8 +121,43 @@ fn key(index: usize, name: &str, out: &mut Vec<u8>) {
     if index > 0 {
         out.push(b',');
     }
-    json(name, out);
+    string(name, out);
     out.push(b':');
+}
+
+/// For each byte, its one or two bytes in a JSON string and their number, which is 0 if it needs a `\u` escape.
+const ESCAPES: [[u8; 4]; 256] = {
+    let (mut table, mut byte) = ([[0; 4]; 256], 0);
+    while byte < table.len() {
+        table[byte] = match byte as u8 {
+            sign @ (b'"' | b'\\') => [b'\\', sign, 2, 0],
+            b'\n' => [b'\\', b'n', 2, 0],
+            b'\r' => [b'\\', b'r', 2, 0],
+            b'\t' => [b'\\', b't', 2, 0],
+            0..b' ' => [0; 4],
+            other => [other, 0, 1, 0],
+        };
+        byte += 1;
+    }
+    table
+};
+
+/// Appends a JSON string. JSON bodies have a quote every few bytes, so a loop without branches beats copying the runs between escapes.
+fn string(text: &str, out: &mut Vec<u8>) {
+    let start = out.len();
+    out.resize(start + 2 * text.len() + 2, b'"');
+    let (buffer, mut length, mut is_complete) = (&mut out[start..], 1, true);
+    for byte in text.bytes() {
+        let [first, second, count, _] = ESCAPES[usize::from(byte)];
+        buffer[length..length + 2].copy_from_slice(&[first, second]);
+        length += usize::from(count);
+        is_complete &= count > 0;
+    }
+    buffer[length] = b'"';
+    out.truncate(start + if is_complete { length + 1 } else { 0 });
+    if !is_complete {
+        json(text, out);
+    }
 }
 
 fn json<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) {
