@@ -67,6 +67,7 @@ async fn all_matches_are_exported_in_each_format_and_order() {
     assert_eq!(bodies("raw", &minute.0), oldest[60..120]);
     assert_eq!(export(&server, &["number<2 | fields number"]).0, "{\"number\":1}\n{\"number\":0}\n");
     assert_eq!(export(&server, &["* | stats count() as n", "-o", "csv"]).0.lines().collect::<Vec<_>>(), ["n", "12000"]);
+    assert_eq!(export(&server, &["timestamp:[2026-01-01 TO now] number<1 | fields number"]).0, "{\"number\":0}\n");
     assert_eq!(export(&server, &["absent"]).0, "");
 }
 

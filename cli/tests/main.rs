@@ -2,10 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
+mod aggregations;
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
 mod authority;
-mod aggregations;
 mod changes;
 mod costs;
 mod entry_vectors;

@@ -7,6 +7,8 @@ import { current } from "./state.js";
 // The browser reads the blob after the click returns.
 const BLOB_KEPT_MS = 60_000;
 
+const CAPPED_STAGE = /\|\s*(sort|stats)\b/;
+
 const controls = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("#export button"))];
 
 /** @type {AbortController | undefined} */
@@ -31,7 +33,7 @@ async function run(control) {
     const href = URL.createObjectURL(await download({ namespace, query, since, until, format }, signal));
     html("a", { href, download: `siltstone.${format}` }).click();
     setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
-    report("Export complete.");
+    report(CAPPED_STAGE.test(query) ? "Export complete. With sort or stats, it has at most 10,000 rows." : "Export complete.");
   } catch (error) {
     const reason = error instanceof ApiError ? error.message : "The download was interrupted or is too large for the browser. Nothing was saved.";
     report(signal.aborted ? "Export cancelled." : `Export failed: ${reason}`);

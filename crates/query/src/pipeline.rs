@@ -2,6 +2,7 @@
 
 use crate::expr::Literal;
 use serde::{Deserialize, Serialize};
+use std::ops::RangeInclusive;
 
 /// The maximum number of result rows, and so the largest `limit`.
 pub const LIMIT_MAX: u32 = 10_000;
@@ -162,6 +163,9 @@ pub enum Condition {
     /// Compares a column with a literal: as numbers if both are numeric, and otherwise as text. A missing value satisfies only `!=`, and so does
     /// non-numeric text that is compared with a number.
     Compare(usize, Comparison, Literal),
+    /// Compares a column of times or severities with a literal. `=` and the ordering operators hold for the nanoseconds or severity numbers in
+    /// the range, and `!=` for everything else.
+    Within(usize, Comparison, Literal, RangeInclusive<i64>),
     /// Every part holds.
     And(Vec<Condition>),
     /// At least one part holds.

@@ -68,7 +68,7 @@ impl SearchService {
 
     /// Runs a search whose result is one message: entries, a page of entries, or a table.
     async fn search_once(&self, scope: &CallerScope, ask: QueryRequest, message: &SearchRequest) -> Result<SearchResponse, Status> {
-        let is_table = returns_table(&ask);
+        let is_table = self.answers.returns_table(&ask);
         let ask = rows_request_of(ask, message);
         let QueryResponse { found, info } = match page_params_of(message).map_err(status_of_answer)? {
             Some(page) if is_table && page.after.is_some() => Err(SearchError::Page),
@@ -139,7 +139,7 @@ impl search_server::Search for SearchService {
         let metadata = request.metadata().clone();
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
         let check = self.check_of(metadata, &ask);
-        if returns_table(&ask) {
+        if self.answers.returns_table(&ask) {
             let table = self.answers.table(&scope, rows_request_of(ask, &message)).await.map_err(status_of_answer)?;
             let parts = futures::stream::iter(table_stream(table)?.into_iter().map(Ok));
             return Ok(Response::new(Box::pin(while_allowed(parts, check))));
@@ -225,10 +225,6 @@ impl search_server::Search for SearchService {
         let explained = if message.analyze { self.answers.analyze(&scope, ask).await } else { self.answers.explain(&scope, ask).await };
         Ok(Response::new(wire_explanation(explained.map_err(status_of_answer)?)))
     }
-}
-
-fn returns_table(request: &QueryRequest) -> bool {
-    request.pipeline().is_some_and(|pipeline| pipeline.returns_table())
 }
 
 /// Reports a permission error before any other validation. The engine checks the scope again.

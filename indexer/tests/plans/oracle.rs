@@ -1,7 +1,7 @@
 //! The reference semantics of values and aggregation functions. It shares no code with the engine.
 
 use super::data::Record;
-use siltstone_core::Value;
+use siltstone_core::{Severity, Value};
 use siltstone_search::native::Cell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -49,6 +49,7 @@ pub(super) enum Expected {
     Null,
     Text(String),
     Time(i64),
+    Severity(Severity),
     Exact(f64),
     /// A number, and the magnitude to which its error is relative.
     Rounded(f64, f64),
@@ -60,6 +61,7 @@ impl Expected {
             Self::Null => None,
             Self::Text(text) => Some(Value::Str(text.clone())),
             Self::Time(time_ns) => Some(Value::Int(*time_ns)),
+            Self::Severity(severity) => Some(Value::Int(severity.number().into())),
             Self::Exact(number) | Self::Rounded(number, _) => Some(Value::Float(*number)),
         }
     }
@@ -79,6 +81,7 @@ impl Expected {
             (Self::Null, Cell::Null) => return true,
             (Self::Text(text), Cell::Text(found)) => return text == found,
             (Self::Time(time_ns), Cell::Time(found_ns)) => return time_ns == found_ns,
+            (Self::Severity(severity), Cell::Text(found)) => return severity.name() == found,
             (_, Cell::Int(found)) => *found as f64,
             (_, Cell::Float(found)) => *found,
             _ => return false,

@@ -5,7 +5,7 @@ use super::data::{Random, Record};
 use super::filter::{Formula, random_filter};
 use super::oracle::{Call, Expected, compare, number_of, text_of};
 use crate::answers::{SECOND_NS, reader};
-use siltstone_core::Value;
+use siltstone_core::{Severity, Value};
 use siltstone_search::native::{QueryRequest, RowsRequest, Table};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -53,9 +53,12 @@ fn random_call(random: &mut Random) -> Call {
 }
 
 fn satisfies(row: &Row, (column, operator, literal): &Comparison) -> bool {
-    let order = row[*column].value().and_then(|value| match number_of(literal) {
-        Some(number) => number_of(&value)?.partial_cmp(&number),
-        None => Some(text_of(&value).cmp(&text_of(literal))),
+    let order = row[*column].value().and_then(|value| match (&row[*column], number_of(literal)) {
+        (Expected::Severity(Severity::UNSPECIFIED), _) => None,
+        (Expected::Severity(severity), _) => Some(severity.number().cmp(&Severity::from_name(&text_of(literal)).number())),
+        (Expected::Time(time_ns), Some(second)) => ((time_ns / SECOND_NS) as f64).partial_cmp(&second),
+        (_, Some(number)) => number_of(&value)?.partial_cmp(&number),
+        (_, None) => Some(text_of(&value).cmp(&text_of(literal))),
     });
     order.map_or(*operator == "!=", |order| match *operator {
         "=" => order.is_eq(),
@@ -92,11 +95,11 @@ impl StatsQuery {
         let columns: Vec<_> = (0..query.keys.len() + query.calls.len()).collect();
         for _ in 0..random.below(4) {
             let used = random.several(&columns, 2);
-            let comparisons: Vec<_> = used.iter().filter_map(|column| query.random_comparison(random, *column)).map(Formula::Leaf).collect();
+            let comparisons: Vec<_> = used.iter().map(|column| query.random_comparison(random, *column)).map(Formula::Leaf).collect();
             let (kind, depth) = (random.below(3), random.below(3));
             let stage = match kind {
                 0 => Stage::Limit(random.pick(&[1, 3, 10, 100])),
-                1 if !comparisons.is_empty() => Stage::Where(Formula::random(random, &comparisons, depth)),
+                1 => Stage::Where(Formula::random(random, &comparisons, depth)),
                 _ => Stage::Sort(used.iter().map(|column| (*column, random.once_in(2))).collect()),
             };
             query.depends_on_sketch |= kind != 0 && used.iter().any(|column| query.call(*column).is_some_and(Call::may_use_sketch));
@@ -106,11 +109,11 @@ impl StatsQuery {
         query
     }
 
-    /// Returns `None` for a column of times.
-    fn random_comparison(&self, random: &mut Random, column: usize) -> Option<Comparison> {
+    fn random_comparison(&self, random: &mut Random, column: usize) -> Comparison {
         let literal = match self.call(column) {
-            Some(Call { field: "timestamp", .. }) => return None,
-            None if self.keys[column] == "time" => return None,
+            Some(Call { field: "timestamp", .. }) => Value::Int(random.time_ns() / SECOND_NS),
+            None if self.keys[column] == "time" => Value::Int(random.time_ns() / SECOND_NS),
+            None if self.keys[column] == "severity" => Value::Str(random.pick(&["debug", "info", "warn", "error"]).to_owned()),
             None if random.once_in(2) => Value::Str(random.pick(&["web", "shop", "u3", "error", "slow"]).to_owned()),
             None | Some(Call { function: "count" | "count_distinct" | "sum" | "min" | "max" | "first" | "last", .. }) => {
                 Value::Int(random.pick(&[0, 1, 2, 10, 70, 404]))
@@ -118,7 +121,7 @@ impl StatsQuery {
             // No result is within rounding error of these.
             Some(_) => Value::Float(random.pick(&[0.123_456_7, 41.987_654_3, 404.135_797_1])),
         };
-        Some((column, random.pick(&["=", "!=", "<", "<=", ">", ">", ">=", ">="]), literal))
+        (column, random.pick(&["=", "!=", "<", "<=", ">", ">", ">=", ">="]), literal)
     }
 
     fn call(&self, column: usize) -> Option<Call> {
@@ -162,6 +165,7 @@ impl StatsQuery {
         let row = |(key, group): (Vec<Option<String>>, Vec<&Record>)| {
             let key = key.into_iter().zip(&self.keys).map(|(text, name)| match text {
                 Some(text) if *name == "time" => Expected::Time(text.parse().unwrap()),
+                Some(text) if *name == "severity" => Expected::Severity(Severity::from_name(&text)),
                 text => text.map_or(Expected::Null, Expected::Text),
             });
             key.chain(self.calls.iter().map(|call| call.evaluate(&group))).collect()

@@ -43,7 +43,7 @@ pub(super) async fn export(
         _ => return Err(invalid_argument("order", "order", "invalid order: an export is ordered newest first, oldest first, or by a sort stage")),
     };
     // The engine reports a query that does not parse.
-    let pipeline = request.pipeline().unwrap_or_else(|| Pipeline::Entries(EntryStages::default()));
+    let pipeline = engine.pipeline(&request).unwrap_or_else(|| Pipeline::Entries(EntryStages::default()));
     let encoder = encoder_of(options.format, pipeline.returns_table())?;
     let limit = (options.limit > 0).then_some(options.limit);
     let limited = |request: QueryRequest| {

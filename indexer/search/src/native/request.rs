@@ -4,7 +4,6 @@ use super::SearchError;
 use crate::query::{EntryVectorQuery, Order, VectorSource};
 use siltstone_core::{CommitToken, ModelId, RowAddress};
 use siltstone_cost::Micros;
-use siltstone_query::{ParseOptions, Pipeline, parse};
 
 /// The default and the maximum number of rows or patterns in a result.
 pub(super) const LIMIT_DEFAULT: u32 = 20;
@@ -73,14 +72,6 @@ pub struct TailParams {
     pub ask: QueryRequest,
     /// The newest ones that are there, to begin with.
     pub backlog: u32,
-}
-
-impl QueryRequest {
-    /// Returns the stages of the query, or `None` if it has none or does not parse.
-    #[must_use]
-    pub fn pipeline(&self) -> Option<Pipeline> {
-        self.query.contains('|').then(|| parse(&self.query, &ParseOptions { now_ns: 0 }).ok()?.pipeline)?
-    }
 }
 
 impl From<QueryRequest> for RowsRequest {

@@ -6,7 +6,7 @@ use super::service::on_query_thread;
 use super::{Explanation, QueryRequest, QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
 use crate::query::{self, Table};
 use siltstone_core::CallerScope;
-use siltstone_query::Pipeline;
+use siltstone_query::{ParseOptions, Pipeline, parse};
 use siltstone_runtime::usage::WorkContext;
 use std::time::Instant;
 
@@ -16,12 +16,24 @@ impl SearchEngine {
         self.as_query(self.find_table(scope, request)).await
     }
 
+    /// Returns the stages of a query, or `None` if it has none or does not parse.
+    #[must_use]
+    pub fn pipeline(&self, request: &QueryRequest) -> Option<Pipeline> {
+        request.query.contains('|').then(|| parse(&request.query, &ParseOptions { now_ns: self.clock.now_ns() }).ok()?.pipeline)?
+    }
+
+    /// Whether the result of a query is a table instead of whole entries.
+    #[must_use]
+    pub fn returns_table(&self, request: &QueryRequest) -> bool {
+        self.pipeline(request).is_some_and(|pipeline| pipeline.returns_table())
+    }
+
     /// Runs a query, discards its result, and returns its plan with the work of each stage.
     pub async fn analyze(&self, scope: &CallerScope, request: QueryRequest) -> Result<QueryResponse<Explanation>, SearchError> {
         // The query runs first, because explaining it would warm the caches.
         let started = Instant::now();
         let run = async {
-            let info = if request.pipeline().is_some_and(|pipeline| pipeline.returns_table()) {
+            let info = if self.returns_table(&request) {
                 self.find_table(scope, request.clone().into()).await?.info
             } else {
                 let (mut reader, info) = self.find(&self.validate_rows_request(scope, request.clone().into(), None)?).await?;

@@ -7,6 +7,7 @@ use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, Buckets, FieldInput, Groups, KeyColumn, Partition};
 use crate::plan::cell::{Cell, SortValue};
 use crate::view::NamespaceView;
+use siltstone_core::Severity;
 use siltstone_query::{Comparison, Condition, EntryField, Function, GroupKey, Number, SortKey, Stats, TableStage};
 use std::cmp::Ordering;
 use std::num::NonZero;
@@ -15,9 +16,17 @@ use std::num::NonZero;
 #[derive(Clone, Copy)]
 enum ColumnSource {
     Key(usize),
-    Bucket { step_ns: i64 },
+    /// Held as its number until the output, so that it compares by level.
+    Severity(usize),
+    Bucket {
+        step_ns: i64,
+    },
     Count,
-    Function { index: usize, function: Function, is_time: bool },
+    Function {
+        index: usize,
+        function: Function,
+        is_time: bool,
+    },
 }
 
 /// Returns at most `limit` rows, and whether that cut the result.
@@ -42,6 +51,9 @@ pub(crate) fn stats(views: &[NamespaceView], filter: &RowFilter, stats: &Stats, 
             }
             let value = |column: usize| match sources[column] {
                 ColumnSource::Key(index) => groups.values(group).nth(index).flatten().map_or(SortValue::Null, SortValue::Text),
+                ColumnSource::Severity(index) => SortValue::Number(Number::Int(
+                    groups.values(group).nth(index).flatten().map_or(0, |name| Severity::from_name(name).number().into()),
+                )),
                 ColumnSource::Bucket { step_ns } => SortValue::Number(Number::Int(groups.bucket(group).saturating_mul(step_ns))),
                 ColumnSource::Count => SortValue::Number(Number::Int(groups.count(group) as i64)),
                 ColumnSource::Function { .. } => results[column].sort_value(),
@@ -66,7 +78,11 @@ pub(crate) fn stats(views: &[NamespaceView], filter: &RowFilter, stats: &Stats, 
     }
     let (mut table, is_truncated) =
         (Table { columns: stats.output.iter().map(|column| columns[*column].clone()).collect(), rows: Vec::new() }, rows.len() > limit);
-    rows.into_iter().take(limit).try_for_each(|row| table.push(views, stats.output.iter().map(|column| row[*column].clone()).collect()))?;
+    let output = |row: &[Cell], column: usize| match (sources[column], &row[column]) {
+        (ColumnSource::Severity(_), Cell::Int(number)) => Cell::Text(Severity::from_number(*number as u8).name().to_owned()),
+        (_, cell) => cell.clone(),
+    };
+    rows.into_iter().take(limit).try_for_each(|row| table.push(views, stats.output.iter().map(|column| output(&row, *column)).collect()))?;
     Ok((table, is_truncated))
 }
 
@@ -77,7 +93,12 @@ fn compile(stats: &Stats) -> (Aggregate<FieldInput>, Vec<ColumnSource>, Vec<Tabl
         found.push(match key {
             GroupKey::Field(key) => {
                 collector.input.keys.push(KeyColumn::Field(key.field.clone()));
-                (&key.name, ColumnKind::Group, ColumnSource::Key(collector.input.keys.len() - 1))
+                let index = collector.input.keys.len() - 1;
+                (
+                    &key.name,
+                    ColumnKind::Group,
+                    if key.field == EntryField::Severity { ColumnSource::Severity(index) } else { ColumnSource::Key(index) },
+                )
             }
             GroupKey::Time { name, step_ns } => {
                 collector.buckets = NonZero::new(step_ns.unsigned_abs()).map_or(Buckets::All, Buckets::Step);
@@ -164,6 +185,10 @@ fn holds<'v>(condition: &Condition, value: &impl Fn(usize) -> SortValue<'v>) -> 
         Condition::And(parts) => return parts.iter().all(|part| holds(part, value)),
         Condition::Or(parts) => return parts.iter().any(|part| holds(part, value)),
         Condition::Not(part) => return !holds(part, value),
+        Condition::Within(column, comparison, _, range) => {
+            return matches!(value(*column), SortValue::Number(Number::Int(number)) if range.contains(&number))
+                != (*comparison == Comparison::NotEqual);
+        }
         Condition::Compare(column, comparison, literal) => (value(*column), comparison, literal),
     };
     let order = match (literal.number, value) {

@@ -3,12 +3,15 @@
 use super::Failure;
 use super::arguments::StageArguments;
 use super::problem::StageProblem;
-use super::table::TableBuilder;
+use super::table::{ColumnType, TableBuilder};
 use crate::expr::{Literal, Number};
 use crate::parse::DEPTH_MAX;
 use crate::parse::error::ParseProblem;
+use crate::parse::hints::similar_severity;
 use crate::parse::scan::quoted_text;
 use crate::pipeline::{Comparison, Condition};
+use crate::time::parse_time_span;
+use siltstone_core::Severity;
 
 /// An operator comes before its prefixes.
 const OPERATORS: [(&str, Comparison); 8] = [
@@ -22,13 +25,14 @@ const OPERATORS: [(&str, Comparison); 8] = [
     (">", Comparison::Greater),
 ];
 
-pub(super) fn parse_condition(arguments: &mut StageArguments<'_>, table: &TableBuilder) -> Result<Condition, Failure> {
-    ConditionParser { arguments, table }.any(0)
+pub(super) fn parse_condition(arguments: &mut StageArguments<'_>, table: &TableBuilder, now_ns: i64) -> Result<Condition, Failure> {
+    ConditionParser { arguments, table, now_ns }.any(0)
 }
 
 struct ConditionParser<'a, 'text> {
     arguments: &'a mut StageArguments<'text>,
     table: &'a TableBuilder,
+    now_ns: i64,
 }
 
 impl ConditionParser<'_, '_> {
@@ -80,9 +84,28 @@ impl ConditionParser<'_, '_> {
                 (text, _) => Literal::bare(text),
             },
         };
-        if self.table.is_numeric(column) && Number::from_text(&literal.text).is_none() {
-            return Err((ParseProblem::NotANumber { word: literal.text }, arguments.span_from(start)));
-        }
-        Ok(Condition::Compare(column, comparison, literal))
+        let span = arguments.span_from(start);
+        // As in filters, a date stands for its whole day, and the unspecified severity is below no other.
+        let (least, first, last) = match self.table.column_type(column) {
+            ColumnType::Number if Number::from_text(&literal.text).is_none() => return Err((ParseProblem::NotANumber { word: literal.text }, span)),
+            ColumnType::Number | ColumnType::Any => return Ok(Condition::Compare(column, comparison, literal)),
+            ColumnType::Time => {
+                let period = parse_time_span(&literal.text, self.now_ns).map_err(|error| (ParseProblem::BadTime(error), span))?;
+                (i64::MIN, period.start_ns, period.end_ns.saturating_sub(1))
+            }
+            // Groups are whole ranges such as `warn`, so a single number such as `warn2` cannot be compared.
+            ColumnType::Severity => match Severity::range_of_name(&literal.text) {
+                Some((first, last)) if first != last || first == Severity::UNSPECIFIED => (1, first.number().into(), last.number().into()),
+                _ => return Err((ParseProblem::UnknownSeverity { suggestion: similar_severity(&literal.text), word: literal.text }, span)),
+            },
+        };
+        let range = match comparison {
+            Comparison::Equal | Comparison::NotEqual => first..=last,
+            Comparison::Less => least..=first.saturating_sub(1),
+            Comparison::LessOrEqual => least..=last,
+            Comparison::Greater => last.saturating_add(1)..=i64::MAX,
+            Comparison::GreaterOrEqual => first.max(least)..=i64::MAX,
+        };
+        Ok(Condition::Within(column, comparison, literal, range))
     }
 }

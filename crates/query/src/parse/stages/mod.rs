@@ -34,7 +34,7 @@ pub(super) fn parse_stages(text: &str, stages: &[StageText], filter: &mut Lowere
     for &stage in stages {
         let mut arguments = StageArguments::new(text, stage);
         if let Some(table) = &mut table {
-            table.add(stage, &mut arguments)?;
+            table.add(stage, &mut arguments, options.now_ns)?;
         } else {
             check_order(stage, &entries, filter)?;
             match stage.kind {

@@ -32,11 +32,11 @@ impl TableBuilder {
         Ok(Self { stats, earlier })
     }
 
-    pub(super) fn add(&mut self, stage: StageText, arguments: &mut StageArguments<'_>) -> Result<(), Failure> {
+    pub(super) fn add(&mut self, stage: StageText, arguments: &mut StageArguments<'_>, now_ns: i64) -> Result<(), Failure> {
         let added = match stage.kind {
             StageKind::Stats => return Err(StageProblem::SecondStats.at(stage.keyword)),
             StageKind::Fields => return self.select(arguments),
-            StageKind::Where => TableStage::Where(condition::parse_condition(arguments, self)?),
+            StageKind::Where => TableStage::Where(condition::parse_condition(arguments, self, now_ns)?),
             StageKind::Sort => TableStage::Sort(arguments.sort_keys(|arguments| self.column(arguments))?),
             StageKind::Limit => TableStage::Limit(arguments.limit()?),
         };
@@ -94,10 +94,23 @@ impl TableBuilder {
         Some(self.stats.by.len() + index)
     }
 
-    /// Whether a column contains only numbers.
-    pub(super) fn is_numeric(&self, index: usize) -> bool {
-        index.checked_sub(self.stats.by.len()).is_some_and(|index| self.stats.aggregates[index].field != Some(EntryField::Timestamp))
+    pub(super) fn column_type(&self, index: usize) -> ColumnType {
+        match self.stats.by.get(index) {
+            Some(GroupKey::Time { .. }) => ColumnType::Time,
+            Some(GroupKey::Field(NamedField { field: EntryField::Severity, .. })) => ColumnType::Severity,
+            Some(GroupKey::Field(_)) => ColumnType::Any,
+            None if self.stats.aggregates[index - self.stats.by.len()].field == Some(EntryField::Timestamp) => ColumnType::Time,
+            None => ColumnType::Number,
+        }
     }
+}
+
+/// What a column contains, which decides the literals it can be compared with.
+pub(super) enum ColumnType {
+    Any,
+    Number,
+    Time,
+    Severity,
 }
 
 fn aggregation(arguments: &mut StageArguments<'_>, earlier: &[NamedField]) -> Result<Aggregation, Failure> {
