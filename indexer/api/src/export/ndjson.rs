@@ -125,39 +125,36 @@ fn key(index: usize, name: &str, out: &mut Vec<u8>) {
     out.push(b':');
 }
 
-/// For each byte, its one or two bytes in a JSON string and their number, which is 0 if it needs a `\u` escape.
-const ESCAPES: [[u8; 4]; 256] = {
-    let (mut table, mut byte) = ([[0; 4]; 256], 0);
-    while byte < table.len() {
-        table[byte] = match byte as u8 {
-            sign @ (b'"' | b'\\') => [b'\\', sign, 2, 0],
-            b'\n' => [b'\\', b'n', 2, 0],
-            b'\r' => [b'\\', b'r', 2, 0],
-            b'\t' => [b'\\', b't', 2, 0],
-            0..b' ' => [0; 4],
-            other => [other, 0, 1, 0],
-        };
-        byte += 1;
-    }
-    table
-};
-
-/// Appends a JSON string. JSON bodies have a quote every few bytes, so a loop without branches beats copying the runs between escapes.
+/// Appends a JSON string, eight bytes at a time. JSON bodies have a quote every few bytes, which makes `serde_json` slow.
 fn string(text: &str, out: &mut Vec<u8>) {
-    let start = out.len();
-    out.resize(start + 2 * text.len() + 2, b'"');
-    let (buffer, mut length, mut is_complete) = (&mut out[start..], 1, true);
-    for byte in text.bytes() {
-        let [first, second, count, _] = ESCAPES[usize::from(byte)];
-        buffer[length..length + 2].copy_from_slice(&[first, second]);
-        length += usize::from(count);
-        is_complete &= count > 0;
+    const ONES: u64 = u64::MAX / 255;
+    // The lowest set bit is exact: a borrow affects only later bytes.
+    let below = |word: u64, limit: u8| word.wrapping_sub(ONES * u64::from(limit)) & !word & (ONES << 7);
+    let (start, mut rest) = (out.len(), text.as_bytes());
+    out.push(b'"');
+    while !rest.is_empty() {
+        let word = rest.first_chunk().copied().unwrap_or_else(|| std::array::from_fn(|index| rest.get(index).copied().unwrap_or(b' ')));
+        let bits = u64::from_le_bytes(word);
+        let escaped = below(bits, b' ') | below(bits ^ (ONES * u64::from(b'"')), 1) | below(bits ^ (ONES * u64::from(b'\\')), 1);
+        let plain = (escaped.trailing_zeros() as usize / 8).min(rest.len());
+        out.extend_from_slice(&word);
+        out.truncate(out.len() - word.len() + plain);
+        rest = &rest[plain..];
+        if escaped != 0 {
+            let letter = match rest[0] {
+                sign @ (b'"' | b'\\') => sign,
+                b'\n' => b'n',
+                b'\t' => b't',
+                _ => {
+                    out.truncate(start);
+                    return json(text, out);
+                }
+            };
+            out.extend_from_slice(&[b'\\', letter]);
+            rest = &rest[1..];
+        }
     }
-    buffer[length] = b'"';
-    out.truncate(start + if is_complete { length + 1 } else { 0 });
-    if !is_complete {
-        json(text, out);
-    }
+    out.push(b'"');
 }
 
 fn json<T: Serialize + ?Sized>(value: &T, out: &mut Vec<u8>) {

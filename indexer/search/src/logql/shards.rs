@@ -18,8 +18,8 @@ const URI: &str = "shard.uri";
 const LIKE_SHARDS: usize = 20;
 
 impl LogQlContext {
-    /// Selects the nearest shards among those that the matchers select. An empty URI means the newest of them, because a dashboard starts with an empty
-    /// field.
+    /// Selects the nearest shards among those that the matchers select. An empty URI means the newest of them, because a dashboard starts with an
+    /// empty field.
     pub(super) fn shards_like(&self, uri: &str, matchers: &[Matcher]) -> Result<Expr, LogQlError> {
         // The attributes of the query's time range are not enough to narrow all time.
         let attributes = query::attribute_names(self.view.namespaces(), TimeRange::ALL)?;

@@ -35,7 +35,7 @@ pub struct Histogram {
     pub total: u64,
 }
 
-/// Counts matches by time. A step of 0 selects one that gives about 40 buckets. A step that gives too many non-empty buckets is doubled until they fit.
+/// Counts matches by time. A step of 0 selects one that gives about 40 buckets. A step is doubled until its non-empty buckets fit.
 pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> Result<Histogram, QueryError> {
     let (mut step_ns, buckets_max) = match step_ns {
         0 => match bounds_of(views, filter)? {
