@@ -91,6 +91,7 @@ fn words_stand_beside_vectors_and_questions_are_understood() {
     let server = Server::start(data.path(), &[]);
     import(&server, 20);
     let both = rows(&server, &["near:\"database trouble\" refused", "--limit", "5"]);
+    assert_eq!(rows(&server, &["near:\"database trouble\" refused namespace:shop", "--limit", "5"]).len(), both.len());
     assert!(both.iter().all(|row| body(row).contains("refused") && row["words"].as_f64().unwrap() > 0.0), "words narrow and rank: {both:?}");
     let asked = rows(&server, &["why are there too many database clients?", "--collapse", "pattern", "--limit", "3"]);
     assert!(body(&asked[0]).contains("too many clients already"), "{asked:?}");

@@ -50,6 +50,7 @@ async fn run_caller(reader: usize, seed: u64, queries: usize, mut shared: Client
         }
         let found = send(&mut shared, token).await;
         assert!(!has_secret(&found.raw), "NS-2: {token} sent {sent}\nand received {}", found.raw);
+        assert!(!found.stable.starts_with("http/1.1 500") && !found.stable.contains("Internal: "), "{sent}\nfailed with {}", found.raw);
         if found.is_success {
             coverage.succeeded.insert(endpoint);
         }

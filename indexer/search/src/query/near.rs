@@ -181,13 +181,13 @@ impl<'a> NamespaceRanker<'a> {
         if self.near.is_collapsed {
             self.word_rows_by_pattern(words, limit, &mut candidates)?;
         } else {
-            let rows = self.best(vec![words.clone()], (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?.concat();
+            let rows = self.best(std::slice::from_ref(words), (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?.concat();
             self.add(rows, &mut candidates)?;
         }
         let of_each = if self.near.is_collapsed { 1 } else { limit };
         let hashes: Vec<PatternHash> = self.nearest().into_iter().take(limit.max(PATTERNS_MIN)).map(|(_, hash)| hash).collect();
         for hashes in hashes.chunks(PATTERNS_MIN) {
-            let found = self.best(hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect(), of_each)?;
+            let found = self.best(&hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect::<Vec<_>>(), of_each)?;
             candidates.extend(found.into_iter().zip(hashes).flat_map(|(rows, hash)| rows.into_iter().map(|row| (row, *hash))));
         }
         let mut seen = FxHashSet::default();
@@ -207,7 +207,7 @@ impl<'a> NamespaceRanker<'a> {
                 false => Expr::And(vec![words.clone(), Expr::Not(Box::new(Expr::Patterns(hashes.into())))]).simplify(),
             };
             let from = candidates.len();
-            let rows = self.best(vec![others], WORD_ROWS_MIN)?.concat();
+            let rows = self.best(&[others], WORD_ROWS_MIN)?.concat();
             let is_last = rows.len() < WORD_ROWS_MIN;
             self.add(rows, candidates)?;
             seen.extend(candidates[from..].iter().map(|(_, hash)| *hash));
@@ -219,8 +219,10 @@ impl<'a> NamespaceRanker<'a> {
     }
 
     /// Returns the best matches by words, separately for each condition.
-    fn best(&self, conditions: Vec<Expr>, limit: usize) -> Result<Vec<Vec<ScoredRow>>, QueryError> {
+    fn best(&self, conditions: &[Expr], limit: usize) -> Result<Vec<Vec<ScoredRow>>, QueryError> {
         let (count, statistics) = (conditions.len(), [(self.view.id(), self.statistics.clone())].into());
+        // The words of a question can be the whole filter, with its conditions on the namespace.
+        let conditions = conditions.iter().map(|condition| condition.fold_namespace(self.view.name())).collect();
         let collector = TopK { conditions, terms: self.terms.clone(), statistics, limit };
         let mut found = execute(std::slice::from_ref(self.view), Plan { filter: self.expr.clone().into(), collector })?;
         Ok((0..count).map(|index| found.remove(&index).into_iter().flatten().map(|(_, row)| row).collect()).collect())
