@@ -4,7 +4,7 @@ use super::{Hit, QueryError, RowFilter};
 use crate::executor::execute;
 use crate::plan::Plan;
 use crate::plan::schema::Warm;
-use crate::view::{NamespaceView, ViewSize};
+use crate::view::NamespaceView;
 use siltstone_core::ChunkId;
 use std::collections::BTreeSet;
 
@@ -21,10 +21,5 @@ pub fn prefetch(views: &[NamespaceView], hits: &[Hit]) {
 
 /// Opens the segments of all namespaces in one round, for a query that then runs its plans one namespace at a time.
 pub(super) fn open_segments(views: &[NamespaceView], filter: &RowFilter) -> Result<(), QueryError> {
-    // A view that is larger than the cache would only read them twice.
-    if views.len() > 1 && views[0].context.size != ViewSize::Large {
-        execute(views, Plan { filter: filter.clone(), collector: Warm })
-    } else {
-        Ok(())
-    }
+    if views.len() > 1 { execute(views, Plan { filter: filter.clone(), collector: Warm }) } else { Ok(()) }
 }
