@@ -25,15 +25,16 @@ pub(super) fn text_of(value: &Value) -> String {
     if *value == Value::Float(0.0) { "0".to_owned() } else { value.to_string() }
 }
 
-/// Numbers by value and then by text, then other text. Missing values come last in both directions.
+/// Numbers by value, then other text. Missing values come last in both directions.
 pub(super) fn compare(left: Option<&Value>, right: Option<&Value>, is_descending: bool) -> Ordering {
     let (Some(left), Some(right)) = (left, right) else { return left.is_none().cmp(&right.is_none()) };
-    let by_number = match (number_of(left), number_of(right)) {
-        (Some(left), Some(right)) => left.partial_cmp(&right).unwrap(),
-        (left, right) => left.is_none().cmp(&right.is_none()),
+    let order = match (left, right, number_of(left), number_of(right)) {
+        // Different timestamps can convert to the same float.
+        (Value::Int(left), Value::Int(right), ..) => left.cmp(right),
+        (.., Some(left), Some(right)) => left.partial_cmp(&right).unwrap(),
+        (.., None, None) => text_of(left).cmp(&text_of(right)),
+        (.., left, right) => left.is_none().cmp(&right.is_none()),
     };
-    // Timestamps that convert to the same float have equally many digits, so their text orders them correctly.
-    let order = by_number.then_with(|| text_of(left).cmp(&text_of(right)));
     if is_descending { order.reverse() } else { order }
 }
 
