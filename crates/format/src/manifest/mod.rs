@@ -19,6 +19,7 @@ mod retired;
 mod segment;
 mod setting;
 mod small_map;
+mod storage_version;
 mod vectors;
 
 pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupPins, BackupRecord, BackupRoot, backup_key, is_backup_name};
@@ -36,6 +37,7 @@ pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
 pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord};
 pub use small_map::SmallMap;
+pub use storage_version::{STORAGE_VERSION_KEY, StorageVersion};
 pub use vectors::{ModelRecord, ModelState, VectorSetRecord};
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
