@@ -6,12 +6,14 @@
 mod delayed;
 mod lock;
 mod lossy;
+mod page_cache;
 mod real;
 mod rng;
 
 pub use delayed::{DelaySwitch, DelayedDisk, SyncDelay};
 pub use lock::{DirLock, LockError, lock_dir, lock_dir_to_read};
 pub use lossy::{DiskCounts, DiskFault, DiskFaultKind, LossyDisk};
+pub use page_cache::PageCacheReader;
 pub use real::RealDisk;
 
 use rustix::io::Errno;
@@ -42,6 +44,12 @@ pub trait Disk: Send + Sync + 'static {
     fn open_read(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open(path)
     }
+    /// Opens an existing file for reads that never wait for the device. The open and each read fail with `WouldBlock` instead.
+    ///
+    /// Either may fail with `Unsupported`, which is the default, so that a simulated disk sees all reads through [`Disk::open_read`].
+    fn open_nonblocking(&self, _path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Creates a file that must not exist, for reading and writing.
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>>;
     /// Renames, replacing any existing file at `to`.
@@ -54,6 +62,10 @@ pub trait Disk: Send + Sync + 'static {
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
     /// The names in a directory, sorted.
     fn list_dir(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
+    /// The names in a directory, in any order. Faster than [`Disk::list_dir`], because it reads no file metadata.
+    fn list_names(&self, path: &Path) -> io::Result<Vec<String>> {
+        Ok(self.list_dir(path)?.into_iter().map(|entry| entry.name).collect())
+    }
     /// Returns the metadata for a path, or `NotFound`.
     fn stat(&self, path: &Path) -> io::Result<DirEntry>;
 }

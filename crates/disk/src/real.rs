@@ -1,6 +1,7 @@
 //! The real file system.
 
 use crate::{DirEntry, Disk, DiskFile, is_out_of_descriptors};
+use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 use std::fs::{self, File, OpenOptions};
@@ -43,6 +44,11 @@ impl Disk for RealDisk {
 
     fn open_read(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         patiently(|| File::open(path)).map(RealFile::shared)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn open_nonblocking(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        crate::page_cache::linux::open(path)
     }
 
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
@@ -89,6 +95,10 @@ impl Disk for RealDisk {
         Ok(entries)
     }
 
+    fn list_names(&self, path: &Path) -> io::Result<Vec<String>> {
+        patiently(|| fs::read_dir(path))?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+    }
+
     fn stat(&self, path: &Path) -> io::Result<DirEntry> {
         let name = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
         Ok(dir_entry(name, &fs::metadata(path)?))
@@ -130,6 +140,21 @@ impl DiskFile for RealFile {
         }
     }
 
+    /// Unlike the default, does not zero the buffer first.
+    fn read_exact_at(&self, offset: u64, len: usize) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(len);
+        while bytes.len() < len {
+            let position = offset + bytes.len() as u64;
+            match rustix::io::pread(&self.file, spare_capacity(&mut bytes), position) {
+                Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
+                Ok(_) | Err(Errno::INTR) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        bytes.truncate(len);
+        Ok(bytes)
+    }
+
     fn sync_data(&self) -> io::Result<()> {
         if self.resized.swap(false, Ordering::AcqRel) { self.file.sync_all() } else { self.file.sync_data() }
     }
@@ -141,6 +166,8 @@ impl DiskFile for RealFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.file.metadata()?.len())
+        let metadata = self.file.metadata()?;
+        // A read-only open also succeeds on a directory.
+        if metadata.is_dir() { Err(io::ErrorKind::IsADirectory.into()) } else { Ok(metadata.len()) }
     }
 }

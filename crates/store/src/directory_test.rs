@@ -24,6 +24,41 @@ async fn a_real_directory_conforms() {
     conformance::lists_are_in_byte_order(&*store).await;
 }
 
+#[tokio::test]
+async fn a_range_read_sees_changes_by_other_processes() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = DirectoryStore::open(Arc::new(RealDisk), dir.path()).await.unwrap();
+    let other = DirectoryStore::open(Arc::new(RealDisk), dir.path()).await.unwrap();
+    for content in ["first", "second"] {
+        other.put(&key("a/1"), Bytes::from(content)).await.unwrap();
+        assert_eq!(store.get_range(&key("a/1"), 1..4).await.unwrap(), content[1..4]);
+    }
+    for range in [4..7, 7..7, 0..u64::MAX, u64::MAX - 1..u64::MAX] {
+        assert_eq!(store.get_range(&key("a/1"), range.clone()).await.unwrap_err().fault, StoreFault::RangeBeyondEnd { range, size: 6 });
+    }
+    other.delete(&key("a/1")).await.unwrap();
+    for (name, range) in [("a/1", 1..4), ("a", 1..4), ("a", 0..0), ("a", 0..1 << 20)] {
+        assert_eq!(store.get_range(&key(name), range).await.unwrap_err().fault, StoreFault::NotFound);
+    }
+}
+
+#[test]
+fn a_range_in_the_page_cache_needs_no_blocking_thread() {
+    let dir = tempfile::tempdir().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let store = runtime.block_on(DirectoryStore::open(Arc::new(RealDisk), dir.path())).unwrap();
+    let key = key("a/1");
+    runtime.block_on(store.put(&key, Bytes::from_static(b"12345"))).unwrap();
+    let probe = RealDisk.open_nonblocking(&dir.path().join("a/1")).and_then(|file| file.read_exact_at(0, 1));
+    if probe.is_err_and(|error| error.kind() == io::ErrorKind::Unsupported) {
+        return;
+    }
+    runtime.block_on(store.get_range(&self::key("a"), 1..3)).unwrap_err();
+    // Outside a runtime, starting a blocking task would panic.
+    let read = store.get_range(&key, 1..3).as_mut().poll(&mut std::task::Context::from_waker(std::task::Waker::noop()));
+    assert!(matches!(read, std::task::Poll::Ready(Ok(bytes)) if bytes == "23"));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lossy_directory_conforms() {
     conformance::run(Arc::new(open(&LossyDisk::new()).await.unwrap())).await;

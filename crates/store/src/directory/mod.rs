@@ -4,6 +4,9 @@
 //! durable or absent. Several processes may share the directory. Opening it removes all temporary files, because those left by a crash are
 //! indistinguishable from those of a put in progress; such a put starts over.
 //!
+//! A range that is in the page cache is read on the caller's thread, and all other I/O runs on blocking threads. Each read opens its file, so it
+//! always sees deletions and replacements by other processes.
+//!
 //! Not handled here: locking, content checksums, and removing empty directories.
 
 mod layout;
@@ -17,7 +20,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use layout::DirectoryLayout;
 use parking_lot::Mutex;
-use siltstone_disk::{Disk, DiskFile, is_out_of_descriptors};
+use siltstone_disk::{Disk, DiskFile, PageCacheReader, is_out_of_descriptors};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::ops::Range;
@@ -39,6 +42,7 @@ pub struct DirectoryStore {
 struct Inner {
     disk: Arc<dyn Disk>,
     places: DirectoryLayout,
+    page_cache: PageCacheReader,
     /// The counter for temporary file names. It starts at a random value, because with equal names two processes would rename each other's data.
     temporaries: AtomicU64,
     /// The first sync error, if any. After it the on-disk state is unknown, and a later successful sync proves nothing.
@@ -62,7 +66,7 @@ impl DirectoryStore {
             let places = open().map_err(|error| StoreFault::from_io(&error, &place))?;
             // Do not use the caller's seed or the process id, which may be equal across processes.
             let temporaries = AtomicU64::new(RandomState::new().hash_one(()));
-            Ok(Self { inner: Arc::new(Inner { disk, places, temporaries, stopped: Mutex::new(None) }) })
+            Ok(Self { inner: Arc::new(Inner { disk, places, page_cache: PageCacheReader::default(), temporaries, stopped: Mutex::new(None) }) })
         })
         .await
     }
@@ -189,9 +193,15 @@ impl Inner {
     }
 
     fn open_file(&self, key: &ObjectKey) -> Result<(Arc<dyn DiskFile>, u64), StoreFault> {
-        let file = self.disk.open(&self.places.file(key)).map_err(|error| self.fault(&error))?;
+        let file = self.disk.open_read(&self.places.file(key)).map_err(|error| self.fault(&error))?;
         let size = file.len().map_err(|error| self.fault(&error))?;
         Ok((file, size))
+    }
+
+    /// Reads a range if it is in the page cache. A complete read proves that the range is valid, so the file's size is not needed.
+    fn try_read(&self, key: &ObjectKey, range: &Range<u64>) -> Option<Bytes> {
+        let len = range.end.checked_sub(range.start).filter(|len| *len > 0)?;
+        self.page_cache.try_read(&*self.disk, &self.places.file(key), len, |file| file.read_exact_at(range.start, len as usize)).map(Bytes::from)
     }
 
     /// Reads a range of the file, or all of it if no range is given.
@@ -244,6 +254,11 @@ impl ObjectStore for DirectoryStore {
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
+        // Otherwise, a task whose reads all complete immediately would never yield.
+        tokio::task::coop::consume_budget().await;
+        if let Some(bytes) = self.inner.try_read(key, &range) {
+            return Ok(bytes);
+        }
         let from = key.clone();
         self.on(StoreOperation::GetRange, key.as_str(), move |inner| inner.read(&from, Some(&range))).await
     }
