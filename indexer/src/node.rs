@@ -100,7 +100,9 @@ impl Indexer {
         let mut tasks = JoinSet::new();
         let cache = match cache {
             // Opened even if the cache is disabled, to remove the files of an earlier process.
-            Some(directory) => Some(DiskCache::open(config.cache, directory, reads.clone()).await).filter(|_| config.cache.bytes_max > 0),
+            Some(directory) => {
+                Some(DiskCache::open(config.cache, directory, reads.clone(), metadata.manifest()).await).filter(|_| config.cache.bytes_max > 0)
+            }
             None => None,
         };
         if let Some(cache) = cache.clone() {

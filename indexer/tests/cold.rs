@@ -143,8 +143,9 @@ impl Searcher {
         self.store.reads.load(Ordering::SeqCst)
     }
 
+    /// Excludes checksums. The fourth field of a file's name is the length of its block.
     fn cached_bytes(&self) -> u64 {
-        RealDisk.list_dir(self.directory.path()).unwrap().iter().map(|entry| entry.len).sum()
+        RealDisk.list_names(self.directory.path()).unwrap().iter().map(|name| name.split('-').nth(3).unwrap().parse::<u64>().unwrap()).sum()
     }
 }
 

@@ -5,6 +5,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 const BLOCK: u64 = 160 << 10;
+/// The disk space of a block with its checksums.
+const FILE: u64 = BLOCK + (4 << 10);
+const STORE: StoreIdentity = StoreIdentity(7);
 const PART: Range<u64> = 1_000..1_000 + 9 * BLOCK + 77;
 
 struct Bed {
@@ -17,6 +20,10 @@ struct Bed {
     _temporary: tempfile::TempDir,
 }
 
+fn select_all(blocks: &[CacheBlock]) -> Vec<bool> {
+    vec![true; blocks.len()]
+}
+
 impl Bed {
     async fn new(disk: impl Disk, blocks_max: u64) -> Self {
         let (metrics, temporary) = (Arc::new(StoreMetrics::default()), tempfile::tempdir().unwrap());
@@ -25,8 +32,8 @@ impl Bed {
         let key = ObjectKey::parse("object").unwrap();
         store.put(&key, object.clone()).await.unwrap();
         let directory = CacheDirectory { disk: Arc::new(disk), path: temporary.path().join("cache") };
-        let config = CacheConfig { bytes_max: blocks_max * BLOCK, block_bytes: BLOCK, ..CacheConfig::default() };
-        let cache = DiskCache::open(config, directory.clone(), store.clone()).await;
+        let config = CacheConfig { bytes_max: blocks_max * FILE, block_bytes: BLOCK, ..CacheConfig::default() };
+        let cache = DiskCache::load(config, directory.clone(), store.clone(), STORE, select_all).await;
         Self { cache, store, metrics, key, object, directory, _temporary: temporary }
     }
 
@@ -35,10 +42,31 @@ impl Bed {
         let before = self.requests();
         let bytes = self.cache.read(&self.key, &PART, wanted.clone()).await.unwrap();
         assert!(bytes == self.object[wanted.start as usize..wanted.end as usize], "the bytes of {wanted:?}");
+        self.wait_for_writes().await;
+        self.requests() - before
+    }
+
+    /// Like `read`, but with `read_exact_range`. Returns the number of bytes fetched.
+    async fn read_exact(&self, wanted: Range<u64>) -> u64 {
+        let before = self.metrics.of(StoreOperation::GetRange).bytes;
+        let bytes = self.cache.read_exact_range(&self.key, &PART, wanted.clone()).await.unwrap();
+        assert!(bytes == self.object[wanted.start as usize..wanted.end as usize], "the bytes of {wanted:?}");
+        self.wait_for_writes().await;
+        self.metrics.of(StoreOperation::GetRange).bytes - before
+    }
+
+    async fn wait_for_writes(&self) {
         while !self.cache.inner.transfers.lock().is_empty() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        self.requests() - before
+    }
+
+    /// Replaces the cache as a new process would. Requires paused time, which advances only after the background deletions.
+    async fn restart(&mut self, identity: StoreIdentity, tune: impl FnOnce(&mut CacheConfig)) {
+        let mut config = self.cache.inner.config;
+        tune(&mut config);
+        self.cache = DiskCache::load(config, self.directory.clone(), self.store.clone(), identity, select_all).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
     }
 
     /// Reads a byte of a block, counted from the end.
@@ -98,7 +126,7 @@ async fn files_stay_within_the_bound_and_the_least_recently_used_go() {
     bed.touch(0).await;
     for block in 1..9 {
         assert_eq!((bed.touch(block).await, bed.touch(0).await), (1, 0));
-        assert!(bed.files().iter().map(|(_, len)| len).sum::<u64>() <= 4 * BLOCK);
+        assert!(bed.files().iter().map(|(_, len)| len).sum::<u64>() <= 4 * FILE);
     }
     assert_eq!(bed.read(PART).await, 1, "what is too large passes by");
     assert_eq!((bed.touch(8).await, bed.touch(1).await), (0, 1));
@@ -108,7 +136,7 @@ async fn files_stay_within_the_bound_and_the_least_recently_used_go() {
 async fn damaged_swapped_and_deleted_files_are_fetched_again() {
     let bed = Bed::new(RealDisk, 100).await;
     bed.read(PART).await;
-    let files: Vec<_> = bed.files().into_iter().filter(|(_, len)| *len == BLOCK).map(|(path, _)| path).collect();
+    let files: Vec<_> = bed.files().into_iter().filter(|(_, len)| *len > BLOCK).map(|(path, _)| path).collect();
     let mut flipped = std::fs::read(&files[0]).unwrap();
     flipped[150_000] ^= 1;
     std::fs::write(&files[0], flipped).unwrap();
@@ -151,13 +179,142 @@ async fn a_disk_that_refuses_writes_or_everything_changes_no_byte() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_start_removes_the_blocks_of_an_earlier_process_and_nothing_else() {
-    let bed = Bed::new(RealDisk, 100).await;
+async fn blocks_survive_a_restart_unless_their_files_are_torn_or_corrupt() {
+    let mut bed = Bed::new(RealDisk, 100).await;
     bed.read(PART).await;
-    let other = bed.directory.path.join("notes");
+    let bytes = bed.cache.inner.files.counts().bytes;
+    bed.restart(STORE, |_| ()).await;
+    assert_eq!((bed.read(PART).await, bed.cache.inner.files.counts().bytes), (0, bytes));
+
+    let files: Vec<_> = bed.files().into_iter().filter(|(_, len)| *len > BLOCK).collect();
+    for ((path, _), len) in files.iter().zip([0, 5, BLOCK, BLOCK + 5]) {
+        RealDisk.open(path).unwrap().set_len(len).unwrap();
+    }
+    std::fs::write(&files[4].0, vec![0; files[4].1 as usize]).unwrap();
+    std::fs::copy(&files[5].0, &files[6].0).unwrap();
+    bed.restart(STORE, |_| ()).await;
+    assert_eq!((bed.read(PART).await, bed.read(PART).await, bed.files().len()), (6, 0, 10));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_removes_legacy_files_and_those_of_another_store_and_nothing_else() {
+    let mut bed = Bed::new(RealDisk, 100).await;
+    bed.read(PART).await;
+    let other = bed.directory.path.join("notes.block");
     std::fs::write(&other, b"x").unwrap();
-    DiskCache::open(CacheConfig::default(), bed.directory.clone(), bed.store.clone()).await;
-    // Paused time moves only once no blocking task runs.
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(bed.files(), [(other, 1)]);
+    std::fs::write(bed.directory.path.join("17.block"), b"legacy").unwrap();
+    bed.object = bed.object.iter().map(|byte| !byte).collect();
+    bed.store.put(&bed.key, bed.object.clone()).await.unwrap();
+    bed.restart(StoreIdentity(8), |_| ()).await;
+    assert_eq!((bed.files(), bed.cache.inner.files.counts().bytes), (vec![(other, 1)], 0));
+    assert_eq!(bed.read(PART).await, 10);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_removes_blocks_that_the_manifest_does_not_reference() {
+    let mut bed = Bed::new(RealDisk, 100).await;
+    bed.restart(StoreIdentity::of(&*bed.store, &Manifest::default()).await, |_| ()).await;
+    bed.read(PART).await;
+    bed.cache = DiskCache::open(bed.cache.inner.config, bed.directory.clone(), bed.store.clone(), Manifest::default()).await;
+    assert_eq!(bed.read(PART).await, 10);
+}
+
+#[tokio::test]
+async fn the_identity_depends_on_the_location_the_incarnation_and_the_restore() {
+    use siltstone_core::Incarnation;
+    use siltstone_format::manifest::IncarnationHistory;
+    use siltstone_store::{PrefixStore, paths::ObjectPath};
+
+    let store = Arc::new(MemoryStore::new());
+    let manifest =
+        |id, number| Manifest { incarnation: Incarnation(id), lives: IncarnationHistory::new(number, &[]).unwrap(), ..Manifest::default() };
+    let of = async |id, number| StoreIdentity::of(&*store, &manifest(id, number)).await;
+    assert_eq!(of(1, 0).await, of(1, 0).await);
+    assert_ne!(of(1, 0).await, of(2, 0).await);
+    assert_ne!(of(1, 0).await, StoreIdentity::of(&PrefixStore::new(store.clone(), "other").unwrap(), &manifest(1, 0)).await);
+    assert_ne!(of(2, 1).await, of(2, 1).await, "the owner object is unreadable");
+    let owner = ObjectPath::Owner { incarnation: Incarnation(2) }.key();
+    store.put(&owner, Bytes::from_static(b"claimant 1")).await.unwrap();
+    let first = of(2, 1).await;
+    assert_eq!(first, of(2, 1).await);
+    store.put(&owner, Bytes::from_static(b"claimant 2")).await.unwrap();
+    assert_ne!(first, of(2, 1).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_start_with_lower_limits_retains_the_newest_blocks() {
+    let mut bed = Bed::new(RealDisk, 100).await;
+    for block in 0..9 {
+        bed.touch(block).await;
+    }
+    bed.restart(STORE, |config| config.bytes_max = 5 * FILE).await;
+    assert_eq!((bed.files().len(), bed.touch(4).await, bed.touch(8).await), (5, 0, 0));
+    bed.restart(STORE, |config| config.files_max = 2).await;
+    assert_eq!((bed.files().len(), bed.touch(7).await, bed.touch(8).await), (2, 0, 0));
+    bed.restart(STORE, |config| config.bytes_max = 0).await;
+    assert_eq!(bed.files(), []);
+}
+
+#[tokio::test]
+#[ignore = "creates 100,000 files"]
+async fn a_start_with_many_files_is_fast() {
+    let bed = Bed::new(RealDisk, 100).await;
+    std::fs::create_dir(&bed.directory.path).unwrap();
+    for number in 0..100_000 {
+        let key = ObjectKey::parse(&format!("v1/{:016x}/objects/{:016x}/{:016x}", 1, 1, number / 100)).unwrap();
+        let name = layout::CacheFileName::format(STORE, number, &CacheBlock { key, range: number..number + 100 });
+        std::fs::File::create(bed.directory.path.join(name)).unwrap();
+    }
+    let select = |blocks: &[CacheBlock]| sweep::referenced(blocks, &Manifest::default()).into_iter().map(|_| true).collect();
+    let started = Instant::now();
+    let cache = DiskCache::load(CacheConfig::default(), bed.directory.clone(), bed.store.clone(), STORE, select).await;
+    println!("loaded in {:?}", started.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(10));
+    assert_eq!(cache.inner.files.blocks().len(), 100_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_scan_does_not_evict_reused_blocks_and_a_new_working_set_does() {
+    let bed = Bed::new(RealDisk, 4).await;
+    let reuse = async |blocks: Range<u64>| {
+        for block in blocks {
+            bed.touch(block).await;
+            tokio::time::sleep(index::REUSE_AFTER).await;
+            assert_eq!(bed.touch(block).await, 0);
+        }
+    };
+    reuse(0..2).await;
+    for block in (2..9).chain(2..9) {
+        assert_eq!((bed.touch(block).await, bed.touch(block).await, bed.touch(block).await), (1, 0, 0));
+        tokio::time::sleep(index::REUSE_AFTER).await;
+    }
+    assert_eq!((bed.touch(0).await, bed.touch(1).await), (0, 0));
+    reuse(2..6).await;
+    assert_eq!((bed.touch(3).await, bed.touch(4).await, bed.touch(5).await, bed.touch(0).await), (0, 0, 0, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn hundreds_of_small_ranges_take_one_round_trip() {
+    let mut bed = Bed::new(LossyDisk::new(), 1_000).await;
+    bed.restart(STORE, |config| config.transfer_bytes_max = 30 << 20).await;
+    bed.store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_millis(60))));
+    let started = Instant::now();
+    futures::future::try_join_all((0..512).map(|start| bed.cache.get_range(&bed.key, start..start + 50_000))).await.unwrap();
+    assert!(started.elapsed() < Duration::from_millis(120), "{:?}", started.elapsed());
+    bed.wait_for_writes().await;
+    assert_eq!((bed.requests(), bed.files().len()), (512, 512));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_exact_range_uses_covering_blocks_but_never_fetches_them() {
+    let bed = Bed::new(RealDisk, 100).await;
+    let edge = PART.end - BLOCK;
+    assert_eq!((bed.read_exact(edge + 10..edge + 30).await, bed.read_exact(edge + 10..edge + 30).await), (20, 0));
+    bed.touch(0).await;
+    assert_eq!(bed.read_exact(edge + 20_000..edge + 40_000).await, 0);
+    assert_eq!(bed.read_exact(edge - 5..edge + 5).await, 10, "only one of two blocks is cached");
+    bed.store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_millis(60))));
+    assert!(bed.cache.prefetch(&bed.key, &PART, &(edge - 1..edge)));
+    assert_eq!(bed.read_exact(edge - 7..edge + 7).await, BLOCK, "only the prefetch reads from the store");
+    assert_eq!((bed.read_exact(0..10).await, bed.read_exact(edge..edge).await), (10, 0));
 }

@@ -1,12 +1,14 @@
-//! The files of the disk cache, one per block, with LRU eviction.
+//! The files of the disk cache, one per block.
 //!
-//! Names and checksums are held in memory, so nothing on disk is trusted and nothing needs a sync. No lock is held during disk I/O.
+//! No lock is held during disk I/O. Not handled here: the file format (`layout`) and the eviction order (`index`).
 
 use super::block::CacheBlock;
+use super::identity::StoreIdentity;
+use super::index::BlockIndex;
+use super::layout::{self, CacheFileName, allocated_bytes};
 use bytes::Bytes;
-use lru::LruCache;
 use parking_lot::Mutex;
-use siltstone_disk::Disk;
+use siltstone_disk::{Disk, PageCacheReader};
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
@@ -14,24 +16,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Each page of a block has a checksum, so that a small read need not read the whole block.
-const PAGE_BYTES: usize = 64 << 10;
-
-/// The allocation unit of typical file systems.
-const ALLOCATION_BYTES: u64 = 4 << 10;
-
 /// How long writes are suspended after a write fails.
 pub(super) const WRITE_PAUSE: Duration = Duration::from_secs(10);
-
-/// Only files with this suffix are ever removed.
-const SUFFIX: &str = ".block";
 
 /// The location of the disk cache.
 #[derive(Clone)]
 pub struct CacheDirectory {
     /// The disk.
     pub disk: Arc<dyn Disk>,
-    /// A directory used only by this process. It is created whenever it is missing.
+    /// A directory used by one process at a time. It is created whenever it is missing.
     pub path: PathBuf,
 }
 
@@ -44,35 +37,79 @@ pub(super) struct FileCounts {
     pub(super) failures: u64,
 }
 
-#[derive(Clone)]
-struct BlockFile {
-    /// The number in its file name. Never reused.
-    number: u64,
-    checksums: Arc<[u32]>,
+/// A file that is not in the index. Its bytes count toward the limit until it is deleted.
+struct UnusedFile {
+    name: String,
+    bytes: u64,
 }
 
 struct State {
-    files: LruCache<CacheBlock, BlockFile>,
+    index: BlockIndex,
     counts: FileCounts,
-    next_number: u64,
+    last_number: u64,
     write_failed_at: Option<Instant>,
-    /// The numbers and sizes of files that are waiting to be removed. Their bytes still count toward the limit.
-    unremoved: Vec<(u64, u64)>,
+    /// Files that are waiting to be deleted.
+    unused: Vec<UnusedFile>,
+    /// Files whose deletion failed. Each sweep retries them.
+    undeleted: Vec<UnusedFile>,
 }
 
-/// The cached blocks on disk. Reads, writes and removals are blocking.
+/// The cached blocks on disk. Reads, writes and removals are blocking, except for `try_read`.
 pub(super) struct BlockFiles {
     directory: CacheDirectory,
+    store: StoreIdentity,
     bytes_max: u64,
     files_max: usize,
+    page_cache: PageCacheReader,
     state: Mutex<State>,
 }
 
 impl BlockFiles {
-    pub(super) fn new(directory: CacheDirectory, bytes_max: u64, files_max: usize) -> Self {
-        let state =
-            State { files: LruCache::unbounded(), counts: FileCounts::default(), next_number: 0, write_failed_at: None, unremoved: Vec::new() };
-        Self { directory, bytes_max, files_max, state: Mutex::new(state) }
+    pub(super) fn new(directory: CacheDirectory, store: StoreIdentity, bytes_max: u64, files_max: usize) -> Self {
+        let (index, counts) = (BlockIndex::new(bytes_max, files_max), FileCounts::default());
+        let state = State { index, counts, last_number: 0, write_failed_at: None, unused: Vec::new(), undeleted: Vec::new() };
+        Self { directory, store, bytes_max, files_max, page_cache: PageCacheReader::default(), state: Mutex::new(state) }
+    }
+
+    /// Indexes the files of an earlier process without opening them. Must come before the first write.
+    ///
+    /// `select` filters the files of this store, and the newest that fit within the limits are retained. The other cache files are left to
+    /// `remove_unused`. Files with unknown names are ignored.
+    pub(super) fn load(&self, select: impl FnOnce(&[CacheBlock]) -> Vec<bool>) {
+        let CacheDirectory { disk, path } = &self.directory;
+        let (mut found, mut unused) = (Vec::new(), Vec::new());
+        for name in disk.list_names(path).unwrap_or_default() {
+            match CacheFileName::parse(&name) {
+                Some(file) if file.store == self.store => found.push((file.number, file.block)),
+                Some(file) => unused.push(UnusedFile { name, bytes: allocated_bytes(&file.block) }),
+                None if layout::is_legacy(&name) => unused.push(UnusedFile { bytes: disk.stat(&path.join(&name)).map_or(0, |file| file.len), name }),
+                None => {}
+            }
+        }
+        found.sort_unstable_by_key(|(number, _)| *number);
+        let (numbers, blocks): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        let selected = select(&blocks);
+        let mut state = self.state.lock();
+        state.last_number = numbers.last().copied().unwrap_or(0);
+        for ((number, block), is_selected) in numbers.into_iter().zip(blocks).zip(selected) {
+            if !is_selected {
+                unused.push(self.unused(number, &block));
+                continue;
+            }
+            match state.index.remove(&block) {
+                Some(older) => unused.push(self.unused(older, &block)),
+                None => state.counts.bytes += allocated_bytes(&block),
+            }
+            state.index.insert(block, number, None);
+        }
+        while (state.counts.bytes > self.bytes_max || state.index.len() > self.files_max)
+            && let Some((block, number)) = state.index.pop()
+        {
+            state.counts.bytes -= allocated_bytes(&block);
+            unused.push(self.unused(number, &block));
+        }
+        state.counts.bytes += unused.iter().map(|file| file.bytes).sum::<u64>();
+        state.unused = unused;
     }
 
     pub(super) fn counts(&self) -> FileCounts {
@@ -80,55 +117,55 @@ impl BlockFiles {
     }
 
     pub(super) fn contains(&self, block: &CacheBlock) -> bool {
-        self.state.lock().files.contains(block)
+        self.state.lock().index.peek(block).is_some()
     }
 
     pub(super) fn blocks(&self) -> Vec<CacheBlock> {
-        self.state.lock().files.iter().map(|(block, _)| block.clone()).collect()
+        self.state.lock().index.blocks()
     }
 
     pub(super) fn takes_writes(&self) -> bool {
         self.state.lock().write_failed_at.is_none_or(|at| at.elapsed() >= WRITE_PAUSE)
     }
 
-    /// Reads a range of a block if it is cached and intact. A corrupt block is removed.
-    pub(super) fn read(&self, block: &CacheBlock, within: Range<usize>) -> Option<Bytes> {
-        let file = self.state.lock().files.get(block)?.clone();
-        let error = match self.read_pages(&file, block.len() as usize, within) {
+    /// Reads a range of a block if it is intact and in the page cache.
+    pub(super) fn try_read(&self, block: &CacheBlock, within: &Range<usize>) -> Option<Bytes> {
+        let number = self.state.lock().index.touch(block, Instant::now())?;
+        let (CacheDirectory { disk, path }, name) = (&self.directory, CacheFileName::format(self.store, number, block));
+        self.page_cache.try_read(&**disk, &path.join(&name), within.len() as u64, |file| layout::read(file, &name, block.len() as usize, within))
+    }
+
+    /// Reads a range of a block if it is cached and intact, after `try_read` has counted the read. A corrupt block is removed.
+    pub(super) fn read(&self, block: &CacheBlock, within: &Range<usize>) -> Option<Bytes> {
+        let number = self.state.lock().index.peek(block)?;
+        let (CacheDirectory { disk, path }, name) = (&self.directory, CacheFileName::format(self.store, number, block));
+        let error = match disk.open_read(&path.join(&name)).and_then(|file| layout::read(&*file, &name, block.len() as usize, within)) {
             Ok(bytes) => return Some(bytes),
             Err(error) => error,
         };
         // A concurrent eviction is not a failure.
-        if self.state.lock().files.peek(block).is_some_and(|known| known.number == file.number) {
+        if self.state.lock().index.peek(block) == Some(number) {
             self.note_failure("read", &error);
             self.remove(block);
         }
         None
     }
 
-    fn read_pages(&self, file: &BlockFile, len: usize, within: Range<usize>) -> io::Result<Bytes> {
-        let first_page = within.start / PAGE_BYTES;
-        let (start, end) = (first_page * PAGE_BYTES, within.end.next_multiple_of(PAGE_BYTES).min(len));
-        let bytes = self.directory.disk.open_read(&self.path(file.number))?.read_exact_at(start as u64, end - start)?;
-        if checksums(&bytes).zip(&file.checksums[first_page..]).any(|(found, expected)| found != *expected) {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a checksum does not match"));
-        }
-        Ok(Bytes::from(bytes).slice(within.start - start..within.end - start))
-    }
-
-    /// Stores a block that is not cached yet. Disk errors are only logged and counted.
-    pub(super) fn write(&self, block: CacheBlock, bytes: &[u8]) {
+    /// Stores a block that is not cached yet. `first_read` is `None` for a prefetch. Disk errors are only logged and counted.
+    pub(super) fn write(&self, block: CacheBlock, bytes: &[u8], first_read: Option<Instant>) {
         let Some(number) = self.reserve(allocated_bytes(&block)) else { return };
-        let CacheDirectory { disk, path } = &self.directory;
-        match disk.create_dir_all(path).and_then(|()| disk.create_new(&self.path(number))?.write_all_at(bytes, 0)) {
-            Ok(()) => {
-                let file = BlockFile { number, checksums: checksums(bytes).collect() };
-                self.state.lock().files.put(block, file);
-            }
+        let (CacheDirectory { disk, path }, name) = (&self.directory, CacheFileName::format(self.store, number, &block));
+        let create = || disk.create_new(&path.join(&name));
+        let file = create().or_else(|error| match error.kind() {
+            io::ErrorKind::NotFound => disk.create_dir_all(path).and_then(|()| create()),
+            _ => Err(error),
+        });
+        match file.and_then(|file| layout::write(&*file, &name, bytes)) {
+            Ok(()) => self.state.lock().index.insert(block, number, first_read),
             Err(error) => {
                 self.state.lock().write_failed_at = Some(Instant::now());
                 self.note_failure("write", &error);
-                self.delete(number, allocated_bytes(&block));
+                self.delete(self.unused(number, &block));
                 // Otherwise, a disk smaller than the limit would retain its first blocks forever.
                 if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
                     let kept_bytes = self.counts().bytes.saturating_sub(2 * block.len());
@@ -142,10 +179,10 @@ impl BlockFiles {
     fn reserve(&self, bytes: u64) -> Option<u64> {
         loop {
             let mut state = self.state.lock();
-            if state.counts.bytes + bytes <= self.bytes_max && state.files.len() < self.files_max {
+            if state.counts.bytes + bytes <= self.bytes_max && state.index.len() < self.files_max {
                 state.counts.bytes += bytes;
-                state.next_number = state.next_number.wrapping_add(1);
-                return Some(state.next_number);
+                state.last_number = state.last_number.wrapping_add(1);
+                return Some(state.last_number);
             }
             drop(state);
             if !self.evict() {
@@ -154,53 +191,51 @@ impl BlockFiles {
         }
     }
 
-    /// Evicts the least recently used block and returns whether that freed space.
+    /// Deletes an unused file, or else evicts a block. Returns whether that freed space.
     fn evict(&self) -> bool {
-        let Some((block, file)) = self.state.lock().files.pop_lru() else { return false };
-        self.state.lock().counts.evictions += 1;
-        self.delete(file.number, allocated_bytes(&block))
+        let mut state = self.state.lock();
+        let file = state.unused.pop().or_else(|| {
+            let (block, number) = state.index.pop()?;
+            state.counts.evictions += 1;
+            Some(self.unused(number, &block))
+        });
+        drop(state);
+        file.is_some_and(|file| self.delete(file))
     }
 
     pub(super) fn remove(&self, block: &CacheBlock) {
-        let Some(file) = self.state.lock().files.pop(block) else { return };
-        self.delete(file.number, allocated_bytes(block));
+        let Some(number) = self.state.lock().index.remove(block) else { return };
+        self.delete(self.unused(number, block));
     }
 
-    /// Marks the files of an earlier process for removal. Must come before the first write.
-    pub(super) fn find_leftovers(&self) {
-        for entry in self.directory.disk.list_dir(&self.directory.path).unwrap_or_default() {
-            if let Some(number) = entry.name.strip_suffix(SUFFIX).and_then(|number| number.parse::<u64>().ok()) {
-                let mut state = self.state.lock();
-                state.counts.bytes += entry.len;
-                state.next_number = state.next_number.max(number);
-                state.unremoved.push((number, entry.len));
-            }
-        }
-    }
-
-    /// Removes the files of an earlier process and those whose removal failed before.
+    /// Deletes the files that `load` did not retain and those whose deletion failed before.
     pub(super) fn remove_unused(&self) {
-        let unremoved = std::mem::take(&mut self.state.lock().unremoved);
-        for (number, bytes) in unremoved {
-            self.delete(number, bytes);
+        let undeleted = std::mem::take(&mut self.state.lock().undeleted);
+        // One at a time, so that a concurrent write deletes the remaining ones instead of evicting blocks.
+        for file in std::iter::from_fn(|| self.state.lock().unused.pop()).chain(undeleted) {
+            self.delete(file);
         }
+    }
+
+    fn unused(&self, number: u64, block: &CacheBlock) -> UnusedFile {
+        UnusedFile { name: CacheFileName::format(self.store, number, block), bytes: allocated_bytes(block) }
     }
 
     /// Deletes a file and returns whether it is gone.
-    fn delete(&self, number: u64, bytes: u64) -> bool {
-        let (disk, path) = (&self.directory.disk, self.path(number));
+    fn delete(&self, file: UnusedFile) -> bool {
+        let (disk, path) = (&self.directory.disk, self.directory.path.join(&file.name));
         // A read-only disk also fails to remove a file that does not exist.
         let is_missing = || disk.stat(&path).is_err_and(|error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory));
         match disk.remove_file(&path) {
             Err(error) if !is_missing() => {
                 self.note_failure("remove", &error);
                 let mut state = self.state.lock();
-                state.unremoved.push((number, bytes));
+                state.undeleted.push(file);
                 state.write_failed_at = Some(Instant::now());
                 false
             }
             _ => {
-                self.state.lock().counts.bytes -= bytes;
+                self.state.lock().counts.bytes -= file.bytes;
                 true
             }
         }
@@ -217,16 +252,4 @@ impl BlockFiles {
             tracing::warn!(operation, %error, %directory, failures, "disk cache file operation failed; reading from the object store instead");
         }
     }
-
-    fn path(&self, number: u64) -> PathBuf {
-        self.directory.path.join(format!("{number}{SUFFIX}"))
-    }
-}
-
-fn checksums(bytes: &[u8]) -> impl Iterator<Item = u32> {
-    bytes.chunks(PAGE_BYTES).map(crc32c::crc32c)
-}
-
-const fn allocated_bytes(block: &CacheBlock) -> u64 {
-    block.len().next_multiple_of(ALLOCATION_BYTES)
 }

@@ -3,10 +3,15 @@
 //! A *part* is a range that the manifest references, such as a pack or a segment. It is cached in blocks that never extend beyond it, because an
 //! object holds parts of many namespaces and an expired part must be removable on its own. Any disk error is treated as a miss.
 //!
-//! Not handled here: choosing packs to read ahead (`siltstone-search`). The cache does not survive a restart.
+//! The files survive a restart. A process uses only those that came from its own store and that its manifest references.
+//!
+//! Not handled here: choosing packs to read ahead (`siltstone-search`).
 
 mod block;
 mod files;
+mod identity;
+mod index;
+mod layout;
 mod store;
 mod sweep;
 
@@ -18,14 +23,17 @@ use bytes::Bytes;
 use files::BlockFiles;
 use futures::future::{BoxFuture, FutureExt, Shared};
 use futures::stream::{self, StreamExt, TryStreamExt};
+use identity::StoreIdentity;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
+use siltstone_format::manifest::Manifest;
 use siltstone_metrics::MetricFamilies;
 use siltstone_store::{ObjectKey, ObjectStore, StoreError, StoreFault, StoreOperation};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::time::Instant;
 
 /// Disk cache limits.
 #[derive(Clone, Copy, Debug)]
@@ -48,8 +56,15 @@ impl Default for CacheConfig {
     }
 }
 
-/// Transfers are counted in units of this size, so that the byte limit also bounds the number of connections.
-const TRANSFER_UNIT_BYTES: u64 = 256 << 10;
+/// The memory of transfers is counted in units of this size.
+const TRANSFER_UNIT_BYTES: u64 = 4 << 10;
+
+/// The maximum number of concurrent store requests. Each needs a connection, and one cold query issues up to 512.
+const REQUESTS_MAX: usize = 1_024;
+
+/// The maximum numbers of concurrent blocking reads and writes. Each occupies a thread of the pool that queries also run on.
+const DISK_READS_MAX: usize = 32;
+const DISK_WRITES_MAX: usize = 8;
 
 /// A single read may fill at most 1/N of the cache.
 const READ_SHARE: u64 = 4;
@@ -74,6 +89,9 @@ struct Inner {
     transfers: Mutex<FxHashMap<CacheBlock, Transfer>>,
     transfer_units: Semaphore,
     prefetch_units: Arc<Semaphore>,
+    requests: Semaphore,
+    disk_reads: Semaphore,
+    disk_writes: Semaphore,
     hits: AtomicU64,
     misses: AtomicU64,
     prefetches: AtomicU64,
@@ -86,24 +104,39 @@ enum Lookup {
 }
 
 impl DiskCache {
-    /// Creates an empty cache in front of a store, and removes the files of an earlier process.
-    pub async fn open(config: CacheConfig, directory: CacheDirectory, store: Arc<dyn ObjectStore>) -> Self {
+    /// Opens the cache in front of a store, with the files that an earlier process cached from that store.
+    pub async fn open(config: CacheConfig, directory: CacheDirectory, store: Arc<dyn ObjectStore>, manifest: Manifest) -> Self {
+        let identity = StoreIdentity::of(&*store, &manifest).await;
+        // Do not wait for a sweep: if the store and its metadata were rolled back together, unreferenced keys will be reused for other bytes.
+        Self::load(config, directory, store, identity, move |blocks| sweep::referenced(blocks, &manifest)).await
+    }
+
+    async fn load(
+        config: CacheConfig,
+        directory: CacheDirectory,
+        store: Arc<dyn ObjectStore>,
+        identity: StoreIdentity,
+        select: impl FnOnce(&[CacheBlock]) -> Vec<bool> + Send + 'static,
+    ) -> Self {
         let config = CacheConfig { block_bytes: config.block_bytes.max(1), ..config };
         // Even with little memory, allow one read-ahead block in addition to one that a reader is waiting for.
         let half = units_of((config.transfer_bytes_max / 2).max(config.block_bytes)) as usize;
         let inner = Inner {
             config,
             store,
-            files: BlockFiles::new(directory, config.bytes_max, config.files_max),
+            files: BlockFiles::new(directory, identity, config.bytes_max, config.files_max),
             transfers: Mutex::default(),
             transfer_units: Semaphore::new(2 * half),
             prefetch_units: Arc::new(Semaphore::new(half)),
+            requests: Semaphore::new(REQUESTS_MAX),
+            disk_reads: Semaphore::new(DISK_READS_MAX),
+            disk_writes: Semaphore::new(DISK_WRITES_MAX),
             hits: AtomicU64::new(0),
             misses: AtomicU64::new(0),
             prefetches: AtomicU64::new(0),
         };
         let cache = Self { inner: Arc::new(inner) };
-        cache.on_disk(BlockFiles::find_leftovers).await;
+        cache.on_disk(|files| files.load(select)).await;
         // Removing thousands of files takes many seconds and must not delay startup.
         let inner = cache.inner.clone();
         tokio::task::spawn_blocking(move || inner.files.remove_unused());
@@ -136,6 +169,23 @@ impl DiskCache {
                 Ok(bytes.into())
             }
         }
+    }
+
+    /// Reads `wanted` from the blocks of `part` if all that cover it are on disk or in flight. Otherwise, fetches and caches only `wanted`.
+    ///
+    /// The result does not keep a larger block in memory, so the caller may retain it.
+    pub async fn read_exact_range(&self, key: &ObjectKey, part: &Range<u64>, wanted: Range<u64>) -> Result<Bytes, StoreError> {
+        if !self.has_blocks(key, &wanted, &wanted) && self.has_blocks(key, part, &wanted) {
+            return Ok(Bytes::copy_from_slice(&self.read(key, part, wanted).await?));
+        }
+        self.read(key, &wanted, wanted.clone()).await
+    }
+
+    /// Whether the blocks of `part` that cover `wanted` are all on disk or in flight.
+    fn has_blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> bool {
+        let blocks = self.blocks(key, part, wanted);
+        let transfers = self.inner.transfers.lock();
+        !blocks.is_empty() && blocks.iter().all(|block| transfers.contains_key(block) || self.inner.files.contains(block))
     }
 
     /// Starts fetching `wanted` from its end, without waiting. Returns false if there is currently no capacity for all of it.
@@ -183,7 +233,8 @@ impl DiskCache {
     /// Returns the blocks that cover `wanted`, or none if the read should bypass the cache.
     fn blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> Vec<CacheBlock> {
         let blocks = CacheBlock::covering(key, part, wanted, self.inner.config.block_bytes);
-        if blocks.iter().map(CacheBlock::len).sum::<u64>() <= self.inner.config.bytes_max / READ_SHARE { blocks } else { Vec::new() }
+        let fits = blocks.iter().map(CacheBlock::len).sum::<u64>() <= self.inner.config.bytes_max / READ_SHARE;
+        if fits && key.as_str().len() <= layout::KEY_BYTES_MAX { blocks } else { Vec::new() }
     }
 
     /// Reads the part of `wanted` that is in a block.
@@ -192,8 +243,7 @@ impl DiskCache {
         let within = (wanted.start - block.range.start) as usize..(wanted.end - block.range.start) as usize;
         let mut lookup = self.look_up(block);
         if matches!(lookup, Lookup::OnDisk) {
-            let (on_disk, within) = (block.clone(), within.clone());
-            if let Some(bytes) = self.on_disk(move |files| files.read(&on_disk, within)).await.flatten() {
+            if let Some(bytes) = self.read_file(block, &within).await {
                 self.inner.hits.fetch_add(1, Ordering::Relaxed);
                 return Ok(bytes);
             }
@@ -206,6 +256,21 @@ impl DiskCache {
         }
         self.inner.misses.fetch_add(1, Ordering::Relaxed);
         self.inner.store.get_range(&block.key, wanted).await
+    }
+
+    async fn read_file(&self, block: &CacheBlock, within: &Range<usize>) -> Option<Bytes> {
+        // Otherwise, a task whose reads all complete immediately would never yield.
+        tokio::task::coop::consume_budget().await;
+        if let Some(bytes) = self.inner.files.try_read(block, within) {
+            return Some(bytes);
+        }
+        // In its own task, so that a reader that is not being polled cannot hold a permit.
+        let (cache, block, within) = (self.clone(), block.clone(), within.clone());
+        let read = tokio::spawn(WorkContext::current().scope(async move {
+            let _permit = cache.inner.disk_reads.acquire().await;
+            cache.on_disk(move |files| files.read(&block, &within)).await.flatten()
+        }));
+        read.await.ok().flatten()
     }
 
     /// Locates a block. On a miss, starts a transfer if the cache currently accepts writes.
@@ -231,12 +296,14 @@ impl DiskCache {
     fn transfer(&self, block: CacheBlock, prefetch_permit: Option<OwnedSemaphorePermit>) -> Transfer {
         let (cache, (sender, receiver)) = (self.clone(), oneshot::channel());
         tokio::spawn(WorkContext::current().detached().scope(async move {
+            let is_prefetch = prefetch_permit.is_some();
             let _permits = (prefetch_permit, cache.inner.transfer_units.acquire_many(units_of(block.len())).await);
             match cache.fetch(&block).await {
                 Ok(bytes) => {
                     let _ = sender.send(Ok(bytes.clone()));
-                    let written = block.clone();
-                    cache.on_disk(move |files| files.write(written, &bytes)).await;
+                    let (written, first_read) = (block.clone(), (!is_prefetch).then(Instant::now));
+                    let _permit = cache.inner.disk_writes.acquire().await;
+                    cache.on_disk(move |files| files.write(written, &bytes, first_read)).await;
                     cache.inner.transfers.lock().remove(&block);
                 }
                 Err(error) => {
@@ -250,6 +317,7 @@ impl DiskCache {
     }
 
     async fn fetch(&self, block: &CacheBlock) -> Result<Bytes, StoreError> {
+        let _permit = self.inner.requests.acquire().await;
         let bytes = self.inner.store.get_range(&block.key, block.range.clone()).await?;
         let (want, got) = (block.len(), bytes.len() as u64);
         if want == got { Ok(bytes) } else { Err(StoreFault::ShortRead { want, got }.at(StoreOperation::GetRange, &block.key)) }

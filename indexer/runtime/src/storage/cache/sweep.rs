@@ -28,28 +28,29 @@ impl DiskCache {
                 files.remove_unused();
                 // List the blocks before taking the manifest, so that no block is newer than it.
                 let blocks = files.blocks();
-                unnamed(blocks, &metadata.manifest()).iter().for_each(|block| files.remove(block));
+                let referenced = referenced(&blocks, &metadata.manifest());
+                blocks.iter().zip(referenced).filter(|(_, is_referenced)| !is_referenced).for_each(|(block, _)| files.remove(block));
             });
             sweep.await;
         }
     }
 }
 
-/// Returns the blocks that are not within any part of the manifest.
-fn unnamed(mut blocks: Vec<CacheBlock>, manifest: &Manifest) -> Vec<CacheBlock> {
+/// Returns whether each block is within a part of the manifest.
+pub(super) fn referenced(blocks: &[CacheBlock], manifest: &Manifest) -> Vec<bool> {
     if blocks.is_empty() {
-        return blocks;
+        return Vec::new();
     }
+    let containers: Vec<_> = blocks.iter().map(container_of).collect();
     // Maps the start of each part to its end.
-    let mut named: FxHashMap<Container, BTreeMap<u64, u64>> = blocks.iter().filter_map(container_of).map(|of| (of, BTreeMap::new())).collect();
+    let mut named: FxHashMap<Container, BTreeMap<u64, u64>> = containers.iter().flatten().map(|container| (*container, BTreeMap::new())).collect();
     for (container, range) in manifest.namespaces.values().flat_map(|namespace| parts_of(namespace)) {
         if let Some(parts) = named.get_mut(&container) {
             parts.insert(range.offset, range.end());
         }
     }
-    let end_of_part = |block: &CacheBlock| Some(*named.get(&container_of(block)?)?.range(..=block.range.start).next_back()?.1);
-    blocks.retain(|block| end_of_part(block).is_none_or(|end| end < block.range.end));
-    blocks
+    let end_of_part = |block: &CacheBlock, container: Option<Container>| Some(*named.get(&container?)?.range(..=block.range.start).next_back()?.1);
+    blocks.iter().zip(containers).map(|(block, container)| end_of_part(block, container).is_some_and(|end| end >= block.range.end)).collect()
 }
 
 fn container_of(block: &CacheBlock) -> Option<Container> {
