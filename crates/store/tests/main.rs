@@ -4,3 +4,4 @@
 
 mod s3;
 mod s3_answers;
+mod s3_concurrency;
