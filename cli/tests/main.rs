@@ -20,6 +20,7 @@ mod in_doubt;
 mod index_kills;
 mod isolation;
 mod kill;
+mod large_index;
 mod limits;
 mod load;
 mod log_shards;

@@ -161,7 +161,7 @@ fn status_number(process: u32, name: &str) -> u64 {
 }
 
 /// Excludes the binary's file-backed pages, which can be reclaimed at any time and are charged to the cgroup that first read them.
-fn peak_bytes(server: &Server) -> u64 {
+pub(crate) fn peak_bytes(server: &Server) -> u64 {
     (status_number(server.id(), "VmHWM:") - status_number(server.id(), "RssFile:")) << 10
 }
 

@@ -86,6 +86,13 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_SMALL_SECONDS", "60"),
     },
     Soak {
+        name: "large-index",
+        about: "exact answers from a server with 128 MiB of memory on an index of four times that size",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "large_index::", "--", "--nocapture"],
+        variable: ("SILTSTONE_LARGE_INDEX_LINES", "1000000"),
+    },
+    Soak {
         name: "s3-outage",
         about: "writes and queries during two S3 outages of the given length",
         kind: SoakKind::Test,
