@@ -2,10 +2,12 @@
 """Compares Siltstone with VictoriaLogs and ClickHouse on generated Kubernetes logs, and prints a Markdown report.
 
 Installs both peers, generates and ingests the lines, and checks every answer against ClickHouse. Requires Linux, Go and Python with venv;
-10 million lines need about 12 GB of disk. Exits with 1 if an answer is wrong or missing. A missed speed target is only reported.
+10 million lines need about 12 GB of disk. Exits with 1 if an answer is wrong or missing. A missed target is only reported.
+Without a mode, it runs `compare`.
 """
 
 import argparse
+import math
 import os
 import signal
 import sys
@@ -13,16 +15,31 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
+from comparison.cold_s3 import ERRORS_QUERY, TRACE_QUERY, measure_cold_s3
+from comparison.datasets import GENERATED, INCIDENTS, REAL, Dataset
+from comparison.during_ingest import measure_during_ingest
+from comparison.indexers import measure_indexers
 from comparison.ingest import ingest
 from comparison.measure import measure_absent, measure_export, measure_query
-from comparison.queries import EXPORT_COUNT, QUERIES
+from comparison.queries import EXPORT_COUNT
 from comparison.reference import Reference
-from comparison.report import Report, cell
+from comparison.report import Report, cell, memory_mb
+from comparison.scale import ScaleRun
 from comparison.servers import ClickHouse, Server, Siltstone, VictoriaLogs
 from comparison.workspace import CHDB_VERSION, TARGET, VICTORIA_LOGS_VERSION, BenchError, Workspace, build_siltstone, progress
 
 SYSTEMS = [Siltstone.name, VictoriaLogs.name, ClickHouse.name]
-CASES = [*map(str, range(len(QUERIES))), "absent", "export"]
+DATASETS = {"compare": GENERATED, "real": REAL, "incidents": INCIDENTS}
+MODES = {
+    "compare": "all three systems on generated lines",
+    "real": "all three systems on a file of real logs of databases, brokers and web servers",
+    "incidents": "all three systems on a file of logs of the Train Ticket microservices",
+    "during-ingest": "Siltstone's query latency while 20,000 lines per second arrive",
+    "s3": "Siltstone's first query on S3 with 60 ms per request and empty caches",
+    "indexers": "the throughput of one and three CPU-limited indexers; requires permission to create cgroups",
+    "scale": "Siltstone's queries on one day and on many days; continues an interrupted run",
+}
+MEMORY_DEFAULTS = {"indexers": "384MiB", "scale": "2GiB"}
 
 
 def selection(text: str, choices: list[str]) -> list[str]:
@@ -36,16 +53,26 @@ def selection(text: str, choices: list[str]) -> list[str]:
     return [choice for choice in choices if choice in selected]
 
 
-def line_count(text: str) -> int:
-    if (lines := int(text.replace(",", ""))) <= 0:
+def positive(text: str) -> int:
+    if (number := int(text.replace(",", ""))) <= 0:
         raise argparse.ArgumentTypeError("must be positive")
-    return lines
+    return number
 
 
-def parse_arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="cargo xtask bench peers", description=__doc__)
+def memory_size(text: str) -> str:
+    try:
+        memory_mb(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError("expected whole MiB or GiB, such as 512MiB") from None
+    return text
+
+
+def add_options(parser: argparse.ArgumentParser, mode: str) -> None:
     add = parser.add_argument
-    add("--lines", type=line_count, default=10_000_000, metavar="N", help="number of lines. Default: 10,000,000")
+    if mode in ("real", "incidents"):
+        add("file", type=Path, help="NDJSON with namespace, deployment, pod, container, severity and body; optionally .gz or .xz")
+    else:
+        add("--lines", type=positive, default=10_000_000, metavar="N", help="number of lines per day. Default: 10,000,000")
     add(
         "--work",
         type=Path,
@@ -54,46 +81,68 @@ def parse_arguments() -> argparse.Namespace:
         help="directory for tools, lines and stores. Finished steps are reused; delete DIR/N/SYSTEM to ingest again. Default: target/peers/logs",
     )
     add("--binary", type=Path, metavar="PATH", help="Siltstone binary. Default: build a release binary")
-    add("--memory", default="16GiB", metavar="SIZE", help="Siltstone's --memory. The peers are configured for 4 GiB. Default: 16GiB")
-    add(
-        "--queries",
-        type=lambda text: selection(text, CASES),
-        default=CASES,
-        metavar="LIST",
-        help=f"query numbers from 0 to {len(QUERIES) - 1}, ranges, absent and export, such as 10,13-16,export. Default: all",
-    )
-    add("--systems", type=lambda text: selection(text, SYSTEMS), default=SYSTEMS, metavar="LIST", help=f"Default: {','.join(SYSTEMS)}")
-    add("--skip-first", action="store_true", help="do not restart the servers for each query, and report only warm times")
-    return parser.parse_args()
+    add("--memory", type=memory_size, default=MEMORY_DEFAULTS.get(mode, "1GiB"), metavar="SIZE", help="Siltstone's --memory. Default: %(default)s")
+    numbers = [str(index) for index in range(len(DATASETS.get(mode, GENERATED).queries))]
+    if mode in DATASETS:
+        cases = [*numbers, "absent", "export"] if mode == "compare" else numbers
+        choices = f"query numbers from 0 to {numbers[-1]} and ranges" + (", absent and export, such as 10,13-16,export" if mode == "compare" else "")
+        add("--queries", type=lambda text: selection(text, cases), default=cases, metavar="LIST", help=f"{choices}. Default: all")
+        add("--systems", type=lambda text: selection(text, SYSTEMS), default=SYSTEMS, metavar="LIST", help=f"Default: {','.join(SYSTEMS)}")
+        add("--skip-first", action="store_true", help="do not restart the servers for each query, and report only warm times")
+    if mode == "s3":
+        default = f"{TRACE_QUERY},{ERRORS_QUERY}"
+        add("--queries", type=lambda text: selection(text, numbers), default=default, metavar="LIST", help="query numbers. Default: %(default)s")
+    if mode in ("during-ingest", "indexers"):
+        add("--seconds", type=positive, default=30, metavar="N", help="duration of the load. Default: %(default)s")
+    if mode == "indexers":
+        add("--cores", type=float, default=0.2, metavar="N", help="CPU limit of each indexer. Default: %(default)s")
+    if mode == "scale":
+        add("--days", type=positive, default=10, metavar="N", help="number of days. Default: %(default)s")
+        add("--minutes", type=float, default=math.inf, metavar="N", help="start no day that would end later than this; the last queries follow")
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="cargo xtask bench peers", description=__doc__)
+    modes = parser.add_subparsers(dest="mode", required=True, metavar="MODE")
+    for mode, description in MODES.items():
+        add_options(modes.add_parser(mode, help=description, description=description), mode)
+    words = sys.argv[1:]
+    has_mode = words and (not words[0].startswith("-") or words[0] in ("-h", "--help"))
+    return parser.parse_args(words if has_mode else ["compare", *words])
+
+
+def siltstone_binary(arguments: argparse.Namespace) -> Path:
+    binary: Path = (arguments.binary or build_siltstone()).resolve()
+    if not binary.is_file() or not os.access(binary, os.X_OK):
+        raise BenchError(f"{binary} is not an executable file")
+    return binary
 
 
 def create_server(name: str, workspace: Workspace, arguments: argparse.Namespace) -> Server:
     if name != Siltstone.name:
         return VictoriaLogs(workspace) if name == VictoriaLogs.name else ClickHouse(workspace)
-    binary = (arguments.binary or build_siltstone()).resolve()
-    if not binary.is_file() or not os.access(binary, os.X_OK):
-        raise BenchError(f"{binary} is not an executable file")
-    return Siltstone(workspace, binary, arguments.memory)
+    return Siltstone(workspace, siltstone_binary(arguments), arguments.memory)
 
 
-def compare_systems(arguments: argparse.Namespace, cleanup: ExitStack) -> Report:
-    workspace = Workspace(arguments.work.resolve(), arguments.lines)
+def compare_systems(arguments: argparse.Namespace, workspace: Workspace, dataset: Dataset, cleanup: ExitStack) -> Report:
     servers = [create_server(name, workspace, arguments) for name in arguments.systems]
     for server in servers:
         cleanup.callback(server.stop)
     ingests = {server.name: ingest(server) for server in servers}
-    reference = Reference(workspace)
+    for server in servers:
+        server.highest_rss_mb = 0
+    reference = Reference(workspace, dataset)
     text_bytes = workspace.summary()["body_bytes"]
     description = (
         f"{workspace.lines:,} lines, {text_bytes / 1e6:,.0f} MB of text, {len(os.sched_getaffinity(0))} cores. "
-        f"Siltstone with `--memory {arguments.memory}`, VictoriaLogs {VICTORIA_LOGS_VERSION}, ClickHouse from chdb-core {CHDB_VERSION}."
+        f"Siltstone with `--memory {arguments.memory}`; VictoriaLogs {VICTORIA_LOGS_VERSION} and ClickHouse from chdb-core {CHDB_VERSION} with 4 GiB."
     )
     titles = {server.name: server.title for server in servers}
-    report = Report(description, titles, text_bytes, ["warm"] if arguments.skip_first else ["warm", "first"], ingests)
+    report = Report(dataset, arguments.memory, description, titles, text_bytes, ["warm"] if arguments.skip_first else ["warm", "first"], ingests)
     began = time.monotonic()
     for index in (int(case) for case in arguments.queries if case.isdigit()):
-        query = QUERIES[index]
-        results = report.queries[index] = measure_query(servers, query, reference.answer(query), arguments.skip_first)
+        query = dataset.queries[index]
+        results = report.queries[index] = measure_query(servers, query, reference, arguments.skip_first)
         progress(f"{index}. {query.name}: " + ", ".join(f"{language} {run.failure or cell(run, 'warm')}" for language, run in results.items()))
     if "absent" in arguments.queries:
         progress("absent trace ids")
@@ -101,8 +150,45 @@ def compare_systems(arguments: argparse.Namespace, cleanup: ExitStack) -> Report
     if "export" in arguments.queries:
         progress("export")
         report.exports = measure_export(servers, reference.answer(EXPORT_COUNT))
+    for server in servers:
+        server.stop()
+        if isinstance(server, Siltstone):
+            report.query_rss_mb, report.directory_bytes = server.highest_rss_mb, server.directory_bytes()
     progress(f"measured in {time.monotonic() - began:.0f} s")
     return report
+
+
+def measure_copy(arguments: argparse.Namespace, workspace: Workspace, cleanup: ExitStack) -> list[str]:
+    """Runs one of the modes that use a temporary copy of Siltstone's store from `compare`."""
+    server = Siltstone(workspace, siltstone_binary(arguments), arguments.memory)
+    cleanup.callback(server.stop)
+    loaded = ingest(server)
+    reference = Reference(workspace, GENERATED)
+    if arguments.mode == "during-ingest":
+        return measure_during_ingest(server, reference.traces, arguments.seconds)
+    if arguments.mode == "s3":
+        return measure_cold_s3(server, reference, [int(number) for number in arguments.queries])
+    return measure_indexers(server, loaded.sealed_bytes or loaded.stored_bytes, reference.traces, arguments.cores, arguments.seconds)
+
+
+def run_mode(arguments: argparse.Namespace, cleanup: ExitStack) -> bool:
+    """Prints the report. Returns whether all queries were answered correctly."""
+    root, mode = arguments.work.resolve(), arguments.mode
+    if mode == "scale":
+        workspace = Workspace(root, f"scale-{arguments.lines}", arguments.lines)
+        scale = ScaleRun(workspace, siltstone_binary(arguments), arguments.memory, arguments.lines)
+        try:
+            scale.run(arguments.days, arguments.minutes)
+        finally:
+            print("\n".join(scale.lines()))
+        return not scale.failures()
+    workspace = Workspace(root, mode, arguments.file.resolve()) if "file" in arguments else Workspace(root, str(arguments.lines), arguments.lines)
+    if mode not in DATASETS:
+        print("\n".join(measure_copy(arguments, workspace, cleanup)))
+        return True
+    report = compare_systems(arguments, workspace, DATASETS[mode], cleanup)
+    print("\n".join(report.lines()))
+    return not report.failures()
 
 
 def main() -> int:
@@ -111,14 +197,12 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     try:
         with ExitStack() as cleanup:
-            report = compare_systems(arguments, cleanup)
+            return 0 if run_mode(arguments, cleanup) else 1
     except BenchError as error:
         print(f"bench peers: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
         return 130
-    print("\n".join(report.lines()))
-    return 1 if report.failures() else 0
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares the query throughput of one and three CPU-limited indexers, using `siltstone load`.
+"""Compares the query throughput of one and three CPU-limited indexers, using `siltstone load`, on data that fits in every cache.
 
 Requires Linux and permission to create cgroups. SILTSTONE_PROGRAM sets the binary. Exits with 1 if the speedup is below the target.
 """
@@ -21,6 +21,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "peers"))
+from comparison.cgroup import cpu_group, enter, hold
+
 PROGRAM = os.environ.get("SILTSTONE_PROGRAM", "target/release/siltstone")
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
 # Otherwise the group warns about every lease left by the previous process.
@@ -28,8 +31,6 @@ ENVIRONMENT.setdefault("RUST_LOG", "warn,openraft=off,siltstone_raft::leases=err
 NAMESPACES = ["shop", "payments", "platform", "kube-system", "observability", "analytics"]
 RATIO_MIN = 2.5
 GROWTH = 1.19
-# The CFS period that Kubernetes uses for CPU limits.
-PERIOD_US = 100_000
 ANY_PORT = "127.0.0.1:0"
 
 
@@ -59,8 +60,8 @@ def run(*arguments: object, check: bool = True) -> str:
 @contextmanager
 def serving(*arguments: object, cgroup: Path | None = None) -> Iterator[tuple[int, str]]:
     """Starts a process and waits for its first line. It starts inside its cgroup and sizes its thread pools accordingly, as in a pod."""
-    enter = ["sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(cgroup)] if cgroup else []
-    with subprocess.Popen([*enter, PROGRAM, *map(str, arguments)], env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as process:
+    prefix = enter(cgroup) if cgroup else []
+    with subprocess.Popen([*prefix, PROGRAM, *map(str, arguments)], env=ENVIRONMENT, stdout=subprocess.PIPE, text=True) as process:
         try:
             assert process.stdout
             yield process.pid, process.stdout.readline() or sys.exit(f"siltstone {arguments[0]} did not start")
@@ -70,26 +71,6 @@ def serving(*arguments: object, cgroup: Path | None = None) -> Iterator[tuple[in
                 process.wait(10)
             except subprocess.TimeoutExpired:
                 process.kill()
-
-
-@contextmanager
-def cpu_group(name: str) -> Iterator[Path]:
-    root = Path("/sys/fs/cgroup")
-    group = (root if (root / "cgroup.controllers").exists() else root / "cpu") / f"siltstone-scaling-{os.getpid()}-{name}"
-    group.mkdir()
-    try:
-        yield group
-    finally:
-        group.rmdir()
-
-
-def hold(group: Path, cores: float) -> None:
-    quota_us = round(cores * PERIOD_US)
-    if (group / "cpu.cfs_quota_us").exists():
-        (group / "cpu.cfs_period_us").write_text(str(PERIOD_US))
-        (group / "cpu.cfs_quota_us").write_text(str(quota_us))
-    else:
-        (group / "cpu.max").write_text(f"{quota_us} {PERIOD_US}")
 
 
 @contextmanager

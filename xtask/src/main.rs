@@ -23,7 +23,7 @@ usage: cargo xtask COMMAND
   test         the full gate: check on all crates, web UI, Kubernetes, simulation, docs and demo
   tidy         the repository rules only
   soak [NAME]  run a long test; without a name, list them
-  bench peers  compare with VictoriaLogs and ClickHouse; --help lists the options
+  bench peers  compare with VictoriaLogs and ClickHouse, or measure at scale; --help lists the modes
   docs         regenerate the reference pages; with --check, only compare them
 ";
 

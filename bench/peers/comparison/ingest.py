@@ -2,9 +2,9 @@
 
 import shutil
 import time
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 
-from .servers import ClickHouse, Server
+from .servers import ClickHouse, Server, Siltstone
 from .workspace import BenchError, load, progress, save
 
 
@@ -17,6 +17,13 @@ class Ingest:
     wall_s: float
     peak_rss_mb: float
     stored_bytes: int
+    # None if the system does not report it, or if an older version saved the result.
+    written_bytes: int | None = None
+    directory_bytes: int | None = None
+    # Siltstone keeps partly filled chunks unsealed for a day. These are their rows, and the cost and the size once they are sealed too.
+    unsealed_rows: int | None = None
+    sealing_cpu_s: float | None = None
+    sealed_bytes: int | None = None
 
 
 def ingest(server: Server) -> Ingest:
@@ -32,9 +39,17 @@ def ingest(server: Server) -> Ingest:
     server.load(files)
     wall_s = time.perf_counter() - began
     server.wait_until_idle()
-    result = Ingest(time.strftime("%Y-%m-%d %H:%M"), server.cpu_s() - cpu_before, wall_s, server.peak_rss_mb(), server.stored_bytes())
+    cpu_s, peak_rss_mb = server.cpu_s() - cpu_before, server.peak_rss_mb()
+    sizes = server.stored_bytes(), server.written_bytes(), server.directory_bytes()
+    result = Ingest(time.strftime("%Y-%m-%d %H:%M"), cpu_s, wall_s, peak_rss_mb, *sizes)
     if (count := server.count()) != server.workspace.lines:
         raise BenchError(f"{server.title} stored {count:,} of {server.workspace.lines:,} lines")
+    if isinstance(server, Siltstone):
+        unsealed_rows = int(server.metric("live_rows"))
+        # Otherwise the sealing would run during the first query.
+        server.seal()
+        result = replace(result, unsealed_rows=unsealed_rows, sealing_cpu_s=server.cpu_s(), sealed_bytes=server.stored_bytes())
+        result = replace(result, peak_rss_mb=max(peak_rss_mb, server.peak_rss_mb()))
     server.stop()
     save(result_path, asdict(result))
     if isinstance(server, ClickHouse):

@@ -8,13 +8,12 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from .protocol import Language, Values, compare, export_request, languages, parse, request, tolerance
-from .queries import TRACE, Query, trace
+from .queries import REPEATS_MAX, TRACE, Query, trace
 from .reference import Reference
 from .servers import RequestError, Server
 
 T = TypeVar("T")
 
-REPEATS_MAX = 7
 # A pause after a restart, so that the end of the startup work does not count as query time.
 STARTUP_PAUSE_S = 0.3
 
@@ -66,14 +65,15 @@ def restart(server: Server) -> None:
     time.sleep(STARTUP_PAUSE_S)
 
 
-def run_query(server: Server, language: Language, query: Query, expected: Values, measurement: Measurement) -> Timing | None:
-    """Runs a query once. A missing or wrong answer is recorded in `measurement`, and has no timing."""
+def run_query(server: Server, language: Language, query: Query, expected: Values | None, measurement: Measurement) -> Timing | None:
+    """Runs a query once. A missing or wrong answer is recorded in `measurement`, and has no timing. Without `expected`, any answer counts."""
     path, body = request(language, query)
     try:
         response, timing = timed(server, lambda: server.call(path, body))
         measurement.peak_rss_mb = measurement.peak_rss_mb or server.peak_rss_mb()
         answer = parse(language, query, response)
-        error = compare(answer.values, expected, tolerance(language, query, answer))
+        is_checked = language != "victoria" or query.checks_victoria
+        error = compare(answer.values, expected, tolerance(language, query, answer)) if is_checked and expected is not None else 0
     except (RequestError, ValueError) as failure:
         measurement.failure = str(failure)
         return None
@@ -81,7 +81,8 @@ def run_query(server: Server, language: Language, query: Query, expected: Values
     return timing
 
 
-def measure_query(servers: Sequence[Server], query: Query, expected: Values, skip_first: bool) -> Results:
+def measure_query(servers: Sequence[Server], query: Query, reference: Reference, skip_first: bool) -> Results:
+    expected = reference.answer(query)
     cases = [(server, language) for server in servers for language in languages(server.name, query)]
     results = {language: Measurement() for _, language in cases}
     for server, language in cases:
@@ -93,10 +94,11 @@ def measure_query(servers: Sequence[Server], query: Query, expected: Values, ski
         # The restart for a later language has emptied the caches.
         if not skip_first and language != languages(server.name, query)[-1] and not results[language].failure:
             run_query(server, language, query, expected, results[language])
-    for _ in range(REPEATS_MAX):
+    for number in range(REPEATS_MAX):
+        repeat = query.repeat(number, reference.traces)
         for server, language in cases:
             measurement = results[language]
-            if measurement.needs_repeat() and (timing := run_query(server, language, query, expected, measurement)):
+            if measurement.needs_repeat() and (timing := run_query(server, language, repeat, reference.answer(repeat), measurement)):
                 measurement.repeats.append(timing)
     return results
 
@@ -120,7 +122,7 @@ def measure_absent(server: Server, reference: Reference) -> TraceLookups:
     run_query(server, language, trace(TRACE), expected, lookups.present)
     absent = secrets.token_hex(16)
     lookups.new.first = run_query(server, language, trace(absent), [], lookups.new)
-    for sampled in reference.sampled_traces():
+    for sampled in map(trace, reference.traces[:REPEATS_MAX]):
         turns: list[tuple[Measurement, Query, Values]] = [
             (lookups.present, trace(TRACE), expected),
             (lookups.repeated, trace(absent), []),

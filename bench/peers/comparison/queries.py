@@ -1,6 +1,9 @@
 """The 33 queries, in the language of each system. Reports refer to them by their position, so add new ones at the end."""
 
-from dataclasses import dataclass, field
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timedelta
 from typing import Literal
 
 START, END, LAST_HOUR = "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z", "2026-12-24T23:00:00Z"
@@ -8,8 +11,9 @@ START, END, LAST_HOUR = "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z", "2026-12
 EXPORT_START, EXPORT_END = "2026-12-24T10:00:00Z", "2026-12-24T13:30:00Z"
 # The generator puts this id in 12 lines.
 TRACE = "7c1e9b52d04a4f6e8b3d5a97e2c60f18"
-TRACE_PART = TRACE[9:23]
 REGEX = r"(?i)timed? ?out after \d+ ?ms"
+# The largest number of warm repeats of a query.
+REPEATS_MAX = 7
 
 # How results are compared. lines: timestamps, in order. number, table: values by key. top: like table, except for keys that tie for last place.
 Shape = Literal["lines", "number", "table", "top"]
@@ -38,6 +42,29 @@ class Query:
     # Set if a system may return an estimate.
     estimate: Literal["percentile", "distinct"] | None = None
     until: str = END
+    # Builds the query with another value, from the number of the repeat and a sample of trace ids that exist.
+    variant: "Callable[[int, Sequence[str]], Query] | None" = None
+    checks_victoria: bool = True
+
+    def repeat(self, number: int, traces: Sequence[str]) -> "Query":
+        """The query for a warm repeat. Substring, regex and id queries get a new value, so that no system can return a cached result."""
+        if not self.variant:
+            return self
+        return replace(self.variant(number, traces), checks_victoria=self.checks_victoria).over(self.since, self.until)
+
+    def over(self, since: str, until: str) -> "Query":
+        """The same query over another time range."""
+        seconds = int((parse_time(until) - parse_time(since)).total_seconds())
+        logql = self.logql and re.sub(r"\[\d+[dhs]\]\)", f"[{seconds}s])", self.logql)
+        return replace(self, since=since, until=until, logql=logql)
+
+
+def parse_time(timestamp: str) -> datetime:
+    return datetime.fromisoformat(timestamp.rstrip("Z"))
+
+
+def shifted(timestamp: str, hours: float) -> str:
+    return (parse_time(timestamp) + timedelta(hours=hours)).isoformat(timespec="seconds") + "Z"
 
 
 def newest(namespace: str, query: str = "*", limit: int = 100) -> NativeRequest:
@@ -96,17 +123,51 @@ def newest_with_word(name: str, scope: Scope, word: str, limit: int = 100) -> Qu
     return Query(scope.prefix + name, "lines", newest(scope.namespace, word, limit), scope.victoria + word + last(limit), clickhouse)
 
 
-def phrase_count(scope: Scope) -> Query:
-    phrase = '"connection refused"'
-    clickhouse = sql("count()", f"{scope.clickhouse} AND hasAllTokens(Body, 'connection refused') AND Body ILIKE '%connection refused%'")
+def phrase_count(scope: Scope, words: str = "connection refused") -> Query:
+    phrase = f'"{words}"'
+    clickhouse = sql("count()", f"{scope.clickhouse} AND hasAllTokens(Body, '{words}') AND Body ILIKE '%{words}%'")
     return Query(scope.prefix + "phrase, count", "number", count(scope.namespace, phrase), scope.victoria + phrase + COUNT, clickhouse)
 
 
-def regex_count(scope: Scope) -> Query:
-    escaped = REGEX.replace("\\", "\\\\")
-    clickhouse = sql("count()", f"{scope.clickhouse} AND match(Body, '{escaped}')")
-    logql = f"sum(count_over_time({scope.logql} |~ `{REGEX}` [1d]))"
-    return Query(scope.prefix + "regex, any case, count", "number", None, f"{scope.victoria}~`{REGEX}`{COUNT}", clickhouse, logql)
+def substring_count(scope: Scope, part: str, word: str = "") -> Query:
+    """The repeats search for other parts of `word` with the same length, which match about the same lines."""
+    others = [other for start in range(len(word) - len(part) + 1) if (other := word[start : start + len(part)]) != part]
+    return Query(
+        scope.prefix + "substring in a word, count",
+        "number",
+        None,
+        f"{scope.victoria}*{part}*{COUNT}",
+        sql("count()", f"{scope.clickhouse} AND Body LIKE '%{part}%'"),
+        f'sum(count_over_time({scope.logql} |= "{part}" [1d]))',
+        variant=lambda number, _: substring_count(scope, others[number]),
+    )
+
+
+def regex_count(scope: Scope, regex: str, template: str = "") -> Query:
+    """The repeats use `template`, with # replaced by a class of all digits but one."""
+    escaped = regex.replace("\\", "\\\\")
+    return Query(
+        scope.prefix + "regex, any case, count",
+        "number",
+        None,
+        f"{scope.victoria}~`{regex}`{COUNT}",
+        sql("count()", f"{scope.clickhouse} AND match(Body, '{escaped}')"),
+        f"sum(count_over_time({scope.logql} |~ `{regex}` [1d]))",
+        variant=lambda number, _: regex_count(scope, template.replace("#", f"[{'0123456789'.replace(str(9 - number), '')}]")),
+    )
+
+
+def user(rank: int) -> Query:
+    """The generator's user of this rank by frequency. Users of nearby ranks have about as many lines."""
+    user_id = f"u{100_000 + rank * 7919 % 200_000}"
+    return Query(
+        "user_id = x, newest 100",
+        "lines",
+        newest("shop", f"user_id:{user_id}"),
+        f"{SHOP.victoria}user_id:={user_id}{last()}",
+        sql_lines(f"{SHOP.clickhouse} AND hasAllTokens(Body, '{user_id}') AND {text('user_id')} = '{user_id}'"),
+        variant=lambda number, _: user(rank + 1 + number),
+    )
 
 
 def histogram_by_level(scope: Scope) -> Query:
@@ -169,7 +230,22 @@ def p99(scope: Scope, since: str = START) -> Query:
 
 def trace(trace_id: str) -> Query:
     victoria = f"(trace_id:={trace_id} OR {trace_id})" + last()
-    return Query("all: trace id", "lines", newest("*", trace_id), victoria, sql_lines(f"hasAllTokens(Body, '{trace_id}')"))
+    clickhouse = sql_lines(f"hasAllTokens(Body, '{trace_id}')")
+    return Query("all: trace id", "lines", newest("*", trace_id), victoria, clickhouse, variant=lambda number, ids: trace(ids[number % len(ids)]))
+
+
+def trace_part(trace_id: str) -> Query:
+    """The repeats take ids from the end of the sample, which `trace` does not reach."""
+    part = trace_id[9:23]
+    return Query(
+        "all: part of a trace id",
+        "lines",
+        None,
+        f"(trace_id:*{part}* OR *{part}*)" + last(),
+        sql_lines(f"Body LIKE '%{part}%'"),
+        f'{ALL.logql} |= "{part}"',
+        variant=lambda number, ids: trace_part(ids[-1 - number % len(ids)]),
+    )
 
 
 QUERIES = [
@@ -182,15 +258,8 @@ QUERIES = [
         sql("count()", f"{SHOP.clickhouse} AND hasAllTokens(Body, 'completed')"),
     ),
     phrase_count(SHOP),
-    Query(
-        "substring in a word, count",
-        "number",
-        None,
-        SHOP.victoria + "*PointerExc*" + COUNT,
-        sql("count()", f"{SHOP.clickhouse} AND Body LIKE '%PointerExc%'"),
-        f'sum(count_over_time({SHOP.logql} |= "PointerExc" [1d]))',
-    ),
-    regex_count(SHOP),
+    substring_count(SHOP, "PointerExc", "NullPointerException"),
+    regex_count(SHOP, REGEX, r"(?i)timed? ?out after #\d* ?ms"),
     Query("newest 100", "lines", newest("shop"), SHOP.victoria + last(), sql_lines(SHOP.clickhouse)),
     Query(
         "newest 100 errors of a deployment",
@@ -201,13 +270,7 @@ QUERIES = [
     ),
     newest_with_word("newest 1,000 with a word", SHOP, "rejected", 1000),
     histogram_by_level(SHOP),
-    Query(
-        "user_id = x, newest 100",
-        "lines",
-        newest("shop", "user_id:u219000"),
-        SHOP.victoria + "user_id:=u219000" + last(),
-        sql_lines(f"{SHOP.clickhouse} AND hasAllTokens(Body, 'u219000') AND {text('user_id')} = 'u219000'"),
-    ),
+    user(1000),
     slow_count(SHOP),
     slow_count(SHOP, LAST_HOUR),
     Query(
@@ -245,17 +308,10 @@ QUERIES = [
         sql_lines("Namespace = 'team-052' AND hasAllTokens(Body, 'refused')"),
     ),
     trace(TRACE),
-    Query(
-        "all: part of a trace id",
-        "lines",
-        None,
-        f"(trace_id:*{TRACE_PART}* OR *{TRACE_PART}*)" + last(),
-        sql_lines(f"Body LIKE '%{TRACE_PART}%'"),
-        f'{ALL.logql} |= "{TRACE_PART}"',
-    ),
+    trace_part(TRACE),
     newest_with_word("rare word, newest 100", ALL, "quarantined"),
     phrase_count(ALL),
-    regex_count(ALL),
+    regex_count(ALL, REGEX, r"(?i)timed? ?out after #\d+ ?ms"),
     Query("all: count", "number", count("*"), "*" + COUNT, sql("count()", "1")),
     Query("all: newest 100 errors", "lines", newest("*", "severity:error"), "severity:=error" + last(), sql_lines("SeverityText = 'error'")),
     histogram_by_level(ALL),
@@ -268,5 +324,7 @@ QUERIES = [
 # The number of lines that an export must return.
 EXPORT_COUNT = Query("export", "number", None, "", sql("count()", SHOP.clickhouse), since=EXPORT_START, until=EXPORT_END)
 
-# Trace ids that exist, one for each repeat of a lookup that must not find its id in a cache.
-TRACE_SAMPLE = Query("trace ids", "table", None, "", sql(f"DISTINCT {text('trace_id')} k, 1", "k LIKE 'ab%'", "ORDER BY cityHash64(k) LIMIT 7"))
+
+def trace_sample(expression: str) -> Query:
+    """Trace ids that exist, spread over the key space, so that lookups do not share index pages."""
+    return Query("trace ids", "table", None, "", sql(f"DISTINCT {expression} k, 1", "k != ''", "ORDER BY cityHash64(k) LIMIT 200"))

@@ -1,10 +1,13 @@
 """ClickHouse's answers, saved so that later runs can check Siltstone without starting ClickHouse."""
 
+from collections.abc import Iterable
+
+from .datasets import Dataset
 from .ingest import ingest
 from .protocol import Values, parse, request
-from .queries import EXPORT_COUNT, QUERIES, TRACE_SAMPLE, Query, trace
+from .queries import REPEATS_MAX, Query
 from .servers import ClickHouse
-from .workspace import Workspace, load, progress, save
+from .workspace import BenchError, Workspace, load, progress, save
 
 
 def statement(query: Query) -> str:
@@ -12,29 +15,34 @@ def statement(query: Query) -> str:
 
 
 class Reference:
-    """Answers are keyed by their SQL statement, so a changed query runs again."""
+    """Answers are keyed by their SQL statement, so a changed query runs again. `traces` are ids that exist."""
 
-    def __init__(self, workspace: Workspace) -> None:
-        path = workspace.directory / "answers.json"
-        self.answers: dict[str, Values] = load(path) or {}
-        missing = [query for query in (*QUERIES, EXPORT_COUNT, TRACE_SAMPLE) if statement(query) not in self.answers]
-        if not missing:
-            return
+    def __init__(self, workspace: Workspace, dataset: Dataset) -> None:
+        self.path = workspace.directory / "answers.json"
+        self.answers: dict[str, Values] = load(self.path) or {}
+        self.traces: list[str] = []
         server = ClickHouse(workspace)
         try:
-            ingest(server)
-            progress("saving ClickHouse's answers")
-            server.start()
-            for query in missing:
-                self.answers[statement(query)] = parse("clickhouse", query, server.call("/", statement(query))).values
-            for query in self.sampled_traces():
-                self.answers[statement(query)] = parse("clickhouse", query, server.call("/", statement(query))).values
+            if dataset.trace_sample:
+                self.complete(server, [dataset.trace_sample])
+                self.traces = [str(trace_id) for trace_id in self.answer(dataset.trace_sample)]
+                if not self.traces:
+                    raise BenchError("the lines contain no trace id; is this the right data set?")
+            repeats = [query.repeat(number, self.traces) for query in dataset.queries for number in range(REPEATS_MAX)]
+            self.complete(server, [*dataset.queries, *dataset.auxiliary, *repeats])
         finally:
             server.stop()
-        save(path, self.answers)
+
+    def complete(self, server: ClickHouse, queries: Iterable[Query]) -> None:
+        for query in queries:
+            if statement(query) in self.answers:
+                continue
+            if not server.is_running():
+                ingest(server)
+                progress("saving ClickHouse's answers")
+                server.start()
+            self.answers[statement(query)] = parse("clickhouse", query, server.call("/", statement(query))).values
+            save(self.path, self.answers)
 
     def answer(self, query: Query) -> Values:
         return self.answers[statement(query)]
-
-    def sampled_traces(self) -> list[Query]:
-        return [trace(str(trace_id)) for trace_id in self.answer(TRACE_SAMPLE)]

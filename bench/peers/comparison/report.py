@@ -1,16 +1,21 @@
 """Formats the measurements as Markdown, and checks them against the targets."""
 
 import os
+import re
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
+from .datasets import Dataset
 from .ingest import Ingest
 from .measure import Export, Measurement, Results, Timing, TraceLookups
-from .protocol import languages
-from .queries import QUERIES
+from .protocol import Language, languages
 
+WARM_MEAN_MAX = 0.2
+FIRST_MEAN_MAX = 1.0
+WORST_RATIO_MAX = 1.5
+INGEST_RATIO_MAX = 0.8
 LOGQL_RATIO_MAX = 1.3
 ABSENT_RATIO_MAX = 2.0
 EXPORT_RATIO_MAX = 1.0
@@ -62,6 +67,26 @@ def table(title: str, header: Sequence[str], rows: Iterable[Sequence[str]]) -> I
         yield "| " + " | ".join(row[column] for column in kept) + " |"
 
 
+def memory_mb(size: str) -> float:
+    """Parses a value of --memory, such as 2GiB. Raises ValueError."""
+    if not (parts := re.fullmatch(r"(\d+)([MG])iB", size)):
+        raise ValueError(size)
+    return int(parts[1]) * (2**20 if parts[2] == "M" else 2**30) / 1e6
+
+
+def summary_row(name: str, value: float | None, limit: float | None = None, is_minimum: bool = False) -> list[str]:
+    """A result and its target. None is a value that was not measured, or a result that has no target."""
+    target = "" if limit is None else f"{'≥' if is_minimum else '≤'} {limit:,.1f}".removesuffix(".0")
+    if value is None:
+        return [name, "not measured", target, ""]
+    outcome = "" if limit is None else "PASS" if (value >= limit if is_minimum else value <= limit) else "**MISS**"
+    return [name, figure(value), target, outcome]
+
+
+def summary_table(rows: Iterable[Sequence[str]]) -> Iterator[str]:
+    return table("Summary", ["measure", "result", "target", "outcome"], rows)
+
+
 def verdict(target: str, checks: dict[str, tuple[bool, str]]) -> str:
     """One line for a target, from the outcome and the figure of each case."""
     if not checks:
@@ -80,6 +105,8 @@ def at_most(own: Timing | None, other: Timing | None, limit: float) -> tuple[boo
 
 @dataclass
 class Report:
+    dataset: Dataset
+    memory: str
     description: str
     titles: dict[str, str]
     text_bytes: int
@@ -88,13 +115,17 @@ class Report:
     queries: dict[int, Results] = field(default_factory=dict)
     lookups: dict[str, TraceLookups] = field(default_factory=dict)
     exports: dict[str, Export] = field(default_factory=dict)
+    # Of Siltstone, after the last query.
+    query_rss_mb: float | None = None
+    directory_bytes: int | None = None
 
     def own(self, index: int) -> Measurement | None:
         """Siltstone's native query, or LogQL if there is none."""
-        return self.queries[index].get(languages("siltstone", QUERIES[index])[0])
+        return self.queries[index].get(languages("siltstone", self.dataset.queries[index])[0])
 
     def label(self, index: int) -> str:
-        return f"{index}. {QUERIES[index].name}" + ("" if QUERIES[index].native else " (LogQL)")
+        query = self.dataset.queries[index]
+        return f"{index}. {query.name}" + ("" if query.native else " (LogQL)")
 
     def in_both_languages(self) -> dict[int, Results]:
         return {index: results for index, results in self.queries.items() if "native" in results and "logql" in results}
@@ -114,9 +145,10 @@ class Report:
         for name, ingest in self.ingests.items():
             figures = [ingest.cpu_s, ingest.wall_s, ingest.peak_rss_mb, ingest.stored_bytes / 1e6, 100 * ingest.stored_bytes / self.text_bytes]
             ratios = [own.cpu_s / ingest.cpu_s, own.stored_bytes / ingest.stored_bytes] if own and own is not ingest else [None, None]
-            rows.append([self.titles[name], ingest.date, *map(figure, [*figures, *ratios])])
+            unsealed = [f"{ingest.unsealed_rows:,}", figure(ingest.sealing_cpu_s)] if ingest.unsealed_rows else ["", ""]
+            rows.append([self.titles[name], ingest.date, *map(figure, [*figures, *ratios]), *unsealed])
         header = ["system", "measured", "CPU s", "wall s", "peak RSS MB", "stored MB", "% of the text", "S / it, CPU", "S / it, bytes"]
-        return table("Ingest", header, rows)
+        return table("Ingest", [*header, "rows not sealed", "CPU s to seal them"], rows)
 
     def query_table(self, phase: Phase) -> Iterator[str]:
         rows = []
@@ -164,11 +196,44 @@ class Report:
             rows.append([self.titles[name], cell(export, "warm"), cell(export, "first"), *ratios, *sizes])
         return table("Export", ["system", "warm", "first", "S / it, warm", "S / it, first", "lines", "MB", "peak RSS MB"], rows)
 
+    def cpu_ratios(self, phase: Phase, peer: Language) -> dict[int, float]:
+        ratios = {index: ratio(timing_of(self.own(index), phase), timing_of(results.get(peer), phase)) for index, results in self.queries.items()}
+        return {index: value.cpu_ms for index, value in ratios.items() if value}
+
+    def summary(self) -> Iterator[list[str]]:
+        def speed_row(name: str, value: float | None, limit: float) -> list[str]:
+            return summary_row(name, value, limit if self.dataset.has_speed_targets else None)
+
+        peers: list[Language] = ["victoria", "clickhouse"]
+        for phase in self.phases:
+            for peer in peers:
+                ratios = self.cpu_ratios(phase, peer)
+                name = f"{len(ratios)} of {len(self.dataset.queries)} queries, {phase}: geometric mean against {LANGUAGE_TITLES[peer]}"
+                mean = statistics.geometric_mean(ratios.values()) if ratios else None
+                yield speed_row(name, mean, WARM_MEAN_MAX if phase == "warm" else FIRST_MEAN_MAX)
+        # The ratio against the faster peer is the higher one.
+        worst = sorted(((value, index) for peer in peers for index, value in self.cpu_ratios("warm", peer).items()), reverse=True)
+        missed = ", ".join(dict.fromkeys(str(index) for rank, (value, index) in enumerate(worst) if rank == 0 or value > WORST_RATIO_MAX))
+        yield speed_row(f"worst warm query against the faster peer ({missed or 'none'})", worst[0][0] if worst else None, WORST_RATIO_MAX)
+        own, victoria = self.ingests["siltstone"], self.ingests.get("victoria")
+        for name, size in (("when idle", own.stored_bytes), ("with all rows sealed", own.sealed_bytes)):
+            stored_ratio = size / victoria.stored_bytes if size and victoria else None
+            yield summary_row(f"stored bytes against VictoriaLogs, {name}", stored_ratio, self.dataset.stored_ratio_max)
+        yield speed_row("ingest CPU against VictoriaLogs", own.cpu_s / victoria.cpu_s if victoria else None, INGEST_RATIO_MAX)
+        yield summary_row("peak RSS during ingest, MB", own.peak_rss_mb, memory_mb(self.memory))
+        yield summary_row("peak RSS during queries, MB", self.query_rss_mb, memory_mb(self.memory))
+        yield summary_row("bytes written per byte stored", own.written_bytes and own.written_bytes / own.stored_bytes)
+        yield summary_row("stored MB", own.stored_bytes / 1e6)
+        yield summary_row("directory after ingest, MB", own.directory_bytes and own.directory_bytes / 1e6)
+        yield summary_row("directory after the queries, MB", self.directory_bytes and self.directory_bytes / 1e6)
+
     def targets(self) -> Iterator[str]:
         answered = sum(not any(measurement.failure for measurement in results.values()) for results in self.queries.values())
         outcome = "**FAIL**" if self.failures() else "PASS"
         yield f"- {outcome}: every answer agrees with ClickHouse ({answered} of {len(self.queries)} queries)"
         yield from (f"  - {name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
+        if not self.dataset.has_speed_targets:
+            return
         for phase in self.phases:
             checks = {
                 f"query {index}": at_most(timing_of(results["logql"], phase), timing_of(results["native"], phase), LOGQL_RATIO_MAX)
@@ -178,7 +243,7 @@ class Report:
         for phase in self.phases:
             checks = {}
             for index, results in self.queries.items():
-                for language in languages("siltstone", QUERIES[index]):
+                for language in languages("siltstone", self.dataset.queries[index]):
                     if used := cores(timing_of(results.get(language), phase)):
                         checks[f"query {index}" + (" LogQL" if language == "logql" else "")] = (used >= CORES_MIN, figure(used))
             yield verdict(f"queries over {LONG_QUERY_MS} ms use at least {CORES_MIN:.1f} cores, {phase}", checks)
@@ -207,3 +272,5 @@ class Report:
         yield from table("Estimates", ["answer", "largest error, %"], estimates)
         yield "\n## Targets\n"
         yield from self.targets()
+        if "siltstone" in self.ingests:
+            yield from summary_table(self.summary())

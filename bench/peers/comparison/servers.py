@@ -4,6 +4,8 @@ import contextlib
 import http.client
 import json
 import os
+import re
+import shutil
 import socket
 import struct
 import subprocess
@@ -19,7 +21,6 @@ from .workspace import BenchError, Workspace, progress
 
 Body = bytes | str | Mapping[str, str | int] | None
 
-QUERY_TIMEOUT_S = 120
 START_TIMEOUT_S = 120
 PUSH_SENDERS = 16
 PUSH_ATTEMPTS = 120
@@ -52,13 +53,16 @@ class Server(ABC):
     name: str
     title: str
     push_path: str
+    query_timeout_s = 120
 
-    def __init__(self, workspace: Workspace) -> None:
+    def __init__(self, workspace: Workspace, directory: str | None = None) -> None:
         self.workspace = workspace
-        self.directory = workspace.directory / self.name
+        self.directory = workspace.directory / (directory or self.name)
         self.store = self.directory / "store"
         self.process: subprocess.Popen[bytes] | None = None
         self.ports: list[int] = []
+        # The highest peak of the processes that have been stopped.
+        self.highest_rss_mb = 0.0
 
     @abstractmethod
     def command(self) -> list[str | Path]:
@@ -75,6 +79,19 @@ class Server(ABC):
     @abstractmethod
     def count(self) -> int:
         """The number of stored lines."""
+
+    def written_bytes(self) -> int | None:
+        """The bytes that this process has written to its store, if it reports them."""
+        return None
+
+    def directory_bytes(self) -> int:
+        total = 0
+        for directory, _, names in os.walk(self.store):
+            for name in names:
+                # The server may delete files during the scan.
+                with contextlib.suppress(FileNotFoundError):
+                    total += Path(directory, name).stat().st_size
+        return total
 
     def environment(self) -> dict[str, str]:
         # The stores are directories. The S3 clients that are linked in must not look for the host's credentials.
@@ -100,6 +117,8 @@ class Server(ABC):
     def stop(self) -> None:
         if self.process is None:
             return
+        with contextlib.suppress(RequestError):
+            self.highest_rss_mb = max(self.highest_rss_mb, self.peak_rss_mb())
         self.process.terminate()
         try:
             self.process.wait(60)
@@ -115,7 +134,7 @@ class Server(ABC):
     def stream(self, path: str, body: Body = None, content_type: str = FORM, port: int | None = None) -> Iterator[bytes]:
         """Sends a GET, or a POST if there is a body, and yields the response in chunks."""
         payload = urlencode(body) if isinstance(body, Mapping) else body
-        connection = http.client.HTTPConnection("127.0.0.1", port or self.ports[0], timeout=QUERY_TIMEOUT_S + 30)
+        connection = http.client.HTTPConnection("127.0.0.1", port or self.ports[0], timeout=self.query_timeout_s + 30)
         try:
             connection.request("GET" if body is None else "POST", path, payload, {"Content-Type": content_type})
             response = connection.getresponse()
@@ -142,7 +161,9 @@ class Server(ABC):
 
     def peak_rss_mb(self) -> float:
         status = Path(f"/proc/{self.pid()}/status").read_text()
-        return int(status.partition("VmHWM:")[2].split()[0]) * 1024 / 1e6
+        if not (peak := re.search(r"VmHWM:\s*(\d+)", status)):
+            raise RequestError(0, f"{self.title} is exiting; see {self.directory / 'server.log'}")
+        return int(peak[1]) * 1024 / 1e6
 
     def wait_until_idle(self, idle_s: int = 12, timeout_s: int = 900) -> None:
         """Waits until the server has used less than 3 % of a core for `idle_s`, so that flushes and compactions count as ingest."""
@@ -186,14 +207,54 @@ class Server(ABC):
 class Siltstone(Server):
     name, title, push_path = "siltstone", "Siltstone", "/loki/api/v1/push"
 
-    def __init__(self, workspace: Workspace, binary: Path, memory: str) -> None:
-        super().__init__(workspace)
+    def __init__(self, workspace: Workspace, binary: Path, memory: str, directory: str | None = None) -> None:
+        super().__init__(workspace, directory)
         self.binary, self.memory = binary, memory
 
     def command(self) -> list[str | Path]:
+        return [self.binary, "dev", *self.flags()]
+
+    def flags(self) -> list[str | Path]:
         http_address, grpc_address, metrics_address = (f"127.0.0.1:{port}" for port in self.ports)
         listen = ["--listen", grpc_address, "--listen-http", http_address, "--listen-metrics", metrics_address]
-        return [self.binary, "dev", "--data", self.store, *listen, "--memory", self.memory, "--query-timeout", f"{QUERY_TIMEOUT_S}s"]
+        return ["--data", self.store, *listen, "--memory", self.memory, "--query-timeout", f"{self.query_timeout_s}s"]
+
+    def metric(self, name: str, labels: str = "") -> float:
+        """The sum of the series whose labels contain `labels`."""
+        lines = self.call("/metrics", port=self.ports[2]).decode().splitlines()
+        return sum(float(line.split()[-1]) for line in lines if line.replace("{", " ").startswith(f"siltstone_indexer_{name} ") and labels in line)
+
+    def written_bytes(self) -> int:
+        return int(self.metric("store_bytes_total", 'operation="put'))
+
+    def seal(self, timeout_s: int = 300) -> None:
+        """Restarts, which closes the open chunks, and waits until all rows are sealed and the background jobs are idle."""
+        progress("sealing the remaining rows")
+        self.start()
+        deadline = time.monotonic() + timeout_s
+        while rows := self.metric("live_rows"):
+            if time.monotonic() > deadline:
+                raise BenchError(f"{rows:,.0f} rows are still not sealed after {timeout_s} s")
+            time.sleep(0.5)
+        self.wait_until_idle(3)
+
+    @contextlib.contextmanager
+    def copy_of(self, original: "Siltstone") -> Iterator[None]:
+        """Fills this server's directory with a temporary copy of another's store, so that the original stays unchanged."""
+
+        def copy(source: str, target: str) -> None:
+            # Objects are never modified in place, unlike the metadata log.
+            (os.link if Path(source).is_relative_to(original.store / "objects") else shutil.copy2)(source, target)
+
+        original.stop()
+        shutil.rmtree(self.directory, ignore_errors=True)
+        try:
+            shutil.copytree(original.store, self.store, copy_function=copy)
+            yield
+        finally:
+            self.stop()
+            # The log is kept.
+            shutil.rmtree(self.store, ignore_errors=True)
 
     def ping(self) -> None:
         self.call("/readyz", port=self.ports[2])
@@ -217,8 +278,8 @@ class VictoriaLogs(Server):
             "httpListenAddr": f"127.0.0.1:{self.ports[0]}",
             "retentionPeriod": "100y",
             "memory.allowedBytes": self.CACHE_BYTES,
-            "search.maxQueryDuration": f"{QUERY_TIMEOUT_S}s",
-            "search.maxQueueDuration": f"{QUERY_TIMEOUT_S}s",
+            "search.maxQueryDuration": f"{self.query_timeout_s}s",
+            "search.maxQueueDuration": f"{self.query_timeout_s}s",
         }
         return [self.workspace.victoria_logs(), *(f"-{name}={value}" for name, value in options.items())]
 

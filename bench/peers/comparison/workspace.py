@@ -1,12 +1,17 @@
 """The work directory: installed tools, generated lines and stores. A finished step is reused, and an interrupted one starts again."""
 
 import fcntl
+import gzip
 import json
+import lzma
 import os
 import shutil
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +40,14 @@ def save(path: Path, value: Any) -> None:
     unfinished.replace(path)
 
 
+def read_decompressed(path: Path) -> bytes:
+    try:
+        content = path.read_bytes()
+        return gzip.decompress(content) if path.suffix == ".gz" else lzma.decompress(content) if path.suffix == ".xz" else content
+    except (OSError, EOFError, lzma.LZMAError) as error:
+        raise BenchError(f"failed to read {path}: {error}") from error
+
+
 def run(*command: str | Path, directory: Path = ROOT, **variables: str) -> str:
     """Runs a command and returns its standard output."""
     # `cargo xtask` sets these. Build scripts watch them, so a nested build would recompile dependencies.
@@ -53,12 +66,12 @@ def build_siltstone() -> Path:
 
 
 class Workspace:
-    """Tools are shared. Everything else is stored per number of lines, in `directory`."""
+    """Tools are shared. Everything else is stored per data set, in `directory`. `source` is a number of lines to generate, or a file."""
 
-    def __init__(self, root: Path, lines: int) -> None:
-        self.lines = lines
+    def __init__(self, root: Path, name: str, source: int | Path) -> None:
+        self.source = source
         self.tools = root / "tools"
-        self.directory = root / str(lines)
+        self.directory = root / name
         self.input = self.directory / "input"
         for directory in (self.tools, self.input):
             directory.mkdir(parents=True, exist_ok=True)
@@ -86,13 +99,40 @@ class Workspace:
             (directory / "complete").touch()
         return directory / "bin" / "python"
 
+    @cached_property
+    def generator(self) -> Path:
+        binary = self.tools / "mkdata"
+        run("go", "build", "-buildvcs=false", "-mod=readonly", "-o", binary, ".", directory=ROOT / "bench" / "peers" / "mkdata")
+        return binary
+
     def generate(self) -> None:
         """Writes the same lines as Loki push requests and as NDJSON files."""
-        progress(f"generating {self.lines:,} lines")
         (self.input / "summary.json").unlink(missing_ok=True)
-        generator = self.tools / "mkdata"
-        run("go", "build", "-buildvcs=false", "-mod=readonly", "-o", generator, ".", directory=ROOT / "bench" / "peers" / "mkdata")
-        save(self.input / "summary.json", json.loads(run(generator, "-n", str(self.lines), "-out", self.input / "lines")))
+        if isinstance(self.source, int):
+            progress(f"generating {self.source:,} lines")
+            summary = run(self.generator, "-n", str(self.source), "-out", self.input / "lines")
+        else:
+            progress(f"converting {self.source}")
+            plain = self.input / "source.jsonl"
+            plain.write_bytes(read_decompressed(self.source))
+            summary = run(self.generator, "-from", plain, "-out", self.input / "lines")
+            plain.unlink()
+        save(self.input / "summary.json", json.loads(summary))
+
+    @contextmanager
+    def extra_day(self, lines: int, seed: int, day: str, skipped_hours: int = 0) -> Iterator[tuple[Path, int]]:
+        """Generates a temporary file of push requests. Yields it and the number of its lines."""
+        progress(f"generating {day}")
+        path = self.input / "extra.push"
+        options = ["-n", str(lines), "-seed", str(seed), "-day", day, "-skip", f"{skipped_hours}h", "-ndjson=false"]
+        try:
+            yield path, json.loads(run(self.generator, *options, "-out", path.with_suffix("")))["lines"]
+        finally:
+            path.unlink(missing_ok=True)
+
+    @property
+    def lines(self) -> int:
+        return self.summary()["lines"]
 
     def summary(self) -> dict[str, int]:
         """The generator's totals: `lines`, `body_bytes`, `json_lines` and `requests`."""

@@ -2,12 +2,11 @@
 // (Loki push requests, protobuf and snappy, each prefixed with its length: four bytes, little endian).
 //
 //	mkdata -n 10000000 -out DIR/10m                  generated Kubernetes lines over one day
-//	mkdata -from logs.jsonl.gz -out DIR/real         existing lines, spread evenly over that day
+//	mkdata -from logs.ndjson -out DIR/real           existing lines, spread evenly over that day
 package main
 
 import (
 	"bufio"
-	"compress/gzip"
 	"encoding/binary"
 	"encoding/json"
 	"flag"
@@ -45,6 +44,8 @@ func newStream(ns, dep, pod, container string) *stream {
 
 type sink struct {
 	out                      string
+	writesText               bool
+	since                    int64
 	file, pushFile           *os.File
 	text, push               *bufio.Writer
 	open                     [nodes][]*stream
@@ -86,21 +87,29 @@ func (k *sink) closeText() {
 	}
 }
 
-func (k *sink) add(s *stream, ns int64, severity string, body []byte) {
+func (k *sink) addText(s *stream, ns int64, severity string, body []byte) {
 	if k.lines%fileLines == 0 {
 		k.closeText()
 		k.file = must(os.Create(fmt.Sprintf("%s.%03d.ndjson", k.out, k.lines/fileLines)))
 		k.text = bufio.NewWriterSize(k.file, 1<<20)
 	}
-	k.lines++
-	k.bytes += len(body)
-	if body[0] == '{' {
-		k.json++
-	}
 	k.a = strconv.AppendInt(append(k.a[:0], `{"timestamp":`...), ns, 10)
 	k.a = append(append(append(append(k.a, `,"severity":"`...), severity...), `",`...), s.head...)
 	k.text.Write(append(quote(append(k.a, `,"body":`...), body), "}\n"...))
+}
 
+func (k *sink) add(s *stream, ns int64, severity string, body []byte) {
+	if ns < k.since {
+		return
+	}
+	if k.writesText {
+		k.addText(s, ns, severity, body)
+	}
+	k.lines++
+	k.bytes += len(body)
+	if len(body) > 0 && body[0] == '{' {
+		k.json++
+	}
 	k.b = binary.AppendUvarint(append(binary.AppendUvarint(append(k.b[:0], 8), uint64(ns/1e9)), 16), uint64(ns%1e9))
 	k.c = field(field(k.c[:0], 1, k.b), 2, body)
 	k.b = field(field(k.b[:0], 1, []byte("severity")), 2, []byte(severity))
@@ -133,7 +142,7 @@ func (k *sink) flush(node int) {
 func restamp(path string, start int64, k *sink) {
 	type row struct{ Severity, Namespace, Deployment, Pod, Container, Body string }
 	var rows []row
-	for d := json.NewDecoder(must(gzip.NewReader(must(os.Open(path))))); d.More(); {
+	for d := json.NewDecoder(must(os.Open(path))); d.More(); {
 		r := row{Severity: "info", Container: "main"}
 		must(0, d.Decode(&r))
 		rows = append(rows, r)
@@ -152,11 +161,13 @@ func main() {
 	n := flag.Int("n", 1_000_000, "lines to generate")
 	seed := flag.Uint64("seed", 1, "seed of the lines; the cluster is the same for all seeds")
 	day := flag.String("day", "2026-12-24", "the day of the lines")
-	from := flag.String("from", "", "read the lines from this .jsonl.gz instead of generating them")
+	from := flag.String("from", "", "read the lines from this NDJSON file instead of generating them")
 	out := flag.String("out", "lines", "prefix of the files")
+	ndjson := flag.Bool("ndjson", true, "also write the NDJSON files")
+	skip := flag.Duration("skip", 0, "omit the lines of this first part of the day")
 	flag.Parse()
 	start := must(time.Parse(time.DateOnly, *day)).UnixNano()
-	k := &sink{out: *out, pushFile: must(os.Create(*out + ".push"))}
+	k := &sink{out: *out, writesText: *ndjson, since: start + int64(*skip), pushFile: must(os.Create(*out + ".push"))}
 	k.push = bufio.NewWriterSize(k.pushFile, 1<<20)
 	if *from != "" {
 		restamp(*from, start, k)

@@ -1,0 +1,222 @@
+"""Grows one Siltstone store by a day at a time, and compares the queries after the first and the last day.
+
+Progress is saved after each day and each query, and a new run continues from there. Only the counts that the generator determines are checked.
+"""
+
+import re
+import shutil
+import time
+from collections.abc import Iterator
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from .measure import Measurement, restart, run_query
+from .protocol import Values, languages
+from .queries import QUERIES, START, Query, shifted
+from .report import figure, memory_mb, summary_row, summary_table, table
+from .servers import Body, Siltstone
+from .workspace import BenchError, Workspace, load, progress, save
+
+FIRST_DAY = "2026-12-01T00:00:00Z"
+COUNT_QUERY = 26
+# Also run over the last hour only, like the two queries that always are.
+LAST_HOUR_MIX = [2, 8, 21, 26, 27, 28]
+REPEATS = 3
+# A query may grow this much more than the data.
+GROWTH_MAX = 1.2
+# The allowance for noise and for the larger manifest in the cost of the last hour.
+LAST_HOUR_RATIO_MAX = 1.5
+QUERY_TIMEOUT_S = 600
+HOUR_ALONE = "hour"
+
+
+@dataclass(frozen=True)
+class Day:
+    """The ingest of one day, and the totals after it. A day without `wall_s` was interrupted."""
+
+    total_lines: int
+    wall_s: float | None = None
+    cpu_s: float | None = None
+    written_bytes: int | None = None
+    stored_bytes: int | None = None
+    directory_bytes: int | None = None
+
+
+@dataclass(frozen=True)
+class Cost:
+    """CPU times of the warm-up and of the median repeat."""
+
+    first_ms: float | None
+    warm_ms: float | None
+    failure: str | None
+
+
+def day_start(number: int) -> str:
+    return shifted(FIRST_DAY, 24 * number)
+
+
+def cases(days: int) -> dict[str, Query]:
+    """The queries over all days, then those over the last hour."""
+    end = day_start(days)
+    whole = {f"{index}. {query.name}": query.over(FIRST_DAY, end) for index, query in enumerate(QUERIES) if query.since == START}
+    return whole | last_hour_cases(days)
+
+
+def last_hour_cases(days: int) -> dict[str, Query]:
+    end = day_start(days)
+    selected = {index: query for index, query in enumerate(QUERIES) if query.since != START or index in LAST_HOUR_MIX}
+    return {f"{index}. {query.name.removesuffix(', last hour')}, last hour": query.over(shifted(end, -1), end) for index, query in selected.items()}
+
+
+class ScaleRun:
+    def __init__(self, workspace: Workspace, binary: Path, memory: str, lines_per_day: int) -> None:
+        self.workspace, self.lines_per_day = workspace, lines_per_day
+        self.server = Siltstone(workspace, binary, memory)
+        self.server.query_timeout_s = QUERY_TIMEOUT_S
+        self.path = workspace.directory / "progress.json"
+        saved = load(self.path) or {"days": [], "costs": {}, "traces": [], "peak_rss_mb": 0}
+        self.days = [Day(**day) for day in saved["days"]]
+        # By number of days, or HOUR_ALONE, and then by query.
+        self.costs = {stage: {name: Cost(**cost) for name, cost in costs.items()} for stage, costs in saved["costs"].items()}
+        self.traces: list[str] = saved["traces"]
+        self.server.highest_rss_mb = saved["peak_rss_mb"]
+
+    def save(self) -> None:
+        if self.server.is_running():
+            self.server.highest_rss_mb = max(self.server.highest_rss_mb, self.server.peak_rss_mb())
+        costs = {stage: {name: asdict(cost) for name, cost in costs.items()} for stage, costs in self.costs.items()}
+        save(self.path, {"days": list(map(asdict, self.days)), "costs": costs, "traces": self.traces, "peak_rss_mb": self.server.highest_rss_mb})
+
+    def complete_days(self) -> int:
+        """The number of days up to the last one that has all of its lines."""
+        totals = [0, *(day.total_lines for day in self.days)]
+        return max(number for number in range(1, len(totals)) if totals[number] - totals[number - 1] == self.lines_per_day)
+
+    def total_lines(self) -> int:
+        return self.days[-1].total_lines if self.days else 0
+
+    def add_day(self) -> None:
+        server, number, began = self.server, len(self.days), time.monotonic()
+        with self.workspace.extra_day(self.lines_per_day, 100 + number, day_start(number)[:10]) as (path, lines):
+            progress(f"ingesting day {number + 1}")
+            cpu_before, written_before = server.cpu_s(), server.written_bytes()
+            server.load([path])
+        server.wait_until_idle(3)
+        cpu_s, written_bytes = server.cpu_s() - cpu_before, server.written_bytes() - written_before
+        if (count := server.count()) != self.total_lines() + lines:
+            raise BenchError(f"Siltstone stored {count:,} of {self.total_lines() + lines:,} lines")
+        self.days.append(Day(count, time.monotonic() - began, cpu_s, written_bytes, server.stored_bytes(), server.directory_bytes()))
+        self.save()
+
+    def sample_traces(self) -> None:
+        """Takes ids from different hours of the first day."""
+        for hour in range(1, 24, 3):
+            body: Body = {"namespace": "shop", "query": "trace_id:*", "until": shifted(FIRST_DAY, hour), "order": "newest", "limit": 1}
+            self.traces += re.findall(r"\b[0-9a-f]{32}\b", self.server.call("/api/v1/search", body).decode())[:1]
+        if not self.traces:
+            raise BenchError("found no trace id in the first day; use more --lines")
+
+    def measure(self, server: Siltstone, stage: str, queries: dict[str, Query]) -> None:
+        costs = self.costs.setdefault(stage, {})
+        if not (missing := {name: query for name, query in queries.items() if name not in costs or costs[name].failure}):
+            return
+        server.seal()
+        restart(server)
+        for name, query in missing.items():
+            if not server.is_running():
+                restart(server)
+            language, measurement = languages(server.name, query)[0], Measurement()
+            is_total = query.name == QUERIES[COUNT_QUERY].name and query.since == FIRST_DAY
+            expected: Values | None = {"": self.days[int(stage) - 1].total_lines} if is_total else None
+            first = run_query(server, language, query, expected, measurement)
+            for number in range(REPEATS):
+                if measurement.needs_repeat() and (timing := run_query(server, language, query.repeat(number, self.traces), expected, measurement)):
+                    measurement.repeats.append(timing)
+            costs[name] = Cost(first.cpu_ms if first else None, measurement.warm.cpu_ms if measurement.warm else None, measurement.failure)
+            progress(f"{name}: {measurement.failure or figure(costs[name].warm_ms)}")
+            self.save()
+
+    def measure_hour_alone(self) -> None:
+        """Measures a separate store that holds only the last hour of the first day."""
+        if len(self.costs.get(HOUR_ALONE, {})) == len(last_hour_cases(1)):
+            return
+        server = Siltstone(self.workspace, self.server.binary, self.server.memory, HOUR_ALONE)
+        shutil.rmtree(server.directory, ignore_errors=True)
+        try:
+            server.start()
+            with self.workspace.extra_day(self.lines_per_day, 100, FIRST_DAY[:10], skipped_hours=23) as (path, _):
+                server.load([path])
+            self.measure(server, HOUR_ALONE, last_hour_cases(1))
+        finally:
+            server.stop()
+
+    def run(self, days: int, minutes: float) -> None:
+        deadline = time.monotonic() + 60 * minutes
+        if not self.days:
+            shutil.rmtree(self.server.directory, ignore_errors=True)
+        try:
+            self.server.start()
+            # Pushes are not idempotent, so the lines of an interrupted day stay and the run continues with the next day.
+            if (count := self.server.count()) > self.total_lines():
+                self.days.append(Day(count))
+            if not self.days:
+                self.add_day()
+            if not self.traces:
+                self.sample_traces()
+            if len(self.days) == 1:
+                self.measure(self.server, "1", cases(1))
+            self.measure_hour_alone()
+            while self.total_lines() < days * self.lines_per_day and time.monotonic() + (self.days[-1].wall_s or 0) < deadline:
+                self.add_day()
+            self.measure(self.server, str(self.complete_days()), cases(self.complete_days()))
+        finally:
+            self.server.stop()
+            self.save()
+
+    def last_stage(self) -> int:
+        return max((int(stage) for stage, costs in self.costs.items() if stage != HOUR_ALONE and costs), default=1)
+
+    def failures(self) -> dict[str, str]:
+        return {name: cost.failure for name, cost in self.costs.get(str(self.last_stage()), {}).items() if cost.failure}
+
+    def lines(self) -> Iterator[str]:
+        yield f"# Growth\n\n{self.total_lines():,} lines in {len(self.days)} days, `--memory {self.server.memory}`. Times are CPU ms."
+        rows = []
+        for number, day in enumerate(self.days, 1):
+            sizes = (size and size / 1e6 for size in (day.written_bytes, day.stored_bytes, day.directory_bytes))
+            rows.append([str(number), f"{day.total_lines:,}", *map(figure, [day.wall_s, day.cpu_s, *sizes])])
+        yield from table("Ingest", ["day", "total lines", "wall s", "CPU s", "written MB", "stored MB", "directory MB"], rows)
+        if not self.days:
+            return
+        stage, unknown = self.last_stage(), Cost(None, None, None)
+        first, last, alone = (self.costs.get(name, {}) for name in ("1", str(stage), HOUR_ALONE))
+        growth: dict[str, float] = {}
+        hour_ratios: dict[str, float] = {}
+        rows = []
+        for name, after in last.items():
+            before, hour = first.get(name, unknown), alone.get(name, unknown)
+            if after.warm_ms and before.warm_ms and stage > 1:
+                growth[name] = after.warm_ms / before.warm_ms
+            if after.warm_ms and hour.warm_ms:
+                hour_ratios[name] = after.warm_ms / hour.warm_ms
+            figures = [before.warm_ms, after.warm_ms, growth.get(name), hour.warm_ms, hour_ratios.get(name), before.first_ms, after.first_ms]
+            rows.append([name + (" **failed**" if after.failure else ""), *map(figure, figures)])
+        header = ["query", "1 day", f"{stage} days", "growth", "the hour alone", "against it", "warm-up, 1 day", f"warm-up, {stage} days"]
+        yield from table("Queries", header, rows)
+        yield from (f"\n{name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
+
+        def highest(title: str, ratios: dict[str, float], limit: float) -> list[str]:
+            name = max(ratios, key=ratios.__getitem__, default=None)
+            return summary_row(title + (f" ({name})" if name else ""), ratios[name] if name else None, limit)
+
+        measured_lines = self.days[stage - 1].total_lines
+        answered = len(last) - len(self.failures())
+        written_bytes, stored_bytes = sum(day.written_bytes or 0 for day in self.days), self.days[-1].stored_bytes
+        summary = [
+            summary_row(f"queries answered on {measured_lines:,} lines", answered, len(cases(1)), is_minimum=True),
+            highest("highest growth", growth, GROWTH_MAX * measured_lines / self.lines_per_day),
+            highest("last hour against that hour alone", hour_ratios, LAST_HOUR_RATIO_MAX),
+            summary_row("peak RSS, MB", self.server.highest_rss_mb, memory_mb(self.server.memory)),
+            summary_row("bytes written per byte stored", stored_bytes and written_bytes / stored_bytes),
+        ]
+        yield from summary_table(summary)
