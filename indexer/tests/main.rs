@@ -8,6 +8,7 @@ mod costs;
 mod damaged_indexes;
 mod damaged_manifests;
 mod dropped;
+mod embed;
 mod expire;
 mod export;
 mod forwarding;

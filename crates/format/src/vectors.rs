@@ -1,14 +1,21 @@
 //! Sets of pattern vectors, stored by the embedder per namespace (NS-1) and model. See `docs/internals/formats/pattern-vectors.md`.
 //!
-//! Vectors are quantized to 8-bit integers with a scale. This takes a quarter of the space and changes the cosine of unit vectors by about 0.003.
+//! A set has rows, and patterns with the same vector share one. A *dense* row holds a vector quantized to 8-bit integers, which changes the cosine
+//! of unit vectors by about 0.003. A *token* row holds only the tokens whose vectors a static model adds up.
 //! Not handled here: entry vectors (`siltstone-vector`), models, and similarity search over patterns.
 
-use crate::envelope::{EnvelopeError, EnvelopeKind};
-use serde::{Deserialize, Serialize};
+#[path = "vectors_codec.rs"]
+mod codec;
+#[path = "vectors_tokens.rs"]
+mod tokens;
+
+pub use tokens::{ROW_TOKENS_MAX, TokenVector};
+
+use crate::envelope::EnvelopeError;
+use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{ErrorKind, ModelId};
-
-const VECTORS: EnvelopeKind = EnvelopeKind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
+use tokens::TokenRows;
 
 /// The largest quantized component.
 const NUMBER_MAX: f32 = 127.0;
@@ -16,22 +23,24 @@ const NUMBER_MAX: f32 = 127.0;
 /// Maximum vector dimension.
 pub const DIMENSION_MAX: usize = 4_096;
 
-/// Pattern vectors, in ascending hash order.
+/// The vectors of some patterns.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PatternVectors {
-    stored: StoredPatternVectors,
-}
-
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-struct StoredPatternVectors {
     model: ModelId,
     dimension: u16,
+    /// In row order.
     hashes: Vec<PatternHash>,
-    /// Per-vector factors by which the quantized components are multiplied.
+    /// The number of patterns of each row. Dense rows come before token rows.
+    counts: Vec<u32>,
+    /// The factor of each row.
     scales: Vec<f32>,
-    /// Quantized components in row-major order.
+    /// The components of the dense rows, in row-major order.
     numbers: Vec<i8>,
+    tokens: TokenRows,
 }
+
+/// A pattern with the scale and components of its quantized vector.
+type DenseVector<'a> = (PatternHash, f32, &'a [i8]);
 
 /// An error building or reading pattern vectors.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -79,19 +88,15 @@ impl PatternVectorsError {
     }
 }
 
+const fn inconsistent(detail: &'static str) -> PatternVectorsError {
+    PatternVectorsError::Inconsistent { detail }
+}
+
 impl PatternVectors {
-    /// Builds a set from a model's vectors, given in any order. If a pattern occurs twice, the first vector is kept.
-    ///
-    /// # Errors
-    /// [`PatternVectorsError::Dimension`], [`PatternVectorsError::NotFinite`]; [`PatternVectorsError::Inconsistent`] for a dimension of 0 or above
-    /// [`DIMENSION_MAX`].
+    /// Builds a set of dense rows from a model's vectors, given in any order. If a pattern occurs twice, the first vector is kept.
     pub fn new(model: &ModelId, dimension: usize, vectors: &[(PatternHash, &[f32])]) -> Result<Self, PatternVectorsError> {
-        let mut stored = StoredPatternVectors::empty(model, dimension)?;
-        let mut order: Vec<usize> = (0..vectors.len()).collect();
-        order.sort_by_key(|at| vectors[*at].0);
-        order.dedup_by_key(|at| vectors[*at].0);
-        for at in order {
-            let (pattern, vector) = vectors[at];
+        let (mut scales, mut numbers) = (Vec::with_capacity(vectors.len()), Vec::new());
+        for &(pattern, vector) in vectors {
             if vector.len() != dimension {
                 return Err(PatternVectorsError::Dimension { pattern, model: model.clone(), dimension, found: vector.len() });
             }
@@ -99,113 +104,143 @@ impl PatternVectors {
                 return Err(PatternVectorsError::NotFinite { pattern, model: model.clone() });
             }
             let scale = vector.iter().fold(0_f32, |most, number| most.max(number.abs())) / NUMBER_MAX;
-            stored.hashes.push(pattern);
-            stored.scales.push(scale);
-            stored.numbers.extend(vector.iter().map(|number| if scale == 0.0 { 0 } else { (number / scale).round() as i8 }));
+            scales.push(scale);
+            numbers.extend(vector.iter().map(|number| if scale == 0.0 { 0 } else { (number / scale).round() as i8 }));
         }
-        Ok(Self { stored })
+        let dense = vectors.iter().zip(scales).enumerate().map(|(row, ((hash, _), scale))| (*hash, scale, &numbers[row * dimension..][..dimension]));
+        Self::build(model, dimension, dense.collect(), Vec::new())
     }
 
-    /// Merges several sets of the same model (VE-1). If a pattern occurs twice, the first vector is kept.
-    ///
-    /// # Errors
-    /// [`PatternVectorsError::Inconsistent`] if the sets differ in model or dimension, or `sets` is empty.
+    /// Builds a set of token rows, which only version 2 can store. If a pattern occurs twice, the first vector is kept.
+    pub fn of_tokens(model: &ModelId, dimension: usize, vectors: Vec<TokenVector<'_>>) -> Result<Self, PatternVectorsError> {
+        if let Some(vector) = vectors.iter().find(|vector| !is_scale(vector.scale)) {
+            return Err(PatternVectorsError::NotFinite { pattern: vector.pattern, model: model.clone() });
+        }
+        if vectors.iter().any(|vector| vector.tokens.len() > ROW_TOKENS_MAX) {
+            return Err(inconsistent("a row has too many tokens"));
+        }
+        Self::build(model, dimension, Vec::new(), vectors)
+    }
+
+    /// Merges one or more sets of the same model (VE-1). If a pattern occurs twice, a dense vector is preferred, and then the first.
     pub fn join(sets: &[&Self]) -> Result<Self, PatternVectorsError> {
-        let Some(first) = sets.first() else {
-            return Err(PatternVectorsError::Inconsistent { detail: "no sets to merge" });
-        };
-        if sets.iter().any(|set| set.model() != first.model() || set.dimension() != first.dimension()) {
-            return Err(PatternVectorsError::Inconsistent { detail: "cannot merge vectors from different models" });
+        let first = sets.first().ok_or(inconsistent("no sets to merge"))?;
+        if sets.iter().any(|set| set.model != first.model || set.dimension != first.dimension) {
+            return Err(inconsistent("cannot merge vectors from different models"));
         }
-        let mut stored = StoredPatternVectors::empty(first.model(), first.dimension())?;
-        let mut rows: Vec<(PatternHash, usize, usize)> =
-            sets.iter().enumerate().flat_map(|(at, set)| set.hashes().iter().enumerate().map(move |(row, hash)| (*hash, at, row))).collect();
-        rows.sort_unstable();
-        rows.dedup_by_key(|(hash, ..)| *hash);
-        for (hash, at, row) in rows {
-            stored.hashes.push(hash);
-            stored.scales.push(sets[at].stored.scales[row]);
-            stored.numbers.extend_from_slice(sets[at].numbers(row));
+        let expanded: Vec<_> = sets.iter().map(|set| set.tokens.expand()).collect();
+        let mut vectors = Vec::new();
+        for (set, rows) in sets.iter().zip(&expanded) {
+            for ((hashes, scale), tokens) in set.rows().skip(set.dense_rows()).zip(rows.iter()) {
+                vectors.extend(hashes.iter().map(|&pattern| TokenVector { pattern, tokens, scale }));
+            }
         }
-        Ok(Self { stored })
+        Self::build(&first.model, first.dimension(), sets.iter().flat_map(|set| set.dense_vectors()).collect(), vectors)
     }
 
-    /// Encodes the set.
-    ///
-    /// # Errors
-    /// [`PatternVectorsError::Envelope`] above 4 GiB.
-    pub fn encode(&self) -> Result<Vec<u8>, PatternVectorsError> {
-        Ok(VECTORS.encode(&self.stored)?)
-    }
+    fn build(
+        model: &ModelId,
+        dimension: usize,
+        mut dense: Vec<DenseVector<'_>>,
+        mut vectors: Vec<TokenVector<'_>>,
+    ) -> Result<Self, PatternVectorsError> {
+        let dimension = check_dimension(dimension)?;
+        let mut seen = FxHashSet::with_capacity_and_hasher(dense.len() + vectors.len(), Default::default());
+        dense.retain(|(hash, ..)| seen.insert(*hash));
+        vectors.retain(|vector| seen.insert(vector.pattern));
+        drop(seen);
 
-    /// Decodes and validates a set that spans all of `bytes`.
-    pub fn decode(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
-        let stored: StoredPatternVectors = VECTORS.decode(bytes)?;
-        let inconsistent = |detail| PatternVectorsError::Inconsistent { detail };
-        let (rows, dimension) = (stored.hashes.len(), usize::from(stored.dimension));
-        if dimension == 0 || dimension > DIMENSION_MAX || stored.scales.len() != rows || Some(stored.numbers.len()) != rows.checked_mul(dimension) {
-            return Err(inconsistent("the lengths of hashes, scales and values do not match"));
+        // Dense rows are ordered by their lowest hash.
+        dense.sort_unstable_by_key(|(hash, ..)| *hash);
+        let mut lowest = FxHashMap::default();
+        let mut dense: Vec<_> =
+            dense.into_iter().map(|vector @ (hash, scale, numbers)| (*lowest.entry((scale.to_bits(), numbers)).or_insert(hash), vector)).collect();
+        dense.sort_by_key(|(lowest, _)| *lowest);
+        let (mut hashes, mut counts, mut scales, mut numbers) = (Vec::with_capacity(dense.len() + vectors.len()), Vec::new(), Vec::new(), Vec::new());
+        for row in dense.chunk_by(|left, right| left.0 == right.0) {
+            let (_, (_, scale, components)) = row[0];
+            hashes.extend(row.iter().map(|(_, (hash, ..))| *hash));
+            counts.push(row.len() as u32);
+            scales.push(scale);
+            numbers.extend_from_slice(components);
         }
-        if !stored.hashes.windows(2).all(|pair| pair[0] < pair[1]) {
-            return Err(inconsistent("the hashes are not ascending"));
-        }
-        if !stored.scales.iter().all(|scale| scale.is_finite() && *scale >= 0.0) {
-            return Err(inconsistent("a scale is negative or not finite"));
-        }
-        Ok(Self { stored })
+        let tokens = TokenRows::build(&vectors, |row| {
+            hashes.extend(row.iter().map(|at| vectors[*at].pattern));
+            counts.push(row.len() as u32);
+            scales.push(vectors[row[0]].scale);
+        });
+        Ok(Self { model: model.clone(), dimension, hashes, counts, scales, numbers, tokens })
     }
 
     /// The model that produced the vectors.
     #[must_use]
     pub const fn model(&self) -> &ModelId {
-        &self.stored.model
+        &self.model
     }
 
     /// The vector dimension.
     #[must_use]
     pub fn dimension(&self) -> usize {
-        usize::from(self.stored.dimension)
+        usize::from(self.dimension)
     }
 
-    /// The pattern hash of each row, ascending.
+    /// The patterns, in no particular order.
     #[must_use]
     pub fn hashes(&self) -> &[PatternHash] {
-        &self.stored.hashes
-    }
-
-    /// The row of a pattern.
-    #[must_use]
-    pub fn row_of(&self, pattern: PatternHash) -> Option<usize> {
-        self.stored.hashes.binary_search(&pattern).ok()
+        &self.hashes
     }
 
     /// Heap size in bytes.
     #[must_use]
     pub fn heap_bytes(&self) -> usize {
-        self.stored.numbers.len() + self.stored.hashes.len() * (size_of::<PatternHash>() + size_of::<f32>())
+        size_of_val(&*self.hashes) + size_of_val(&*self.counts) + size_of_val(&*self.scales) + self.numbers.len() + self.tokens.heap_bytes()
     }
 
-    /// The inner product of a row's vector and a query's.
-    #[must_use]
-    pub fn similarity(&self, row: usize, query: &QueryVector) -> f32 {
-        let products = self.numbers(row).iter().zip(&query.numbers).map(|(left, right)| i32::from(*left) * i32::from(*right));
-        products.sum::<i32>() as f32 * self.stored.scales[row] * query.scale
+    /// Returns each pattern with the inner product of its vector and the query's. `token_product` returns the inner product of the query's vector
+    /// and a token's, or `None` if the model has no such token.
+    pub fn similarities<'a, F>(
+        &'a self,
+        query: &'a QueryVector,
+        token_product: F,
+    ) -> Result<impl Iterator<Item = (PatternHash, f32)> + use<'a, F>, PatternVectorsError>
+    where
+        F: FnMut(u16) -> Option<f32>,
+    {
+        let dense = self.numbers.chunks_exact(self.dimension()).map(|numbers| {
+            let products = numbers.iter().zip(&query.numbers).map(|(left, right)| i32::from(*left) * i32::from(*right));
+            (products.sum::<i32>() as f32, query.scale)
+        });
+        let sums = self.tokens.sums(token_product).ok_or(inconsistent("a token is not in the model's vocabulary"))?;
+        let rows = self.rows().zip(dense.chain(sums.map(|sum| (sum, 1.0))));
+        Ok(rows.flat_map(|((hashes, scale), (sum, query_scale))| hashes.iter().map(move |hash| (*hash, sum * scale * query_scale))))
     }
 
-    fn numbers(&self, row: usize) -> &[i8] {
-        &self.stored.numbers[row * self.dimension()..][..self.dimension()]
+    /// The patterns and the scale of each row.
+    fn rows(&self) -> impl Iterator<Item = (&[PatternHash], f32)> {
+        let mut start = 0;
+        self.counts.iter().zip(&self.scales).map(move |(count, scale)| {
+            let hashes = &self.hashes[start..][..*count as usize];
+            start += hashes.len();
+            (hashes, *scale)
+        })
+    }
+
+    fn dense_rows(&self) -> usize {
+        self.numbers.len() / self.dimension()
+    }
+
+    fn dense_vectors(&self) -> impl Iterator<Item = DenseVector<'_>> {
+        let rows = self.rows().zip(self.numbers.chunks_exact(self.dimension()));
+        rows.flat_map(|((hashes, scale), numbers)| hashes.iter().map(move |hash| (*hash, scale, numbers)))
     }
 }
 
-impl StoredPatternVectors {
-    fn empty(model: &ModelId, dimension: usize) -> Result<Self, PatternVectorsError> {
-        match u16::try_from(dimension) {
-            Ok(stored @ 1..) if dimension <= DIMENSION_MAX => {
-                Ok(Self { model: model.clone(), dimension: stored, hashes: Vec::new(), scales: Vec::new(), numbers: Vec::new() })
-            }
-            _ => Err(PatternVectorsError::Inconsistent { detail: "the dimension must be 1 to 4096" }),
-        }
-    }
+fn check_dimension(dimension: usize) -> Result<u16, PatternVectorsError> {
+    if (1..=DIMENSION_MAX).contains(&dimension) { Ok(dimension as u16) } else { Err(inconsistent("the dimension must be 1 to 4096")) }
+}
+
+fn is_scale(scale: f32) -> bool {
+    scale.is_finite() && scale >= 0.0
 }
 
 /// A query vector, quantized so that the sum of [`DIMENSION_MAX`] products with a stored vector fits in 32 bits.
@@ -226,6 +261,12 @@ impl QueryVector {
         let scale = vector.iter().map(finite).fold(0_f32, |most, number| most.max(number.abs())) / QUERY_NUMBER_MAX;
         let numbers = vector.iter().map(finite).map(|number| if scale == 0.0 { 0 } else { (number / scale).round() as i16 }).collect();
         Self { numbers, scale }
+    }
+
+    /// The components after quantization.
+    #[must_use]
+    pub fn components(&self) -> Vec<f32> {
+        self.numbers.iter().map(|number| f32::from(*number) * self.scale).collect()
     }
 
     /// Whether all components are zero.

@@ -1,5 +1,7 @@
 use super::*;
+use crate::manifest::StorageVersion::{V1, V2};
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 fn model(name: &str) -> ModelId {
     ModelId::new(name).unwrap()
@@ -21,24 +23,41 @@ fn set(seeds: &[u64]) -> PatternVectors {
     PatternVectors::new(&model("m+p1"), 64, &vectors.iter().map(|(hash, vector)| (*hash, vector.as_slice())).collect::<Vec<_>>()).unwrap()
 }
 
+/// Scores a set with a model in which a token's product is its id.
+fn scores(set: &PatternVectors, query: &[f32]) -> BTreeMap<PatternHash, f32> {
+    set.similarities(&QueryVector::new(query), |token| Some(f32::from(token))).unwrap().collect()
+}
+
+fn token_set(rows: &[(u128, &[u16], f32)]) -> PatternVectors {
+    let vectors = rows.iter().map(|&(hash, tokens, scale)| TokenVector { pattern: PatternHash(hash), tokens, scale });
+    PatternVectors::of_tokens(&model("m+p1"), 2, vectors.collect()).unwrap()
+}
+
+/// Has dense and token rows, each with a shared and a zero vector.
+fn mixed_set() -> PatternVectors {
+    let dense = [(PatternHash(9), &[0.6, -0.8][..]), (PatternHash(u128::MAX), &[0.6, -0.8]), (PatternHash(8), &[0.0, 0.0])];
+    let tokens = token_set(&[(1, &[7, 300, 7], 0.5), (2, &[7, 7, 300], 0.5), (3, &[7, 65_535, 7], 0.25), (4, &[], 0.0)]);
+    PatternVectors::join(&[&tokens, &PatternVectors::new(&model("m+p1"), 2, &dense).unwrap()]).unwrap()
+}
+
 #[test]
 fn a_similarity_is_the_cosine_to_within_a_hundredth() {
     let seeds: Vec<u64> = (1..200).collect();
     let set = set(&seeds);
     let query = unit(77, 64);
-    let asked = QueryVector::new(&query);
+    let scores = scores(&set, &query);
     for seed in seeds {
         let exact: f32 = unit(seed, 64).iter().zip(&query).map(|(left, right)| left * right).sum();
-        let row = set.row_of(PatternHash(u128::from(seed) << 40)).unwrap();
-        assert!((set.similarity(row, &asked) - exact).abs() < 0.01, "{seed}");
+        assert!((scores[&PatternHash(u128::from(seed) << 40)] - exact).abs() < 0.01, "{seed}");
     }
-    assert_eq!(set.row_of(PatternHash(5)), None);
 }
 
 #[test]
 fn sets_come_back_from_their_bytes_and_join_without_what_stands_twice() {
     let (left, right) = (set(&[5, 1, 9]), set(&[9, 2]));
-    assert_eq!(PatternVectors::decode(&left.encode().unwrap()), Ok(left.clone()));
+    for version in [V1, V2] {
+        assert_eq!(PatternVectors::decode(&left.encode(version).unwrap()), Ok(left.clone()));
+    }
     let joined = PatternVectors::join(&[&left, &right]).unwrap();
     assert_eq!(joined, set(&[1, 2, 5, 9]));
     let other = PatternVectors::new(&model("other+p1"), 64, &[]).unwrap();
@@ -56,12 +75,58 @@ fn what_is_no_vector_is_refused() {
         assert!(PatternVectors::new(&id, dimension, &[]).is_err(), "{dimension}");
     }
     let zero = PatternVectors::new(&id, 2, &[(hash, &[0.0, 0.0])]).unwrap();
-    assert_eq!(zero.similarity(0, &QueryVector::new(&[1.0, f32::NAN])), 0.0);
+    assert_eq!(scores(&zero, &[1.0, f32::NAN])[&hash], 0.0);
+}
+
+#[test]
+fn equal_vectors_share_a_row_that_version_1_repeats() {
+    let vectors = [(PatternHash(3), &[1.0, 0.0][..]), (PatternHash(2), &[0.0, 1.0]), (PatternHash(1), &[1.0, 0.0])];
+    let set = PatternVectors::new(&model("m+p1"), 2, &vectors).unwrap();
+    let read = PatternVectors::decode(&set.encode(V1).unwrap()).unwrap();
+    assert_eq!((set.counts.len(), read.counts.len()), (2, 3));
+    assert_eq!(scores(&read, &[0.6, 0.8]), scores(&set, &[0.6, 0.8]));
+    assert_eq!(PatternVectors::join(&[&read]), Ok(set));
+}
+
+#[test]
+fn token_rows_require_version_2_and_known_tokens() {
+    let set = mixed_set();
+    assert_eq!(set.counts.len(), 5);
+    assert!(set.encode(V1).is_err());
+    assert!(set.similarities(&QueryVector::new(&[1.0, 0.0]), |token| (token < 1_000).then_some(1.0)).is_err());
+}
+
+/// Compares the decoded set, because the compressed bytes may change with the zstd version.
+#[test]
+fn the_golden_file_of_version_2_is_readable() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/pattern-vectors-v2.hex");
+    if std::env::var_os("SILTSTONE_BLESS").is_some() {
+        let hex: String = mixed_set().encode(V2).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
+        std::fs::write(path, format!("pattern_vectors {hex}\n")).unwrap();
+    }
+    let text = std::fs::read_to_string(path).unwrap();
+    let hex = text.split_whitespace().nth(1).unwrap();
+    let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
+    assert_eq!(PatternVectors::decode(&bytes), Ok(mixed_set()));
+}
+
+#[test]
+fn a_changed_byte_with_a_valid_checksum_causes_no_panic() {
+    let bytes = mixed_set().encode(V2).unwrap();
+    for (at, value) in (14..bytes.len()).flat_map(|at| (0..=u8::MAX).map(move |value| (at, value))) {
+        let mut forged = bytes.clone();
+        forged[at] = value;
+        let checksum = crc32c::crc32c_append(crc32c::crc32c(&forged[..10]), &forged[14..]);
+        forged[10..14].copy_from_slice(&checksum.to_le_bytes());
+        if let Ok(set) = PatternVectors::decode(&forged) {
+            assert_eq!(scores(&PatternVectors::join(&[&set]).unwrap(), &[1.0, 0.0]).len(), scores(&set, &[1.0, 0.0]).len());
+        }
+    }
 }
 
 #[test]
 fn every_changed_byte_is_detected() {
-    let bytes = set(&[1, 2, 3]).encode().unwrap();
+    let bytes = mixed_set().encode(V2).unwrap();
     for at in 0..bytes.len() {
         for bit in 0..8 {
             let mut damaged = bytes.clone();
@@ -74,11 +139,22 @@ fn every_changed_byte_is_detected() {
 
 proptest! {
     #[test]
+    fn token_rows_score_as_plain_sums_after_a_merge(rows in prop::collection::vec(prop::collection::vec(0_u16..6, 0..8), 0..60), cut in 0_usize..60) {
+        let rows: Vec<(u128, &[u16], f32)> = (0..).zip(&rows).map(|(hash, tokens)| (hash, tokens.as_slice(), 0.5)).collect();
+        let cut = cut.min(rows.len());
+        let joined = PatternVectors::join(&[&token_set(&rows[..cut]), &token_set(&rows[cut / 2..])]).unwrap();
+        prop_assert_eq!(&joined, &token_set(&rows));
+        let read = PatternVectors::decode(&joined.encode(V2).unwrap()).unwrap();
+        let expected = rows.iter().map(|(hash, tokens, scale)| (PatternHash(*hash), f32::from(tokens.iter().sum::<u16>()) * scale));
+        prop_assert_eq!(scores(&read, &[1.0, 0.0]), expected.collect::<BTreeMap<_, _>>());
+    }
+
+    #[test]
     fn the_largest_numbers_fit(seed: u64, rows in 1_usize..3) {
         let vector = vec![if seed & 1 == 0 { 1.0 } else { -1.0 }; DIMENSION_MAX];
         let vectors: Vec<_> = (0..rows).map(|row| (PatternHash(row as u128), vector.as_slice())).collect();
         let set = PatternVectors::new(&model("wide"), DIMENSION_MAX, &vectors).unwrap();
-        let found = set.similarity(rows - 1, &QueryVector::new(&vector));
+        let found = scores(&set, &vector)[&PatternHash(rows as u128 - 1)];
         prop_assert!((found - DIMENSION_MAX as f32).abs() < 1.0, "{}", found);
     }
 }

@@ -123,6 +123,10 @@ impl ModelLayout {
         Ok(pieces)
     }
 
+    pub(super) fn piece_count(&self) -> usize {
+        self.scales.len()
+    }
+
     /// The vector of a piece.
     pub(super) fn row<'a>(&self, bytes: &'a [u8], piece: usize) -> Row<'a> {
         let at = self.numbers_at + piece * self.dimension;

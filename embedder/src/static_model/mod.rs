@@ -5,6 +5,9 @@
 //! Not handled here: training, and weighting the words of a query.
 
 mod format;
+mod tokens;
+
+pub use tokens::TextFactorizer;
 
 use crate::wordpiece::{Scratch, UNKNOWN, WordPiece};
 use crate::{EmbedError, Embedder, PATTERN_TEXT_RULE};

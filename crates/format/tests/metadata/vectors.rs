@@ -5,6 +5,7 @@ use crate::metadata::{
     sample_vectors, snapshot_lines,
 };
 use proptest::prelude::*;
+use siltstone_format::manifest::StorageVersion::V1;
 use siltstone_format::snapshot::{SnapshotRoot, assemble, decode_blob, encode, encode_blob, encode_changed};
 use siltstone_format::vectors::PatternVectors;
 
@@ -28,7 +29,7 @@ fn a_snapshot_with_vectors_and_models_has_the_bytes_of_version_2_and_comes_back(
 #[test]
 fn pattern_vectors_have_the_bytes_of_version_1_and_come_back() {
     let vectors = sample_vectors::pattern_vectors();
-    let bytes = vectors.encode().unwrap();
+    let bytes = vectors.encode(V1).unwrap();
     check_golden("pattern-vectors-v1.hex", &[("pattern_vectors".into(), bytes.clone())]);
     assert_eq!(PatternVectors::decode(&bytes), Ok(vectors));
 }
@@ -61,7 +62,7 @@ fn any_damage_of_what_is_stored_of_vectors_is_seen() {
     sample_vectors::replies().iter().for_each(|(_, sample)| check_damage(&sample.encode().unwrap(), reply));
     let blob = encode_blob(&sample_vectors::manifest()).unwrap();
     check_damage(&blob, |bytes| decode_blob(bytes).map_err(|error| error.to_string()));
-    check_damage(&sample_vectors::pattern_vectors().encode().unwrap(), vectors);
+    check_damage(&sample_vectors::pattern_vectors().encode(V1).unwrap(), vectors);
 }
 
 fn vectors(bytes: &[u8]) -> Result<PatternVectors, String> {
@@ -83,8 +84,8 @@ proptest! {
 
     #[test]
     fn forged_pattern_vectors_are_refused_or_are_others(changes in changes()) {
-        if let Ok(read) = vectors(&forge(&sample_vectors::pattern_vectors().encode().unwrap(), &changes)) {
-            prop_assert_eq!(vectors(&read.encode().unwrap()), Ok(read));
+        if let Ok(read) = vectors(&forge(&sample_vectors::pattern_vectors().encode(V1).unwrap(), &changes)) {
+            prop_assert_eq!(vectors(&read.encode(V1).unwrap()), Ok(read));
         }
     }
 

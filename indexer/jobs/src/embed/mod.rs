@@ -4,6 +4,8 @@
 //! state is derived from the manifest's vector sets, so after a crash it resumes from the last commit. Not handled here: the models
 //! (`siltstone-embedder`) and similarity search (`siltstone-search`).
 
+mod compute;
+mod merge;
 mod progress;
 mod state;
 
@@ -12,11 +14,13 @@ pub use progress::EmbedProgress;
 use crate::commit::{CommitError, Committer};
 use crate::job::JobSession;
 use crate::metrics::JobMetrics;
-use siltstone_core::{ErrorKind, ModelId, NamespaceId, ObjectId, VectorSetId};
-use siltstone_embedder::{Embedder, pattern_text};
+use futures::{StreamExt, TryStreamExt, stream};
+use siltstone_core::pattern::PatternHash;
+use siltstone_core::{ErrorKind, ModelId, NamespaceId, VectorSetId};
+use siltstone_embedder::{Embedder, StaticModel, TextFactorizer};
 use siltstone_format::command::NamespaceVectorChange;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{CheckedRange, Manifest, ModelRecord, ModelState, NamespaceManifest, VectorSetRecord};
+use siltstone_format::manifest::{Manifest, ModelRecord, ModelState, NamespaceManifest, StorageVersion, VectorSetRecord};
 use siltstone_format::vectors::{PatternVectors, PatternVectorsError};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::Runtime;
@@ -26,7 +30,7 @@ use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{ReadError, Readers};
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, WorkKind};
-use state::{EmbedState, PendingPattern};
+use state::{EmbedState, StateSize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,22 +38,47 @@ use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+/// The memory for computing and storing one pattern's dense row, and one pattern's token row.
+const DENSE_ROW_BYTES: usize = 4 << 10;
+const TOKEN_ROW_BYTES: usize = 512;
+
+/// The memory limit of a commit, divided by that of pending patterns.
+const PENDING_SHARE: usize = 4;
+
+/// The pending patterns that a namespace may hold even if others use up the limit, so that it makes progress.
+const PENDING_BYTES_MIN: usize = 64 << 10;
+
+/// The number of sets that a merge reads concurrently.
+const READS_MAX: usize = 8;
+
 /// Embedding configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct EmbedConfig {
     /// The number of patterns per model call.
     pub batch_patterns: usize,
-    /// The maximum number of patterns per commit.
+    /// The maximum number of dense vectors per commit. The job's memory limits are proportional to it.
     pub commit_patterns_max: usize,
     /// The maximum time between commits, which limits the work of a slow model that is repeated after a crash.
     pub commit_ms_max: u64,
-    /// The vector sets of a namespace and model are merged when there are this many.
+    /// The vector sets of a namespace and model are merged when this many have a similar size.
     pub sets_max: usize,
 }
 
 impl Default for EmbedConfig {
     fn default() -> Self {
         Self { batch_patterns: 256, commit_patterns_max: 16_384, commit_ms_max: 5_000, sets_max: 8 }
+    }
+}
+
+impl EmbedConfig {
+    /// The memory for the new sets of one commit, and for the inputs of one merge. Default: 64 MiB.
+    fn commit_bytes_max(&self) -> usize {
+        self.commit_patterns_max.max(1).saturating_mul(DENSE_ROW_BYTES)
+    }
+
+    /// The limits for the states of all namespaces together. A key takes 10 to 20 bytes. Default: 4 million keys and 16 MiB.
+    fn state_size_max(&self) -> StateSize {
+        StateSize { keys: self.commit_bytes_max() / 16, pending_bytes: self.commit_bytes_max() / PENDING_SHARE }
     }
 }
 
@@ -94,16 +123,37 @@ pub struct EmbedJob {
     committer: Committer,
     sources: Readers,
     models: Arc<ModelCache>,
-    known: Mutex<BTreeMap<(NamespaceId, ModelId), EmbedState>>,
+    known: Mutex<EmbedStates>,
     /// The number of patterns without a vector, for each namespace and model scanned so far.
     waiting: parking_lot::Mutex<BTreeMap<(NamespaceId, ModelId), u64>>,
 }
 
-/// A vector set to be committed.
+type EmbedStates = BTreeMap<(NamespaceId, ModelId), EmbedState>;
+
+/// An encoded vector set to be committed.
 struct NewSet {
     namespace: NamespaceId,
-    vectors: PatternVectors,
+    model: Arc<ModelRecord>,
+    patterns: usize,
+    bytes: Vec<u8>,
+    /// The patterns that get their vector from this set. Empty for a merge.
+    embedded: Vec<PatternHash>,
     replaces: Vec<VectorSetId>,
+}
+
+/// The sets of one round, and its remaining budget.
+struct Round {
+    embedded: Vec<NewSet>,
+    merged: Vec<NewSet>,
+    room_bytes: usize,
+    deadline: Instant,
+}
+
+/// The result of a round that committed something.
+struct RoundWork {
+    patterns: usize,
+    /// Whether a limit ended the round or left patterns pending.
+    has_backlog: bool,
 }
 
 impl EmbedJob {
@@ -128,7 +178,7 @@ impl EmbedJob {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
             manifests.borrow_and_update();
-            match self.embed_all(self.job.assignment()).await {
+            match self.embed_paced().await {
                 Ok(()) => tokio::select! {
                     changed = manifests.changed() => if changed.is_err() { return },
                     () = reassignments.next() => {}
@@ -160,7 +210,19 @@ impl EmbedJob {
     /// Embeds until every pattern in the assigned namespaces has a vector for each model.
     pub async fn embed_all(&self, assignment: &Assignment) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
-        while self.round(assignment).await? {}
+        while self.round(assignment).await?.is_some() {}
+        Ok(())
+    }
+
+    /// Like [`embed_all`](Self::embed_all), but pauses for a millisecond per embedded pattern unless there is a backlog. A high rate of new
+    /// patterns then produces few large sets, and a low rate adds almost no delay.
+    async fn embed_paced(&self) -> Result<(), EmbedJobError> {
+        self.ensure_built_in().await?;
+        while let Some(work) = self.round(self.job.assignment()).await? {
+            if !work.has_backlog {
+                tokio::time::sleep(Duration::from_millis(self.config.commit_ms_max.min(work.patterns as u64))).await;
+            }
+        }
         Ok(())
     }
 
@@ -179,9 +241,9 @@ impl EmbedJob {
         Ok(())
     }
 
-    /// Embeds at most one commit's worth of patterns and returns whether there was any work. A failure in one namespace or model does not block
+    /// Embeds at most one commit's worth of patterns and returns `None` if there was no work. A failure in one namespace or model does not block
     /// the others, which are committed first.
-    async fn round(&self, assignment: &Assignment) -> Result<bool, EmbedJobError> {
+    async fn round(&self, assignment: &Assignment) -> Result<Option<RoundWork>, EmbedJobError> {
         let mut known = self.known.lock().await;
         // Read under the lock. An older manifest would lack the previous round's commit, and that work would be repeated.
         let manifest = self.job.metadata().manifest();
@@ -193,126 +255,155 @@ impl EmbedJob {
         // The serving model goes first because queries wait for it.
         let mut models: Vec<_> = manifest.models.values().collect();
         models.sort_by_key(|model| model.state != ModelState::Serving);
-        let started = Instant::now();
-        let (mut new, mut failed) = (Vec::new(), None);
-        let mut room = self.config.commit_patterns_max;
+        let deadline = Instant::now() + Duration::from_millis(self.config.commit_ms_max);
+        let mut round = Round { embedded: Vec::new(), merged: Vec::new(), room_bytes: self.config.commit_bytes_max(), deadline };
+        let (size_max, mut size) = (self.config.state_size_max(), total_size(&known));
+        let (mut failed, mut has_backlog) = (None, false);
         'all: for model in models {
             for namespace in namespaces.values() {
-                let known = known.entry((namespace.id, model.id.clone())).or_default();
-                if known.is_up_to_date(namespace) {
+                let state = known.entry((namespace.id, model.id.clone())).or_default();
+                if state.is_up_to_date(namespace) {
                     continue;
                 }
-                let sets_before = new.len();
-                match usage::charge(&namespace.name, self.embed_namespace(&manifest, namespace, model, known, (started, &mut room), &mut new)).await {
-                    Ok(true) if new.len() == sets_before => known.note_up_to_date(namespace),
-                    Ok(_) => {}
-                    Err(error) => failed = Some(error),
+                let before = state.size();
+                let others = StateSize { keys: size.keys - before.keys, pending_bytes: size.pending_bytes - before.pending_bytes };
+                let limit =
+                    StateSize { pending_bytes: size_max.pending_bytes.saturating_sub(others.pending_bytes).max(PENDING_BYTES_MIN), ..size_max };
+                if let Err(error) = usage::charge(&namespace.name, self.step(&manifest, namespace, model, state, limit, &mut round)).await {
+                    failed = Some(error);
                 }
-                if room == 0 || started.elapsed() >= Duration::from_millis(self.config.commit_ms_max) {
+                let after = state.size();
+                has_backlog |= after.pending_bytes >= limit.pending_bytes;
+                size = StateSize { keys: others.keys + after.keys, pending_bytes: others.pending_bytes + after.pending_bytes };
+                while size.keys > size_max.keys
+                    && let Some(largest) = known.values_mut().max_by_key(|state| state.size().keys)
+                {
+                    size.keys -= largest.size().keys;
+                    largest.evict_keys();
+                }
+                let has_sets = !round.embedded.is_empty() || !round.merged.is_empty();
+                if has_sets && (round.room_bytes == 0 || Instant::now() >= deadline) {
+                    has_backlog = true;
                     break 'all;
                 }
             }
         }
-        match (new.is_empty(), failed) {
-            (false, _) => {
-                let context = usage::shared_step(&manifest, new.iter().map(|set| (set.namespace, set.vectors.hashes().len() as u64)));
-                context.scope(self.commit(&manifest, new)).await.map(|()| true)
-            }
-            (true, Some(error)) => Err(error),
-            (true, None) => Ok(false),
+        if round.embedded.is_empty() && round.merged.is_empty() {
+            return failed.map_or(Ok(None), Err);
         }
+        let patterns = round.embedded.iter().map(|set| set.patterns).sum();
+        // Separate objects, because new sets are replaced soon, and an object is only deleted with its last set.
+        for sets in [round.embedded, round.merged] {
+            if !sets.is_empty() {
+                let context = usage::shared_step(&manifest, sets.iter().map(|set| (set.namespace, set.patterns as u64)));
+                context.scope(self.commit(&manifest, sets, &mut known)).await?;
+            }
+        }
+        Ok(Some(RoundWork { patterns, has_backlog }))
     }
 
-    /// Embeds the patterns of a namespace that have no vector, up to the size and time limits, and merges its sets if there are too many. Returns
-    /// whether all patterns are done.
-    async fn embed_namespace(
+    /// Embeds the patterns of a namespace that have no vector, up to the limits of the round, and merges its small sets.
+    async fn step(
         &self,
         manifest: &Manifest,
         namespace: &Arc<NamespaceManifest>,
         model: &Arc<ModelRecord>,
-        known: &mut EmbedState,
-        (started, room): (Instant, &mut usize),
-        new: &mut Vec<NewSet>,
-    ) -> Result<bool, EmbedJobError> {
-        known.learn_sets(&self.sources, manifest, namespace, &model.id).await?;
-        let wanted = known.wanted(&self.sources, manifest, namespace).await?;
-        self.waiting.lock().insert((namespace.id, model.id.clone()), wanted.len() as u64);
-        let sets: Vec<_> = namespace.vectors.values().filter(|set| set.model == model.id).collect();
-        if wanted.is_empty() {
-            if sets.len() >= self.config.sets_max {
-                let mut vectors = Vec::with_capacity(sets.len());
-                for set in &sets {
-                    vectors.push(self.sources.vector_sets.open_once(manifest, set).await?);
-                }
-                let joined = PatternVectors::join(&vectors.iter().map(Arc::as_ref).collect::<Vec<_>>())?;
-                new.push(NewSet { namespace: namespace.id, vectors: joined, replaces: sets.iter().map(|set| set.id).collect() });
-            }
-            return Ok(true);
+        state: &mut EmbedState,
+        limit: StateSize,
+        round: &mut Round,
+    ) -> Result<(), EmbedJobError> {
+        state.scan(&self.sources, manifest, namespace, &model.id, limit).await?;
+        let waiting = state.pending_count();
+        self.waiting.lock().insert((namespace.id, model.id.clone()), waiting as u64);
+        if waiting > 0 {
+            let set = self.embed(manifest.storage_version(), namespace.id, model, state, round).await?;
+            round.embedded.push(set);
         }
-        let models = self.models.clone();
-        let record = model.clone();
-        let embedder = usage::spawn_blocking(move || models.get(&record)).await.map_err(ReadError::from)??;
-        let mut done: Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)> = Vec::new();
-        let mut is_done = true;
-        for batch in wanted.chunks(self.config.batch_patterns.max(1)) {
-            if *room == 0 || (!done.is_empty() && started.elapsed() >= Duration::from_millis(self.config.commit_ms_max)) {
-                is_done = false;
-                break;
-            }
-            let batch = &batch[..batch.len().min(*room)];
-            done.extend(embed(embedder.clone(), batch).await?);
-            *room -= batch.len();
+        let sets = namespace.vectors.values().filter(|set| set.model == model.id).cloned().collect();
+        let inputs = merge::plan(sets, self.config.sets_max, self.config.commit_bytes_max() as u64);
+        if !inputs.is_empty() {
+            round.merged.push(self.merge(manifest, namespace.id, model, &inputs).await?);
+            round.room_bytes = round.room_bytes.saturating_sub(inputs.iter().map(|set| merge::memory_bytes(set) as usize).sum());
+        } else if waiting == 0 {
+            state.note_up_to_date(namespace);
         }
-        is_done &= done.len() == wanted.len();
-        if done.is_empty() {
-            return Ok(is_done);
-        }
-        let vectors: Vec<_> = done.iter().map(|(hash, vector)| (*hash, vector.as_slice())).collect();
-        new.push(NewSet {
-            namespace: namespace.id,
-            vectors: PatternVectors::new(&model.id, usize::from(model.dimension), &vectors)?,
-            replaces: Vec::new(),
-        });
-        Ok(is_done)
+        Ok(())
     }
 
-    async fn commit(&self, manifest: &Manifest, new: Vec<NewSet>) -> Result<(), EmbedJobError> {
-        let mut object = self.committer.begin(new.len()).await?;
-        let mut parts = BTreeMap::<NamespaceId, NamespaceVectorChange>::new();
-        for set in new {
-            let range = object.add(SectionKind::Vectors, &set.vectors.encode()?);
+    /// Embeds at least one pending pattern.
+    async fn embed(
+        &self,
+        version: StorageVersion,
+        namespace: NamespaceId,
+        model: &Arc<ModelRecord>,
+        state: &EmbedState,
+        round: &mut Round,
+    ) -> Result<NewSet, EmbedJobError> {
+        let has_tokens = version >= StorageVersion::V2 && model.source.is_empty();
+        let row_bytes = if has_tokens { TOKEN_ROW_BYTES } else { DENSE_ROW_BYTES };
+        let patterns = state.pending(round.room_bytes.div_ceil(row_bytes).max(1));
+        // The round also ends at the limit for pending patterns, because only a commit releases them.
+        let pending_bytes = state.size().pending_bytes;
+        let (models, model, batch_patterns) = (self.models.clone(), model.clone(), self.config.batch_patterns);
+        let deadline = std::time::Instant::now() + round.deadline.saturating_duration_since(Instant::now());
+        let work = usage::spawn_blocking(move || {
+            let embedder = models.get(&model)?;
+            let vectors = match StaticModel::built_in_with_id(&model.id).filter(|_| has_tokens).and_then(TextFactorizer::new) {
+                Some(factorizer) => compute::token_rows(embedder.as_ref(), factorizer, &patterns)?,
+                None => compute::dense_rows(embedder.as_ref(), &patterns, batch_patterns, deadline)?,
+            };
+            let (bytes, embedded) = (vectors.encode(version)?, vectors.hashes().to_vec());
+            Ok::<_, EmbedJobError>(NewSet { namespace, model, patterns: embedded.len(), bytes, embedded, replaces: Vec::new() })
+        });
+        let set = work.await.map_err(ReadError::from)??;
+        round.room_bytes = round.room_bytes.saturating_sub((set.patterns * row_bytes).max(pending_bytes * PENDING_SHARE));
+        Ok(set)
+    }
+
+    /// Merges sets of any version into one of the newest version that may be written.
+    async fn merge(
+        &self,
+        manifest: &Manifest,
+        namespace: NamespaceId,
+        model: &Arc<ModelRecord>,
+        inputs: &[Arc<VectorSetRecord>],
+    ) -> Result<NewSet, EmbedJobError> {
+        let reads: Vec<_> = inputs.iter().map(|set| self.sources.vector_sets.open_once(manifest, set)).collect();
+        let sets: Vec<Arc<PatternVectors>> = stream::iter(reads).buffered(READS_MAX).try_collect().await?;
+        let (version, model, replaces) = (manifest.storage_version(), model.clone(), inputs.iter().map(|set| set.id).collect());
+        let work = usage::spawn_blocking(move || {
+            let joined = PatternVectors::join(&sets.iter().map(Arc::as_ref).collect::<Vec<_>>())?;
+            Ok(NewSet { namespace, model, patterns: joined.hashes().len(), bytes: joined.encode(version)?, embedded: Vec::new(), replaces })
+        });
+        work.await.map_err(ReadError::from)?
+    }
+
+    async fn commit(&self, manifest: &Manifest, mut sets: Vec<NewSet>, known: &mut EmbedStates) -> Result<(), EmbedJobError> {
+        let mut object = self.committer.begin(sets.len()).await?;
+        let (mut parts, mut ids) = (BTreeMap::<NamespaceId, NamespaceVectorChange>::new(), Vec::new());
+        for set in &mut sets {
+            let (id, range) = (VectorSetId(object.next_id()), object.add(SectionKind::Vectors, &std::mem::take(&mut set.bytes)));
             let part = parts.entry(set.namespace);
             let part = part.or_insert_with(|| NamespaceVectorChange { namespace: set.namespace, sets_in: Vec::new(), sets_out: Vec::new() });
-            part.sets_in.extend(set.replaces);
-            part.sets_out.push(record_of(&set.vectors, VectorSetId(object.next_id()), object.id(), range));
+            let (model, patterns) = (set.model.id.clone(), u32::try_from(set.patterns).unwrap_or(u32::MAX));
+            part.sets_in.extend(&set.replaces);
+            part.sets_out.push(VectorSetRecord { id, object: object.id(), model, dimension: set.model.dimension, patterns, range });
+            ids.push(id);
         }
         let gone: Vec<VectorSetId> = parts.values().flat_map(|part| part.sets_in.iter().copied()).collect();
         if self.committer.commit(manifest, object, parts.into_values().collect()).await? {
             self.sources.vector_sets.forget(&gone);
+            for (set, id) in sets.iter().zip(ids) {
+                if let Some(state) = known.get_mut(&(set.namespace, set.model.id.clone())) {
+                    state.note_committed(id, &set.replaces, &set.embedded);
+                }
+            }
         }
         Ok(())
     }
 }
 
-fn record_of(vectors: &PatternVectors, id: VectorSetId, object: ObjectId, range: CheckedRange) -> VectorSetRecord {
-    VectorSetRecord {
-        id,
-        object,
-        model: vectors.model().clone(),
-        dimension: u16::try_from(vectors.dimension()).unwrap_or(u16::MAX),
-        patterns: u32::try_from(vectors.hashes().len()).unwrap_or(u32::MAX),
-        range,
-    }
-}
-
-/// Embeds a batch on a blocking thread.
-async fn embed(
-    embedder: Arc<dyn Embedder>,
-    batch: &[PendingPattern],
-) -> Result<Vec<(siltstone_core::pattern::PatternHash, Vec<f32>)>, EmbedJobError> {
-    let texts: Vec<String> = batch.iter().map(|(_, bytes)| pattern_text(bytes)).collect();
-    let dimension = embedder.dimension();
-    let work = usage::spawn_blocking(move || embedder.embed(&texts.iter().map(String::as_str).collect::<Vec<_>>()));
-    let vectors = work.await.map_err(ReadError::from)?.map_err(ModelError::from)?;
-    Ok(batch.iter().zip(vectors.chunks(dimension)).map(|((hash, _), vector)| (*hash, vector.to_vec())).collect())
+fn total_size(states: &EmbedStates) -> StateSize {
+    let add = |sum: StateSize, size: StateSize| StateSize { keys: sum.keys + size.keys, pending_bytes: sum.pending_bytes + size.pending_bytes };
+    states.values().map(EmbedState::size).fold(StateSize::default(), add)
 }

@@ -1,29 +1,111 @@
 //! Embedding state for one namespace and model: which patterns have a vector, and which segments and slices have been scanned.
+//!
+//! Memory is bounded. A scan pauses while too many patterns are pending, and the keys of embedded patterns are a cache. After an eviction, a
+//! recurring pattern is embedded again, which costs less than reading every set in every round. Only the first scan, whose patterns usually
+//! have vectors already, checks the sets that are not cached.
 
 use super::{EmbedJobError, Readers};
+use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{BatchId, ModelId, SegmentId, VectorSetId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest};
+use siltstone_core::{ChunkId, ModelId, SegmentId, VectorSetId};
+use siltstone_format::manifest::{ChunkState, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage;
+use siltstone_segment::{SegmentError, SegmentReader};
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 /// A pattern without a vector, and its bytes.
 pub(super) type PendingPattern = (PatternHash, Arc<[u8]>);
+
+/// The memory of a pending pattern in addition to its bytes.
+const PENDING_OVERHEAD_BYTES: usize = 64;
+
+/// An amount of memory in states, as a usage or a limit.
+#[derive(Clone, Copy, Default)]
+pub(super) struct StateSize {
+    pub(super) keys: usize,
+    pub(super) pending_bytes: usize,
+}
+
+/// The patterns that are known to have a vector, and those that need one.
+#[derive(Default)]
+struct PatternIndex {
+    /// The low halves of hashes. After a collision, a pattern is ranked by words alone.
+    keys: FxHashSet<u64>,
+    pending: FxHashMap<PatternHash, Arc<[u8]>>,
+    pending_bytes: usize,
+}
+
+impl PatternIndex {
+    fn is_embedded(&self, hash: PatternHash) -> bool {
+        self.keys.contains(&(hash.0 as u64))
+    }
+
+    fn add_pending(&mut self, hash: PatternHash, bytes: &[u8]) {
+        if !self.is_embedded(hash)
+            && let Entry::Vacant(entry) = self.pending.entry(hash)
+        {
+            entry.insert(bytes.into());
+            self.pending_bytes += bytes.len() + PENDING_OVERHEAD_BYTES;
+        }
+    }
+
+    /// Records patterns that have a vector. Unless `keep_all` is set, only the keys of pending patterns are cached.
+    fn add_embedded(&mut self, hashes: &[PatternHash], keep_all: bool) {
+        for hash in hashes {
+            let pending = self.pending.remove(hash);
+            if keep_all || pending.is_some() {
+                self.keys.insert(hash.0 as u64);
+            }
+            self.pending_bytes -= pending.map_or(0, |bytes| bytes.len() + PENDING_OVERHEAD_BYTES);
+        }
+        if self.pending.is_empty() {
+            self.pending = FxHashMap::default();
+        }
+    }
+
+    /// Adds a segment's new patterns, starting at number `first`. Returns the number to resume at if it stopped at the limit.
+    fn scan_segment(&mut self, reader: &SegmentReader, first: u32, bytes_max: usize) -> Result<Option<u32>, SegmentError> {
+        let is_new = |(hash, number): &(PatternHash, u32)| *number >= first && !self.is_embedded(*hash) && !self.pending.contains_key(hash);
+        let mut new: Vec<(PatternHash, u32)> = reader.patterns_by_hash()?.iter().copied().filter(is_new).collect();
+        // In storage order, so that each page is read once.
+        new.sort_unstable_by_key(|(_, number)| *number);
+        for (hash, number) in new {
+            if self.pending_bytes >= bytes_max {
+                return Ok(Some(number));
+            }
+            self.add_pending(hash, reader.pattern_bytes(number)?);
+        }
+        Ok(None)
+    }
+}
+
+/// The scanned part of a live chunk.
+#[derive(Default)]
+struct ChunkProgress {
+    slices: usize,
+    /// Whether the chunk is closed and all its slices are scanned.
+    is_complete: bool,
+}
 
 /// A cache derived from the manifest. It can be discarded at any time.
 #[derive(Default)]
 pub(super) struct EmbedState {
     /// The version of the namespace at which no work was left.
     up_to_date: Option<Arc<NamespaceManifest>>,
-    sets: FxHashSet<VectorSetId>,
-    patterns: FxHashSet<PatternHash>,
-    /// The number of patterns that had a vector when `patterns` was last cleared.
-    patterns_before: usize,
-    /// Scanned segments. Each of their patterns has a vector or is in `missing`.
-    segments: FxHashSet<SegmentId>,
-    slices: FxHashSet<(BatchId, u64)>,
-    missing: FxHashMap<PatternHash, Arc<[u8]>>,
+    /// The known sets, and whether all their keys are cached.
+    sets: FxHashMap<VectorSetId, bool>,
+    /// Shared with the blocking thread that scans a segment.
+    index: Arc<Mutex<PatternIndex>>,
+    /// Scanned segments. Each of their patterns has a vector or is pending.
+    segments: FxHashMap<SegmentId, Arc<SegmentRecord>>,
+    /// A partly scanned segment, and the pattern number to resume at.
+    resume: Option<(SegmentId, u32)>,
+    chunks: FxHashMap<ChunkId, ChunkProgress>,
+    /// Whether a scan has reached the end of the namespace.
+    has_caught_up: bool,
 }
 
 impl EmbedState {
@@ -32,86 +114,156 @@ impl EmbedState {
     }
 
     pub(super) fn note_up_to_date(&mut self, namespace: &Arc<NamespaceManifest>) {
-        if namespace.chunks.is_empty() {
-            // Free the memory, since thousands of namespaces may be idle for a long time. The sets are reloaded when the namespace changes.
-            *self = Self { patterns_before: self.patterns.len(), segments: std::mem::take(&mut self.segments), ..Self::default() };
-        }
         self.up_to_date = Some(namespace.clone());
     }
 
-    /// Loads new vector sets to learn which patterns have a vector. Sets that disappeared were merged, or removed with their model.
-    pub(super) async fn learn_sets(
+    pub(super) fn size(&self) -> StateSize {
+        let index = self.index.lock();
+        StateSize { keys: index.keys.len(), pending_bytes: index.pending_bytes }
+    }
+
+    pub(super) fn evict_keys(&mut self) {
+        self.index.lock().keys = FxHashSet::default();
+        self.sets.values_mut().for_each(|is_cached| *is_cached = false);
+    }
+
+    pub(super) fn pending_count(&self) -> usize {
+        self.index.lock().pending.len()
+    }
+
+    /// Returns up to `count` pending patterns. They stay pending until their vectors are committed.
+    pub(super) fn pending(&self, count: usize) -> Vec<PendingPattern> {
+        self.index.lock().pending.iter().take(count).map(|(hash, bytes)| (*hash, bytes.clone())).collect()
+    }
+
+    /// Records a set that this job committed, so that it is not read back. `embedded` is empty for a merge.
+    pub(super) fn note_committed(&mut self, set: VectorSetId, replaced: &[VectorSetId], embedded: &[PatternHash]) {
+        let uncached = replaced.iter().filter(|set| self.sets.remove(set) != Some(true)).count();
+        self.sets.insert(set, uncached == 0);
+        self.index.lock().add_embedded(embedded, true);
+    }
+
+    /// Scans new slices and segments. If no pattern is pending afterwards, every pattern of the namespace has a vector.
+    pub(super) async fn scan(
         &mut self,
         sources: &Readers,
         manifest: &Manifest,
         namespace: &NamespaceManifest,
         model: &ModelId,
+        limit: StateSize,
     ) -> Result<(), EmbedJobError> {
-        if self.sets.iter().any(|set| !namespace.vectors.contains_key(set)) {
-            self.sets.clear();
-            self.patterns_before = self.patterns_before.max(std::mem::take(&mut self.patterns).len());
-        }
-        for record in namespace.vectors.values().filter(|record| record.model == *model) {
-            if self.sets.contains(&record.id) {
-                continue;
+        self.learn_sets(sources, manifest, namespace, model, limit.keys).await?;
+        self.skip_covered_segments(namespace);
+        loop {
+            let is_complete = self.scan_chunks(sources, manifest, namespace, limit.pending_bytes).await?
+                && self.scan_segments(sources, manifest, namespace, limit.pending_bytes).await?;
+            if !self.has_caught_up {
+                for record in namespace.vectors.values() {
+                    if self.sets.get(&record.id) == Some(&false) && self.pending_count() > 0 {
+                        let vectors = sources.vector_sets.open_once(manifest, record).await?;
+                        self.index.lock().add_embedded(vectors.hashes(), false);
+                    }
+                }
             }
-            let vectors = sources.vector_sets.open_once(manifest, record).await?;
-            for hash in vectors.hashes() {
-                self.patterns.insert(*hash);
-                self.missing.remove(hash);
+            self.has_caught_up |= is_complete;
+            if is_complete || self.pending_count() > 0 {
+                return Ok(());
             }
-            self.sets.insert(record.id);
+            if self.size().keys > limit.keys {
+                self.evict_keys();
+            }
         }
-        if self.patterns.len() < std::mem::take(&mut self.patterns_before) {
-            // Some vectors are gone, so scan for their patterns again.
-            self.segments.clear();
-            self.slices.clear();
-        }
-        Ok(())
     }
 
-    /// Returns the patterns that have no vector, sorted by hash.
-    pub(super) async fn wanted(
+    /// Reads the sets that another process or an earlier incarnation committed.
+    async fn learn_sets(
         &mut self,
         sources: &Readers,
         manifest: &Manifest,
         namespace: &NamespaceManifest,
-    ) -> Result<Vec<PendingPattern>, EmbedJobError> {
-        let mut slices = FxHashSet::default();
-        for slice in namespace.chunks.values().flat_map(|chunk| chunk.slices.iter()) {
-            let id = (slice.batch, slice.range.offset);
-            slices.insert(id);
-            if self.slices.contains(&id) {
+        model: &ModelId,
+        keys_max: usize,
+    ) -> Result<(), EmbedJobError> {
+        if self.sets.keys().any(|set| !namespace.vectors.contains_key(set)) {
+            // Another process merged the set, or it was removed with its model or the namespace's last rows. Vectors may be gone.
+            *self = Self::default();
+        }
+        for record in namespace.vectors.values() {
+            if record.model != *model || self.sets.contains_key(&record.id) {
                 continue;
             }
-            let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
-            for pattern in &rows.patterns {
-                self.note(pattern.hash, &pattern.bytes);
+            let fits = self.size().keys + record.patterns as usize <= keys_max;
+            if fits {
+                let vectors = sources.vector_sets.open_once(manifest, record).await?;
+                self.index.lock().add_embedded(vectors.hashes(), true);
             }
+            self.sets.insert(record.id, fits);
         }
-        self.slices = slices;
-        for record in namespace.segments.values() {
-            if self.segments.contains(&record.id) {
-                continue;
-            }
-            let reader = sources.segments.open_once(manifest, namespace.id, record).await?;
-            let failed = |source| ReadError::Segment { segment: record.id, key: String::new(), source };
-            for (hash, number) in reader.patterns_by_hash().map_err(failed)? {
-                if !self.patterns.contains(hash) && !self.missing.contains_key(hash) {
-                    self.note(*hash, reader.pattern_bytes(*number).map_err(failed)?);
-                }
-            }
-            self.segments.insert(record.id);
-        }
-        self.segments.retain(|segment| namespace.segments.contains_key(segment));
-        let mut wanted: Vec<PendingPattern> = self.missing.iter().map(|(hash, bytes)| (*hash, bytes.clone())).collect();
-        wanted.sort_unstable_by_key(|(hash, _)| *hash);
-        Ok(wanted)
+        Ok(())
     }
 
-    fn note(&mut self, hash: PatternHash, bytes: &[u8]) {
-        if !self.patterns.contains(&hash) {
-            self.missing.entry(hash).or_insert_with(|| bytes.into());
+    /// Marks new segments as scanned if they were sealed from scanned chunks or merged from scanned segments.
+    fn skip_covered_segments(&mut self, namespace: &NamespaceManifest) {
+        let mut covered = FxHashSet::default();
+        for (_, replaced) in self.segments.extract_if(|id, _| !namespace.segments.contains_key(id)) {
+            covered.extend(replaced.chunks.iter());
         }
+        for (id, sealed) in self.chunks.extract_if(|id, _| !namespace.chunks.contains_key(id)) {
+            covered.extend(sealed.is_complete.then_some(id));
+        }
+        for record in namespace.segments.values().filter(|record| record.chunks.iter().all(|chunk| covered.contains(&chunk))) {
+            self.segments.insert(record.id, record.clone());
+        }
+    }
+
+    /// Returns whether all live chunks are scanned.
+    async fn scan_chunks(
+        &mut self,
+        sources: &Readers,
+        manifest: &Manifest,
+        namespace: &NamespaceManifest,
+        bytes_max: usize,
+    ) -> Result<bool, EmbedJobError> {
+        for (id, chunk) in namespace.chunks.iter() {
+            let progress = self.chunks.entry(*id).or_default();
+            for slice in chunk.slices.iter().skip(progress.slices) {
+                if self.index.lock().pending_bytes >= bytes_max {
+                    return Ok(false);
+                }
+                let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
+                let mut index = self.index.lock();
+                rows.patterns.iter().for_each(|pattern| index.add_pending(pattern.hash, &pattern.bytes));
+                progress.slices += 1;
+            }
+            progress.is_complete = chunk.state != ChunkState::Open;
+        }
+        Ok(true)
+    }
+
+    /// Returns whether all segments are scanned.
+    async fn scan_segments(
+        &mut self,
+        sources: &Readers,
+        manifest: &Manifest,
+        namespace: &NamespaceManifest,
+        bytes_max: usize,
+    ) -> Result<bool, EmbedJobError> {
+        for record in namespace.segments.values() {
+            if self.segments.contains_key(&record.id) {
+                continue;
+            }
+            if self.size().pending_bytes >= bytes_max {
+                return Ok(false);
+            }
+            let reader = sources.segments.open_once(manifest, namespace.id, record).await?;
+            let (index, first) = (self.index.clone(), self.resume.filter(|(id, _)| *id == record.id).map_or(0, |(_, number)| number));
+            let scanned = usage::spawn_blocking(move || index.lock().scan_segment(&reader, first, bytes_max)).await.map_err(ReadError::from)?;
+            if let Some(number) = scanned.map_err(|source| ReadError::Segment { segment: record.id, key: String::new(), source })? {
+                self.resume = Some((record.id, number));
+                return Ok(false);
+            }
+            self.segments.insert(record.id, record.clone());
+        }
+        Ok(true)
     }
 }

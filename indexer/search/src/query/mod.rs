@@ -16,6 +16,7 @@ mod patterns;
 mod prefetch;
 mod rollouts;
 mod search;
+mod similarity;
 mod stats;
 mod step;
 mod table;

@@ -6,6 +6,7 @@
 
 use super::prefetch::open_segments;
 use super::search::{Hit, first_in};
+use super::similarity::PatternScorer;
 use super::{QueryError, RowFilter};
 use crate::executor::{execute, execute_on};
 use crate::plan::Plan;
@@ -17,7 +18,7 @@ use siltstone_core::ModelId;
 use siltstone_core::pattern::PatternHash;
 use siltstone_format::vectors::QueryVector;
 use siltstone_query::Expr;
-use siltstone_runtime::read::{ReadError, VectorSet};
+use siltstone_runtime::read::VectorSet;
 use siltstone_segment::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder, words_bound};
 use siltstone_vector::fusion::{Fusion, TextOutcome};
 
@@ -82,12 +83,13 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQ
     open_segments(views, filter)?;
     let mut answer = SemanticRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
+    let mut scorer = PatternScorer::new(near);
     for (at, view) in views.iter().enumerate() {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing {
             continue;
         }
-        let namespace = NamespaceRanker::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice))?;
+        let namespace = NamespaceRanker::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice), &mut scorer)?;
         answer.patterns_waiting += namespace.waiting;
         let rows = if namespace.terms.is_empty() { namespace.by_vector(limit)? } else { namespace.by_both(limit)? };
         best.extend(rows.into_iter().map(|(row, ranks)| (at, row, ranks)));
@@ -100,19 +102,6 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQ
     best.truncate(limit);
     answer.rows = best.into_iter().map(|(at, row, ranks)| Hit { ranks: Some(ranks), ..Hit::new(at, row.position.address, row.score) }).collect();
     Ok(answer)
-}
-
-/// Returns the similarity of each pattern in the sets to the query. A set from another model is an error, because its vectors are not comparable
-/// (VE-1).
-pub(super) fn similarities(near: &SemanticQuery, sets: &[VectorSet]) -> Result<FxHashMap<PatternHash, f32>, ReadError> {
-    let mut similarities = FxHashMap::default();
-    for VectorSet { id, key, vectors } in sets {
-        if *vectors.model() != near.model {
-            return Err(ReadError::OtherModel { set: *id, key: key.to_string(), model: near.model.clone(), found: vectors.model().clone() });
-        }
-        similarities.extend(vectors.hashes().iter().enumerate().map(|(row, hash)| (*hash, vectors.similarity(row, &near.vector))));
-    }
-    Ok(similarities)
 }
 
 struct NamespaceRanker<'a> {
@@ -128,23 +117,36 @@ struct NamespaceRanker<'a> {
 }
 
 impl<'a> NamespaceRanker<'a> {
-    fn open(view: &'a NamespaceView, expr: &'a Expr, near: &'a SemanticQuery, sets: &[VectorSet]) -> Result<Self, QueryError> {
+    fn open(
+        view: &'a NamespaceView,
+        expr: &'a Expr,
+        near: &'a SemanticQuery,
+        sets: &[VectorSet],
+        scorer: &mut PatternScorer<'_>,
+    ) -> Result<Self, QueryError> {
         let terms = ScoringTerms::of(&near.words);
         let views = std::slice::from_ref(view);
         let statistics = execute_on(views, Plan { filter: Expr::All.into(), collector: Statistics(terms.clone()) }, &|_, _| !terms.is_empty())?;
         let statistics = statistics.into_values().next().unwrap_or_default();
         let patterns = execute(views, Plan { filter: expr.clone().into(), collector: near.totals() })?;
-        let similarities = similarities(near, sets)?;
-        let waiting = patterns.keys().filter(|hash| !similarities.contains_key(hash)).count() as u64;
+        let similarities = scorer.similarities(sets, &patterns)?;
+        let waiting = (patterns.len() - similarities.len()) as u64;
         let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).with_query_outcome(near.outcome);
         Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
     }
 
-    /// Returns the patterns with their scores without words, best first. Ties go to the most recently seen.
-    fn nearest(&self) -> Vec<(f32, PatternHash)> {
+    /// Returns the `count` best patterns with their scores without words, best first. Ties go to the most recently seen.
+    fn nearest(&self, count: usize) -> Vec<(f32, PatternHash)> {
         let mut nearest: Vec<(f32, i64, PatternHash)> =
             self.patterns.iter().map(|(hash, pattern)| (self.score(*hash, 0.0), pattern.latest_ns, *hash)).collect();
-        nearest.sort_unstable_by(|left, right| right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2)));
+        let best_first = |left: &(f32, i64, PatternHash), right: &(f32, i64, PatternHash)| {
+            right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2))
+        };
+        if count < nearest.len() {
+            nearest.select_nth_unstable_by(count, best_first);
+            nearest.truncate(count);
+        }
+        nearest.sort_unstable_by(best_first);
         nearest.into_iter().map(|(score, _, hash)| (score, hash)).collect()
     }
 
@@ -163,7 +165,8 @@ impl<'a> NamespaceRanker<'a> {
     /// Returns the newest rows of each pattern, nearest pattern first.
     fn by_vector(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
         let mut rows = Vec::new();
-        for (score, hash) in self.nearest() {
+        // Each pattern has a matching row, so `limit` patterns are enough.
+        for (score, hash) in self.nearest(limit) {
             let room = if self.near.is_collapsed { 1.min(limit - rows.len()) } else { limit - rows.len() };
             if room == 0 {
                 break;
@@ -185,7 +188,7 @@ impl<'a> NamespaceRanker<'a> {
             self.add(rows, &mut candidates)?;
         }
         let of_each = if self.near.is_collapsed { 1 } else { limit };
-        let hashes: Vec<PatternHash> = self.nearest().into_iter().take(limit.max(PATTERNS_MIN)).map(|(_, hash)| hash).collect();
+        let hashes: Vec<PatternHash> = self.nearest(limit.max(PATTERNS_MIN)).into_iter().map(|(_, hash)| hash).collect();
         for hashes in hashes.chunks(PATTERNS_MIN) {
             let found = self.best(&hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect::<Vec<_>>(), of_each)?;
             candidates.extend(found.into_iter().zip(hashes).flat_map(|(rows, hash)| rows.into_iter().map(|row| (row, *hash))));
@@ -238,38 +241,5 @@ impl<'a> NamespaceRanker<'a> {
 
     fn of_pattern(&self, hash: PatternHash) -> Expr {
         Expr::And(vec![Expr::Patterns([hash].into()), self.expr.clone()]).simplify()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use siltstone_core::{Epoch, ErrorKind, Incarnation, ObjectId, VectorSetId};
-    use siltstone_format::vectors::PatternVectors;
-    use siltstone_store::paths::ObjectPath;
-    use std::sync::Arc;
-
-    #[test]
-    fn a_set_of_another_model_is_an_error_that_names_its_object() {
-        let model = |id: &str| ModelId::new(id).expect("an id");
-        let near = SemanticQuery {
-            model: model("ours+p1"),
-            outcome: TextOutcome::Open,
-            vector: QueryVector::new(&[1.0, 0.0]),
-            sets: Vec::new(),
-            words: Expr::All,
-            is_collapsed: false,
-        };
-        let set = |id: u64, made_by: &str| VectorSet {
-            id: VectorSetId(id),
-            key: ObjectPath::Object { incarnation: Incarnation(1), epoch: Epoch(1), object: ObjectId(id) }.key(),
-            vectors: Arc::new(PatternVectors::new(&model(made_by), 2, &[(PatternHash::of(b"a"), &[1.0, 0.0])]).expect("a set")),
-        };
-        assert_eq!(similarities(&near, &[set(1, "ours+p1")]).expect("our own").len(), 1);
-        let foreign = set(2, "theirs+p1");
-        let error = similarities(&near, &[set(1, "ours+p1"), foreign.clone()]).expect_err("VE-1");
-        assert_eq!(error.kind(), ErrorKind::Corrupt);
-        let text = error.to_string();
-        assert!(text.starts_with("VE-1") && text.contains(foreign.key.as_str()) && text.contains("theirs+p1"), "{text}");
     }
 }

@@ -1,6 +1,6 @@
 //! Finds the patterns most similar to a query, independently of any row filter.
 
-use super::near::similarities;
+use super::similarity::PatternScorer;
 use super::{QueryError, SemanticQuery};
 use crate::executor::execute;
 use crate::plan::Plan;
@@ -15,12 +15,22 @@ const CANDIDATES_FACTOR: usize = 10;
 
 /// Finds the `count` patterns with rows that are most similar to the query, sorted by hash.
 pub fn nearest_patterns(views: &[NamespaceView], near: &SemanticQuery, count: usize) -> Result<Vec<PatternHash>, QueryError> {
+    let candidates = count.saturating_mul(CANDIDATES_FACTOR);
     let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
-    for sets in &near.sets {
-        by_hash.extend(similarities(near, sets)?);
-    }
-    let mut candidates: Vec<(f32, PatternHash)> = by_hash.iter().map(|(hash, similarity)| (*similarity, *hash)).collect();
-    let hashes = best_of(&mut candidates, count.saturating_mul(CANDIDATES_FACTOR));
+    let scored = |by_hash: &FxHashMap<PatternHash, f32>| by_hash.iter().map(|(hash, similarity)| (*similarity, *hash)).collect::<Vec<_>>();
+    // Candidates are pruned during the scan, so that memory does not depend on the number of patterns.
+    let mut similarity_min = f32::MIN;
+    PatternScorer::new(near).scan(near.sets.iter().flatten(), |hash, similarity| {
+        if similarity >= similarity_min {
+            by_hash.insert(hash, similarity);
+            if by_hash.len() > candidates.saturating_mul(2) {
+                let best = best_of(&mut scored(&by_hash), candidates);
+                by_hash.retain(|hash, _| best.binary_search(hash).is_ok());
+                similarity_min = by_hash.values().copied().fold(f32::MAX, f32::min);
+            }
+        }
+    })?;
+    let hashes = best_of(&mut scored(&by_hash), candidates);
     if hashes.is_empty() {
         return Ok(hashes);
     }

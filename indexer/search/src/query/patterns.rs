@@ -1,7 +1,8 @@
 //! The patterns of matching rows, merged by hash across leaves and namespaces. All are counted, but details are read only for those returned.
 
-use super::near::{SemanticQuery, similarities};
+use super::near::SemanticQuery;
 use super::search::found_row;
+use super::similarity::PatternScorer;
 use super::{FoundRow, QueryError, RowFilter};
 use crate::executor::{execute, namespace_places};
 use crate::plan::Plan;
@@ -41,12 +42,7 @@ pub struct Patterns {
 pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&SemanticQuery>, limit: usize) -> Result<Patterns, QueryError> {
     let totals =
         execute(views, Plan { filter: filter.clone(), collector: near.map_or(PatternTotals { with_outcomes: false }, SemanticQuery::totals) })?;
-    let mut by_meaning: FxHashMap<PatternHash, f32> = FxHashMap::default();
-    if let Some(near) = near {
-        for sets in &near.sets {
-            by_meaning.extend(similarities(near, sets)?);
-        }
-    }
+    let by_meaning = near.map(|near| PatternScorer::new(near).similarities(near.sets.iter().flatten(), &totals)).transpose()?.unwrap_or_default();
     let fusion = near.map(|near| Fusion::new(0.0).with_query_outcome(near.outcome));
     // Patterns without a vector come last.
     let score = |hash, outcome| {
@@ -57,7 +53,7 @@ pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&Seman
         patterns: Vec::new(),
         patterns_total: ranked.len() as u64,
         rows_total: ranked.iter().map(|(_, rows, _)| rows).sum(),
-        patterns_waiting: if near.is_some() { totals.keys().filter(|hash| !by_meaning.contains_key(hash)).count() as u64 } else { 0 },
+        patterns_waiting: if near.is_some() { (totals.len() - by_meaning.len()) as u64 } else { 0 },
     };
     let best_first = |left: &(f32, u64, PatternHash), right: &(f32, u64, PatternHash)| {
         right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2))

@@ -1,0 +1,114 @@
+//! The stored forms of a set of pattern vectors. Version 1 has one dense row per pattern. Version 2 adds shared rows and token rows.
+
+use super::tokens::{ROW_TOKENS_MAX, TokenRows};
+use super::{PatternVectors, PatternVectorsError, check_dimension, inconsistent, is_scale};
+use crate::envelope::EnvelopeKind;
+use crate::manifest::StorageVersion;
+use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
+use siltstone_core::ModelId;
+use siltstone_core::pattern::PatternHash;
+
+const VERSION_1: EnvelopeKind = EnvelopeKind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
+const VERSION_2: EnvelopeKind = EnvelopeKind { version: 2, ..VERSION_1 };
+
+const ZSTD_LEVEL: i32 = 3;
+
+/// Limits the allocation for the uncompressed row table: a row has a count, two lengths, and tokens that may each be new to the vocabulary.
+const TABLE_ROW_BYTES_MAX: usize = 16 + 6 * ROW_TOKENS_MAX;
+
+#[derive(Serialize, Deserialize)]
+struct StoredV1 {
+    model: ModelId,
+    dimension: u16,
+    hashes: Vec<PatternHash>,
+    scales: Vec<f32>,
+    numbers: Vec<i8>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredV2 {
+    model: ModelId,
+    dimension: u16,
+    hashes: ByteBuf,
+    scales: Vec<f32>,
+    numbers: Vec<i8>,
+    table_len: u64,
+    /// The counts and the token rows, compressed.
+    table: ByteBuf,
+}
+
+impl PatternVectors {
+    /// Encodes the set in the newest format that `version` allows.
+    pub fn encode(&self, version: StorageVersion) -> Result<Vec<u8>, PatternVectorsError> {
+        if version >= StorageVersion::V2 { self.encode_v2() } else { self.encode_v1() }
+    }
+
+    /// Decodes and validates a set of either version that spans all of `bytes`.
+    pub fn decode(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
+        let set = if VERSION_2.version_of(bytes) == Some(1) { Self::decode_v1(bytes)? } else { Self::decode_v2(bytes)? };
+        check_dimension(set.dimension())?;
+        let (rows, patterns) = (set.counts.len(), set.counts.iter().map(|count| u64::from(*count)).sum::<u64>());
+        let numbers = rows.checked_sub(set.tokens.len()).and_then(|dense| dense.checked_mul(set.dimension()));
+        if set.scales.len() != rows || numbers != Some(set.numbers.len()) || patterns != set.hashes.len() as u64 || set.counts.contains(&0) {
+            return Err(inconsistent("the lengths of hashes, scales and values do not match"));
+        }
+        if !set.scales.iter().all(|scale| is_scale(*scale)) {
+            return Err(inconsistent("a scale is negative or not finite"));
+        }
+        if !set.tokens.is_valid() {
+            return Err(inconsistent("a token row is out of range"));
+        }
+        Ok(set)
+    }
+
+    fn encode_v1(&self) -> Result<Vec<u8>, PatternVectorsError> {
+        if self.tokens.len() > 0 {
+            return Err(inconsistent("version 1 cannot store token rows"));
+        }
+        let mut vectors: Vec<_> = self.dense_vectors().collect();
+        vectors.sort_unstable_by_key(|(hash, ..)| *hash);
+        Ok(VERSION_1.encode(&StoredV1 {
+            model: self.model.clone(),
+            dimension: self.dimension,
+            hashes: vectors.iter().map(|(hash, ..)| *hash).collect(),
+            scales: vectors.iter().map(|(_, scale, _)| *scale).collect(),
+            numbers: vectors.iter().map(|(.., numbers)| *numbers).collect::<Vec<_>>().concat(),
+        })?)
+    }
+
+    fn decode_v1(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
+        let StoredV1 { model, dimension, hashes, scales, numbers } = VERSION_1.decode(bytes)?;
+        if !hashes.windows(2).all(|pair| pair[0] < pair[1]) {
+            return Err(inconsistent("the hashes are not ascending"));
+        }
+        Ok(Self { model, dimension, counts: vec![1; hashes.len()], hashes, scales, numbers, tokens: TokenRows::default() })
+    }
+
+    fn encode_v2(&self) -> Result<Vec<u8>, PatternVectorsError> {
+        let table = postcard::to_extend(&(&self.counts, &self.tokens), Vec::new()).map_err(|_| inconsistent("failed to encode the row table"))?;
+        Ok(VERSION_2.encode(&StoredV2 {
+            model: self.model.clone(),
+            dimension: self.dimension,
+            hashes: self.hashes.iter().flat_map(|hash| hash.0.to_le_bytes()).collect::<Vec<_>>().into(),
+            scales: self.scales.clone(),
+            numbers: self.numbers.clone(),
+            table_len: table.len() as u64,
+            table: zstd::bulk::compress(&table, ZSTD_LEVEL).map_err(|_| inconsistent("failed to compress the row table"))?.into(),
+        })?)
+    }
+
+    fn decode_v2(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
+        let StoredV2 { model, dimension, hashes, mut scales, mut numbers, table_len, table } = VERSION_2.decode(bytes)?;
+        let corrupt = || inconsistent("the row table is corrupt");
+        let (hashes, []) = hashes.as_chunks::<16>() else { return Err(inconsistent("a hash is truncated")) };
+        let len_max = (scales.len() + 1).saturating_mul(TABLE_ROW_BYTES_MAX);
+        let len = usize::try_from(table_len).ok().filter(|len| *len <= len_max).ok_or_else(corrupt)?;
+        let table = zstd::bulk::decompress(&table, len).ok().filter(|table| table.len() == len).ok_or_else(corrupt)?;
+        let Ok(((counts, tokens), [])) = postcard::take_from_bytes::<(Vec<u32>, TokenRows)>(&table) else { return Err(corrupt()) };
+        scales.shrink_to_fit();
+        numbers.shrink_to_fit();
+        let hashes = hashes.iter().map(|hash| PatternHash(u128::from_le_bytes(*hash))).collect();
+        Ok(Self { model, dimension, hashes, counts, scales, numbers, tokens })
+    }
+}
