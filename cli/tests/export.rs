@@ -1,5 +1,6 @@
 //! `siltstone export`: formats, order, limits, and what happens when the reader or the server goes away.
 
+use crate::retention::stored;
 use crate::support::{Process, SILTSTONE, Server, cli_with, settle, text, wait_until};
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Read};
@@ -23,8 +24,12 @@ fn body(number: usize) -> String {
 
 /// Starts a server on which sealed and live entries alternate in time, so that an export must merge them.
 async fn filled(padding: &str) -> (tempfile::TempDir, Server) {
+    filled_with(padding, &[]).await
+}
+
+async fn filled_with(padding: &str, flags: &[&str]) -> (tempfile::TempDir, Server) {
     let data = tempfile::tempdir().unwrap();
-    let server = Server::start(data.path(), &[]);
+    let server = Server::start(data.path(), flags);
     let entry = |number: usize| json!({"timestamp_ms": START_MS + number as u64 * 1_000, "number": number, "body": body(number) + padding});
     import(&server, (0..ENTRIES).step_by(2).map(entry));
     settle(&server).await;
@@ -138,4 +143,22 @@ async fn a_closed_pipe_ends_an_export_quietly_and_a_lost_server_fails_it() {
     let (code, notes) = finish(process);
     assert!(code == Some(1) && notes.contains("the output is incomplete"), "{code:?}: {notes}");
     assert!(reader.join().unwrap() < ENTRIES - 1);
+}
+
+#[tokio::test]
+async fn a_running_export_keeps_removed_objects_until_it_ends_and_a_tail_keeps_none() {
+    let (data, server) = filled_with(&" and waits".repeat(200), &["--gc-keep-ms-min", "0", "--gc-round-ms", "20"]).await;
+    let mut tail = Command::new(SILTSTONE);
+    let _tail = Process(tail.args(["tail", "-n", "shop", "--server", &server.grpc.to_string()]).stdout(Stdio::null()).spawn().unwrap());
+    let (process, stdout) = begin(&server);
+    settle(&server).await;
+    server.ok(&["retention", "-n", "shop", "1h"]);
+    wait_until("all entries expire", || server.ok(&["search", "-n", "shop", "placed", "-o", "raw", "--limit", "1"]).is_empty());
+    // Long enough for many rounds of garbage collection.
+    tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+    let held_bytes = stored(data.path()).1;
+
+    assert_eq!(stdout.lines().count(), ENTRIES - 1);
+    assert_eq!(finish(process), (Some(0), String::new()));
+    wait_until("the objects are deleted", || stored(data.path()).1 < held_bytes / 2);
 }

@@ -25,7 +25,8 @@ const INDEX_BYTES_MIN: u64 = 900_000;
 /// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
 /// Seal immediately and never merge, so that any object written while everything is sealed is an index.
-const TUNING: [&str; 8] = ["--flush-interval-ms", "5", "--chunk-age-ms-max", "50", "--seal-wait-ms-max", "5", "--merge-fan-in", "1000"];
+const TUNING: [&str; 10] =
+    ["--flush-interval-ms", "5", "--chunk-age-ms-max", "50", "--seal-wait-ms-max", "5", "--merge-fan-in", "1000", "--gc-keep-ms-min", "86400000"];
 
 /// When a process is killed.
 #[derive(Clone, Copy, Debug)]
@@ -280,8 +281,8 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
     let status = status_of(&mut admin, "shop").await.unwrap();
     assert_eq!((status.vector_indexes, status.vectors_indexed, status.rows), (1, corpus.vectors.len() as u64, corpus.vectors.len() as u64));
     check(&server, &corpus, "joined").await;
-    // Retired objects are retained for a day, so a missing file was uploaded but never committed, and was garbage collected once its epoch was
-    // fenced.
+    // `TUNING` retains retired objects for a day, so a missing file was uploaded but never committed, and was garbage collected once its epoch
+    // was fenced.
     let between = seen.iter().filter(|path| !path.exists()).count();
     println!(
         "{} rows, {all_rounds} rounds; kills while the graph grew: {in_build}, in a put: {in_put}, between put and commit: {between}",

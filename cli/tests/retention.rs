@@ -38,7 +38,7 @@ fn count(server: &Server, query: &str) -> u64 {
 }
 
 /// Returns the number and total size of the batches and objects in the store.
-fn stored(data: &Path) -> (u64, u64) {
+pub(crate) fn stored(data: &Path) -> (u64, u64) {
     let mut stored = (0, 0);
     let folders = |path: &Path| std::fs::read_dir(path).into_iter().flatten().map(|entry| entry.unwrap().path()).collect::<Vec<_>>();
     for kind in folders(&data.join("objects/v1")).iter().flat_map(|incarnation| ["batches", "objects"].map(|kind| incarnation.join(kind))) {
@@ -88,6 +88,16 @@ async fn what_is_older_than_the_retention_goes_with_its_bytes_and_the_rest_stays
     assert_eq!(count(&server, "*"), LINES, "what is gone does not come back");
     server.ok(&["retention", "-n", "shop", "default"]);
     assert_eq!(json(&server, &["retention", "-o", "json"])["namespaces"][0]["retention"], "forever");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_idle_single_process_deletes_replaced_objects_within_a_minute_by_default() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &[]);
+    import_days(&server).await;
+    collected(&server, data.path());
+    server.kill();
+    assert_eq!(count(&Server::start(data.path(), &[]), "*"), 3 * LINES);
 }
 
 #[test]

@@ -1,25 +1,32 @@
-//! Indexers of an old and of the current version share one cluster, and return the same results while they are replaced one by one.
+//! Indexers of an old and of the current version share one cluster, and return the same results while they are replaced one by one. The storage
+//! version is raised only after the last old indexer has stopped, and the results stay the same while the data is rewritten.
 //!
 //! `SILTSTONE_OLD_PROGRAM` is the old binary, and `SILTSTONE_PROGRAM` optionally the new one. `SILTSTONE_UPGRADE_ROUNDS` sets the number of rounds
 //! of writes and queries between two replacements.
 
 use crate::isolation::percent_encoded;
 use crate::support::group::Group;
-use crate::support::{PATIENCE, SILTSTONE, Server, get, settle, spec, wait_until};
+use crate::support::{PATIENCE, Process, SILTSTONE, Server, get, settle, spec, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
+use siltstone_format::manifest::StorageVersion;
+use siltstone_metadata_client::MetadataClientExt;
+use siltstone_metadata_client::remote::{RemoteConfig, RemoteMetadata};
 use siltstone_proto::v1::cell::Kind;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{CountByRequest, CountRequest, HistogramRequest, LogEntry, Order, PatternsRequest, QuerySpec, SearchRequest, WriteRequest};
 use std::ffi::{OsStr, OsString};
 use std::net::TcpStream;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 const INDEXERS: usize = 3;
 const NAMESPACES: [&str; 4] = ["shop", "bank", "mail", "maps"];
 const BATCH_ROWS: i64 = 500;
+
+/// How long the new indexers wait after the last old one has left.
+const UPGRADE_WAIT: Duration = Duration::from_secs(2);
 
 const SECOND_NS: i64 = 1_000_000_000;
 /// 2026-03-02T00:00:00Z. The entries cover the following hour.
@@ -62,6 +69,7 @@ struct Cluster {
     indexers: Vec<Server>,
     upgraded: usize,
     group: Group,
+    metadata: RemoteMetadata,
     directory: TempDir,
     /// The number of acknowledged entries, and the commit token that covers them.
     written: i64,
@@ -69,13 +77,14 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Starts an indexer. An upgraded one reuses the data directory of its predecessor.
-    fn spawn(&self, binary: &OsStr, number: usize) -> Server {
+    /// Returns the command for an indexer. An upgraded one reuses the data directory of its predecessor.
+    fn command(&self, binary: &OsStr, number: usize) -> Command {
         let mut command = Command::new(binary);
         command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--group", &self.group.addresses()]);
         // Without the second flag, each indexer would copy these small segments instead of calling its peers.
         command.args(["--flush-interval-ms", "20", "--small-view-bytes-max", "0", "--store"]).arg(self.directory.path().join("objects"));
-        Server::spawn(command.arg("--data").arg(self.directory.path().join(format!("indexer-{number}"))))
+        command.arg("--data").arg(self.directory.path().join(format!("indexer-{number}"))).env("AWS_EC2_METADATA_DISABLED", "true");
+        command
     }
 
     fn upgrade_next(&mut self, binary: &OsStr) {
@@ -83,7 +92,7 @@ impl Cluster {
         kill_process(Pid::from_raw(old.id() as i32).unwrap(), Signal::TERM).unwrap();
         wait_until("the old indexer stops listening", || TcpStream::connect(old.grpc).is_err());
         drop(old);
-        let new = self.spawn(binary, self.upgraded);
+        let new = Server::spawn(self.command(binary, self.upgraded).args(["--upgrade-wait-ms", &UPGRADE_WAIT.as_millis().to_string()]));
         self.indexers.insert(self.upgraded, new);
         self.upgraded += 1;
     }
@@ -144,6 +153,23 @@ impl Cluster {
         results
     }
 
+    /// Returns the storage version, and the oldest and newest definition version of the segments.
+    async fn versions(&self) -> (StorageVersion, u32, u32) {
+        let manifest = self.metadata.linearizable_manifest().await.unwrap();
+        let segments = || manifest.namespaces.values().flat_map(|namespace| namespace.segments.values()).map(|segment| segment.definition_version);
+        (manifest.storage_version(), segments().min().unwrap_or(0), segments().max().unwrap_or(0))
+    }
+
+    /// SV-1: an old indexer exits instead of serving.
+    fn assert_rejects(&self, old: &OsStr) {
+        let log = self.directory.path().join("rejected.log");
+        let mut command = self.command(old, INDEXERS);
+        let mut process = Process(command.stdout(Stdio::null()).stderr(std::fs::File::create(&log).unwrap()).spawn().unwrap());
+        wait_until("the old indexer exits", || process.0.try_wait().unwrap().is_some());
+        let log = std::fs::read_to_string(log).unwrap();
+        assert!(!process.0.wait().unwrap().success() && log.contains("follow the metadata group") && log.contains("version 4"), "{log}");
+    }
+
     async fn assert_all_return(&self, expected: &[String]) {
         for number in 0..INDEXERS {
             let found = self.results_of(number).await;
@@ -162,8 +188,9 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
     let new: OsString = std::env::var_os("SILTSTONE_PROGRAM").unwrap_or_else(|| SILTSTONE.into());
     let rounds: usize = std::env::var("SILTSTONE_UPGRADE_ROUNDS").map_or(3, |text| text.parse().unwrap());
     let (group, directory) = (Group::start(), TempDir::new().unwrap());
-    let mut cluster = Cluster { indexers: Vec::new(), upgraded: 0, group, directory, written: 0, commit: String::new() };
-    cluster.indexers = (0..INDEXERS).map(|number| cluster.spawn(&old, number)).collect();
+    let metadata = RemoteMetadata::start(RemoteConfig::new(group.addresses().split(',').map(str::to_owned).collect()), 1).unwrap();
+    let mut cluster = Cluster { indexers: Vec::new(), upgraded: 0, group, metadata, directory, written: 0, commit: String::new() };
+    cluster.indexers = (0..INDEXERS).map(|number| Server::spawn(&mut cluster.command(&old, number))).collect();
 
     loop {
         let mut expected = Vec::new();
@@ -178,7 +205,17 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
         if cluster.upgraded == INDEXERS {
             break;
         }
+        // A premature raise would have happened by then.
+        tokio::time::sleep(2 * UPGRADE_WAIT).await;
+        assert_eq!(cluster.versions().await, (StorageVersion::V1, 2, 2), "with {} upgraded", cluster.upgraded);
         cluster.upgrade_next(&new);
+        let begun = Instant::now();
+        while cluster.upgraded == INDEXERS && cluster.versions().await != (StorageVersion::V2, 3, 3) {
+            assert!(begun.elapsed() < PATIENCE, "timed out waiting for the rewrite: {:?}", cluster.versions().await);
+            cluster.assert_all_return(&expected).await;
+        }
         cluster.assert_all_return(&expected).await;
     }
+    assert_eq!(cluster.versions().await, (StorageVersion::V2, 3, 3));
+    cluster.assert_rejects(&old);
 }

@@ -8,6 +8,7 @@ use siltstone_jobs::gc::GcConfig;
 use siltstone_jobs::merge::MergeConfig;
 use siltstone_jobs::seal::SealConfig;
 use siltstone_jobs::vector_index::IndexConfig;
+use siltstone_runtime::cluster::UpgradeConfig;
 use siltstone_runtime::costs::CostConfig;
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::storage::{CacheConfig, StorageConfig};
@@ -35,6 +36,8 @@ pub struct IndexerConfig {
     /// The search backend of the `gpu` role.
     pub gpu_backend: BackendKind,
     pub gc: GcConfig,
+    /// Raising of the storage version.
+    pub upgrade: UpgradeConfig,
     /// Memory limits of queries and caches.
     pub view: ViewConfig,
     /// Health checks of the object store.

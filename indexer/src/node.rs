@@ -13,7 +13,7 @@ use siltstone_jobs::{BuildJobs, JobMetrics};
 use siltstone_metadata_client::{EpochKeeper, MetadataClient};
 use siltstone_metrics::{MetricFamilies, MetricFamily};
 use siltstone_runtime::Runtime;
-use siltstone_runtime::cluster::{Cluster, PeerPort};
+use siltstone_runtime::cluster::{Cluster, PeerPort, StorageUpgrade};
 use siltstone_runtime::costs::CostTracker;
 use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::metrics::PREFIX;
@@ -114,6 +114,8 @@ impl Indexer {
             Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
             None => Cluster::default(),
         };
+        // Before any job starts, so that new data is not first written in an older format.
+        StorageUpgrade::start(config.upgrade, cluster.id(), metadata.clone(), keeper.clone(), &mut tasks).await;
         let views = Views::with_cache(config.view, metadata.clone(), reads, cache, live.clone());
         let (models, problems, patience) = (Arc::<ModelCache>::default(), BackgroundErrors::default(), config.patience);
         let (call_metrics, ingest_metrics, job_metrics) = (Arc::default(), Arc::default(), JobMetrics::default());

@@ -48,6 +48,8 @@ impl Node {
         let mut indexer_config = config.indexer;
         if matches!(store_config, ObjectStoreConfig::Directory { .. }) {
             indexer_config.storage.answer_ms_max = indexer_config.storage.answer_ms_max.max(DISK_ANSWER_MS_MAX);
+            // An embedded group serves no other process.
+            indexer_config.gc.is_sole_reader = config.group.is_none();
         }
         let is_remote = matches!(store_config, ObjectStoreConfig::S3 { .. });
         let cache = is_remote.then(|| CacheDirectory { disk: disk.clone(), path: config.data.join("cache") });

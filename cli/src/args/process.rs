@@ -173,9 +173,15 @@ pub(crate) struct TuningArgs {
     /// Grace period before retired objects are deleted.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_keep_ms: Option<i64>,
+    /// Shortest grace period in a single process with a directory store.
+    #[arg(long, hide = true, value_name = "MS")]
+    pub gc_keep_ms_min: Option<i64>,
     /// Interval between garbage collection rounds. When set, every round lists the store.
     #[arg(long, hide = true, value_name = "MS")]
     pub gc_round_ms: Option<u64>,
+    /// How long all indexers must support a newer storage version before it is enabled.
+    #[arg(long, hide = true, value_name = "MS")]
+    pub upgrade_wait_ms: Option<u64>,
     /// Timeout for a small object store request, after which the store is considered unavailable.
     #[arg(long, hide = true, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..=3_600_000))]
     pub store_answer_ms_max: Option<u64>,

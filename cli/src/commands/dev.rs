@@ -87,8 +87,10 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.storage.answer_ms_max, tuning.store_answer_ms_max);
     set(&mut indexer.view.small_view_bytes_max, tuning.small_view_bytes_max);
     set(&mut indexer.gc.keep_ms, tuning.gc_keep_ms);
+    set(&mut indexer.gc.keep_ms_min, tuning.gc_keep_ms_min);
     set(&mut indexer.gc.round_ms, tuning.gc_round_ms);
     set(&mut indexer.gc.rounds_per_list, tuning.gc_round_ms.map(|_| 1));
+    set(&mut indexer.upgrade.wait_ms, tuning.upgrade_wait_ms);
     set(&mut indexer.ingest.writer.patience.unknown_outcome_ms_max, tuning.group_patience_ms);
     set(&mut indexer.patience.unknown_outcome_ms_max, tuning.group_patience_ms);
     set(&mut config.group_ready_ms_max, tuning.group_patience_ms);

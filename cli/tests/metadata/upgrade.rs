@@ -2,7 +2,7 @@
 
 use crate::metadata::support::Group;
 use rustix::process::Signal;
-use siltstone_format::command::COMMAND_VERSION;
+use siltstone_format::command::COMMAND_VERSION_BASE;
 
 /// The last version without settings.
 const BEFORE: u16 = 1;
@@ -33,7 +33,7 @@ async fn members_are_upgraded_one_by_one_newer_commands_wait_for_the_last_and_th
         group.applied(id, index).await;
     }
     let (done, table) = group.cli(&["status"]);
-    assert!(done && table.contains(&format!(", command version {COMMAND_VERSION}")) && !table.contains("upgrade it"), "{table}");
+    assert!(done && table.contains(&format!(", command version {COMMAND_VERSION_BASE}")) && !table.contains("upgrade it"), "{table}");
 
     let leader = group.leader(None).await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();

@@ -105,7 +105,9 @@ impl Flusher {
         let EncodedBatch { bytes, mut commit, rows } = encoded;
         WorkContext::current().share_by_id(&self.metadata.manifest(), commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into())));
         self.pusher.push(&commit, &bytes);
-        self.put(&keys::of_batch(&self.metadata.manifest(), epoch, batch), bytes).await?;
+        // Held until the outcome is known, so that a repeated commit still finds the batch's record even if it has been retired (MF-1).
+        let manifest = self.metadata.manifest();
+        self.put(&keys::of_batch(&manifest, epoch, batch), bytes).await?;
         // Insert before the commit, so that no view has to read back rows that are in memory here.
         for (slice, rows) in commit.slices.iter().zip(rows) {
             self.live.insert(batch, slice.range.offset, rows);

@@ -35,6 +35,9 @@ impl UnsealedTotals {
 pub(crate) fn row_families(families: &mut MetricFamilies, manifest: &Manifest, now_ms: i64) {
     let unsealed = UnsealedTotals::of(manifest);
     families.gauge("manifest_index", "Latest log position of the metadata group seen by this process.", manifest.version.0 as f64);
+    families.gauge("storage_version", "Newest storage version that the cluster may write.", f64::from(manifest.storage_version().number()));
+    let stored_bytes: u64 = manifest.namespaces.values().map(|namespace| namespace.stored_bytes()).sum();
+    families.gauge("stored_bytes", "Bytes of the cluster's current data in the object store.", stored_bytes as f64);
     families.gauge("live_rows", "Rows of the cluster that are not sealed yet.", unsealed.rows as f64);
     families.gauge("live_body_bytes", "Body bytes of the cluster's unsealed rows.", unsealed.body_bytes as f64);
     let chunks = [("open", unsealed.open as f64), ("closed", unsealed.closed as f64)];

@@ -24,7 +24,7 @@ pub use incarnation::IncarnationError;
 use siltstone_core::{CommitIndex, Incarnation};
 use siltstone_format::{
     command::{Command, CommandBody, Rejection, Reply},
-    manifest::Manifest,
+    manifest::{Manifest, StorageVersion},
     snapshot::{self, SnapshotError},
 };
 
@@ -68,6 +68,7 @@ impl Machine {
         draft.state_time_ms = state_time_ms(&self.manifest, command.proposed_at_ms);
         match apply(&mut draft, &command.body) {
             Ok(reply) => {
+                draft.pin = draft.pin.next(draft.state_time_ms);
                 self.manifest = draft;
                 reply
             }
@@ -136,7 +137,10 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::CommitIndexes(commit) => indexes::commit(draft, commit),
         CommandBody::PutSetting { key, value, expected } => settings::put(draft, key, value.as_deref(), *expected),
         // The Raft layer enforces which command versions the log may contain.
-        CommandBody::RaiseVersion { .. } => Ok(Reply::Done),
+        CommandBody::RaiseVersion { version } => {
+            draft.storage_version = draft.storage_version.max(StorageVersion::enabled_by(*version));
+            Ok(Reply::Done)
+        }
         CommandBody::CommitExpiry(commit) => expiry::commit(draft, commit),
         CommandBody::ForgetRetired { batches, objects, .. } => retire::forget(draft, batches, objects),
     }

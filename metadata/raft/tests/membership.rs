@@ -2,7 +2,7 @@
 
 use crate::support::{Group, create, parts};
 use openraft::ChangeMembers;
-use siltstone_format::command::COMMAND_VERSION;
+use siltstone_format::command::COMMAND_VERSION_BASE;
 use siltstone_metadata_client::{ClientError, MetadataClient};
 use siltstone_raft::MembershipError;
 use siltstone_raft::{MetadataNode, NodeConfig};
@@ -36,7 +36,7 @@ async fn a_removed_members_number_is_never_taken_again() {
     let mut group = Group::start().await;
     // Snapshots cannot store removed ids until the command version has been raised.
     let raised = async {
-        while group.nodes[&group.leader(None).await].status().await.command_version < COMMAND_VERSION {
+        while group.nodes[&group.leader(None).await].status().await.command_version < COMMAND_VERSION_BASE {
             sleep(Duration::from_millis(20)).await;
         }
     };

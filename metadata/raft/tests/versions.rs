@@ -3,7 +3,8 @@
 use crate::support::{Group, create, names, parts, single_config};
 use siltstone_core::ErrorKind;
 use siltstone_disk::LossyDisk;
-use siltstone_format::command::{COMMAND_VERSION, CommandBody, Reply};
+use siltstone_format::command::{COMMAND_VERSION, COMMAND_VERSION_BASE, CommandBody, Reply};
+use siltstone_format::manifest::StorageVersion;
 use siltstone_metadata_client::{ClientError, MetadataClient};
 use siltstone_raft::{
     InProcessNetwork, MemberTransport, MembershipError, NoPeers, Peer, PeerRequest, PeerResponse, StartError, Transport, TransportError,
@@ -103,7 +104,7 @@ async fn a_group_with_one_older_member_uses_no_newer_commands_until_that_is_upgr
         assert!(set(&propose_until_done(&group, &put("x")).await));
         converge(&group, "x").await;
         assert!(group.nodes.values().all(|node| names(node) == ["before", "meanwhile"]));
-        assert!(group.nodes[&older].status().await.command_version >= COMMAND_VERSION);
+        assert!(group.nodes[&older].status().await.command_version >= COMMAND_VERSION_BASE);
         end(group).await;
     }
 }
@@ -117,6 +118,27 @@ async fn newer_commands_go_on_without_a_member_that_was_asked_before() {
     // The next leader knows the stopped member's version from its log.
     assert!(set(&propose_until_done(&group, &put("b")).await));
     converge(&group, "b").await;
+    end(group).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_storage_version_is_raised_only_on_request_and_when_all_members_support_it() {
+    let raise = CommandBody::RaiseVersion { version: StorageVersion::V2.command_version() };
+    let mut group = group([COMMAND_VERSION, COMMAND_VERSION, COMMAND_VERSION_BASE]).await;
+    assert!(set(&propose_until_done(&group, &put("x")).await));
+    let reason = propose(&group, &raise).await.unwrap_err();
+    assert!(reason.contains(&format!("member 3 supports up to version {COMMAND_VERSION_BASE}: upgrade it")), "{reason}");
+
+    group.stop_member(3).await;
+    group.start_member(3).await;
+    assert!(set(&propose_until_done(&group, &put("y")).await));
+    converge(&group, "y").await;
+    assert!(group.nodes.values().all(|node| node.manifest().storage_version() == StorageVersion::V1));
+
+    assert_eq!(propose_until_done(&group, &raise).await, Reply::Done);
+    assert!(set(&propose_until_done(&group, &put("z")).await));
+    converge(&group, "z").await;
+    assert!(group.nodes.values().all(|node| node.manifest().storage_version() == StorageVersion::V2));
     end(group).await;
 }
 
@@ -178,7 +200,7 @@ async fn an_older_program_does_not_start_where_newer_commands_were_written() {
         group.stop_member(follower).await;
         let older = NodeConfig { command_version_max: BEFORE, ..Group::config(follower) };
         let error = MetadataNode::start(older, parts(&group.disks[&follower], group.network.member(follower), follower).0).await.err().unwrap();
-        assert!(matches!(error, StartError::Newer { version: COMMAND_VERSION, version_max: BEFORE, .. }), "{error}");
+        assert!(matches!(error, StartError::Newer { version: COMMAND_VERSION_BASE, version_max: BEFORE, .. }), "{error}");
         assert!(error.to_string().contains(place) && error.to_string().contains("start the newer binary again"), "{error}");
         assert_eq!(error.kind(), ErrorKind::Unsupported);
         // The newer binary resumes where it left off.
@@ -261,7 +283,7 @@ async fn who_reads_less_than_the_log_holds_may_not_join_and_a_learner_that_reads
     let older = start(&disk, 5, BEFORE).await;
     let leader = group.leader(None).await;
     let error = group.nodes[&leader].add_learner(5, "member-5").await.unwrap_err();
-    assert!(matches!(error, MembershipError::OldProgram { id: 5, version: BEFORE, needed: COMMAND_VERSION, .. }), "{error}");
+    assert!(matches!(error, MembershipError::OldProgram { id: 5, version: BEFORE, needed: COMMAND_VERSION_BASE, .. }), "{error}");
     assert!(error.to_string().contains("start it with a newer binary"), "{error}");
     older.shutdown().await;
     let newer = start(&LossyDisk::new(), 5, COMMAND_VERSION).await;

@@ -27,8 +27,13 @@ use crate::envelope::{EnvelopeError, EnvelopeKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
 
-/// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`.
-pub const COMMAND_VERSION: u16 = 3;
+/// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`;
+/// 4: storage version 2.
+pub const COMMAND_VERSION: u16 = 4;
+
+/// The newest command version that the leader enables without a request. Indexers also read the log, so each later version belongs to a
+/// [`StorageVersion`](crate::manifest::StorageVersion), which an indexer requests once all indexers support it.
+pub const COMMAND_VERSION_BASE: u16 = 3;
 
 const COMMAND: EnvelopeKind = EnvelopeKind { what: "command", magic: *b"SLcm", version: COMMAND_VERSION };
 const BODY: EnvelopeKind = EnvelopeKind { what: "proposal", magic: *b"SLcb", version: COMMAND_VERSION };
@@ -161,8 +166,9 @@ pub enum CommandBody {
         /// The expected log position of the last change, or 0 if the setting must not exist. `None` makes the write unconditional.
         expected: Option<CommitIndex>,
     },
-    /// Records that all members can read commands of this version, so the log may contain them from here on. Only the leader proposes it. It is
-    /// written with that same version, so a binary that cannot read the version stops here. → [`Reply::Done`]
+    /// Records that all members can read commands of this version, so the log may contain them from here on. It is written with that same
+    /// version, so a binary that cannot read the version stops here. Above [`COMMAND_VERSION_BASE`], it also raises the storage version. →
+    /// [`Reply::Done`]
     RaiseVersion {
         /// The version.
         version: u16,

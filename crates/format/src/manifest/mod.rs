@@ -11,6 +11,7 @@ mod epoch;
 mod incarnation;
 mod namespace;
 mod pack;
+mod pin;
 mod producer;
 mod read_position;
 mod records;
@@ -29,6 +30,7 @@ pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
 pub use incarnation::{FormerIncarnation, INCARNATIONS_MAX, IdCounters, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
 pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
+pub use pin::ManifestPin;
 pub use producer::{ProducerKey, ProducerState, SEQUENCE_WINDOW};
 pub use read_position::{FileFingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};
 pub use records::{BatchRecord, BatchState, ByteRange, CheckedRange, GcStatus, ObjectRecord, ObjectState};
@@ -37,7 +39,7 @@ pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
 pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord};
 pub use small_map::SmallMap;
-pub use storage_version::{STORAGE_VERSION_KEY, StorageVersion};
+pub use storage_version::StorageVersion;
 pub use vectors::{ModelRecord, ModelState, VectorSetRecord};
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
@@ -60,6 +62,8 @@ pub struct Manifest {
     pub version: CommitIndex,
     /// State time. It never decreases and advances by at most one hour per command.
     pub state_time_ms: i64,
+    /// The newest formats and commands that may be written.
+    pub storage_version: StorageVersion,
     /// The next ids to allocate.
     pub counters: IdCounters,
     /// Namespaces by id.
@@ -88,6 +92,8 @@ pub struct Manifest {
     pub settings: Map<Arc<str>, Arc<SettingRecord>>,
     /// Totals over all namespaces.
     pub totals: ManifestTotals,
+    /// Registers this version as held by this process.
+    pub pin: ManifestPin,
 }
 
 impl Manifest {

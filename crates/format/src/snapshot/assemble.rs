@@ -82,6 +82,7 @@ impl ManifestAssembler {
             lives: lives(root)?,
             version: root.version,
             state_time_ms: root.state_time_ms,
+            storage_version: root.storage_version,
             counters: root.counters,
             ..Manifest::default()
         };

@@ -88,6 +88,7 @@ fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)
     references.extend(described);
     shards.extend(directories);
     let stored = StoredRoot {
+        storage_version: manifest.storage_version,
         incarnation: manifest.incarnation,
         life: manifest.lives.number(),
         former_lives: manifest.lives.former().to_vec(),

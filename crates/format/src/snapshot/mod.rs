@@ -22,6 +22,7 @@ pub use encode::{EncodedShard, EncodedSnapshot, encode, encode_changed};
 pub use published::{PublishedRoot, ShardOrigin};
 
 use crate::envelope::{EnvelopeError, EnvelopeKind};
+use crate::manifest::StorageVersion;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, ErrorKind, Incarnation};
 use std::fmt;
@@ -36,8 +37,10 @@ pub const ID_SHARD_BITS: u32 = 14;
 /// between consecutive objects. Version 1 used [`ID_SHARD_BITS`], which put nearly every object in its own shard.
 pub const OBJECT_SHARD_BITS: u32 = 22;
 
-/// Version 1 had no directories and sharded objects by [`ID_SHARD_BITS`]. Version 2 had no former incarnations.
-const ROOT: EnvelopeKind = EnvelopeKind { what: "snapshot root", magic: *b"SLsr", version: 3 };
+/// Version 1 had no directories and sharded objects by [`ID_SHARD_BITS`]. Version 2 had no former incarnations. Version 3 had no storage
+/// version.
+const ROOT: EnvelopeKind = EnvelopeKind { what: "snapshot root", magic: *b"SLsr", version: 4 };
+const ROOT_V3: EnvelopeKind = EnvelopeKind { version: 3, ..ROOT };
 const ROOT_V2: EnvelopeKind = EnvelopeKind { version: 2, ..ROOT };
 const SHARD: EnvelopeKind = EnvelopeKind { what: "snapshot shard", magic: *b"SLss", version: 1 };
 
@@ -127,20 +130,25 @@ impl SnapshotRoot {
     fn decode_prefix(bytes: &[u8]) -> Result<(Self, &[u8]), SnapshotError> {
         let (stored, rest) = match ROOT.version_of(bytes) {
             Some(1 | 2) => ROOT_V2.decode_prefix(bytes).map(|(stored, rest): (stored::StoredRootV2, _)| (stored.into(), rest)),
+            Some(3) => ROOT_V3.decode_prefix(bytes),
             // The current version, a newer one, or not a root: the envelope reports which.
-            _ => ROOT.decode_prefix(bytes),
+            _ => ROOT.decode_prefix(bytes).and_then(|((version, stored), rest)| {
+                let unsupported = EnvelopeError::Version { what: "storage version", version, version_max: StorageVersion::NEWEST.number() };
+                Ok((stored::StoredRoot { storage_version: StorageVersion::from_number(version).ok_or(unsupported)?, ..stored }, rest))
+            }),
         }?;
         Ok((Self { stored }, rest))
     }
 
-    /// Encodes the root in the oldest version that can represent it, so that members can read it during a rolling upgrade.
+    /// Encodes the root in the oldest version that can represent it, so that members and indexers can read it during a rolling upgrade.
     ///
     /// # Errors
     /// [`SnapshotError::Envelope`] above 4 GiB.
     pub fn encode(&self) -> Result<Vec<u8>, SnapshotError> {
         match self.stored.to_version_2() {
             Some(stored) => Ok(ROOT_V2.encode(&stored)?),
-            None => Ok(ROOT.encode(&self.stored)?),
+            None if self.stored.storage_version == StorageVersion::V1 => Ok(ROOT_V3.encode(&self.stored)?),
+            None => Ok(ROOT.encode(&(self.stored.storage_version.number(), &self.stored))?),
         }
     }
 

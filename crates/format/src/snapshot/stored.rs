@@ -1,16 +1,19 @@
-//! The payloads of root (version 3) and shards (version 1), in postcard. See `docs/internals/formats/snapshot.md`.
+//! The payloads of root (versions 1 to 4) and shards (version 1), in postcard. See `docs/internals/formats/snapshot.md`.
 
 use super::ShardRef;
 use super::directory::StoredDirectory;
 use crate::manifest::{
     BatchRecord, ChunkState, EpochOwner, FormerIncarnation, IdCounters, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState,
-    SegmentRecord, SettingRecord, SliceRef, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
+    SegmentRecord, SettingRecord, SliceRef, StorageVersion, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, WriterId};
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct StoredRoot {
+    /// Version 4 stores its number before the other fields, which are those of version 3.
+    #[serde(skip)]
+    pub(super) storage_version: StorageVersion,
     pub(super) incarnation: Incarnation,
     /// The current incarnation's sequence number.
     pub(super) life: u32,
@@ -37,7 +40,7 @@ pub(super) struct StoredRootV2 {
 impl StoredRoot {
     /// Converts the root to version 2, if that version can represent it.
     pub(super) fn to_version_2(&self) -> Option<StoredRootV2> {
-        if self.life > 0 || !self.former_lives.is_empty() {
+        if self.storage_version > StorageVersion::V1 || self.life > 0 || !self.former_lives.is_empty() {
             return None;
         }
         let Self { incarnation, version, state_time_ms, counters, epochs, shards, .. } = self.clone();
@@ -48,7 +51,7 @@ impl StoredRoot {
 impl From<StoredRootV2> for StoredRoot {
     fn from(stored: StoredRootV2) -> Self {
         let StoredRootV2 { incarnation, version, state_time_ms, counters, epochs, shards } = stored;
-        Self { incarnation, life: 0, former_lives: Vec::new(), version, state_time_ms, counters, epochs, shards }
+        Self { storage_version: StorageVersion::V1, incarnation, life: 0, former_lives: Vec::new(), version, state_time_ms, counters, epochs, shards }
     }
 }
 

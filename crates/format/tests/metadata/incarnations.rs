@@ -47,6 +47,13 @@ fn a_snapshot_with_former_lives_has_the_bytes_of_version_3_and_comes_back() {
 }
 
 #[test]
+fn a_root_with_a_raised_storage_version_has_the_bytes_of_version_4() {
+    let raised = Manifest { storage_version: siltstone_format::manifest::StorageVersion::V2, ..manifest() };
+    check_golden("snapshot-root-v4.hex", &snapshot_lines(&raised)[..1]);
+    assert_eq!(decode_blob(&encode_blob(&raised).unwrap()).unwrap(), raised);
+}
+
+#[test]
 fn a_snapshot_of_a_version_without_lives_is_of_a_group_with_one() {
     for name in ["snapshot-v1.hex", "snapshot-v2.hex"] {
         let manifest = read_golden(name);

@@ -185,10 +185,10 @@ fn any_damage_of_a_snapshot_is_seen() {
 #[test]
 fn a_newer_version_is_refused_by_its_number() {
     let mut bytes = sample::commands()[0].encode().unwrap();
-    bytes[4] = 4;
+    bytes[4] = 5;
     let sum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..10]), &bytes[14..]);
     bytes[10..14].copy_from_slice(&sum.to_le_bytes());
-    assert_eq!(command(&bytes), Err("failed to read command: unsupported version 4; this binary reads up to version 3".to_owned()));
+    assert_eq!(command(&bytes), Err("failed to read command: unsupported version 5; this binary reads up to version 4".to_owned()));
 }
 
 /// Returns the bytes with a mutated payload and a recomputed checksum.

@@ -3,6 +3,9 @@
 //! An object's key includes its creator's epoch. An orphan is deleted only after that epoch is fenced in the log, so that no late command can
 //! reference it. Objects of earlier incarnations of the group are never deleted, because a backup may reference them.
 //!
+//! Readers in other processes are unknown, so a cluster keeps retired objects for a long grace period. A process that is the only reader deletes
+//! them as soon as it holds no manifest that references them.
+//!
 //! Not handled here: retiring objects (the metadata group).
 
 use crate::job::JobSession;
@@ -18,16 +21,24 @@ use siltstone_store::paths::{ObjectPath, PathKind, kind_prefix};
 use siltstone_store::{ObjectKey, ObjectStore, StoreError};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until};
 
 /// The maximum number of records that one command removes after their objects are deleted. This fits the log's 4 MB command limit, and saves the
 /// progress of an interrupted round.
 const FORGET_BATCH_SIZE: usize = 10_000;
+
+/// How often a sole reader checks between rounds whether retired objects can be deleted. The check needs no I/O.
+const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Garbage collection configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct GcConfig {
     /// The grace period (G) for retired objects, during which older views may still read them.
     pub keep_ms: i64,
+    /// Whether no other process reads the store. The grace period then ends when no manifest in this process references the object.
+    pub is_sole_reader: bool,
+    /// The shortest grace period of a sole reader. It covers reads that outlast a cancelled query, and batches the deletes.
+    pub keep_ms_min: i64,
     /// The time between two rounds.
     pub round_ms: u64,
     /// The number of rounds between full listings of the store. A listing finds objects that were uploaded but never committed, and costs one
@@ -37,7 +48,19 @@ pub struct GcConfig {
 
 impl Default for GcConfig {
     fn default() -> Self {
-        Self { keep_ms: 24 * 3_600_000, round_ms: 60_000, rounds_per_list: 60 }
+        Self { keep_ms: 24 * 3_600_000, is_sole_reader: false, keep_ms_min: 10_000, round_ms: 60_000, rounds_per_list: 60 }
+    }
+}
+
+impl GcConfig {
+    /// The state time before which an object of this manifest must have been retired to be deleted at `now_ms`.
+    fn deletable_before_ms(&self, manifest: &Manifest, now_ms: i64) -> i64 {
+        let expired_ms = now_ms.saturating_sub(self.keep_ms);
+        if !self.is_sole_reader {
+            return expired_ms;
+        }
+        let held_ms = manifest.pin.oldest_earlier_ms().unwrap_or(i64::MAX);
+        expired_ms.max(held_ms.min(now_ms.saturating_sub(self.keep_ms_min)))
     }
 }
 
@@ -100,12 +123,24 @@ impl GarbageCollector {
                 reassignments.next().await;
             }
             let with_list = round.is_multiple_of(self.config.rounds_per_list.max(1));
-            match self.collect(with_list).await {
-                Ok(collected) if collected != GcStats::default() => tracing::info!(?collected, "garbage collected"),
-                Ok(_) => {}
-                Err(error) => problems.note(&error),
+            self.collect_and_report(with_list, &problems).await;
+            let next_round = Instant::now() + Duration::from_millis(self.config.round_ms);
+            while self.config.is_sole_reader && Instant::now() + CHECK_INTERVAL < next_round {
+                sleep(CHECK_INTERVAL).await;
+                if self.is_due(&self.job.metadata().manifest(), self.clock.now_ms()) {
+                    self.collect_and_report(false, &problems).await;
+                }
             }
-            tokio::time::sleep(Duration::from_millis(self.config.round_ms)).await;
+            sleep_until(next_round).await;
+        }
+    }
+
+    async fn collect_and_report(&self, with_list: bool, problems: &BackgroundErrors) {
+        match self.collect(with_list).await {
+            Ok(collected) if collected.orphans > 0 => tracing::info!(?collected, "garbage collected"),
+            Ok(collected) if collected.retired > 0 => tracing::debug!(?collected, "garbage collected"),
+            Ok(_) => {}
+            Err(error) => problems.note(&error),
         }
     }
 
@@ -137,14 +172,14 @@ impl GarbageCollector {
 
     /// Whether any retired object can be deleted at `now_ms`.
     fn is_due(&self, manifest: &Manifest, now_ms: i64) -> bool {
-        let before_ms = now_ms.saturating_sub(self.config.keep_ms);
+        let before_ms = self.config.deletable_before_ms(manifest, now_ms);
         manifest.batches_retired_before(before_ms).next().is_some() || manifest.objects_retired_before(before_ms).next().is_some()
     }
 
     /// Deletes objects first and their records second. A crash in between leaves a record without an object, which the next round removes. For
     /// objects of earlier incarnations, only the record is removed.
     async fn collect_retired(&self, manifest: &Manifest) -> Result<u64, GcError> {
-        let before_ms = manifest.state_time_ms - self.config.keep_ms;
+        let before_ms = self.config.deletable_before_ms(manifest, manifest.state_time_ms);
         let batches: Vec<_> = manifest.batches_retired_before(before_ms).collect();
         let objects: Vec<_> = manifest.objects_retired_before(before_ms).copied().collect();
         for batches in batches.chunks(FORGET_BATCH_SIZE) {
@@ -199,4 +234,23 @@ fn is_garbage(manifest: &Manifest, key: &ObjectKey) -> bool {
         _ => return false,
     };
     fate == GcStatus::Garbage
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOUR_MS: i64 = 3_600_000;
+
+    #[test]
+    fn a_sole_reader_keeps_what_its_manifests_reference_for_at_most_the_grace_period() {
+        let (shared, sole) = (GcConfig::default(), GcConfig { is_sole_reader: true, ..GcConfig::default() });
+        let view = Manifest { pin: Manifest::default().pin.next(HOUR_MS), ..Manifest::default() };
+        let current = Manifest { pin: view.pin.next(2 * HOUR_MS), ..Manifest::default() };
+        assert_eq!(sole.deletable_before_ms(&current, 3 * HOUR_MS), HOUR_MS);
+        assert_eq!(sole.deletable_before_ms(&current, 30 * HOUR_MS), 6 * HOUR_MS);
+        drop(view);
+        assert_eq!(sole.deletable_before_ms(&current, 3 * HOUR_MS), 3 * HOUR_MS - sole.keep_ms_min);
+        assert_eq!(shared.deletable_before_ms(&current, 3 * HOUR_MS), -21 * HOUR_MS);
+    }
 }

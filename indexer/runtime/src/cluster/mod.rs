@@ -8,9 +8,11 @@ mod message;
 mod peer;
 mod roster;
 mod server;
+mod upgrade;
 
 pub use member::Member;
 pub use message::{PeerError, PeerMethod, decode, encode};
+pub use upgrade::{StorageUpgrade, UpgradeConfig};
 
 use crate::retry_policy::RetryPolicy;
 use crate::roles::{Role, Roles};

@@ -3,15 +3,20 @@
 use super::SearchError;
 use crate::query::{FoundRow, ResumePoint};
 use parking_lot::Mutex;
-use siltstone_core::{CommitToken, RowAddress};
+use siltstone_core::{Clock, CommitToken, RowAddress};
 use siltstone_format::manifest::Manifest;
 use siltstone_segment::RowPosition;
 use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-/// How long a view is retained. Its objects stay in the store for longer.
+/// How long a view is retained. Its objects are not deleted in the meantime.
 const KEPT_NS: i64 = 10 * 60 * 1_000_000_000;
+
+/// How often expired views are dropped.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The maximum number of retained views. They share most of their memory.
 const KEPT_MAX: usize = 64;
@@ -86,13 +91,18 @@ impl FromStr for PageToken {
 
 /// The views of paginated queries, most recently used last.
 #[derive(Default)]
-pub(super) struct RetainedViews(Mutex<VecDeque<(i64, Manifest)>>);
+pub(super) struct RetainedViews(Arc<ViewQueue>);
+
+type ViewQueue = Mutex<VecDeque<(i64, Manifest)>>;
 
 impl RetainedViews {
-    pub(super) fn keep(&self, manifest: &Manifest, now_ns: i64) {
+    pub(super) fn keep(&self, manifest: &Manifest, clock: &Arc<dyn Clock>) {
         let mut kept = self.0.lock();
-        kept.retain(|(used_ns, other)| other.token() != manifest.token() && now_ns.saturating_sub(*used_ns) < KEPT_NS);
-        kept.push_back((now_ns, manifest.clone()));
+        if kept.is_empty() {
+            tokio::spawn(sweep(Arc::downgrade(&self.0), clock.clone()));
+        }
+        kept.retain(|(_, other)| other.token() != manifest.token());
+        kept.push_back((clock.now_ns(), manifest.clone()));
         if kept.len() > KEPT_MAX {
             kept.pop_front();
         }
@@ -103,9 +113,37 @@ impl RetainedViews {
     }
 }
 
+/// Drops expired views until none is left. It runs on a timer, because a retained view delays garbage collection even if no query follows.
+async fn sweep(views: Weak<ViewQueue>, clock: Arc<dyn Clock>) {
+    loop {
+        tokio::time::sleep(SWEEP_INTERVAL).await;
+        let Some(views) = views.upgrade() else { return };
+        let mut kept = views.lock();
+        kept.retain(|(used_ns, _)| clock.now_ns().saturating_sub(*used_ns) < KEPT_NS);
+        if kept.is_empty() {
+            return;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use siltstone_core::ManualClock;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_view_expires_without_another_query() {
+        let (views, manifest, manual) = (RetainedViews::default(), Manifest::default(), Arc::new(ManualClock::at_ns(0)));
+        let clock: Arc<dyn Clock> = manual.clone();
+        for _ in 0..2 {
+            views.keep(&manifest, &clock);
+            for (elapsed_ns, is_retained) in [(KEPT_NS - 1, true), (1, false)] {
+                manual.advance_ns(elapsed_ns);
+                tokio::time::sleep(2 * SWEEP_INTERVAL).await;
+                assert_eq!(views.get(manifest.token()).is_some(), is_retained);
+            }
+        }
+    }
 
     #[test]
     fn a_token_comes_back_as_it_was_and_nothing_else_is_one() {

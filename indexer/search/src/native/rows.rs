@@ -68,7 +68,7 @@ impl SearchEngine {
                 .filter(|_| has_more)
                 .map(|row| RowPosition { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address });
             let next = last.map(|last| {
-                self.pages.keep(&reader.view.manifest, self.clock.now_ns());
+                self.pages.keep(&reader.view.manifest, &self.clock);
                 PageToken { view: reader.view.token, now_ns: rows.asked.now_ns, given: ResumePoint { rows: given + found.len(), last } }
             });
             Ok(QueryResponse { found: Page { rows: found, next }, info })

@@ -76,6 +76,8 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         read.await
     });
     let (filter, mut rows) = begun.await?;
+    // A manifest keeps its objects from being deleted, and a tail may run for days.
+    drop(first);
     if backlog > 0 {
         rows.reverse();
         asked.authorize_rows(&mut rows, false)?;

@@ -7,6 +7,9 @@
 //! the same lock and first apply all entries from earlier terms. So either the raise comes first and the join is checked against it, or the join
 //! comes first and the new member is queried.
 //!
+//! Indexers also read the log, so the leader raises the version on its own only up to [`COMMAND_VERSION_BASE`]. It goes further when an indexer
+//! proposes the raise, after checking the other indexers.
+//!
 //! This cannot detect a member that is downgraded after it responded. Such a member fails to start if its log or snapshot contains unsupported
 //! commands, and exits if the leader sends it any. It never misreads a command.
 //!
@@ -18,7 +21,8 @@ use crate::node::{Inner, MetadataNode, Ticker};
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 use siltstone_core::Incarnation;
-use siltstone_format::{command::CommandBody, envelope::EnvelopeError};
+use siltstone_format::command::{COMMAND_VERSION_BASE, CommandBody};
+use siltstone_format::envelope::EnvelopeError;
 use siltstone_metadata_client::ClientError;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -73,7 +77,7 @@ impl CommandVersions {
                 if !inner.is_leader() || inner.manifests.borrow().incarnation == Incarnation(0) {
                     continue;
                 }
-                if let Err(reason) = inner.raise_version().await
+                if let Err(reason) = inner.raise_version(COMMAND_VERSION_BASE).await
                     && reason != told
                 {
                     tracing::info!(node_id = inner.config.node_id, reason, "the command version cannot be raised yet");
@@ -92,19 +96,24 @@ impl Inner {
             return Ok(());
         }
         self.check_accepts_proposals()?;
-        let held_up = self.raise_version().await.err();
+        let target = if matches!(body, CommandBody::RaiseVersion { .. }) { wanted } else { COMMAND_VERSION_BASE };
+        let held_up = self.raise_version(target).await.err();
         let group = self.versions.group();
         if wanted <= group {
             return Ok(());
         }
-        let reason = held_up.unwrap_or_else(|| upgrade_hint(self.config.node_id, self.config.command_version_max));
+        let own = self.config.command_version_max;
+        let reason = held_up.unwrap_or_else(|| match own < wanted {
+            true => upgrade_hint(self.config.node_id, own),
+            false => "the storage version is raised only after all indexers are upgraded".to_owned(),
+        });
         let name = body.name();
         Err(ClientError::Unavailable { reason: format!("{name} requires command version {wanted}, but the group is at version {group}: {reason}") })
     }
 
-    /// Raises the version to the newest that all members support. The error describes what blocks it.
-    pub(crate) async fn raise_version(&self) -> Result<(), String> {
-        let own = self.config.command_version_max;
+    /// Raises the version to the newest that all members support, up to `target`. The error describes what blocks it.
+    pub(crate) async fn raise_version(&self, target: u16) -> Result<(), String> {
+        let own = self.config.command_version_max.min(target);
         if self.versions.group() >= own {
             return Ok(());
         }
@@ -124,7 +133,7 @@ impl Inner {
         if self.versions.group() >= own {
             return Ok(());
         }
-        let read = self.ask_versions().await;
+        let read = self.ask_versions(own).await;
         let mut common = own;
         for (id, version) in &read {
             common = common.min(version.ok_or_else(|| format!("member {id} is unreachable: start it, or remove it if it is lost"))?);
@@ -139,11 +148,11 @@ impl Inner {
         if behind.is_empty() { Ok(()) } else { Err(behind.join("; ")) }
     }
 
-    /// Returns each other member's command version. For an unreachable member, uses the version it reported at bootstrap if that is at least this
-    /// member's own, and `None` otherwise.
-    async fn ask_versions(&self) -> Vec<(u64, Option<u16>)> {
+    /// Returns each other member's command version. For an unreachable member, uses the version it reported at bootstrap if that is at least
+    /// `wanted`, and `None` otherwise.
+    async fn ask_versions(&self, wanted: u16) -> Vec<(u64, Option<u16>)> {
         let version = |(peer, hello): (Peer, Option<PeerHello>)| {
-            let said_before = || self.admission.founder_version(peer.id, peer.directory).filter(|said| *said >= self.config.command_version_max);
+            let said_before = || self.admission.founder_version(peer.id, peer.directory).filter(|said| *said >= wanted);
             (peer.id, hello.map(|hello| hello.command_version).or_else(said_before))
         };
         self.hello_members().await.into_iter().map(version).collect()

@@ -18,6 +18,7 @@ use crate::types::Raft;
 use openraft::error::{InitializeError, RaftError};
 use openraft::{BasicNode, SnapshotPolicy};
 use parking_lot::Mutex;
+use siltstone_format::command::COMMAND_VERSION_BASE;
 use siltstone_wal::{Slot, WalError, WalParts};
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -130,7 +131,7 @@ impl MetadataNode {
             let _ = raft.trigger().elect().await;
             self.wait_ready(SINGLE_READY_TIMEOUT).await?;
             // There are no other members to query. If this fails, the first newer command reports the reason.
-            let _ = self.inner.raise_version().await;
+            let _ = self.inner.raise_version(COMMAND_VERSION_BASE).await;
         }
         Ok(())
     }

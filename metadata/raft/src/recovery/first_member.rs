@@ -13,7 +13,7 @@ use crate::types::{LogId, Membership, SnapshotBytes, SnapshotMeta};
 use openraft::{BasicNode, CommittedLeaderId, Vote};
 use siltstone_core::ErrorKind;
 use siltstone_disk::Disk;
-use siltstone_format::{command::COMMAND_VERSION, envelope::EnvelopeError, snapshot::SnapshotError};
+use siltstone_format::{envelope::EnvelopeError, snapshot::SnapshotError};
 use siltstone_machine::Machine;
 use siltstone_wal::{CompletionCallback, Slot, Wal, WalConfig, WalError, WalParts};
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +114,8 @@ impl DirectoryBuilder {
         let last = LogId::new(CommittedLeaderId::new(member.term, member.node_id), machine.manifest().version.0);
         let meta = SnapshotMeta { last_log_id: Some(last), last_membership: membership(member, last), snapshot_id: format!("first-{}", last.index) };
         // Older binaries cannot read a state with earlier incarnations, so they must not join.
-        let content = SnapshotBytes { machine: machine.snapshot()?.into(), command_version: COMMAND_VERSION, ..SnapshotBytes::default() };
+        let command_version = machine.manifest().storage_version().command_version();
+        let content = SnapshotBytes { machine: machine.snapshot()?.into(), command_version, ..SnapshotBytes::default() };
         let pointer = write_first(disk.clone(), &dir.join(SNAPSHOT_DIR), &meta, &content).map_err(failed("write the snapshot in", dir))?;
         write_log(disk, dir, |wal, done| {
             let [vote_done, pointer_done, purge_done] = done;

@@ -1,0 +1,113 @@
+//! Tests of raising the storage version, on a paused clock.
+
+use super::*;
+use siltstone_core::{Incarnation, ManualClock, ObjectId};
+use siltstone_format::manifest::{CheckedRange, ObjectRecord, ObjectState};
+use siltstone_machine::Machine;
+use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
+
+const WAIT: Duration = Duration::from_secs(300);
+const MOMENT: Duration = Duration::from_secs(1);
+
+struct Bed {
+    group: Arc<LocalMetadata>,
+    tasks: JoinSet<()>,
+}
+
+impl Bed {
+    fn new(has_sealed_data: bool) -> Self {
+        let mut manifest = Manifest { incarnation: Incarnation(7), ..Manifest::default() };
+        if has_sealed_data {
+            let record = ObjectRecord { id: ObjectId(1), epoch: Epoch(1), len_bytes: 9, footer: CheckedRange { offset: 0, len: 9, crc32c: 0 } };
+            manifest.objects.insert_mut(record.id, ObjectState { record, parts: 1, retired_at_ms: None });
+        }
+        Self { group: Arc::new(LocalMetadata::with_machine(Machine::of(manifest), Arc::new(ManualClock::at_ns(1)))), tasks: JoinSet::new() }
+    }
+
+    /// Registers a member as a released binary does.
+    async fn join(&self, roles: &str, host: u8) -> Epoch {
+        self.group.register_job(&format!("member {roles} 10.0.0.{host}:7073")).await.unwrap()
+    }
+
+    async fn start(&mut self, config: UpgradeConfig, me: Option<Epoch>) {
+        let keeper = Arc::new(EpochKeeper::start(self.group.clone()));
+        StorageUpgrade::start(config, me, self.group.clone(), keeper, &mut self.tasks).await;
+    }
+
+    async fn join_upgraded(&mut self, host: u8) -> Epoch {
+        let id = self.join("ingest,build,search", host).await;
+        self.start(UpgradeConfig::default(), Some(id)).await;
+        id
+    }
+
+    async fn version_after(&self, time: Duration) -> StorageVersion {
+        sleep(time).await;
+        self.group.manifest().storage_version()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_standalone_process_and_a_new_cluster_are_raised_during_startup() {
+    let mut standalone = Bed::new(true);
+    standalone.start(UpgradeConfig { version_max: StorageVersion::V1, ..UpgradeConfig::default() }, None).await;
+    assert_eq!(standalone.version_after(2 * WAIT).await, StorageVersion::V1);
+    standalone.start(UpgradeConfig::default(), None).await;
+    assert_eq!(standalone.group.manifest().storage_version(), StorageVersion::V2);
+
+    let mut cluster = Bed::new(false);
+    cluster.join_upgraded(1).await;
+    assert_eq!(cluster.group.manifest().storage_version(), StorageVersion::V2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn indexers_that_start_a_cluster_together_do_not_wait() {
+    let mut bed = Bed::new(false);
+    for id in [bed.join("search", 1).await, bed.join("build", 2).await] {
+        bed.start(UpgradeConfig::default(), Some(id)).await;
+    }
+    assert_eq!(bed.version_after(MOMENT).await, StorageVersion::V2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_older_indexer_of_any_role_blocks_the_raise_even_while_it_restarts() {
+    for roles in ["ingest,build,search,embed", "search", "gpu"] {
+        let mut bed = Bed::new(true);
+        let older = bed.join(roles, 1).await;
+        bed.join_upgraded(2).await;
+        bed.join_upgraded(3).await;
+        assert_eq!(bed.version_after(2 * WAIT).await, StorageVersion::V1, "{roles}");
+
+        bed.group.fence_epoch(older).await.unwrap();
+        assert_eq!(bed.version_after(WAIT - MOMENT).await, StorageVersion::V1);
+        let restarted = bed.join(roles, 1).await;
+        assert_eq!(bed.version_after(2 * WAIT).await, StorageVersion::V1);
+
+        bed.group.fence_epoch(restarted).await.unwrap();
+        assert_eq!(bed.version_after(WAIT - MOMENT).await, StorageVersion::V1, "the wait starts again");
+        assert_eq!(bed.version_after(2 * MOMENT).await, StorageVersion::V2);
+        assert!(bed.group.manifest().jobs.keys().all(|name| !name.starts_with(JOB_PREFIX)), "the reports are released");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_report_is_renewed_and_does_not_cover_a_rollback_at_the_same_address() {
+    let mut bed = Bed::new(true);
+    let first = bed.join_upgraded(1).await;
+    bed.join_upgraded(2).await;
+    sleep(MOMENT).await;
+    let name = report_name(StorageVersion::NEWEST, first);
+    bed.group.fence_epoch(bed.group.manifest().jobs[name.as_str()]).await.unwrap();
+    bed.join("ingest,build,search", 1).await;
+    assert_eq!(bed.version_after(2 * WAIT).await, StorageVersion::V1);
+    assert!(bed.group.manifest().jobs.contains_key(name.as_str()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_raise_that_the_metadata_group_rejects_is_retried() {
+    let mut bed = Bed::new(false);
+    bed.group.set_faults(|body| if matches!(body, CommandBody::RaiseVersion { .. }) { ProposalFault::Refused } else { ProposalFault::None });
+    bed.join_upgraded(1).await;
+    assert_eq!(bed.version_after(2 * WAIT).await, StorageVersion::V1);
+    bed.group.set_faults(|_| ProposalFault::None);
+    assert_eq!(bed.version_after(RETRY_DELAY_MAX + MOMENT).await, StorageVersion::V2);
+}
