@@ -117,7 +117,7 @@ impl Bed {
     async fn searcher(&self, tune: impl FnOnce(&mut IndexerConfig)) -> Searcher {
         let mut config = IndexerConfig::default();
         // Packs and segments have several blocks, and rows and segments are never found in memory.
-        (config.cache.block_bytes, config.view.chunk_bytes_max, config.view.segment_bytes_max) = (1 << 10, 1, 1);
+        (config.cache.block_bytes, config.view.cache_bytes_max) = (1 << 10, 1);
         tune(&mut config);
         let store = Arc::new(RoundTrips { store: self.store.clone(), depth: AtomicU64::new(0), reads: AtomicU64::new(0) });
         let directory = tempfile::tempdir().unwrap();

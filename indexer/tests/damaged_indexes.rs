@@ -114,8 +114,8 @@ impl Bed {
     }
 
     /// Views with empty caches. With little memory, full vectors are fetched only for the rows that are scored.
-    fn views(&self, index_bytes_max: u64) -> Views {
-        let config = ViewConfig { index_bytes_max, ..ViewConfig::default() };
+    fn views(&self, cache_bytes_max: u64) -> Views {
+        let config = ViewConfig { cache_bytes_max, ..ViewConfig::default() };
         Views::new(config, self.group.clone(), self.store.clone(), Arc::new(LiveRows::new(0)))
     }
 }
@@ -142,9 +142,9 @@ async fn explain(views: &Views, name: &str) -> String {
 }
 
 /// Replaces the index with damaged bytes and runs a query. Returns whether the damage was detected.
-async fn is_noticed(bed: &Bed, stored: &Stored, damaged: Bytes, index_bytes_max: u64, sound: &Answer, exact: &Answer, what: &str) -> bool {
+async fn is_noticed(bed: &Bed, stored: &Stored, damaged: Bytes, cache_bytes_max: u64, sound: &Answer, exact: &Answer, what: &str) -> bool {
     bed.store.put(&stored.key, damaged).await.unwrap();
-    let (rows, degraded) = search(&bed.views(index_bytes_max), "shop", VectorSearchMode::Planned).await;
+    let (rows, degraded) = search(&bed.views(cache_bytes_max), "shop", VectorSearchMode::Planned).await;
     if degraded.is_empty() {
         assert_eq!(rows, sound.0, "{what}: not noticed, so it must be without effect");
         return false;

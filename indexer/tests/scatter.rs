@@ -224,7 +224,7 @@ async fn more_segments_than_fit_into_memory_are_searched_one_after_the_other() {
     let bed = Bed::start().await;
     bed.alone.settle().await.unwrap();
     let bytes_max = bed.group.manifest().totals.segment_bytes / 3;
-    let small = bed.searchers(1, ViewConfig { segment_bytes_max: bytes_max, query_bytes_max: bytes_max, ..ViewConfig::default() }).await;
+    let small = bed.searchers(1, ViewConfig { cache_bytes_max: bytes_max, query_bytes_max: bytes_max, ..ViewConfig::default() }).await;
     assert_eq!(bed.count(&small[0]).await.entries, ENTRIES as u64);
 }
 

@@ -8,13 +8,19 @@ use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use siltstone_core::{ChunkId, EntryFlags, NamespaceId, Severity, analyze};
+use siltstone_format::manifest::{ByteRange, StorageVersion};
+use siltstone_format::pack::{PackPatterns, PackReader, PackWriter, StoredChunk};
 use siltstone_format::{EntryRef, RowsBuilder};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{ChunkFetcher, ChunkRows, FetchError, Leaf, ScoringTerms, SegmentBuilder, SegmentLeaf, SegmentReader, TimeOrder};
-use std::collections::{BTreeMap, BTreeSet};
+use siltstone_segment::{
+    CachedValue, ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, ScoringTerms, Segment, SegmentBuilder, SegmentFooter, SegmentKey,
+    SegmentLeaf, SegmentSource, TimeOrder,
+};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fs::File;
 use std::io::{BufRead, BufReader};
-use std::sync::Arc;
+use std::ops::Range;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tantivy::collector::{Count, TopDocs};
 use tantivy::query::{BooleanQuery, Occur, PhraseQuery, Query, RegexQuery, TermQuery};
@@ -50,19 +56,21 @@ fn main() -> anyhow::Result<()> {
 
     let chunks = chunks_of(&lines)?;
     let started = Instant::now();
-    let mut builder = SegmentBuilder::new(NamespaceId(1));
+    let mut builder = SegmentBuilder::new(NamespaceId(1), StorageVersion::NEWEST);
     for (id, chunk) in &chunks {
         builder.add(*id, &chunk.rows, &chunk.offsets)?;
     }
-    let segment = Bytes::from(builder.finish()?);
+    let segment = builder.finish()?;
     let built = started.elapsed();
-    println!("siltstone  {:>9} bytes, built at {:>6.1} MB/s", segment.len(), megabytes / built.as_secs_f64());
-    let reader = Arc::new(SegmentReader::open(segment)?);
-    for (name, bytes) in reader.block_bytes() {
+    println!("siltstone  {:>9} bytes, built at {:>6.1} MB/s", segment.bytes.len(), megabytes / built.as_secs_f64());
+    let cache = Arc::new(CachedSegment { bytes: segment.bytes.into(), values: Mutex::default() });
+    let footer = Arc::new(SegmentFooter::open(cache.bytes.slice(segment.footer_at..))?);
+    for (name, bytes) in footer.block_bytes() {
         println!("           {bytes:>9} {name}");
     }
     let times = chunks.iter().map(|(id, chunk)| (*id, Arc::from(chunk.rows.timestamps_ns.as_slice()))).collect();
-    let source = SegmentLeaf::new(Arc::clone(&reader), Arc::new(Memory { chunks, times }));
+    let stored = stored_chunks(&chunks)?;
+    let source = SegmentLeaf::new(Segment::new(Arc::clone(&footer), cache.clone()), Arc::new(Memory { chunks, times, stored }));
 
     let started = Instant::now();
     let peer = Peer::build(&lines)?;
@@ -100,7 +108,7 @@ fn main() -> anyhow::Result<()> {
             peer_top / top
         );
     }
-    println!("memory after all queries: {} bytes", reader.memory_bytes());
+    println!("memory after all queries: {} bytes", footer.memory_bytes() + cache.values().values().map(|(_, bytes)| bytes).sum::<usize>());
     Ok(())
 }
 
@@ -185,10 +193,52 @@ fn chunks_of(lines: &[Line]) -> anyhow::Result<BTreeMap<ChunkId, ChunkRows>> {
     Ok(chunks)
 }
 
+/// Writes the chunks to a pack and opens them again.
+fn stored_chunks(chunks: &BTreeMap<ChunkId, ChunkRows>) -> anyhow::Result<BTreeMap<ChunkId, Arc<StoredChunk>>> {
+    let mut writer = PackWriter::new(NamespaceId(1), StorageVersion::NEWEST);
+    chunks.iter().try_for_each(|(id, chunk)| writer.add_chunk(*id, &chunk.rows, &chunk.offsets))?;
+    let pack = writer.finish();
+    let (footer, bytes) = (pack.footer, Bytes::from(pack.bytes));
+    let reader = PackReader::open(&bytes[footer.offset as usize..], &footer, &ByteRange { offset: 0, len: bytes.len() as u32 })?;
+    let stored = reader.chunks().iter().map(|entry| {
+        let range = entry.range_without_vectors();
+        let bytes = bytes.slice(range.offset as usize..range.end() as usize);
+        (entry.chunk, Arc::new(StoredChunk::new(reader.namespace(), entry, &PackPatterns::default(), bytes)))
+    });
+    Ok(stored.collect())
+}
+
+/// A segment in memory, with an unbounded cache of decoded values and their sizes.
+struct CachedSegment {
+    bytes: Bytes,
+    values: Mutex<HashMap<SegmentKey, (CachedValue, usize)>>,
+}
+
+impl CachedSegment {
+    fn values(&self) -> MutexGuard<'_, HashMap<SegmentKey, (CachedValue, usize)>> {
+        self.values.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl SegmentSource for CachedSegment {
+    fn read(&self, range: Range<u64>) -> Result<Bytes, FetchError> {
+        SegmentSource::read(&self.bytes, range)
+    }
+
+    fn get(&self, key: &SegmentKey) -> Option<CachedValue> {
+        self.values().get(key).map(|(value, _)| Arc::clone(value))
+    }
+
+    fn get_or_load(&self, key: SegmentKey, load: &mut dyn FnMut() -> Option<(CachedValue, usize)>) -> Option<CachedValue> {
+        self.get(&key).or_else(|| load().map(|loaded| Arc::clone(&self.values().entry(key).or_insert(loaded).0)))
+    }
+}
+
 /// Columns held in memory, standing in for the pack cache.
 struct Memory {
     chunks: BTreeMap<ChunkId, ChunkRows>,
     times: BTreeMap<ChunkId, Arc<[i64]>>,
+    stored: BTreeMap<ChunkId, Arc<StoredChunk>>,
 }
 
 impl ChunkFetcher for Memory {
@@ -198,6 +248,10 @@ impl ChunkFetcher for Memory {
 
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
         Ok(self.chunks[&chunk].clone())
+    }
+
+    fn stored(&self, chunk: ChunkId, _: ChunkAccess) -> Result<Arc<StoredChunk>, FetchError> {
+        Ok(Arc::clone(&self.stored[&chunk]))
     }
 }
 

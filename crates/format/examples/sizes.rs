@@ -4,8 +4,8 @@
 use siltstone_core::pattern::{Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, EntryFlags, NamespaceId, Severity};
 use siltstone_format::batch::{BatchWriter, decode_slice};
-use siltstone_format::manifest::ByteRange;
-use siltstone_format::pack::{PackColumn, PackReader, PackWriter};
+use siltstone_format::manifest::{ByteRange, StorageVersion};
+use siltstone_format::pack::{PackColumn, PackReader, PackWriter, StoredChunk};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -74,7 +74,7 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
     best("pack", body_bytes, || {
         packs.clear();
         for chunks in groups() {
-            let mut writer = PackWriter::new(chunks[0].namespace);
+            let mut writer = PackWriter::new(chunks[0].namespace, StorageVersion::NEWEST);
             for (chunk, rows) in chunks.iter().enumerate() {
                 let offsets = (0..rows.len() as u16).collect::<Vec<_>>();
                 writer.add_chunk(ChunkId(chunk as u64), rows, &offsets).expect("a chunk of the namespace");
@@ -117,13 +117,9 @@ fn measure_packs(chunks: &[Rows], body_bytes: usize) {
     let mut rebuilt = 0;
     for (bytes, reader, patterns) in &readers {
         for entry in reader.chunks() {
-            let range = entry.range(PackColumn::Body);
-            let wanted = [entry.rows as usize / 2];
-            let bodies = reader
-                .decode_bodies(entry, patterns, &bytes[range.offset as usize..][..range.len as usize], Some(&wanted))
-                .expect("freshly encoded data decodes");
-            let mut body = Vec::new();
-            assert!(bodies.append(wanted[0], &mut body));
+            let range = entry.range_without_vectors();
+            let stored = StoredChunk::new(reader.namespace(), entry, patterns, bytes[range.offset as usize..range.end() as usize].to_vec().into());
+            stored.bodies().and_then(|bodies| bodies.read(entry.rows as usize / 2, &mut Vec::new())).expect("freshly encoded data decodes");
             rebuilt += 1;
         }
     }

@@ -12,6 +12,7 @@ mod logfmt;
 mod message;
 mod pattern;
 pub mod plain;
+mod scanner;
 pub mod severity;
 pub mod timestamp;
 mod value_syntax;
@@ -20,6 +21,7 @@ pub use json::{json_fields, object_in};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
 pub use message::{ERROR_KEYS, LineMessage, MESSAGE_KEYS, message};
 pub use pattern::{FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate, names_of_pattern};
+pub use scanner::{FieldScanner, LineField};
 pub use value_syntax::ValueSyntax;
 
 use siltstone_core::Value;

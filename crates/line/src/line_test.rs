@@ -240,6 +240,15 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
+    fn a_reused_scanner_finds_the_same_fields_as_the_parser(lines in prop::collection::vec((line(), prop::option::weighted(0.3, line())), 1..4)) {
+        let mut scanner = FieldScanner::default();
+        for line in lines.into_iter().map(|(first, second)| [first, second.unwrap_or_default()].concat()) {
+            let found = scanner.scan(&line).map(|field| (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null")));
+            prop_assert_eq!(found.collect::<Vec<_>>(), fields(&line), "{}", line.escape_ascii());
+        }
+    }
+
+    #[test]
     fn objects_are_read_as_a_parser_of_json_reads_them(object in json(), is_escaped: bool) {
         let mut wanted = Vec::new();
         flattened(&object, "", &mut wanted);

@@ -215,14 +215,25 @@ impl ColumnBuilder {
         if let Some(code) = self.known.find(hash, |code| column.text(*code) == Some(text) && column.kinds[usize::from(*code)] == kind) {
             return *code;
         }
-        let number = match Number::from_text(text) {
+        let code = self.add_new(kind, text);
+        self.known.insert_unique(hash, code, |code| FxBuildHasher.hash_one(self.column.text(*code).unwrap_or_default()));
+        code
+    }
+
+    /// Like [`add`](Self::add), without looking for an equal value.
+    pub(crate) fn add_new(&mut self, kind: ValueKind, text: &str) -> u16 {
+        let number = short_decimal(text).unwrap_or_else(|| match Number::from_text(text) {
             Some(Number::Int(int)) => int as f64,
             Some(Number::Float(float)) => float,
             None => f64::NAN,
-        };
-        let code = self.push(kind, text, number);
-        self.known.insert_unique(hash, code, |code| FxBuildHasher.hash_one(self.column.text(*code).unwrap_or_default()));
-        code
+        });
+        self.push(kind, text, number)
+    }
+
+    pub(crate) fn reserve(&mut self, values: usize) {
+        self.column.ends.reserve_exact(values);
+        self.column.kinds.reserve_exact(values);
+        self.column.numbers.reserve_exact(values);
     }
 
     fn push(&mut self, kind: ValueKind, text: &str, number: f64) -> u16 {
@@ -268,6 +279,22 @@ impl ColumnBuilder {
     }
 }
 
+/// Parses up to 15 digits with an optional point. They and the power of ten are exact floats, so their quotient is correctly rounded.
+fn short_decimal(text: &str) -> Option<f64> {
+    let (mut digits, mut divisor, mut has_point) = (0_u64, 1_u64, false);
+    if text.len() > 15 || !text.as_bytes().first()?.is_ascii_digit() {
+        return None;
+    }
+    for byte in text.bytes() {
+        match byte {
+            b'0'..=b'9' => (digits, divisor) = (digits * 10 + u64::from(byte - b'0'), if has_point { divisor * 10 } else { 1 }),
+            b'.' if !has_point => has_point = true,
+            _ => return None,
+        }
+    }
+    Some(digits as f64 / divisor as f64)
+}
+
 /// Returns the first `rows` rows, which must fit in a chunk.
 pub(crate) fn first_rows(rows: usize) -> Block {
     let mut all = Block::EMPTY;
@@ -293,4 +320,17 @@ pub fn union(left: &Block, right: &Block) -> Block {
 #[must_use]
 pub fn difference(left: &Block, right: &Block) -> Block {
     Block(std::array::from_fn(|word| left.0[word] & !right.0[word]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn a_short_decimal_is_parsed_like_any_other(text in "[0-9]{1,9}\\.?[0-9]{0,5}") {
+            prop_assert_eq!(short_decimal(&text), text.parse().ok());
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Errors from building, opening and querying segments.
 
 use siltstone_core::{ChunkId, ErrorKind};
+use siltstone_format::DecodeError;
 
 /// A segment error.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +29,12 @@ pub enum SegmentError {
         what: &'static str,
         /// The chunk.
         chunk: ChunkId,
+        /// The underlying error.
+        source: FetchError,
+    },
+    /// A page of the segment could not be read.
+    #[error("failed to read a page of a segment")]
+    Read {
         /// The underlying error.
         source: FetchError,
     },
@@ -86,10 +93,15 @@ impl SegmentError {
         match self {
             Self::Corrupt { .. } | Self::Mismatch { .. } => ErrorKind::Corrupt,
             Self::Version { .. } | Self::Unsupported { .. } => ErrorKind::Unsupported,
-            Self::Fetch { source, .. } => source.kind,
+            Self::Fetch { source, .. } | Self::Read { source, .. } => source.kind,
             Self::Input { .. } | Self::Unfolded { .. } => ErrorKind::Internal,
             Self::TooLarge { .. } => ErrorKind::Exhausted,
         }
+    }
+
+    /// Returns a function that converts an error in the stored columns of a chunk.
+    pub(crate) fn of_chunk(chunk: ChunkId) -> impl Fn(DecodeError) -> Self + Copy {
+        move |error| Self::Fetch { what: "columns", chunk, source: FetchError { kind: error.kind(), source: Box::new(error) } }
     }
 
     pub(crate) const fn corrupt(block: &'static str, reason: &'static str) -> Self {

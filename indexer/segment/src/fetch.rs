@@ -1,9 +1,9 @@
 //! Fetches data that a segment does not store: the timestamps and variables of rows, which are read from their packs when a query needs them.
 
 use crate::error::FetchError;
-use crate::field_column::{ChunkField, ExtractedColumns};
 use siltstone_core::ChunkId;
 use siltstone_format::Rows;
+use siltstone_format::pack::StoredChunk;
 use std::sync::Arc;
 
 /// Rows of one chunk.
@@ -15,17 +15,15 @@ pub struct ChunkRows {
     pub offsets: Arc<[u16]>,
 }
 
-impl ChunkRows {
-    /// Returns the bodies of some rows, omitting those that do not exist.
-    #[must_use]
-    pub fn bodies(&self, rows: &[usize]) -> Vec<Vec<u8>> {
-        let body = |row: &usize| {
-            let mut body = Vec::new();
-            self.rows.body(*row, &mut body);
-            body
-        };
-        rows.iter().filter(|row| **row < self.rows.len()).map(body).collect()
-    }
+/// Why a stored chunk is read.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ChunkAccess {
+    /// To decode some of its columns, as part of a scan.
+    Columns,
+    /// To assemble its lines, as part of a scan.
+    Lines,
+    /// To find a few rows that are likely to be returned. Neighbouring chunks are not needed.
+    Lookup,
 }
 
 /// Provides the columns of chunks. Called concurrently from query threads; an implementation may block and should cache.
@@ -40,18 +38,6 @@ pub trait ChunkFetcher: Send + Sync {
     /// Returns all rows of a chunk.
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError>;
 
-    /// Returns the bodies of some rows of a chunk. Fetchers that can decode single rows need not load all of them.
-    fn bodies(&self, chunk: ChunkId, rows: &[usize]) -> Result<Vec<Vec<u8>>, FetchError> {
-        Ok(self.rows(chunk)?.bodies(rows))
-    }
-
-    /// Returns the columns that an earlier call of [`field`](Self::field) built under this name, if they are still cached.
-    fn cached_field(&self, _chunk: ChunkId, _name: &Arc<str>) -> Option<Arc<ExtractedColumns>> {
-        None
-    }
-
-    /// Returns the result of [`ChunkField::columns`] for a chunk. Fetchers that can read single slots need not load whole rows.
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
-        Ok(Arc::new(field.columns(&*self.rows(chunk)?.rows)))
-    }
+    /// Returns a chunk whose columns are decoded on request.
+    fn stored(&self, chunk: ChunkId, access: ChunkAccess) -> Result<Arc<StoredChunk>, FetchError>;
 }

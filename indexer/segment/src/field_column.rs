@@ -1,13 +1,12 @@
-//! Columns that are extracted from the bodies of one chunk.
+//! Columns that are extracted from the bodies of one chunk, from either its stored field columns or its rows in memory.
 //!
-//! They are built from only the few slots that hold their values, and are small enough to cache. Not handled here: locating a field in patterns
-//! (`body_field`).
+//! Not handled here: extractors on stored chunks (`extract`).
 
-use crate::column::{Column, ColumnBuilder, ValueKind, first_rows};
+use crate::column::{Column, ColumnBuilder, ValueKind};
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
-use siltstone_format::Rows;
-use siltstone_format::pack::ChunkBodies;
+use siltstone_format::pack::{ChunkBodies, FieldStorage, ValuePlace};
+use siltstone_format::{DecodeError, Rows};
 use siltstone_line::{FieldTemplate, ValueSyntax};
 use std::any::Any;
 use std::sync::Arc;
@@ -23,6 +22,11 @@ pub trait BodyExtractor: Sync {
     /// Analyzes a pattern.
     fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule>;
 
+    /// Analyzes a pattern in which some slots stand for whole field values, which have no quotes, escapes or control characters. A JSON number
+    /// or boolean is then in quotes. Returns `None` if the result may depend on the text of the values that it does not read. `is_logfmt` is
+    /// set if those values all belong to `key=value` pairs, and the line has no other quotes than theirs.
+    fn rule_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<Arc<dyn PatternRule>>;
+
     /// Builds the columns, with values for the given rows. `rules` has this extractor's rule for each pattern id of those rows.
     fn extract(&self, variables: &dyn ChunkVariables, rules: &[Option<&dyn PatternRule>], rows: &Block) -> ExtractedColumns;
 }
@@ -36,8 +40,6 @@ pub trait PatternRule: Any + Send + Sync {
 /// The columns extracted from the bodies of one chunk.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ExtractedColumns {
-    /// The number of rows in the chunk.
-    pub chunk_rows: usize,
     /// The columns.
     pub columns: Vec<Arc<Column>>,
     /// The rows whose values can only be determined from the whole body.
@@ -50,18 +52,6 @@ impl ExtractedColumns {
     pub fn memory_bytes(&self) -> usize {
         size_of::<Self>() + self.columns.iter().map(|column| column.memory_bytes()).sum::<usize>()
     }
-}
-
-/// What to extract from one chunk. A [`ChunkFetcher`](crate::ChunkFetcher) builds the columns from it.
-pub struct ChunkField<'a> {
-    pub(crate) name: &'a Arc<str>,
-    pub(crate) places: FieldLocations<'a>,
-}
-
-/// Each pattern of the chunk is represented by one of its rows.
-pub(crate) enum FieldLocations<'a> {
-    Field(Vec<(usize, FieldPlace<'a>)>),
-    Extracted(&'a dyn BodyExtractor, Vec<(usize, &'a dyn PatternRule)>),
 }
 
 /// Where the rows of a pattern have a field.
@@ -90,56 +80,47 @@ impl ChunkVariables for Rows {
     }
 }
 
-impl ChunkVariables for ChunkBodies {
-    fn pattern_ids(&self) -> &[u32] {
-        self.pattern_ids()
-    }
-
-    fn variable(&self, row: usize, slot: u32) -> &[u8] {
-        self.variable_of(row, slot).unwrap_or_default()
-    }
-}
-
-impl ChunkField<'_> {
-    /// Returns the cache key. For a given chunk, the same name always yields the same columns.
-    #[must_use]
-    pub const fn name(&self) -> &Arc<str> {
-        self.name
-    }
-
-    /// Returns the required slots, each group with a row that has their pattern.
-    #[must_use]
-    pub fn slots(&self) -> Vec<(usize, Vec<u32>)> {
-        let of_field = |(row, place): &(usize, FieldPlace<'_>)| match place {
-            FieldPlace::Slots(template) => Some((*row, template.slots().collect())),
-            FieldPlace::Constant(_) => None,
-        };
-        match &self.places {
-            FieldLocations::Field(places) => places.iter().filter_map(of_field).collect(),
-            FieldLocations::Extracted(_, places) => places.iter().map(|(row, rule)| (*row, rule.slots())).collect(),
-        }
-    }
-
-    /// Builds the columns from the chunk's variables.
-    #[must_use]
-    pub fn columns<V: ChunkVariables>(&self, variables: &V) -> ExtractedColumns {
-        let ids = variables.pattern_ids();
-        let all = first_rows(ids.len().min(siltstone_core::CHUNK_ROWS_MAX));
-        match &self.places {
-            FieldLocations::Extracted(extractor, places) => extractor.extract(variables, &by_pattern_id(ids, places), &all),
-            FieldLocations::Field(places) => {
-                let column = field_column(variables, &by_pattern_id(ids, places), &all);
-                ExtractedColumns { chunk_rows: ids.len(), columns: vec![Arc::new(column)], undecided: Block::EMPTY }
+/// Builds the column of a field for all rows of a stored chunk.
+pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Column, DecodeError> {
+    let (places, values) = match bodies.field(name) {
+        FieldStorage::Absent => return Ok(Column::constant(None)),
+        FieldStorage::InLines => (Vec::new(), None),
+        FieldStorage::Column(column) => (column.places(), Some(column.values()?)),
+    };
+    let (mut builder, mut text) = (ColumnBuilder::new(bodies.len()), Vec::new());
+    // The code of each stored value, as text and as bare JSON.
+    let mut codes = vec![[0; 2]; values.as_ref().map_or(0, |values| values.distinct())];
+    builder.reserve(codes.len());
+    for (row, layout) in (0..).zip(bodies.layout_ids()) {
+        let index = usize::from(row);
+        let code = match (places.get(usize::from(*layout)), &values) {
+            (Some(None), _) => continue,
+            (Some(Some(ValuePlace::Empty)), _) => builder.add_text(""),
+            (Some(Some(place)), Some(values)) if place.is_in_column() => {
+                let is_bare = *place == ValuePlace::JsonBare;
+                let Some(code) = values.code(index).map(|code| &mut codes[code][usize::from(is_bare)]) else { continue };
+                if *code == 0 {
+                    text.clear();
+                    values.append(index, &mut text);
+                    *code = add_stored(&mut builder, if is_bare { ValueSyntax::JsonBare } else { ValueSyntax::Pair }, &text);
+                }
+                *code
             }
-        }
+            _ => {
+                bodies.read(index, &mut text)?;
+                siltstone_line::field(&text, name).map_or(0, |value| builder.add_value(&value))
+            }
+        };
+        builder.set(row, code);
     }
+    Ok(builder.finish())
 }
 
-/// Indexes items that are given for one row of each pattern by the pattern's id in the chunk.
-fn by_pattern_id<T: Copy>(ids: &[u32], items: &[(usize, T)]) -> Vec<Option<T>> {
-    let mut by_id = vec![None; ids.iter().max().map_or(0, |last| *last as usize + 1)];
-    items.iter().filter_map(|(row, item)| Some((ids.get(*row)?, item))).for_each(|(id, item)| by_id[*id as usize] = Some(*item));
-    by_id
+fn add_stored(builder: &mut ColumnBuilder, syntax: ValueSyntax, text: &[u8]) -> u16 {
+    match str::from_utf8(text).ok().and_then(|text| Some((canonical_kind(syntax, text)?, text))) {
+        Some((kind, text)) => builder.add_new(kind, text),
+        None => syntax.value(text).map_or(0, |value| builder.add_value(&value)),
+    }
 }
 
 /// Builds the column of a field for some rows, given its place in each pattern of the chunk.

@@ -2,11 +2,23 @@
 //!
 //! - words and variable tokens: `T`, the token;
 //! - fields: `F`, the field, a type byte, the value in an order-preserving encoding;
+//! - lists of patterns whose tokens differ from their text: `E`, the kind of list;
 //! - severities: `S`, the number;
 //! - words within attributes: `P`, the word, a zero byte, the attribute's name.
 
 use siltstone_core::Value;
 use siltstone_query::Field;
+
+/// The key of the patterns in which an escape or a control sequence precedes a slot.
+pub(crate) const CONTEXT_PATTERNS: &[u8] = b"E\0";
+
+/// The key of the patterns whose words may differ from their text in more than ASCII case.
+pub(crate) const SPECIAL_PATTERNS: &[u8] = b"E\x01";
+
+/// Whether a text has bytes that can start an escape or a control sequence, or is not ASCII.
+pub(crate) fn is_special(text: &[u8]) -> bool {
+    text.iter().fold(false, |found, byte| found | (*byte >= 0x80) | (*byte == 0x1b) | (*byte == b'\\') | (*byte == b'#') | (*byte == b'^'))
+}
 
 /// The kind byte for fields.
 pub(crate) const FIELD: u8 = b'F';

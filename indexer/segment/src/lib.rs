@@ -1,23 +1,24 @@
 //! Segments: an index's read-only structures over chunks of one namespace (NS-1). This crate builds, merges, opens and queries them, and
 //! evaluates the same queries by scanning live rows.
 //!
-//! The code is synchronous and pure: bytes and rows in, bytes and results out. Not handled here: object stores, async, the manifest, and row
-//! columns (packs), which a [`ChunkFetcher`] provides when a query needs them.
+//! The code is synchronous and does no I/O of its own. Not handled here: object stores, caches and the manifest. A [`SegmentSource`] provides the
+//! pages of a segment, and a [`ChunkFetcher`] the columns of its rows.
 
-mod body_field;
 mod build;
 mod column;
 mod dictionary;
 mod error;
+mod extract;
 mod fetch;
 mod field_column;
+mod footer;
+mod ids;
 mod irregular;
 mod key;
 mod layout;
 mod leaf;
 mod merge;
 mod needle;
-mod needle_cache;
 mod pattern_tokens;
 mod patterns;
 mod postings;
@@ -26,19 +27,22 @@ mod query;
 mod rank;
 mod reader;
 mod scan;
+mod source;
 mod wire;
 mod words;
 
 pub use build::SegmentBuilder;
 pub use column::{Column, ColumnBuilder, difference, intersection, union};
 pub use error::{FetchError, SegmentError};
-pub use fetch::{ChunkFetcher, ChunkRows};
-pub use field_column::{BodyExtractor, ChunkField, ChunkVariables, ExtractedColumns, PatternRule};
+pub use fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
+pub use field_column::{BodyExtractor, ChunkVariables, ExtractedColumns, PatternRule};
+pub use footer::{SegmentBytes, SegmentFooter};
 pub use leaf::{
     Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, RowPosition,
     ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf, StoredColumn, TextStatistics, TimeOrder, first_by_time,
 };
 pub use merge::merge;
 pub use rank::words_bound;
-pub use reader::{ChunkSummary, SegmentReader};
+pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};
 pub use scan::scan_matches;
+pub use source::{CachedValue, SegmentKey, SegmentSource};

@@ -89,16 +89,7 @@ pub(crate) enum NeedleParts {
 
 impl NeedleParts {
     pub(crate) fn of(needle: &Needle) -> Self {
-        let text = needle.text.as_str();
-        let (mut parts, mut start) = (Vec::new(), 0);
-        // Run separators are one byte long.
-        for run in text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()) {
-            let end = start + run.len();
-            if !run.is_empty() {
-                parts.push(NeedlePart { text: run.to_ascii_lowercase(), is_first: start > 0, is_last: end < text.len() });
-            }
-            start = end + 1;
-        }
+        let mut parts = NeedlePart::all_of(needle);
         let has_digit = |part: &NeedlePart| part.text.bytes().any(|byte| byte.is_ascii_digit());
         if parts.iter().any(has_digit) {
             parts.retain(has_digit);
@@ -110,6 +101,21 @@ impl NeedleParts {
 }
 
 impl NeedlePart {
+    /// Returns all runs of a needle.
+    pub(crate) fn all_of(needle: &Needle) -> Vec<Self> {
+        let text = needle.text.as_str();
+        let (mut parts, mut start) = (Vec::new(), 0);
+        // Run separators are one byte long.
+        for run in text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()) {
+            let end = start + run.len();
+            if !run.is_empty() {
+                parts.push(Self { text: run.to_ascii_lowercase(), is_first: start > 0, is_last: end < text.len() });
+            }
+            start = end + 1;
+        }
+        parts
+    }
+
     /// Returns whether this part must be the entire variable.
     pub(crate) const fn is_whole(&self) -> bool {
         self.is_first && self.is_last

@@ -1,17 +1,8 @@
-//! Caches the tokens of patterns as compact integers across queries. A phrase is compared with many patterns, and tokenizing a pattern again
-//! takes a hundred times as long.
+//! The tokens of patterns as compact integers, for comparing a phrase with them.
 
-use crate::error::SegmentError;
-use crate::patterns::PatternTable;
 use rustc_hash::FxHasher;
 use siltstone_core::analyze::{PatternToken, tokens_of_pattern};
-use std::borrow::Cow;
 use std::hash::Hasher;
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicUsize, Ordering};
-
-/// The cache size limit per segment. Further patterns are tokenized on each use, so that non-repetitive text is not stored twice.
-const KEPT_BYTES_MAX: usize = 8 << 20;
 
 const SLOT: u32 = 1 << 31;
 
@@ -46,40 +37,14 @@ impl Token {
     }
 }
 
-/// The cached tokens of the patterns requested so far.
-#[derive(Debug)]
-pub(crate) struct PatternTokens {
-    kept: Vec<OnceLock<Box<[Token]>>>,
-    kept_bytes: AtomicUsize,
-}
-
-impl PatternTokens {
-    pub(crate) fn new(patterns: usize) -> Self {
-        Self { kept: (0..patterns).map(|_| OnceLock::new()).collect(), kept_bytes: AtomicUsize::new(0) }
-    }
-
-    /// The tokens of a pattern, in order.
-    pub(crate) fn of(&self, pattern: u32, table: &PatternTable) -> Result<Cow<'_, [Token]>, SegmentError> {
-        let kept = &self.kept[pattern as usize];
-        if let Some(tokens) = kept.get() {
-            return Ok(Cow::Borrowed(tokens));
-        }
-        let mut tokens = Vec::new();
-        tokens_of_pattern(table.bytes(pattern)?, &mut String::new(), |token| {
-            tokens.push(match token {
-                PatternToken::Slot(slot) => Token(slot | SLOT),
-                PatternToken::Word(word) => Token(TokenHash::of(word).0),
-            });
+/// Returns the tokens of a pattern, in order.
+pub(crate) fn tokens_of(pattern: &[u8], scratch: &mut String) -> Vec<Token> {
+    let mut tokens = Vec::with_capacity(pattern.len() / 4);
+    tokens_of_pattern(pattern, scratch, |token| {
+        tokens.push(match token {
+            PatternToken::Slot(slot) => Token(slot | SLOT),
+            PatternToken::Word(word) => Token(TokenHash::of(word).0),
         });
-        let bytes = tokens.len() * size_of::<Token>();
-        if self.kept_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > KEPT_BYTES_MAX {
-            self.kept_bytes.fetch_sub(bytes, Ordering::Relaxed);
-            return Ok(Cow::Owned(tokens));
-        }
-        Ok(Cow::Borrowed(kept.get_or_init(|| tokens.into())))
-    }
-
-    pub(crate) fn heap_bytes(&self) -> usize {
-        self.kept.len() * size_of::<OnceLock<Box<[Token]>>>() + self.kept_bytes.load(Ordering::Relaxed)
-    }
+    });
+    tokens
 }

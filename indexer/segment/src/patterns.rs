@@ -1,12 +1,16 @@
 //! The pattern table: the patterns of a segment, numbered in byte order.
 
 use crate::error::SegmentError;
-use crate::wire::{Cursor, Pages, PagesWriter, compress, decompress, put_varint, unzigzag, zigzag};
-use bytes::Bytes;
+use crate::source::Derived;
+use crate::wire::{BlockKind, Cursor, PagedBlock, Pages, PagesWriter, SegmentFile, compress, decompress, put_varint, unzigzag, zigzag};
 use siltstone_core::pattern::PatternHash;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+/// Neighbouring patterns differ in a few words, so larger pages than those of other streams compress much better and still open quickly.
+const PATTERN_PAGE_BYTES: usize = 128 << 10;
 
 const META: &str = "pattern meta";
-const BLOCK: &str = "patterns";
 
 /// The metadata of a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,12 +23,17 @@ pub(crate) struct PatternMeta {
     pub(crate) foreign_hash: Option<PatternHash>,
 }
 
-/// Writes the two blocks of the table.
-#[derive(Default)]
+/// Writes the blocks of the table.
 pub(crate) struct PatternTableWriter {
     bytes: PagesWriter,
     lengths: Vec<u64>,
     metas: Vec<PatternMeta>,
+}
+
+impl Default for PatternTableWriter {
+    fn default() -> Self {
+        Self { bytes: PagesWriter::new(PATTERN_PAGE_BYTES), lengths: Vec::new(), metas: Vec::new() }
+    }
 }
 
 impl PatternTableWriter {
@@ -35,14 +44,35 @@ impl PatternTableWriter {
         self.metas.push(meta);
     }
 
-    /// Returns the bytes block and the metadata block.
-    pub(crate) fn finish(self) -> (Vec<u8>, Vec<u8>) {
-        (self.bytes.finish(), encode_meta(&self.lengths, &self.metas))
+    /// Returns the blocks of the patterns, their metadata and their sizes. The sizes are within the metadata unless `has_sizes_block` is set.
+    pub(crate) fn finish(self, has_sizes_block: bool) -> [PagedBlock; 3] {
+        let mut sizes = Vec::new();
+        self.lengths.iter().for_each(|length| put_varint(&mut sizes, *length));
+        self.metas.iter().for_each(|meta| put_varint(&mut sizes, u64::from(meta.tokens)));
+        let meta = encode_meta(if has_sizes_block { &[] } else { &sizes }, &self.metas);
+        let sizes = if has_sizes_block { pack(self.metas.len(), &sizes) } else { PagedBlock::default() };
+        [self.bytes.finish(), pack(self.metas.len(), &meta), sizes]
     }
 }
 
-/// Layout, as columns compressed together: lengths, token counts, first timestamps (deltas, in units), durations (in units), foreign hashes.
-fn encode_meta(lengths: &[u64], metas: &[PatternMeta]) -> Vec<u8> {
+fn pack(count: usize, raw: &[u8]) -> PagedBlock {
+    let mut block = Vec::new();
+    put_varint(&mut block, count as u64);
+    put_varint(&mut block, raw.len() as u64);
+    block.extend_from_slice(&compress(raw));
+    PagedBlock::of(block)
+}
+
+fn unpack(block: &[u8]) -> Result<(usize, Box<[u8]>), SegmentError> {
+    let mut cursor = Cursor::new(META, block);
+    let (count, raw_bytes) = (cursor.varint()?, cursor.varint()?);
+    let raw = decompress(META, cursor.rest(), raw_bytes)?;
+    // Each pattern takes at least two bytes.
+    if count > raw.len() as u64 / 2 { Err(cursor.corrupt("count exceeds the available bytes")) } else { Ok((count as usize, raw)) }
+}
+
+/// Layout: the earliest time, the unit, the sizes, first timestamps (deltas, in units), durations (in units), foreign hashes.
+fn encode_meta(sizes: &[u8], metas: &[PatternMeta]) -> Vec<u8> {
     // Sources often have millisecond or microsecond precision, so the unit is the GCD of all times. Offsets from the earliest time are
     // non-negative, so their common divisor also divides the difference between any two.
     let base = metas.iter().map(|meta| meta.first_ns).min().unwrap_or(0);
@@ -51,8 +81,7 @@ fn encode_meta(lengths: &[u64], metas: &[PatternMeta]) -> Vec<u8> {
     let mut out = Vec::new();
     put_varint(&mut out, zigzag(base));
     put_varint(&mut out, unit);
-    lengths.iter().for_each(|length| put_varint(&mut out, *length));
-    metas.iter().for_each(|meta| put_varint(&mut out, u64::from(meta.tokens)));
+    out.extend_from_slice(sizes);
     let mut before = 0;
     for meta in metas {
         let first = distance(meta.first_ns) / unit;
@@ -66,11 +95,7 @@ fn encode_meta(lengths: &[u64], metas: &[PatternMeta]) -> Vec<u8> {
         put_varint(&mut out, index as u64);
         out.extend_from_slice(&hash.0.to_le_bytes());
     }
-    let mut block = Vec::new();
-    put_varint(&mut block, metas.len() as u64);
-    put_varint(&mut block, out.len() as u64);
-    block.extend_from_slice(&compress(&out));
-    block
+    out
 }
 
 const fn gcd(mut left: u64, mut right: u64) -> u64 {
@@ -80,85 +105,116 @@ const fn gcd(mut left: u64, mut right: u64) -> u64 {
     left
 }
 
-/// An opened pattern table. Pattern bytes are decompressed on first use.
+/// The length of each pattern in bytes and in tokens.
 #[derive(Debug)]
-pub(crate) struct PatternTable {
+pub(crate) struct PatternSizes {
     /// The start offset of each pattern's bytes, followed by the end offset.
     starts: Vec<u64>,
-    /// Stored as a separate column, because scoring reads little else.
     tokens: Vec<u32>,
-    metas: Vec<PatternMeta>,
+}
+
+impl PatternSizes {
+    /// Decodes the sizes block, or the metadata block of a segment that has none.
+    pub(crate) fn decode(block: &[u8], is_within_meta: bool) -> Result<Self, SegmentError> {
+        let (count, raw) = unpack(block)?;
+        let mut cursor = Cursor::new(META, &raw);
+        if is_within_meta {
+            cursor.varint().and_then(|_| cursor.varint())?;
+        }
+        let mut sizes = Self { starts: Vec::with_capacity(count + 1), tokens: Vec::with_capacity(count) };
+        sizes.starts.push(0);
+        for index in 0..count {
+            sizes.starts.push(sizes.starts[index] + u64::from(cursor.u32()?));
+        }
+        for _ in 0..count {
+            sizes.tokens.push(cursor.u32()?);
+        }
+        Ok(sizes)
+    }
+
+    pub(crate) const fn len(&self) -> usize {
+        self.tokens.len()
+    }
+}
+
+/// The rest of the metadata, which only queries for patterns need.
+#[derive(Debug)]
+struct PatternTimes {
+    bounds_ns: Vec<(i64, i64)>,
+    foreign_hashes: BTreeMap<u64, PatternHash>,
+}
+
+impl PatternTimes {
+    fn decode(block: &[u8], patterns: usize, has_sizes: bool) -> Result<Self, SegmentError> {
+        let (count, raw) = unpack(block)?;
+        let mut cursor = Cursor::new(META, &raw);
+        if count != patterns {
+            return Err(cursor.corrupt("count does not match the pattern sizes"));
+        }
+        let (base, unit) = (unzigzag(cursor.varint()?), cursor.varint()?);
+        (0..if has_sizes { 2 * count } else { 0 }).try_for_each(|_| cursor.varint().map(drop))?;
+        let (mut times, mut first) = (Self { bounds_ns: vec![(0, 0); count], foreign_hashes: BTreeMap::new() }, 0_u64);
+        for (first_ns, _) in &mut times.bounds_ns {
+            first = first.wrapping_add(unzigzag(cursor.varint()?) as u64);
+            *first_ns = base.wrapping_add(first.wrapping_mul(unit) as i64);
+        }
+        for (first_ns, last_ns) in &mut times.bounds_ns {
+            *last_ns = first_ns.wrapping_add(cursor.varint()?.wrapping_mul(unit) as i64);
+        }
+        for _ in 0..cursor.count()? {
+            let (index, mut hash) = (cursor.varint()?, [0; 16]);
+            hash.copy_from_slice(cursor.take(16)?);
+            times.foreign_hashes.insert(index, PatternHash(u128::from_le_bytes(hash)));
+        }
+        cursor.finish().map(|()| times)
+    }
+}
+
+/// An opened pattern table. Pattern bytes and times are read on first use.
+#[derive(Debug)]
+pub(crate) struct PatternTable {
+    file: Arc<SegmentFile>,
+    sizes: Arc<PatternSizes>,
+    times: OnceLock<Arc<PatternTimes>>,
     bytes: Pages,
 }
 
 impl PatternTable {
-    pub(crate) fn open(bytes: &Bytes, meta: &Bytes) -> Result<Self, SegmentError> {
-        let mut cursor = Cursor::new(META, meta);
-        let count = cursor.bounded(u64::from(u32::MAX), "too many patterns")? as usize;
-        let raw_bytes = cursor.varint()?;
-        let raw = decompress(META, cursor.rest(), raw_bytes)?;
-        let mut cursor = Cursor::new(META, &raw);
-        let base = unzigzag(cursor.varint()?);
-        let unit = cursor.varint()?;
-        // Each pattern takes at least four bytes.
-        if count > cursor.rest().len() / 4 {
-            return Err(cursor.corrupt("count exceeds the available bytes"));
-        }
-        let mut starts = vec![0_u64];
-        for index in 0..count {
-            let end = starts[index].checked_add(cursor.varint()?).ok_or(cursor.corrupt("integer overflow"))?;
-            starts.push(end);
-        }
-        let mut metas = Vec::with_capacity(count);
-        for _ in 0..count {
-            metas.push(PatternMeta { tokens: cursor.u32()?, first_ns: 0, last_ns: 0, foreign_hash: None });
-        }
-        let mut first = 0_u64;
-        for meta in &mut metas {
-            first = first.wrapping_add(unzigzag(cursor.varint()?) as u64);
-            meta.first_ns = base.wrapping_add(first.wrapping_mul(unit) as i64);
-        }
-        for meta in &mut metas {
-            meta.last_ns = meta.first_ns.wrapping_add(cursor.varint()?.wrapping_mul(unit) as i64);
-        }
-        for _ in 0..cursor.count()? {
-            let index = cursor.varint()?;
-            let mut hash = [0; 16];
-            hash.copy_from_slice(cursor.take(16)?);
-            let meta =
-                usize::try_from(index).ok().and_then(|index| metas.get_mut(index)).ok_or(SegmentError::corrupt(META, "pattern out of range"))?;
-            meta.foreign_hash = Some(PatternHash(u128::from_le_bytes(hash)));
-        }
-        cursor.finish()?;
-        Ok(Self { starts, tokens: metas.iter().map(|meta| meta.tokens).collect(), metas, bytes: Pages::open(BLOCK, bytes)? })
+    pub(crate) fn open(file: &Arc<SegmentFile>, sizes: Arc<PatternSizes>) -> Self {
+        Self { file: Arc::clone(file), sizes, times: OnceLock::new(), bytes: Pages::open(BlockKind::Patterns, file) }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.metas.len()
+        self.sizes.len()
     }
 
-    pub(crate) fn meta(&self, pattern: u32) -> &PatternMeta {
-        &self.metas[pattern as usize]
+    fn times(&self) -> Result<&PatternTimes, SegmentError> {
+        if let Some(times) = self.times.get() {
+            return Ok(times);
+        }
+        let has_sizes = self.file.table(BlockKind::PatternSizes).len() == 0;
+        let load = || Ok((PatternTimes::decode(&self.file.page(BlockKind::PatternMeta, 0)?, self.len(), has_sizes)?, 16 * self.len()));
+        let times = self.file.cached(Derived::PatternTimes, load)?;
+        Ok(self.times.get_or_init(|| times))
+    }
+
+    pub(crate) fn meta(&self, pattern: u32) -> Result<PatternMeta, SegmentError> {
+        let times = self.times()?;
+        let (first_ns, last_ns) = times.bounds_ns[pattern as usize];
+        Ok(PatternMeta { tokens: self.tokens(pattern), first_ns, last_ns, foreign_hash: times.foreign_hashes.get(&u64::from(pattern)).copied() })
     }
 
     /// Returns the number of words and slots in a pattern.
     pub(crate) fn tokens(&self, pattern: u32) -> u32 {
-        self.tokens[pattern as usize]
+        self.sizes.tokens[pattern as usize]
     }
 
     pub(crate) fn bytes(&self, pattern: u32) -> Result<&[u8], SegmentError> {
-        let pattern = pattern as usize;
-        self.bytes.entry(self.starts[pattern], self.starts[pattern + 1] - self.starts[pattern])
+        let (starts, pattern) = (&self.sizes.starts, pattern as usize);
+        self.bytes.entry(starts[pattern], starts[pattern + 1] - starts[pattern])
     }
 
     pub(crate) fn hash(&self, pattern: u32) -> Result<PatternHash, SegmentError> {
-        match self.meta(pattern).foreign_hash {
-            Some(hash) => Ok(hash),
-            None => Ok(PatternHash::of(self.bytes(pattern)?)),
-        }
-    }
-
-    pub(crate) fn heap_bytes(&self) -> usize {
-        self.starts.len() * 8 + self.metas.len() * size_of::<PatternMeta>() + self.bytes.heap_bytes()
+        self.meta(pattern)?.foreign_hash.map_or_else(|| self.bytes(pattern).map(PatternHash::of), Ok)
     }
 }

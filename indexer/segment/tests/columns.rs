@@ -1,5 +1,6 @@
 //! The columns of a scan: every layout of the same rows, divided into any number of parts, must match an oracle that reads whole entries.
 
+use crate::common::Formats;
 use crate::common::generate::{Row, case};
 use crate::common::referee::{self, Match};
 use crate::differential::arrangements;
@@ -54,6 +55,7 @@ proptest! {
     #[test]
     fn columns_of_all_arrangements_are_those_of_the_referee(
         case in case(),
+        formats in Formats::any(),
         columns in columns(),
         parts in 1..4_usize,
         order in select(vec![None, Some(TimeOrder::Newest), Some(TimeOrder::Oldest)]),
@@ -61,7 +63,7 @@ proptest! {
         let values = |row: &Row| (columns.iter().map(|column| value_of(column, row)).collect::<Vec<_>>(), row.body.clone());
         let mut expected: Vec<_> = referee::matching(&case).into_iter().map(|Match { position, row }| (position, values(row))).collect();
         expected.sort();
-        for (name, sources) in arrangements(&case) {
+        for (name, sources) in arrangements(&case, formats) {
             let mut found = Vec::new();
             for (source, index) in sources.iter().flat_map(|source| (0..parts).map(move |index| (source, index))) {
                 let request = ScanRequest { expr: &case.expr, order, part: LeafPart { index, count: parts } };

@@ -1,27 +1,34 @@
 //! Corruption tests: every modification is detected, and corruption that passes the checksums never causes a panic.
 
 use crate::common::generate::{Case, case};
-use crate::common::{Memory, NAMESPACE};
+use crate::common::ranges::RangeSource;
+use crate::common::{Formats, Memory, NAMESPACE};
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::{ErrorKind, Severity};
 use siltstone_query::{Expr, Field, Needle, Predicate, Text, TimeRange};
-use siltstone_segment::{Leaf, ScanRequest, ScoringTerms, SegmentReader, StoredColumn, TimeOrder, merge};
+use siltstone_segment::{
+    Leaf, ScanRequest, ScoringTerms, Segment, SegmentBytes, SegmentFooter, SegmentLeaf, SegmentReader, StoredColumn, TimeOrder, merge,
+};
+use siltstone_testkit::words;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The sizes of the header, a directory entry and the trailer: `docs/internals/formats/segment.md`.
+/// The sizes of the header, a directory entry and the trailer of version 2: `docs/internals/formats/segment.md`.
 const HEADER_BYTES: usize = 16;
 const ENTRY_BYTES: usize = 16;
 const TRAILER_BYTES: usize = 24;
 const BLOCKS: usize = 11;
+/// The checksum, length and magic that end the footer of version 3.
+const FOOTER_TRAILER_BYTES: usize = 16;
 
 /// A case whose segment has some of everything.
 fn sample() -> Case {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
     let has_all = |case: &Case| {
         case.chunks.len() > 1
+            && case.chunks.iter().flat_map(|chunk| &chunk.rows).any(|(_, row)| words(&row.body).iter().any(|word| word == "4bf92f35"))
             && case.chunks.iter().any(|chunk| chunk.has_irregular_rows())
             && case.chunks.iter().any(|chunk| chunk.rows.len() > 100)
             && case.chunks.iter().any(|chunk| chunk.rows.last().is_some_and(|(offset, _)| usize::from(*offset) >= chunk.rows.len()))
@@ -38,7 +45,40 @@ fn u32_at(bytes: &[u8], at: usize) -> usize {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes")) as usize
 }
 
-/// Recomputes all checksums.
+fn varint(bytes: &[u8], at: &mut usize) -> usize {
+    let digits = &bytes[*at..=*at + bytes[*at..].iter().position(|byte| *byte < 0x80).unwrap()];
+    *at += digits.len();
+    digits.iter().rev().fold(0, |number, byte| number << 7 | usize::from(byte & 0x7f))
+}
+
+/// Recomputes the checksums of all pages of version 3, whose footer must be intact.
+fn reseal_pages(SegmentBytes { bytes, footer_at }: &mut SegmentBytes) {
+    let (mut at, mut start) = (*footer_at + HEADER_BYTES, HEADER_BYTES);
+    // The index id, four totals and the flags; then the attribute names and the chunk table.
+    let [.., flags] = [(); 6].map(|()| varint(bytes, &mut at));
+    let names = if flags & 2 == 0 { 0 } else { varint(bytes, &mut at) };
+    for _ in 0..=names {
+        at += varint(bytes, &mut at);
+    }
+    for _ in 0..varint(bytes, &mut at) {
+        let [_kind, pages] = [(); 2].map(|()| varint(bytes, &mut at));
+        for _ in 0..pages {
+            let [_raw, stored] = [(); 2].map(|()| varint(bytes, &mut at));
+            let checksum = crc32c::crc32c(&bytes[start..start + stored]);
+            bytes[at..at + 4].copy_from_slice(&checksum.to_le_bytes());
+            (at, start) = (at + 4, start + stored);
+        }
+    }
+    assert_eq!(start, *footer_at, "the pages fill the segment");
+}
+
+fn reseal_footer(SegmentBytes { bytes, footer_at }: &mut SegmentBytes) {
+    let trailer = bytes.len() - FOOTER_TRAILER_BYTES;
+    let checksum = crc32c::crc32c(&bytes[*footer_at..trailer]);
+    bytes[trailer..trailer + 4].copy_from_slice(&checksum.to_le_bytes());
+}
+
+/// Recomputes all checksums of version 2.
 fn reseal(bytes: &mut [u8]) {
     let trailer = bytes.len() - TRAILER_BYTES;
     let directory = trailer - BLOCKS * ENTRY_BYTES;
@@ -64,6 +104,8 @@ fn expressions() -> Vec<Expr> {
         Expr::All,
         term("7"),
         term("retry"),
+        term("4bf92f35"),
+        containing("bf92f", false),
         phrase(&["7", "1"]),
         phrase(&["to", "connect", "10", "0"]),
         phrase(&["abc", "7"]),
@@ -82,11 +124,12 @@ fn expressions() -> Vec<Expr> {
 }
 
 /// Runs every kind of query; errors are acceptable.
-fn ask_all(memory: &Memory, reader: SegmentReader) {
-    let other = memory.reader(memory.build(|_| true));
-    let _ = merge(&[&reader]);
-    let _ = merge(&[&reader, &other]);
-    let source = siltstone_segment::SegmentLeaf::new(Arc::new(reader), Arc::new(memory.clone()));
+fn ask_all(memory: &Memory, segment: Segment) {
+    if let Ok(reader) = SegmentReader::new(segment.clone()) {
+        let _ = merge(&[&reader]);
+        let _ = merge(&[&reader, &memory.reader(memory.build(|_| true))]);
+    }
+    let source = SegmentLeaf::new(segment, Arc::new(memory.clone()));
     let _ = source.field_names();
     let _ = source.attribute_names();
     for expr in expressions() {
@@ -120,48 +163,94 @@ fn ask_all(memory: &Memory, reader: SegmentReader) {
 
 #[test]
 fn every_changed_byte_is_detected() {
-    let memory = sample().memory();
-    let segment = memory.build(|_| true);
-    assert!(SegmentReader::open(segment.clone()).is_ok());
-    for at in 0..segment.len() {
-        for flip in [1_u8, 0x80, 0xff] {
-            let mut damaged = segment.to_vec();
-            damaged[at] ^= flip;
-            let error = SegmentReader::open(damaged.into()).expect_err("damage is detected");
-            assert!(matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Unsupported), "byte {at}: {error}");
+    for formats in [Formats::V1, Formats::V2] {
+        let memory = sample().memory(formats);
+        let segment = memory.build(|_| true).bytes;
+        assert!(SegmentReader::open(segment.clone().into()).is_ok());
+        for at in 0..segment.len() {
+            for flip in [1_u8, 0x80, 0xff] {
+                let mut damaged = segment.clone();
+                damaged[at] ^= flip;
+                let error = SegmentReader::open(damaged.into()).expect_err("damage is detected");
+                assert!(matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Unsupported), "byte {at}: {error}");
+            }
         }
     }
 }
 
 #[test]
 fn every_other_length_is_detected() {
-    let segment = sample().memory().build(|_| true);
-    for length in 0..segment.len() {
-        assert!(SegmentReader::open(segment.slice(..length)).is_err(), "cut to {length} bytes");
+    for formats in [Formats::V1, Formats::V2] {
+        let segment = sample().memory(formats).build(|_| true).bytes;
+        for length in 0..segment.len() {
+            assert!(SegmentReader::open(Bytes::copy_from_slice(&segment[..length])).is_err(), "cut to {length} bytes");
+        }
+        let mut longer = segment.clone();
+        longer.push(0);
+        assert!(SegmentReader::open(longer.into()).is_err());
     }
-    let mut longer = segment.to_vec();
-    longer.push(0);
-    assert!(SegmentReader::open(longer.into()).is_err());
 }
 
 #[test]
 fn a_block_that_is_damaged_is_named() {
-    let segment = sample().memory().build(|_| true);
-    let mut damaged = segment.to_vec();
-    damaged[HEADER_BYTES] ^= 1;
-    let error = SegmentReader::open(damaged.into()).expect_err("damage is detected");
-    assert_eq!(error.to_string(), "segment block \"meta\" is corrupt: checksum mismatch");
+    for (formats, block) in [(Formats::V1, "meta"), (Formats::V2, "ids")] {
+        let mut damaged = sample().memory(formats).build(|_| true).bytes;
+        damaged[HEADER_BYTES] ^= 1;
+        let error = SegmentReader::open(damaged.into()).expect_err("damage is detected");
+        assert_eq!(error.to_string(), format!("segment block {block:?} is corrupt: checksum mismatch"));
+    }
+}
+
+#[test]
+fn damage_that_is_read_by_range_is_detected_or_does_not_change_results() {
+    let memory = sample().memory(Formats::V2);
+    let (segment, fetcher) = (memory.build(|_| true), Arc::new(memory.clone()));
+    let run = |source: &dyn Leaf, expr: &Expr| {
+        let terms = ScoringTerms::of(expr);
+        let top = source.statistics(&terms).and_then(|statistics| source.top_k(expr, &terms, &statistics, 3));
+        top.and_then(|top| Ok((source.rows(expr)?, top)))
+    };
+    let intact = memory.source(segment.clone());
+    let wanted: Vec<_> = expressions().into_iter().map(|expr| (run(&intact, &expr).unwrap(), expr)).collect();
+    let (mut detected, mut unaffected) = (0, 0);
+    // A checksum covers a whole page, so a sample of the bytes reaches every page.
+    for at in (0..segment.footer_at).step_by(segment.footer_at / 60).chain(segment.footer_at..segment.bytes.len()) {
+        let (mut flipped, mut cut) = (segment.clone(), segment.clone());
+        flipped.bytes[at] ^= 1 << (at % 8);
+        cut.bytes.truncate(at);
+        assert!(RangeSource::new(cut.clone()).open().is_err(), "cut to {at} bytes");
+        if at >= segment.footer_at {
+            assert!(RangeSource::new(flipped).open().is_err(), "byte {at}");
+            continue;
+        }
+        // The footer may be cached while the object is truncated.
+        let footer = Arc::new(SegmentFooter::open(Bytes::copy_from_slice(&segment.bytes[segment.footer_at..])).unwrap());
+        for damaged in [flipped, cut] {
+            let source = SegmentLeaf::new(Segment::new(Arc::clone(&footer), RangeSource::new(damaged)), fetcher.clone());
+            for (wanted, expr) in &wanted {
+                let found = run(&source, expr);
+                (detected, unaffected) = (detected + usize::from(found.is_err()), unaffected + usize::from(found.is_ok()));
+                match found {
+                    Ok(found) => assert_eq!(&found, wanted, "byte {at}: {expr}"),
+                    Err(error) => assert_eq!(error.kind(), ErrorKind::Corrupt, "byte {at}: {expr}: {error}"),
+                }
+            }
+        }
+    }
+    assert!(detected > 0 && unaffected > 0);
 }
 
 #[test]
 fn a_segment_of_no_chunks_answers() {
-    let memory = Memory::default();
-    let source = memory.source(memory.build(|_| true));
-    assert_eq!(source.namespace(), NAMESPACE);
-    assert_eq!(source.time_bounds_ns(), None);
-    for expr in expressions() {
-        assert_eq!(source.count(&expr).expect("a count"), 0);
-        assert!(source.patterns(&expr).expect("patterns").rows.is_empty());
+    for formats in [Formats::V1, Formats::V2] {
+        let memory = Memory::new([], formats);
+        let source = memory.source(memory.build(|_| true));
+        assert_eq!(source.namespace(), NAMESPACE);
+        assert_eq!(source.time_bounds_ns(), None);
+        for expr in expressions() {
+            assert_eq!(source.count(&expr).expect("a count"), 0);
+            assert!(source.patterns(&expr).expect("patterns").rows.is_empty());
+        }
     }
 }
 
@@ -174,16 +263,42 @@ proptest! {
     }
 
     #[test]
-    fn damage_under_sound_checksums_never_panics(case in case(), places in proptest::collection::vec((any::<proptest::sample::Index>(), any::<u8>()), 1..4)) {
-        let memory = case.memory();
-        let mut damaged = memory.build(|_| true).to_vec();
+    fn damage_under_sound_checksums_never_panics(
+        case in case(),
+        places in proptest::collection::vec((any::<proptest::sample::Index>(), any::<u8>()), 1..4),
+    ) {
+        let memory = case.memory(Formats::V1);
+        let mut damaged = memory.build(|_| true).bytes;
         let blocks = HEADER_BYTES..damaged.len() - TRAILER_BYTES - BLOCKS * ENTRY_BYTES;
         for (place, byte) in places {
             damaged[blocks.start + place.index(blocks.len())] = byte;
         }
         reseal(&mut damaged);
         if let Ok(reader) = SegmentReader::open(damaged.into()) {
-            ask_all(&memory, reader);
+            ask_all(&memory, reader.segment().clone());
+        }
+    }
+
+    #[test]
+    fn damage_under_valid_checksums_of_version_3_never_panics(
+        case in case(),
+        places in proptest::collection::vec((any::<proptest::sample::Index>(), prop_oneof![any::<u8>(), 0..4_u8]), 1..4),
+        is_in_footer in proptest::bool::weighted(0.3),
+    ) {
+        let memory = case.memory(Formats::V2);
+        let mut damaged = memory.build(|_| true);
+        let range = if is_in_footer { damaged.footer_at..damaged.bytes.len() - FOOTER_TRAILER_BYTES } else { HEADER_BYTES..damaged.footer_at };
+        for (place, byte) in places {
+            damaged.bytes[range.start + place.index(range.len())] = byte;
+        }
+        if !is_in_footer {
+            reseal_pages(&mut damaged);
+        }
+        reseal_footer(&mut damaged);
+        let _ = SegmentReader::open(damaged.bytes.clone().into());
+        match RangeSource::new(damaged).open() {
+            Ok(segment) => ask_all(&memory, segment),
+            Err(error) => prop_assert!(is_in_footer, "{}", error),
         }
     }
 }

@@ -1,31 +1,40 @@
 //! Differential tests on generated rows and expressions: a segment, merged segments, a scan and an oracle that reads whole entries must agree.
 
-use crate::common::generate::{Case, ChunkOfEntries, case};
-use crate::common::referee;
+use crate::common::generate::{Case, ChunkOfEntries, case, id_exprs};
+use crate::common::ranges::RangeSource;
+use crate::common::{Formats, referee};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use siltstone_segment::{Leaf, OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
+use siltstone_segment::{
+    Leaf, OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, SegmentLeaf, SegmentReader, TextStatistics, TimeOrder,
+};
 use std::sync::Arc;
 
 /// Returns different source layouts of the same rows.
-pub(crate) fn arrangements(case: &Case) -> Vec<(&'static str, Vec<Box<dyn Leaf>>)> {
-    let memory = case.memory();
+pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, Vec<Box<dyn Leaf>>)> {
+    let memory = case.memory(formats);
     let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         Box::new(memory.source(memory.build(|id| keep(ids.iter().position(|other| *other == id).expect("a known chunk")))))
     };
-    let merged = |moduli: usize| -> Box<dyn Leaf> {
+    let merged = |moduli: usize, is_by_range: bool| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
         let pieces: Vec<_> = (0..moduli.min(ids.len()))
-            .map(|index| memory.reader(memory.build(|id| ids.iter().position(|other| *other == id).expect("known") % moduli == index)))
+            .map(|index| memory.build(|id| ids.iter().position(|other| *other == id).expect("known") % moduli == index))
+            .map(|piece| if is_by_range { SegmentReader::new(RangeSource::new(piece).open().unwrap()).unwrap() } else { memory.reader(piece) })
             .collect();
-        Box::new(memory.source(siltstone_segment::merge(&pieces.iter().collect::<Vec<_>>()).expect("sound pieces").into()))
+        let merged = siltstone_segment::merge(&pieces.iter().collect::<Vec<_>>()).expect("sound pieces");
+        Box::new(if is_by_range { memory.source_by_range(merged) } else { memory.source(merged) })
     };
-    let outdated: Box<dyn Leaf> = Box::new(OutdatedSegment::new(Arc::new(memory.reader(memory.build(|_| true))), Arc::new(memory.clone())));
+    let (ranges, fetcher) = (RangeSource::new(memory.build(|_| true)), Arc::new(memory.clone()));
+    let by_range = || -> Box<dyn Leaf> { Box::new(SegmentLeaf::new(ranges.open().unwrap(), fetcher.clone())) };
+    let outdated: Box<dyn Leaf> = Box::new(OutdatedSegment::new(ranges.open().unwrap(), fetcher.clone()));
     let mut all = vec![
         ("one segment", vec![segment(&|_| true)]),
-        ("merged of two", vec![merged(2)]),
-        ("merged of three", vec![merged(3)]),
+        ("one segment by range", vec![by_range()]),
+        ("one segment from the cache of an earlier search", vec![by_range()]),
+        ("merged of two", vec![merged(2, false)]),
+        ("merged of three by range", vec![merged(3, true)]),
         ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn Leaf>]),
         ("a segment of another analyzer", vec![outdated]),
     ];
@@ -67,11 +76,11 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn all_arrangements_agree_with_the_referee(case in case()) {
+    fn all_arrangements_agree_with_the_referee(case in case(), formats in Formats::any()) {
         let matching = referee::matching(&case);
         let terms = ScoringTerms::of(&case.expr);
         let mut scores: Option<Vec<ScoredRow>> = None;
-        for (name, sources) in arrangements(&case) {
+        for (name, sources) in arrangements(&case, formats) {
             let mut rows: Vec<_> = sources.iter().flat_map(|source| source.rows(&case.expr).expect("rows").iter().collect::<Vec<_>>()).collect();
             rows.sort_unstable();
             prop_assert_eq!(&rows, &matching.iter().map(|row| row.position.address).collect::<Vec<_>>(), "rows of {}: {}", name, case.expr);
@@ -114,6 +123,27 @@ proptest! {
                 prop_assert!(plan.rows >= source.count(&case.expr).expect("a count"), "a bound of {}: {}", name, plan);
                 prop_assert!(!plan.is_exact || plan.rows == source.count(&case.expr).expect("a count"));
             }
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
+
+    #[test]
+    fn ids_are_found_and_ranked_as_by_a_scan(mut case in case(), exprs in id_exprs(), formats in Formats::any()) {
+        let memory = case.memory(formats);
+        let (source, scan) = (memory.source_by_range(memory.build(|_| true)), case.scan(|_| true));
+        for expr in exprs {
+            case.expr = expr;
+            let (expr, terms) = (&case.expr, ScoringTerms::of(&case.expr));
+            let wanted: Vec<_> = referee::matching(&case).iter().map(|row| row.position.address).collect();
+            prop_assert_eq!(source.count(expr).expect("a count"), wanted.len() as u64, "CT-1: {}", expr);
+            prop_assert_eq!(source.rows(expr).expect("rows").iter().collect::<Vec<_>>(), wanted, "{}", expr);
+            let statistics = scan.statistics(&terms).expect("statistics");
+            prop_assert_eq!(&source.statistics(&terms).expect("statistics"), &statistics, "{}", expr);
+            let top = |source: &dyn Leaf| source.top_k(expr, &terms, &statistics, case.limit).expect("rows");
+            prop_assert_eq!(top(&source), top(&scan), "RK-1: {}", expr);
         }
     }
 }

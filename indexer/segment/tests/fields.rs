@@ -1,18 +1,15 @@
-//! Queries on body fields that were not extracted at ingest: examples, and reading them from packs slot by slot.
+//! Queries on body fields that were not extracted at ingest: examples, and reading them from the columns of packs.
 
 use crate::common::generate::{Case, ChunkOfEntries, Row, case};
-use crate::common::{Memory, NAMESPACE};
+use crate::common::{Formats, referee};
 use proptest::prelude::*;
-use siltstone_core::{ChunkId, Value};
-use siltstone_format::manifest::{ByteRange, CheckedRange};
-use siltstone_format::pack::{PackColumn, PackPatterns, PackReader, PackWriter};
+use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Number, ParseOptions, Predicate, parse};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, ExtractedColumns, FetchError, Leaf, SegmentLeaf};
+use siltstone_segment::Leaf;
 use std::ops::Bound;
-use std::sync::Arc;
 
-/// The same rows as a segment and as live rows.
-fn sources() -> [(&'static str, Box<dyn Leaf>); 2] {
+/// The same rows as segments of all formats, and then as live rows.
+fn sources() -> Vec<(String, Box<dyn Leaf>)> {
     let bodies = [
         r#"{"level":"info","msg":"done","duration_ms":5,"trace_id":"4BF92F35","http":{"status":"502"}}"#,
         r#"{"level":"error","msg":"slow","duration_ms":20001,"trace_id":"4bf92f35","http":{"status":"200"}}"#,
@@ -34,8 +31,14 @@ fn sources() -> [(&'static str, Box<dyn Leaf>); 2] {
         },
     });
     let chunks = vec![ChunkOfEntries { id: 3, rows: (0..).zip(rows).collect() }];
-    let memory = Case { chunks, expr: Expr::All, limit: 1, before: None }.memory();
-    [("segment", Box::new(memory.source(memory.build(|_| true)))), ("live", Box::new(memory.scan()))]
+    let (case, mut sources) = (Case { chunks, expr: Expr::All, limit: 1, before: None }, Vec::<(String, Box<dyn Leaf>)>::new());
+    for formats in Formats::ALL {
+        let memory = case.memory(formats);
+        sources.push((format!("{formats:?}"), Box::new(memory.source(memory.build(|_| true)))));
+        sources.push((format!("{formats:?} by range"), Box::new(memory.source_by_range(memory.build(|_| true)))));
+    }
+    sources.push(("live".to_owned(), Box::new(case.memory(Formats::V2).scan())));
+    sources
 }
 
 #[test]
@@ -82,52 +85,10 @@ fn the_names_of_all_fields_are_known() {
 
 #[test]
 fn explain_tells_how_bodies_answer() {
-    let [(_, segment), _] = sources();
-    let explain = |query: &str| segment.explain(&parse(query, &ParseOptions { now_ns: 0 }).expect("a query").expr).expect("a plan").to_string();
-    assert!(explain("level:error").contains("in bodies: 2 whole patterns"), "{}", explain("level:error"));
-    assert!(explain("trace_id:4bf92f35").contains("by slot tokens"), "{}", explain("trace_id:4bf92f35"));
-}
-
-/// Chunks of a pack, whose fields are read the way a server reads them.
-struct Packed {
-    memory: Memory,
-    bytes: Vec<u8>,
-    reader: PackReader,
-    patterns: PackPatterns,
-}
-
-fn bytes_of(bytes: &[u8], range: CheckedRange) -> &[u8] {
-    &bytes[range.offset as usize..][..range.len as usize]
-}
-
-impl Packed {
-    fn new(memory: Memory) -> Self {
-        let mut writer = PackWriter::new(NAMESPACE);
-        for (id, chunk) in &memory.chunks {
-            writer.add_chunk(*id, &chunk.rows, &chunk.offsets).expect("a sound chunk");
-        }
-        let pack = writer.finish();
-        let (footer, range) = (pack.footer_at(0), ByteRange { offset: 0, len: pack.bytes.len() as u32 });
-        let reader = PackReader::open(bytes_of(&pack.bytes, footer), &footer, &range).expect("a footer that was written");
-        let patterns = reader.decode_patterns(bytes_of(&pack.bytes, reader.patterns_range())).expect("patterns that were written");
-        Self { memory, bytes: pack.bytes, reader, patterns }
-    }
-}
-
-impl ChunkFetcher for Packed {
-    fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, FetchError> {
-        self.memory.timestamps(chunk)
-    }
-
-    fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
-        self.memory.rows(chunk)
-    }
-
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
-        let entry = self.reader.chunk(chunk).expect("a chunk that was written");
-        let bytes = bytes_of(&self.bytes, entry.range(PackColumn::Body));
-        let variables = self.reader.decode_slots(entry, &self.patterns, bytes, &field.slots()).expect("bodies that were written");
-        Ok(Arc::new(field.columns(&variables)))
+    for (_, segment) in sources().into_iter().filter(|(name, _)| name != "live") {
+        let explain = |query: &str| segment.explain(&parse(query, &ParseOptions { now_ns: 0 }).expect("a query").expr).expect("a plan").to_string();
+        assert!(explain("level:error").contains("in bodies: read the field's column for 4 patterns"), "{}", explain("level:error"));
+        assert!(explain("trace_id:a1-b2").contains("narrowed by 2 tokens"), "{}", explain("trace_id:a1-b2"));
     }
 }
 
@@ -135,16 +96,15 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn single_slots_give_the_same_answers_as_whole_rows(case in case()) {
-        let memory = case.memory();
-        let segment = memory.build(|_| true);
-        let by_rows = memory.source(segment.clone());
-        let by_slots = SegmentLeaf::new(Arc::new(memory.reader(segment)), Arc::new(Packed::new(memory.clone())));
+    fn stored_columns_give_the_same_results_as_whole_lines(mut case in case(), formats in Formats::any()) {
+        let memory = case.memory(formats);
+        let source = memory.source_by_range(memory.build(|_| true));
         let predicates = [Predicate::Range(Bound::Excluded(Number::Int(5)), Bound::Unbounded), Predicate::Prefix("a".to_owned()), Predicate::Exists];
         for name in ["code", "co", "k8s", "k8s.co", "p99"] {
             for predicate in &predicates {
-                let expr = Expr::Field(Field::Attribute(name.to_owned()), predicate.clone());
-                prop_assert_eq!(by_slots.rows(&expr).expect("rows"), by_rows.rows(&expr).expect("rows"), "{}", expr);
+                case.expr = Expr::Field(Field::Attribute(name.to_owned()), predicate.clone());
+                let wanted: Vec<_> = referee::matching(&case).iter().map(|row| row.position.address).collect();
+                prop_assert_eq!(source.rows(&case.expr).expect("rows").iter().collect::<Vec<_>>(), wanted, "{}", case.expr);
             }
         }
     }

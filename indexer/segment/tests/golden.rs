@@ -1,10 +1,10 @@
 //! Golden segments of each format version. Later binaries must read them and return the same results.
 
-use crate::common::Memory;
 use crate::common::generate::{Case, ChunkOfEntries, Row};
+use crate::common::{Formats, Memory};
 use siltstone_core::Value;
-use siltstone_query::{Expr, Field, Literal, Number, Predicate, Text};
-use siltstone_segment::{Leaf, SegmentLeaf};
+use siltstone_query::{Expr, Field, Literal, Needle, Number, Predicate, Text};
+use siltstone_segment::{Leaf, SegmentBytes, SegmentLeaf};
 use std::ops::Bound;
 use std::path::PathBuf;
 
@@ -28,8 +28,8 @@ fn chunks() -> Vec<ChunkOfEntries> {
     vec![ChunkOfEntries { id: 3, rows: (0..).zip(rows(1)).collect() }, ChunkOfEntries { id: 9, rows: gaps }]
 }
 
-fn memory(chunks: Vec<ChunkOfEntries>) -> Memory {
-    Case { chunks, expr: Expr::All, limit: 1, before: None }.memory()
+fn memory(chunks: Vec<ChunkOfEntries>, formats: Formats) -> Memory {
+    Case { chunks, expr: Expr::All, limit: 1, before: None }.memory(formats)
 }
 
 fn golden(version: u32) -> PathBuf {
@@ -38,7 +38,8 @@ fn golden(version: u32) -> PathBuf {
 
 fn source(version: u32, memory: &Memory) -> SegmentLeaf {
     let path = golden(version);
-    memory.source(std::fs::read(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display())).into())
+    let bytes = std::fs::read(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display()));
+    memory.source(SegmentBytes { bytes, footer_at: 0 })
 }
 
 fn term(term: &str) -> Expr {
@@ -69,24 +70,69 @@ fn check(source: &dyn Leaf) {
 
 #[test]
 fn a_segment_of_version_1_is_read() {
-    let source = source(1, &memory(chunks()));
+    let source = source(1, &memory(chunks(), Formats::V1));
     check(&source);
     assert_eq!(source.count(&Expr::All).expect("a count"), 8);
     assert_eq!(source.count(&Expr::Not(Box::new(term("connection")))).expect("a count"), 4);
 }
 
-#[test]
-fn a_segment_of_version_2_is_read() {
+/// The rows that the golden segment of version 2 was built from.
+fn chunks_with_prose() -> Vec<ChunkOfEntries> {
     let mut chunks = chunks();
     let mut coloured = row(21, "\u{1b}[31mERROR\u{1b}[0m 连接失败 7\\nCaused by: y");
     coloured.attributes = vec![("stack_trace".to_owned(), Value::Str("IllegalState: no gateway\nCaused by: ConnectException".to_owned()))];
     chunks.push(ChunkOfEntries { id: 12, rows: vec![(0, coloured)] });
-    let memory = memory(chunks);
-    if std::env::var_os("SILTSTONE_BLESS").is_some() {
-        std::fs::write(golden(2), memory.build(|_| true)).expect("write the golden file");
+    chunks
+}
+
+#[test]
+fn a_segment_of_version_2_is_read() {
+    for formats in [Formats::V1, Formats::V2] {
+        check_with_prose(&source(2, &memory(chunks_with_prose(), formats)));
     }
-    let source = source(2, &memory);
-    check(&source);
+}
+
+/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
+#[test]
+fn a_segment_of_version_3_is_read() {
+    let mut chunks = chunks_with_prose();
+    let bodies = [r#"{"trace":"4BF92F3577B34DA6","took":12}"#, "span 550e8400-e29b-41d4-a716-446655440000 took=30", "child of 4bf92f3577b34da6"];
+    chunks.extend((20..).zip(bodies).map(|(id, body)| ChunkOfEntries { id, rows: vec![(0, row(1, body))] }));
+    let memory = memory(chunks, Formats::V2);
+    if !golden(3).exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
+        std::fs::write(golden(3), memory.build(|_| true).bytes).expect("write the golden file");
+    }
+    let (whole, bytes) = (source(3, &memory), std::fs::read(golden(3)).unwrap());
+    // The footer's length precedes the final magic.
+    let footer_at = bytes.len() - u32::from_le_bytes(*bytes[bytes.len() - 12..].first_chunk().unwrap()) as usize;
+    for source in [whole, memory.source_by_range(SegmentBytes { bytes, footer_at })] {
+        check_with_prose(&source);
+        let field = |name: &str, predicate| Expr::Field(Field::Attribute(name.to_owned()), predicate);
+        for (expr, count) in [
+            (term("4bf92f3577b34da6"), 2),
+            (term("4bf92f3577b34da7"), 0),
+            (phrase(&["span", "550e8400", "e29b"]), 1),
+            (Expr::Text(Text::Prefix("4466".to_owned())), 1),
+            (Expr::Contains(Needle { text: "ERROR".to_owned(), ignores_case: false }), 1),
+            (Expr::Contains(Needle { text: "F3577".to_owned(), ignores_case: true }), 2),
+            (field("trace", Predicate::Equals(Literal::bare("4BF92F3577B34DA6"))), 1),
+            (field("took", Predicate::Range(Bound::Excluded(Number::Int(12)), Bound::Unbounded)), 1),
+        ] {
+            assert_eq!(source.count(&expr).expect("a count"), count, "{expr}");
+        }
+        assert_eq!(Vec::from_iter(source.attribute_names().expect("names").expect("a list")), ["latency_ms", "region", "stack_trace"]);
+    }
+}
+
+/// Binaries that support only storage version 1 read these bytes during an upgrade.
+#[test]
+fn storage_version_1_still_writes_the_golden_segment_of_version_2() {
+    assert!(memory(chunks_with_prose(), Formats::V1).build(|_| true).bytes == std::fs::read(golden(2)).unwrap());
+}
+
+/// Checks the expected results for the version 2 rows.
+fn check_with_prose(source: &dyn Leaf) {
+    check(source);
     let trace = |text: &str| Expr::Field(Field::Attribute("stack_trace".to_owned()), Predicate::Equals(Literal::bare(text)));
     for expr in [
         term("error"),

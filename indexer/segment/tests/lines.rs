@@ -1,11 +1,10 @@
 //! Realistic logs: every text query returns the right count and rows from one segment, from merged segments and by scan. The oracle reads every
 //! body token by token.
 
-use crate::common::Memory;
-use bytes::Bytes;
+use crate::common::{Formats, Memory};
 use siltstone_core::{RowAddress, analyze};
 use siltstone_query::{Expr, Text};
-use siltstone_segment::{Leaf, SegmentReader, merge};
+use siltstone_segment::{Leaf, SegmentBytes, SegmentReader, merge};
 use siltstone_testkit::{Line, QueryKind, TextQuery, TextSearchOracle, ascii_tokens, own_lines, own_queries, real_lines, real_queries};
 
 const FIRST_CHUNK: u64 = 40;
@@ -37,26 +36,31 @@ fn check(source: &dyn Leaf, truth: &[(Expr, Vec<RowAddress>)]) {
     }
 }
 
-/// Runs all queries on every layout of the lines. Returns the size of the single segment.
+/// Runs all queries on every layout of the lines. Returns the larger size of the single segment.
 fn check_lines(lines: &[Line], referee: &TextSearchOracle, queries: &[TextQuery]) -> usize {
-    let memory = Memory::of_lines(lines, FIRST_CHUNK);
     let address = |line: usize| RowAddress::new(siltstone_core::ChunkId(FIRST_CHUNK + line as u64 / 2048), line % 2048);
     let answer = |query: &TextQuery| (expr_of(query), referee.matching(query).into_iter().map(address).collect());
     let truth: Vec<(Expr, Vec<RowAddress>)> = queries.iter().map(answer).collect();
+    check_formats(lines, &truth, Formats::V1).max(check_formats(lines, &truth, Formats::V2))
+}
+
+fn check_formats(lines: &[Line], truth: &[(Expr, Vec<RowAddress>)], formats: Formats) -> usize {
+    let memory = Memory::of_lines(lines, FIRST_CHUNK, formats);
     let segment = memory.build(|_| true);
-    println!("{} lines, {} bytes: {:?}", lines.len(), segment.len(), memory.reader(segment.clone()).block_bytes());
-    check(&memory.source(segment.clone()), &truth);
+    let block_bytes = |segment: &SegmentBytes| memory.reader(segment.clone()).segment().footer().block_bytes().collect::<Vec<_>>();
+    println!("{} lines, {} bytes: {:?}", lines.len(), segment.bytes.len(), block_bytes(&segment));
+    check(&memory.source(segment.clone()), truth);
     // A scan reads every row, so a sample of the queries suffices; the generated-row tests also compare scan and index.
     check(&memory.scan(), &truth.iter().step_by(19).cloned().collect::<Vec<_>>());
     // Pieces as a writer would seal them, in interleaved series, merged in two steps.
     let piece = |index: u64| memory.reader(memory.build(|chunk| chunk.0 % 9 == index));
     let pieces: Vec<SegmentReader> = (0..9).map(piece).collect();
-    let halves = [&pieces[..4], &pieces[4..]].map(|half| memory.reader(merge(&half.iter().collect::<Vec<_>>()).expect("sound pieces").into()));
-    let merged = Bytes::from(merge(&halves.iter().collect::<Vec<_>>()).expect("sound halves"));
-    println!("merged {} bytes: {:?}", merged.len(), memory.reader(merged.clone()).block_bytes());
-    assert!(merged.len() * 100 <= segment.len() * 103, "a merged segment of {} bytes is not as small as a built one", merged.len());
-    check(&memory.source(merged), &truth);
-    segment.len()
+    let halves = [&pieces[..4], &pieces[4..]].map(|half| memory.reader(merge(&half.iter().collect::<Vec<_>>()).expect("sound pieces")));
+    let merged = merge(&halves.iter().collect::<Vec<_>>()).expect("sound halves");
+    println!("merged {} bytes: {:?}", merged.bytes.len(), block_bytes(&merged));
+    assert!(merged.bytes.len() * 100 <= segment.bytes.len() * 103, "a merged segment of {} bytes is not as small as a built one", merged.bytes.len());
+    check(&memory.source_by_range(merged), truth);
+    segment.bytes.len()
 }
 
 #[test]

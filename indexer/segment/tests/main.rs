@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
+mod body_columns;
 mod columns;
 mod common;
 mod damage;
@@ -9,4 +10,5 @@ mod differential;
 mod fields;
 mod golden;
 mod lines;
+mod partial_reads;
 mod patterns;

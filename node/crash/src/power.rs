@@ -246,8 +246,7 @@ fn eager(has_small_caches: bool) -> NodeConfig {
     indexer.gc.round_ms = 4;
     indexer.gc.rounds_per_list = 2;
     let cache_bytes = if has_small_caches { 100_000 } else { 8 << 20 };
-    indexer.view.segment_bytes_max = cache_bytes;
-    indexer.view.chunk_bytes_max = cache_bytes;
+    indexer.view.cache_bytes_max = 2 * cache_bytes;
     indexer.live.bytes_max = cache_bytes;
     config.metadata.snapshot_entries = 60;
     config.metadata.log_entries_kept = 10;

@@ -20,14 +20,8 @@ enum MemoryConsumer {
     Rows,
     /// Rows that are not sealed yet.
     Live,
-    /// Decoded chunks of packs, their patterns, timestamps and vectors.
-    Chunks,
-    /// Cached open segments.
-    Segments,
-    /// Cached open indexes over entry vectors.
-    Indexes,
-    /// Cached open pattern vectors.
-    VectorSets,
+    /// The cache of segment pages, columns, chunks and vectors.
+    Cache,
     /// Packs, segments and indexes under construction.
     Building,
     /// Working memory of queries, in addition to the caches.
@@ -37,14 +31,12 @@ enum MemoryConsumer {
 }
 
 /// Each consumer, its share, and the roles that need it.
-const SHARES: [(MemoryConsumer, u64, &[Role]); 10] = [
+const SHARES: [(MemoryConsumer, u64, &[Role]); 8] = [
     (MemoryConsumer::Requests, 14, &[Role::Ingest]),
     (MemoryConsumer::Rows, 10, &[Role::Ingest]),
     (MemoryConsumer::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
-    (MemoryConsumer::Chunks, 9, &[Role::Build, Role::Search]),
-    (MemoryConsumer::Segments, 11, &[Role::Search]),
-    (MemoryConsumer::Indexes, 8, &[Role::Build, Role::Search, Role::Gpu]),
-    (MemoryConsumer::VectorSets, 3, &[Role::Search, Role::Embed]),
+    (MemoryConsumer::Cache, 8, &[Role::Build, Role::Search, Role::Embed, Role::Gpu]),
+    (MemoryConsumer::Cache, 23, &[Role::Search]),
     (MemoryConsumer::Building, 13, &[Role::Build, Role::Embed]),
     (MemoryConsumer::Queries, 16, &[Role::Search]),
     (MemoryConsumer::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
@@ -70,13 +62,13 @@ impl Shares {
     }
 
     fn of(&self, wanted: MemoryConsumer) -> u64 {
-        let share = SHARES.iter().find(|(other, _, of)| *other == wanted && self.are_here(of)).map_or(0, |(_, share, _)| *share);
+        let share = SHARES.iter().filter(|(other, _, of)| *other == wanted && self.are_here(of)).map(|(_, share, _)| share).sum::<u64>();
         self.bytes / self.sum * share
     }
 }
 
-/// Lowers the limits of everything that grows, so that a process with these roles stays within `limit_bytes`. With ample memory the caches of
-/// segments and chunks grow, the other limits are unchanged, and queries may use the remainder.
+/// Lowers the limits of everything that grows, so that a process with these roles stays within `limit_bytes`. With ample memory the other limits
+/// are unchanged, and the cache and the queries share the remainder.
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
     let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
@@ -93,18 +85,6 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut ingest.writer.flush_bytes, rows / 16);
 
     lower(&mut live.bytes_max, shares.of(MemoryConsumer::Live));
-    // One part each for rows, vectors and field columns, and a quarter each for patterns and timestamps.
-    let default = IndexerConfig::default().view;
-    let is_chunk_default = view.chunk_bytes_max == default.chunk_bytes_max;
-    scale(&mut view.chunk_bytes_max, default.chunk_bytes_max, shares.of(MemoryConsumer::Chunks) * 2 / 7);
-    scale(&mut view.segment_bytes_max, default.segment_bytes_max, shares.of(MemoryConsumer::Segments));
-    if roles.has(Role::Gpu) {
-        // Raised because a worker's purpose is to hold indexes. The remainder is for indexes being loaded.
-        view.index_bytes_max = shares.of(MemoryConsumer::Indexes) / 5 * 4;
-    }
-    lower(&mut view.index_bytes_max, shares.of(MemoryConsumer::Indexes));
-    lower(&mut view.vector_set_bytes_max, shares.of(MemoryConsumer::VectorSets));
-
     lower(&mut cache.transfer_bytes_max, shares.of(MemoryConsumer::DiskCache) * 4 / 5);
     lower(&mut cache.files_max, shares.of(MemoryConsumer::DiskCache) / 5 / CACHE_FILE_BYTES);
 
@@ -118,28 +98,29 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
         let joined = building / merge.fan_in.max(2) as u64;
         lower(&mut merge.pack_bytes_max, joined / 3);
         lower(&mut merge.segment_bytes_max, joined / 4);
+        lower(&mut merge.rebuild_chunks_max, building / CHUNK_BUILDING_BYTES);
         lower(&mut index.vectors_max, building / VECTOR_BYTES);
         lower(&mut embed.commit_patterns_max, building / VECTOR_BYTES);
     }
 
-    let kept =
-        [live.bytes_max, view.chunk_bytes_max * 7 / 2, view.segment_bytes_max, view.index_bytes_max, view.vector_set_bytes_max, cache_bytes(cache)];
-    let taken = kept.iter().sum::<u64>() + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
-    let mut queries = shares.of(MemoryConsumer::Queries).max(shares.bytes.saturating_sub(taken));
-    // Half of the memory that other consumers leave unused caches chunks and their columns.
-    if is_chunk_default && roles.has(Role::Search) {
-        let spare = (queries - shares.of(MemoryConsumer::Queries)) / 2;
-        view.chunk_bytes_max += spare * 2 / 7;
-        queries -= spare;
+    let taken =
+        live.bytes_max + cache_bytes(cache) + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
+    let (mut cached, mut queries) = (shares.of(MemoryConsumer::Cache), shares.of(MemoryConsumer::Queries));
+    if roles.has(Role::Search) {
+        // The cache and the queries share what the others leave unused.
+        let spare = shares.bytes.saturating_sub(taken + cached + queries);
+        (cached, queries) = (cached + spare / 3 * 2, queries + spare / 3);
+    } else if roles.has(Role::Gpu) {
+        // The remainder is for indexes that are being loaded.
+        cached = cached / 5 * 4;
     }
+    // A size that differs from the default was chosen deliberately, and is only lowered.
+    let is_default = view.cache_bytes_max == IndexerConfig::default().view.cache_bytes_max;
+    view.cache_bytes_max = if is_default { cached } else { cached.min(view.cache_bytes_max) };
+    let queries = queries.max(shares.bytes.saturating_sub(taken + cached));
     // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
     lower(&mut view.answer_bytes_max, queries / 5);
     lower(&mut view.query_bytes_max, queries);
-}
-
-/// Sets a cache to its share, which may also raise it. A size that differs from the default was chosen deliberately, and is only lowered.
-fn scale(bytes_max: &mut u64, default: u64, share: u64) {
-    *bytes_max = if *bytes_max == default { share } else { share.min(*bytes_max) };
 }
 
 /// The memory that the disk cache may use.
@@ -152,6 +133,9 @@ const CACHE_FILE_BYTES: u64 = 384;
 
 /// Requests of this size are always accepted, however little memory there is, because collectors send them.
 const MESSAGE_BYTES_MIN: u64 = 8 << 20;
+
+/// The memory of a segment builder for each chunk.
+const CHUNK_BUILDING_BYTES: u64 = 1 << 20;
 
 /// A 768-dimensional vector and its graph node.
 const VECTOR_BYTES: u64 = 4 << 10;
@@ -183,7 +167,7 @@ mod tests {
     /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
         let IndexerConfig { requests, ingest, seal, view, live, .. } = config;
-        let kept = view.chunk_bytes_max * 7 / 2 + view.segment_bytes_max + view.index_bytes_max + view.vector_set_bytes_max + live.bytes_max;
+        let kept = view.cache_bytes_max + live.bytes_max;
         kept + cache_bytes(&config.cache)
             + view.query_bytes_max
             + requests.bytes_max as u64
@@ -202,19 +186,19 @@ mod tests {
     }
 
     #[test]
-    fn on_a_large_machine_only_the_search_caches_grow() {
+    fn on_a_large_machine_only_the_cache_and_the_memory_for_queries_grow() {
         let (config, default) = (fitted("ingest,build,search,embed", 16 << 30), IndexerConfig::default());
-        let ViewConfig { query_bytes_max, answer_bytes_max, segment_bytes_max, chunk_bytes_max, .. } = default.view;
-        assert!(config.view.segment_bytes_max > segment_bytes_max && config.view.chunk_bytes_max > chunk_bytes_max);
-        let view = ViewConfig { query_bytes_max, answer_bytes_max, segment_bytes_max, chunk_bytes_max, ..config.view };
+        let ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, .. } = default.view;
+        assert!(config.view.cache_bytes_max > 8 << 30);
+        let view = ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, ..config.view };
         assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
-        assert!(config.view.query_bytes_max > 3 << 30, "queries get half of the unused memory");
+        assert!(config.view.query_bytes_max > 3 << 30, "queries get a part of the unused memory");
     }
 
     #[test]
     fn roles_that_are_elsewhere_leave_their_memory_to_the_others() {
         let (all, search) = (fitted("ingest,build,search,embed", 512 << 20), fitted("search", 512 << 20));
-        assert!(search.view.segment_bytes_max > all.view.segment_bytes_max);
+        assert!(search.view.cache_bytes_max > all.view.cache_bytes_max);
         assert!(search.view.query_bytes_max > all.view.query_bytes_max);
     }
 }

@@ -32,6 +32,7 @@ pub fn slot_count(pattern: &[u8]) -> usize {
 impl<'a> Iterator for PatternPieces<'a> {
     type Item = PatternPiece<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<PatternPiece<'a>> {
         let (first, rest) = self.rest.split_first()?;
         // After an escape, the first byte of a literal is taken verbatim.
@@ -47,11 +48,27 @@ impl<'a> Iterator for PatternPieces<'a> {
             ESCAPE_BYTE => (rest, 1),
             _ => (self.rest, 1),
         };
-        let end = literal[from..].iter().position(|byte| byte & 0xfe == ESCAPE_BYTE).map_or(literal.len(), |found| from + found);
+        let end = find_special(&literal[from..]).map_or(literal.len(), |found| from + found);
         let (piece, rest) = literal.split_at(end);
         self.rest = rest;
         Some(PatternPiece::Literal(piece))
     }
+}
+
+/// Returns the position of the first slot or escape byte, testing eight bytes at a time.
+#[inline]
+fn find_special(bytes: &[u8]) -> Option<usize> {
+    const ONES: u64 = u64::from_ne_bytes([1; 8]);
+    let (words, rest) = bytes.as_chunks::<8>();
+    for (index, word) in words.iter().enumerate() {
+        let differences = (u64::from_le_bytes(*word) & (0xfe * ONES)) ^ (u64::from(ESCAPE_BYTE) * ONES);
+        // The lowest set bit marks the first zero byte.
+        let zeros = differences.wrapping_sub(ONES) & !differences & (0x80 * ONES);
+        if zeros != 0 {
+            return Some(8 * index + zeros.trailing_zeros() as usize / 8);
+        }
+    }
+    rest.iter().position(|byte| byte & 0xfe == ESCAPE_BYTE).map(|found| 8 * words.len() + found)
 }
 
 /// Reconstructs a body from a pattern and its variables and appends it to `out`.

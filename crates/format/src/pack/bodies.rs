@@ -1,233 +1,362 @@
-//! Decodes the bodies of a chunk, for all rows or a subset.
+//! Reads the bodies of a chunk. A column is decompressed when it is first needed, and a line is assembled only on request.
+//!
+//! In packs before version 3, the skeleton is the whole line and no field has a column.
 
-use super::body::COLUMN_ROWS_MIN;
-use super::cells::{Affixes, CellArena, CellColumn};
-use super::column_reader::{get_column, skip_texts};
+use super::layout::{COLUMNS_MAX, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace};
 use super::patterns::PackPatterns;
-use super::streams::{RawStreams, StreamReaders};
+use super::streams::STREAMS;
+use super::texts::{BLOCK, TextList, VariableSearch, corrupt};
 use crate::columns::{get_planes, width_of};
-use crate::rows::{Pattern, ROWS_BYTES_MAX, Rows};
+use crate::compress::decompress;
+use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader};
-use siltstone_core::pattern::join;
+use bytes::Bytes;
+use siltstone_core::bitmap::Block;
+use std::ops::Range;
+use std::sync::OnceLock;
 
-const BLOCK: &str = "a pack's body block";
+/// The code of a row that has no value in a column.
+const NO_VALUE: u16 = u16::MAX;
 
-/// Which of a chunk's bodies to decode.
-pub(super) enum BodySelection<'a> {
-    /// All of them.
-    All,
-    /// The bodies of these rows.
-    Rows(&'a [usize]),
-    /// Only the variables in these slots, for the patterns of these rows.
-    Slots(&'a [(usize, Vec<u32>)]),
-}
-
-/// Which slots of one pattern to decode.
-#[derive(Clone, PartialEq, Eq, Debug)]
-enum SlotSelection {
-    All,
-    /// Only these slots; possibly none.
-    These(Vec<u32>),
-}
-
-impl SlotSelection {
-    fn contains(&self, slot: u32) -> bool {
-        match self {
-            Self::All => true,
-            Self::These(slots) => slots.contains(&slot),
-        }
-    }
-}
-
-/// The columns of a pattern.
-#[derive(Debug)]
-struct PatternColumns {
-    /// By slot; `None` for columns that were not requested.
-    columns: Vec<Option<CellColumn>>,
-    /// Whether all columns were decoded.
-    is_whole: bool,
-}
-
-/// The decompressed bodies of a chunk, with the requested columns.
-#[derive(Debug)]
+/// The bodies of a chunk.
+#[derive(Debug, Default)]
 pub struct ChunkBodies {
-    patterns: Vec<Pattern>,
-    pattern_ids: Vec<u32>,
-    /// Per row: how many earlier rows have its pattern.
-    indexes: Vec<u32>,
-    /// Per pattern.
-    columns: Vec<PatternColumns>,
-    cells: CellArena,
+    head: Vec<u8>,
+    /// The start of the small pieces in `head`.
+    pieces_at: usize,
+    blocks: Bytes,
+    has_other_fields: bool,
+    layouts: Vec<RowLayout>,
+    layout_ids: Vec<u16>,
+    skeletons: StoredColumn,
+    columns: Vec<StoredColumn>,
+}
+
+/// A piece of a column: uncompressed in the head, or a compressed block.
+#[derive(Clone, Debug, Default)]
+struct Piece {
+    is_block: bool,
+    range: Range<usize>,
+}
+
+#[derive(Debug, Default)]
+struct StoredColumn {
+    name: Range<usize>,
+    bounds: Option<NumberBounds>,
+    distinct: usize,
+    variable_bytes_max: usize,
+    /// The codes, the patterns and the streams.
+    pieces: [Piece; 2 + STREAMS],
+    values: OnceLock<TextList>,
+    codes: OnceLock<Vec<u16>>,
+}
+
+/// How a chunk stores a field.
+pub enum FieldStorage<'a> {
+    /// No row has it.
+    Absent,
+    /// It has no column, so lines must be parsed.
+    InLines,
+    /// It has a column.
+    Column(FieldColumn<'a>),
+}
+
+/// The column of a field.
+#[derive(Clone, Copy)]
+pub struct FieldColumn<'a> {
+    bodies: &'a ChunkBodies,
+    number: u16,
+}
+
+/// The decoded values of a column.
+pub struct ColumnValues<'a> {
+    values: &'a TextList,
+    codes: &'a [u16],
 }
 
 impl ChunkBodies {
-    /// Decodes a body block, skipping columns that were not requested.
-    pub(super) fn decode(bytes: &[u8], shared: &PackPatterns, rows: usize, wanted: BodySelection<'_>) -> Result<Self, DecodeError> {
-        let mut reader = WireReader::new(BLOCK, bytes);
-        let patterns = shared.of_chunk(reader.prefixed()?)?;
-        let raw = RawStreams::read(BLOCK, &mut reader)?;
-        reader.end()?;
-        let mut readers = raw.readers(BLOCK);
-        let Some(last) = (patterns.len() as u64).checked_sub(1) else {
-            return if rows == 0 { Ok(Self::empty()) } else { Err(reader.corrupt("rows without patterns")) };
-        };
-        let ids = get_planes(&mut readers.ids, rows, width_of(last))?;
-        if ids.iter().any(|id| *id > last) {
-            return Err(reader.corrupt("a pattern number is out of range"));
+    /// Opens the body block of a version 3 pack.
+    pub(super) fn open(bytes: &Bytes, rows: usize) -> Result<Self, DecodeError> {
+        let mut block = WireReader::new(BLOCK, bytes);
+        let head = decompress(BLOCK, block.prefixed()?)?;
+        let mut bodies = Self { blocks: bytes.slice(bytes.len() - block.remaining()..), ..Self::default() };
+        let mut directory = DirectoryReader { reader: WireReader::new(BLOCK, &head), used: [0; 2], rows };
+        bodies.has_other_fields = directory.reader.u8()? != 0;
+        let columns = directory.reader.varint_max(COLUMNS_MAX)?;
+        bodies.layouts = (0..directory.reader.varint_max(rows)?).map(|_| directory.layout(columns)).collect::<Result<_, _>>()?;
+        let ids = directory.piece()?;
+        bodies.skeletons = directory.column()?;
+        bodies.columns.reserve(columns);
+        for _ in 0..columns {
+            let length = directory.reader.prefixed()?.len();
+            let end = head.len() - directory.reader.remaining();
+            let bounds = match directory.reader.u8()? {
+                0 => None,
+                _ => Some(NumberBounds { min: f64::from_bits(directory.reader.u64()?), max: f64::from_bits(directory.reader.u64()?) }),
+            };
+            bodies.columns.push(StoredColumn { name: end - length..end, bounds, ..directory.column()? });
         }
-        let pattern_ids = ids.into_iter().map(|id| id as u32).collect::<Vec<_>>();
-        let mut counts = vec![0_u32; patterns.len()];
-        let mut indexes = Vec::with_capacity(rows);
-        for id in &pattern_ids {
-            let count = &mut counts[*id as usize];
-            indexes.push(*count);
-            *count += 1;
+        if directory.used != [directory.reader.remaining(), bodies.blocks.len()] {
+            return Err(corrupt("the pieces do not fill the block"));
         }
-        let slots = match wanted {
-            BodySelection::All => vec![SlotSelection::All; patterns.len()],
-            BodySelection::Rows(rows) => {
-                let mut slots = vec![SlotSelection::These(Vec::new()); patterns.len()];
-                rows.iter().filter_map(|row| pattern_ids.get(*row)).for_each(|id| slots[*id as usize] = SlotSelection::All);
-                slots
-            }
-            BodySelection::Slots(wanted) => {
-                let mut slots = vec![SlotSelection::These(Vec::new()); patterns.len()];
-                for (row, these) in wanted {
-                    if let Some(id) = pattern_ids.get(*row) {
-                        slots[*id as usize] = SlotSelection::These(these.clone());
-                    }
-                }
-                slots
-            }
-        };
-        let mut bodies = Self { patterns, pattern_ids, indexes, columns: Vec::new(), cells: CellArena::default() };
-        for (pattern, count) in counts.into_iter().enumerate() {
-            let columns = bodies.get_pattern(&mut readers, pattern, count as usize, &slots[pattern])?;
-            bodies.columns.push(columns);
+        (bodies.pieces_at, bodies.head) = (head.len() - directory.used[0], head);
+        let ids = planes(&bodies.piece(&ids)?, rows, width_of(bodies.layouts.len().saturating_sub(1) as u64))?;
+        if ids.iter().any(|id| *id >= bodies.layouts.len() as u64) {
+            return Err(corrupt("a layout number is out of range"));
         }
-        readers.end()?;
+        bodies.layout_ids = ids.into_iter().map(|id| id as u16).collect();
         Ok(bodies)
     }
 
-    fn empty() -> Self {
-        Self { patterns: Vec::new(), pattern_ids: Vec::new(), indexes: Vec::new(), columns: Vec::new(), cells: CellArena::default() }
+    /// Opens the body block of a version 1 or 2 pack.
+    pub(super) fn open_without_fields(bytes: &[u8], shared: &PackPatterns, rows: usize) -> Result<Self, DecodeError> {
+        let mut reader = WireReader::new(BLOCK, bytes);
+        let own = decompress(BLOCK, reader.prefixed()?)?;
+        let mut streams = [const { Vec::new() }; STREAMS];
+        for stream in &mut streams {
+            *stream = decompress(BLOCK, reader.prefixed()?)?;
+        }
+        reader.end()?;
+        let (values, codes) = (TextList::open(&shared.of_chunk(&own)?, streams, rows)?.into(), Vec::from_iter(0..rows as u16).into());
+        let skeletons = StoredColumn { variable_bytes_max: usize::MAX, values, codes, ..StoredColumn::default() };
+        Ok(Self { has_other_fields: true, layouts: vec![Vec::new()], layout_ids: vec![0; rows], skeletons, ..Self::default() })
     }
 
-    fn get_pattern(
-        &mut self,
-        readers: &mut StreamReaders<'_>,
-        pattern: usize,
-        rows: usize,
-        wanted: &SlotSelection,
-    ) -> Result<PatternColumns, DecodeError> {
-        let slots = self.patterns[pattern].slots;
-        let is_none_wanted = *wanted == SlotSelection::These(Vec::new());
-        if rows < COLUMN_ROWS_MIN {
-            let variables = slots as usize * rows;
-            if is_none_wanted {
-                skip_texts(readers, variables)?;
-                return Ok(PatternColumns { columns: Vec::new(), is_whole: false });
-            }
-            let first = self.cells.next();
-            (0..variables).try_for_each(|_| self.cells.push_text(&Affixes::default(), readers))?;
-            // Without rows there are no cells, and none is ever accessed.
-            let columns = (0..slots).take(variables).map(|slot| Some(CellColumn::every(first + slot, slots))).collect();
-            return Ok(PatternColumns { columns, is_whole: true });
-        }
-        let start = readers.clone();
-        let columns = self.get_columns(readers, slots, rows, wanted)?;
-        if (0..slots).zip(&columns).all(|(slot, column)| column.is_some() || !wanted.contains(slot)) {
-            let is_whole = !is_none_wanted && columns.iter().all(Option::is_some);
-            return Ok(PatternColumns { columns, is_whole });
-        }
-        // A requested column refers to one that was skipped, so decode them all.
-        *readers = start;
-        Ok(PatternColumns { columns: self.get_columns(readers, slots, rows, &SlotSelection::All)?, is_whole: true })
-    }
-
-    fn get_columns(
-        &mut self,
-        readers: &mut StreamReaders<'_>,
-        slots: u32,
-        rows: usize,
-        wanted: &SlotSelection,
-    ) -> Result<Vec<Option<CellColumn>>, DecodeError> {
-        let mut columns = Vec::new();
-        for slot in 0..slots {
-            let column = get_column(readers, rows, &columns, wanted.contains(slot).then_some(&mut self.cells))?;
-            columns.push(column);
-        }
-        Ok(columns)
-    }
-
-    /// How many rows the chunk has.
+    /// Returns the number of rows.
     #[must_use]
-    pub fn len(&self) -> usize {
-        self.pattern_ids.len()
+    pub const fn len(&self) -> usize {
+        self.layout_ids.len()
     }
 
     /// Whether the chunk has no rows.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
-        self.pattern_ids.is_empty()
+    pub const fn is_empty(&self) -> bool {
+        self.layout_ids.is_empty()
     }
 
-    /// The pattern of a row.
-    ///
-    /// # Panics
-    /// If the row does not exist.
+    /// Returns the number of each row's layout. Rows with the same layout have the same fields in the same places.
     #[must_use]
-    pub fn pattern(&self, row: usize) -> &Pattern {
-        &self.patterns[self.pattern_ids[row] as usize]
+    pub fn layout_ids(&self) -> &[u16] {
+        &self.layout_ids
     }
 
-    /// Per row: the number of its pattern.
+    /// Returns the values that replace the markers in a row's skeleton, in order.
+    pub fn marked_fields(&self, row: usize) -> impl Iterator<Item = (FieldColumn<'_>, ValuePlace)> {
+        let layout = self.layouts[usize::from(self.layout_ids[row])].iter().filter(|(_, place)| place.is_in_column());
+        layout.map(|(number, place)| (FieldColumn { bodies: self, number: *number }, *place))
+    }
+
+    /// Returns the lines without the values that are in columns.
+    pub fn skeletons(&self) -> Result<ColumnValues<'_>, DecodeError> {
+        self.decode(&self.skeletons, None)
+    }
+
+    /// Looks up a field.
     #[must_use]
-    pub fn pattern_ids(&self) -> &[u32] {
-        &self.pattern_ids
+    pub fn field(&self, name: &str) -> FieldStorage<'_> {
+        match self.columns.iter().position(|column| self.head[column.name.clone()] == *name.as_bytes()) {
+            Some(number) => FieldStorage::Column(FieldColumn { bodies: self, number: number as u16 }),
+            None if self.has_other_fields => FieldStorage::InLines,
+            None => FieldStorage::Absent,
+        }
     }
 
-    /// The variable in a slot of a row; `None` if it does not exist or was not requested.
-    #[must_use]
-    pub fn variable_of(&self, row: usize, slot: u32) -> Option<&[u8]> {
-        let of_pattern = &self.columns[*self.pattern_ids.get(row)? as usize];
-        let column = of_pattern.columns.get(slot as usize)?.as_ref()?;
-        Some(self.cells.get(column.cell(self.indexes[row] as usize)))
+    /// Replaces the contents of `out` with the exact body of a row.
+    pub fn read(&self, row: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
+        if row >= self.len() {
+            return Err(corrupt("a row number is out of range"));
+        }
+        out.clear();
+        self.skeletons()?.append(row, out);
+        // The line is assembled behind its skeleton, which is then removed.
+        let (length, mut copied) = (out.len(), 0);
+        for (column, _) in self.marked_fields(row) {
+            let marker = copied + memchr::memchr(VALUE_MARKER, &out[copied..length]).ok_or(corrupt("a skeleton has too few markers"))?;
+            out.extend_from_within(copied..marker);
+            if out.len() <= ROWS_BYTES_MAX {
+                column.values()?.append(row, out);
+            }
+            copied = marker + 1;
+        }
+        if out.len() > ROWS_BYTES_MAX {
+            return Err(corrupt("a body is too large for a block of rows"));
+        }
+        if copied > 0 {
+            out.extend_from_within(copied..length);
+            out.drain(..length);
+        }
+        Ok(())
     }
 
-    /// The variables of a row in slot order; `None` if the row does not exist or was not requested.
-    pub fn variables(&self, row: usize) -> Option<impl Iterator<Item = &[u8]>> {
-        let of_pattern = &self.columns[*self.pattern_ids.get(row)? as usize];
-        let index = self.indexes[row] as usize;
-        of_pattern.is_whole.then(|| of_pattern.columns.iter().flatten().map(move |column| self.cells.get(column.cell(index))))
-    }
-
-    /// Appends the exact body of a row to `out`. Returns `false` if the row does not exist, was not requested, or exceeds the size limit.
-    #[must_use]
-    pub fn append(&self, row: usize, out: &mut Vec<u8>) -> bool {
-        let Some(variables) = self.variables(row) else { return false };
-        // Slots share cells, so a small input could expand to an unbounded body.
-        let bytes = variables.fold(0_usize, |bytes, variable| bytes.saturating_add(variable.len()));
-        let variables = self.variables(row).filter(|_| bytes <= ROWS_BYTES_MAX);
-        variables.is_some_and(|variables| join(&self.pattern(row).bytes, variables, out).is_ok())
-    }
-
-    /// Moves patterns and variables of all rows into `rows`.
-    pub(super) fn into_rows(self, rows: &mut Rows) -> Result<(), DecodeError> {
-        let corrupt = |what| DecodeError::Corrupt { block: BLOCK, what };
-        for row in 0..self.len() {
-            rows.variable_starts.push(rows.variable_ends.len() as u32);
-            for variable in self.variables(row).ok_or_else(|| corrupt("a row was not decoded"))? {
-                // Rows and slots share cells, so the expanded variables can be larger than the arena.
-                if rows.variable_bytes.len() + variable.len() > ROWS_BYTES_MAX || rows.variable_ends.len() >= ROWS_BYTES_MAX {
-                    return Err(corrupt("too many variables for a block of rows"));
-                }
-                rows.variable_bytes.extend_from_slice(variable);
-                rows.variable_ends.push(rows.variable_bytes.len() as u32);
+    /// Returns the rows that have a matching variable. Columns whose variables are all too short are not read.
+    pub fn rows_with_variable(&self, search: &VariableSearch<'_>) -> Result<Block, DecodeError> {
+        let mut rows = Block::EMPTY;
+        let fields = (0..).zip(&self.columns).map(|(number, column)| (Some(number), column));
+        for (number, column) in fields.chain([(None, &self.skeletons)]).filter(|(_, column)| column.variable_bytes_max >= search.length_min) {
+            let found = self.values(column)?.find(search);
+            if !found.is_empty() {
+                let codes = (0..).zip(self.decode(column, number)?.codes);
+                codes.filter(|(_, code)| found.binary_search(&usize::from(**code)).is_ok()).for_each(|(row, _)| rows.insert(row));
             }
         }
-        rows.pattern_ids = self.pattern_ids;
-        rows.patterns = self.patterns;
-        Ok(())
+        Ok(rows)
+    }
+
+    fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
+        match piece.is_block {
+            true => decompress(BLOCK, &self.blocks[piece.range.clone()]),
+            false => Ok(self.head[self.pieces_at..][piece.range.clone()].to_vec()),
+        }
+    }
+
+    #[inline]
+    fn decode<'a>(&self, column: &'a StoredColumn, number: Option<u16>) -> Result<ColumnValues<'a>, DecodeError> {
+        let codes = match column.codes.get() {
+            Some(codes) => codes,
+            None => self.decode_codes(column, number).map(|codes| column.codes.get_or_init(|| codes))?,
+        };
+        Ok(ColumnValues { values: self.values(column)?, codes })
+    }
+
+    #[inline]
+    fn values<'a>(&self, column: &'a StoredColumn) -> Result<&'a TextList, DecodeError> {
+        column.values.get().map_or_else(|| self.decode_values(column).map(|values| column.values.get_or_init(|| values)), Ok)
+    }
+
+    #[cold]
+    fn decode_values(&self, column: &StoredColumn) -> Result<TextList, DecodeError> {
+        let (bytes, mut patterns) = (self.piece(&column.pieces[1])?, Vec::new());
+        let mut reader = WireReader::new(BLOCK, &bytes);
+        while reader.remaining() > 0 && patterns.len() < column.distinct {
+            patterns.push(reader.prefixed()?);
+        }
+        reader.end()?;
+        let mut streams = [const { Vec::new() }; STREAMS];
+        for (stream, piece) in streams.iter_mut().zip(&column.pieces[2..]) {
+            *stream = self.piece(piece)?;
+        }
+        TextList::open(&patterns, streams, column.distinct)
+    }
+
+    /// `number` is `None` for the skeletons, which every row has.
+    #[cold]
+    fn decode_codes(&self, column: &StoredColumn, number: Option<u16>) -> Result<Vec<u16>, DecodeError> {
+        let has_value = |layout: &RowLayout| number.is_none_or(|number| layout.iter().any(|(other, place)| *other == number && place.is_in_column()));
+        let of_layouts: Vec<bool> = self.layouts.iter().map(has_value).collect();
+        let (mut rows, mut count) = (vec![0_u16; self.len() + 1], 0);
+        for (row, id) in (0..).zip(&self.layout_ids) {
+            rows[count] = row;
+            count += usize::from(of_layouts[usize::from(*id)]);
+        }
+        let (bytes, mut codes) = (self.piece(&column.pieces[0])?, vec![NO_VALUE; self.len()]);
+        let (mut next, mut is_valid) = (0_u64, true);
+        if column.distinct == 1 {
+            rows[..count].iter().for_each(|row| codes[usize::from(*row)] = 0);
+            return Ok(codes);
+        }
+        for (row, back) in rows.iter().zip(planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?) {
+            is_valid &= back <= next;
+            codes[usize::from(*row)] = next.wrapping_sub(back) as u16;
+            next += u64::from(back == 0);
+        }
+        if is_valid && next == column.distinct as u64 { Ok(codes) } else { Err(corrupt("a value number is out of range")) }
+    }
+}
+
+fn planes(bytes: &[u8], count: usize, width: u8) -> Result<Vec<u64>, DecodeError> {
+    let mut reader = WireReader::new(BLOCK, bytes);
+    let numbers = get_planes(&mut reader, count, width)?;
+    reader.end().map(|()| numbers)
+}
+
+impl<'a> FieldColumn<'a> {
+    /// Returns bounds for the values that are numbers or numeric text, without decompressing them.
+    #[must_use]
+    pub fn bounds(self) -> NumberBounds {
+        self.bodies.columns[usize::from(self.number)].bounds.unwrap_or(NumberBounds::NONE)
+    }
+
+    /// Returns the field's place in each layout.
+    #[must_use]
+    pub fn places(self) -> Vec<Option<ValuePlace>> {
+        self.bodies.layouts.iter().map(|layout| layout.iter().find(|(number, _)| *number == self.number).map(|(_, place)| *place)).collect()
+    }
+
+    /// Returns the values that are in the column.
+    #[inline]
+    pub fn values(self) -> Result<ColumnValues<'a>, DecodeError> {
+        self.bodies.decode(&self.bodies.columns[usize::from(self.number)], Some(self.number))
+    }
+}
+
+impl<'a> ColumnValues<'a> {
+    /// Returns the number of distinct values.
+    #[must_use]
+    pub fn distinct(&self) -> usize {
+        self.values.len()
+    }
+
+    /// Returns the number of a row's value among the distinct ones.
+    #[inline]
+    #[must_use]
+    pub fn code(&self, row: usize) -> Option<usize> {
+        self.codes.get(row).filter(|code| **code != NO_VALUE).map(|code| usize::from(*code))
+    }
+
+    /// Appends the value of a row, if it has one.
+    #[inline]
+    pub fn append(&self, row: usize, out: &mut Vec<u8>) {
+        if let Some(code) = self.code(row) {
+            self.values.append(code, out);
+        }
+    }
+
+    /// Appends one variable of a row's value, if it has one.
+    pub fn append_variable(&self, row: usize, slot: usize, out: &mut Vec<u8>) {
+        if let Some(code) = self.code(row) {
+            self.values.append_variable(code, slot, out);
+        }
+    }
+
+    /// Returns the pattern of a row's value, and the pattern's number in the column.
+    #[must_use]
+    pub fn pattern(&self, row: usize) -> Option<(u16, &'a [u8])> {
+        let id = self.values.pattern_id(self.code(row)?);
+        Some((id, self.values.pattern(id)))
+    }
+}
+
+struct DirectoryReader<'a> {
+    reader: WireReader<'a>,
+    /// The total size of the small pieces so far, and of the blocks.
+    used: [usize; 2],
+    rows: usize,
+}
+
+impl DirectoryReader<'_> {
+    fn layout(&mut self, columns: usize) -> Result<RowLayout, DecodeError> {
+        let count = self.reader.varint_max(columns)?;
+        let field = |_| {
+            let code = self.reader.varint()? as usize;
+            let place = ValuePlace::ALL.get(code & 7).filter(|_| code >> 3 < columns).ok_or(corrupt("a layout has an unknown field"))?;
+            Ok(((code >> 3) as u16, *place))
+        };
+        (0..count).map(field).collect()
+    }
+
+    fn piece(&mut self) -> Result<Piece, DecodeError> {
+        let code = self.reader.varint_u32()? as usize;
+        let used = &mut self.used[code & 1];
+        *used += code >> 1;
+        Ok(Piece { is_block: code & 1 == 1, range: *used - (code >> 1)..*used })
+    }
+
+    fn column(&mut self) -> Result<StoredColumn, DecodeError> {
+        let (distinct, variable_bytes_max) = (self.reader.varint_max(self.rows)?, self.reader.varint_max(ROWS_BYTES_MAX)?);
+        let mut column = StoredColumn { distinct, variable_bytes_max, ..StoredColumn::default() };
+        for piece in &mut column.pieces {
+            *piece = self.piece()?;
+        }
+        Ok(column)
     }
 }

@@ -1,5 +1,6 @@
 //! Errors when adding chunks to a pack.
 
+use crate::wire::DecodeError;
 use siltstone_core::{ChunkId, ErrorKind, NamespaceId};
 
 /// Why a chunk was not added to a pack, or not found in it.
@@ -29,6 +30,14 @@ pub enum PackError {
         /// The chunk.
         chunk: ChunkId,
     },
+    /// A stored chunk could not be copied.
+    #[error("failed to copy chunk {chunk} to a pack: {source}")]
+    Copy {
+        /// The chunk.
+        chunk: ChunkId,
+        /// The cause.
+        source: DecodeError,
+    },
     /// The rows were decoded without their vectors.
     #[error("failed to add chunk {chunk} to a pack: the vectors of its rows were not read")]
     Vectors {
@@ -41,6 +50,6 @@ impl PackError {
     /// The kind of error, which determines how the caller handles it.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
-        ErrorKind::Internal
+        if let Self::Copy { source, .. } = self { source.kind() } else { ErrorKind::Internal }
     }
 }

@@ -1,8 +1,8 @@
 //! The pack footer: the chunk summaries that a query reads first, and the location of every block.
 
-use super::{PACK_VERSION, PACK_VERSION_VECTORS};
+use super::{PACK_VERSION, PACK_VERSION_FIELDS, PACK_VERSION_VECTORS};
 use crate::manifest::{ByteRange, CheckedRange};
-use crate::wire::{DecodeError, WireReader, crc, put_varint, unzigzag, zigzag};
+use crate::wire::{DecodeError, WireReader, check_range, crc, put_varint, unzigzag, zigzag};
 use siltstone_core::address::CHUNK_ID_MAX;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
 
@@ -51,6 +51,8 @@ pub struct ChunkEntry {
     pub body_bytes: u64,
     /// Total decompressed size of its blocks in bytes.
     pub raw_bytes: u64,
+    /// Whether its pack has version 3, in which fields have columns and a chunk does not depend on the rest of the pack.
+    pub has_field_columns: bool,
     /// Ascending runs of offsets that have rows, as (first offset, length).
     pub(super) runs: Vec<(u16, u16)>,
     /// By [`PackColumn`].
@@ -94,6 +96,12 @@ impl ChunkEntry {
     pub fn range_of_all(&self) -> ByteRange {
         let len = self.ranges.iter().fold(0, |len: u32, range| len.saturating_add(range.len));
         ByteRange { offset: self.ranges[0].offset, len }
+    }
+
+    /// Verifies the checksums of the bytes of [`range_of_all`](Self::range_of_all), and returns the blocks.
+    pub fn verify<'a>(&self, mut bytes: &'a [u8]) -> Result<[&'a [u8]; 5], DecodeError> {
+        let blocks = self.ranges.map(|range| bytes.split_off(..range.len as usize).unwrap_or_default());
+        blocks.iter().zip(&self.ranges).try_for_each(|(block, range)| check_range("a pack's chunk", block, range)).map(|()| blocks)
     }
 
     /// The offset of a row; `None` when there is no such row.
@@ -148,6 +156,7 @@ impl PackFooter {
     pub(super) fn encode(&self) -> Vec<u8> {
         // Packs without vectors keep the original version.
         let version = if self.chunks.iter().any(ChunkEntry::has_vectors) { PACK_VERSION_VECTORS } else { PACK_VERSION };
+        let version = if self.chunks.iter().any(|entry| entry.has_field_columns) { PACK_VERSION_FIELDS } else { version };
         let mut out = vec![version as u8];
         put_varint(&mut out, u64::from(self.namespace.0));
         put_range(&mut out, &self.patterns);
@@ -179,7 +188,7 @@ impl PackFooter {
     pub(super) fn decode(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         let mut reader = WireReader::new(BLOCK, bytes);
         let version = u32::from(reader.u8()?);
-        if version != PACK_VERSION && version != PACK_VERSION_VECTORS {
+        if !(PACK_VERSION..=PACK_VERSION_FIELDS).contains(&version) {
             return Err(DecodeError::Version { block: BLOCK, found: version });
         }
         let namespace = NamespaceId(reader.varint_u32()?);
@@ -241,7 +250,17 @@ fn get_chunk(reader: &mut WireReader<'_>, version: u32, chunk: u64, time: i64, o
         *range = CheckedRange { offset: *offset, ..if is_stored { get_range(reader)? } else { CheckedRange::default() } };
         *offset = offset.saturating_add(u64::from(range.len));
     }
-    Ok(ChunkEntry { chunk, rows, timestamp_min_ns, timestamp_max_ns, body_bytes, raw_bytes, runs, ranges })
+    Ok(ChunkEntry {
+        chunk,
+        rows,
+        timestamp_min_ns,
+        timestamp_max_ns,
+        body_bytes,
+        raw_bytes,
+        has_field_columns: version == PACK_VERSION_FIELDS,
+        runs,
+        ranges,
+    })
 }
 
 /// Writes a range without its offset, which is implied because ranges are contiguous.

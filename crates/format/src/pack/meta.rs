@@ -9,19 +9,19 @@ const BLOCK: &str = "a pack's meta block";
 
 /// A decoded meta block.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ChunkMeta {
+pub(super) struct ChunkMeta {
     /// Per row: nanoseconds since the Unix epoch.
-    pub timestamps_ns: Vec<i64>,
+    pub(super) timestamps_ns: Vec<i64>,
     /// Per row: OpenTelemetry's severity number.
-    pub severities: Vec<u8>,
+    pub(super) severities: Vec<u8>,
     /// Per row: the bits of `EntryFlags`.
-    pub flags: Vec<u8>,
+    pub(super) flags: Vec<u8>,
     /// The deployment of each row.
-    pub deployment: TagColumn,
+    pub(super) deployment: TagColumn,
     /// The pod of each row.
-    pub pod: TagColumn,
+    pub(super) pod: TagColumn,
     /// The container of each row.
-    pub container: TagColumn,
+    pub(super) container: TagColumn,
 }
 
 /// Appends the meta block of rows to `out`.

@@ -1,39 +1,51 @@
 //! A pack holds the columns of chunks of one namespace (NS-1), as a byte range of an object. See `docs/internals/formats/pack.md` for the layout.
 //!
 //! The footer records the location of every block and the summaries that queries use to skip chunks. A chunk has three blocks: bodies, meta
-//! (timestamps, severities, flags, tags) and attributes, plus two more if rows have vectors. Patterns shared by several chunks are stored once
-//! per pack. Reconstructing a row requires its chunk's body block and the shared patterns, which the reader retains.
+//! (timestamps, severities, flags, tags) and attributes, plus two more if rows have vectors. The body block has a column for each field of the
+//! lines. Versions 1 and 2 store whole lines instead, with patterns that the chunks of a pack share.
 //!
 //! Not handled here: I/O (the caller fetches the ranges that the reader returns), and assigning chunks to packs.
 
 mod bodies;
-mod body;
-mod cells;
+mod body_writer;
+mod chunk;
 mod column;
-mod column_reader;
 mod error;
 mod footer;
+mod layout;
 mod meta;
 mod patterns;
 mod reader;
 mod shape;
+mod slots;
 mod streams;
+mod text_writer;
+mod texts;
+mod vectors;
 mod writer;
 
-pub use bodies::ChunkBodies;
+pub use bodies::{ChunkBodies, ColumnValues, FieldColumn, FieldStorage};
+pub use chunk::StoredChunk;
 pub use error::PackError;
 pub use footer::{ChunkEntry, PackColumn, footer_of_pack};
-pub use meta::ChunkMeta;
+pub use layout::{NumberBounds, VALUE_MARKER, ValuePlace};
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
+pub use texts::VariableSearch;
 pub use writer::{PackBytes, PackWriter};
 
-/// The version written if no row has vectors.
+/// The version written for storage version 1 if no row has vectors.
 pub const PACK_VERSION: u32 = 1;
 
-/// The version written if any row has vectors.
+/// The version written for storage version 1 if any row has vectors.
 pub const PACK_VERSION_VECTORS: u32 = 2;
+
+/// The version written since storage version 2.
+pub const PACK_VERSION_FIELDS: u32 = 3;
 
 #[cfg(test)]
 #[path = "pack_test.rs"]
 mod tests;
+
+#[cfg(test)]
+mod bodies_test;

@@ -1,23 +1,28 @@
-use super::bodies::BodySelection;
 use super::*;
-use crate::manifest::{ByteRange, CheckedRange};
+use crate::manifest::{ByteRange, CheckedRange, StorageVersion};
 use crate::rows::tests::{Sample, assert_rows_are, build, samples, shown};
 use crate::{Rows, RowsBuilder};
+use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::{ChunkId, NamespaceId};
 
 /// A pack at an arbitrary offset in an object.
-struct Opened {
+pub(super) struct Opened {
     object: Vec<u8>,
     reader: PackReader,
     patterns: PackPatterns,
 }
 
 const BEFORE: u64 = 100;
+const VERSIONS: [StorageVersion; 2] = [StorageVersion::V1, StorageVersion::V2];
+
+fn versions() -> impl Strategy<Value = StorageVersion> {
+    prop::sample::select(&VERSIONS[..])
+}
 
 impl Opened {
-    fn new(pack: &PackBytes) -> Self {
+    pub(super) fn new(pack: &PackBytes) -> Self {
         let mut object = vec![0xee; BEFORE as usize];
         object.extend_from_slice(&pack.bytes);
         let footer = pack.footer_at(BEFORE);
@@ -25,6 +30,13 @@ impl Opened {
         let reader = PackReader::open(&object[footer.offset as usize..][..footer.len as usize], &footer, &range).expect("a footer that was written");
         let patterns = reader.decode_patterns(bytes_of(&object, &reader.patterns_range())).expect("patterns that were written");
         Self { object, reader, patterns }
+    }
+
+    pub(super) fn stored(&self, index: usize) -> StoredChunk {
+        let entry = &self.reader.chunks()[index];
+        let range = entry.range_without_vectors();
+        let bytes = Bytes::copy_from_slice(&self.object[range.offset as usize..range.end() as usize]);
+        StoredChunk::new(self.reader.namespace(), entry, &self.patterns, bytes)
     }
 
     fn rows(&self, entry: &ChunkEntry) -> Rows {
@@ -37,8 +49,8 @@ fn bytes_of<'a>(object: &'a [u8], range: &CheckedRange) -> &'a [u8] {
     &object[range.offset as usize..][..range.len as usize]
 }
 
-fn pack_of(chunks: &[Rows]) -> PackBytes {
-    let mut writer = PackWriter::new(NamespaceId(7));
+pub(super) fn pack_of(chunks: &[Rows], version: StorageVersion) -> PackBytes {
+    let mut writer = PackWriter::new(NamespaceId(7), version);
     for (index, rows) in chunks.iter().enumerate() {
         // Every third offset is burned.
         let offsets = (0..rows.len() as u16).map(|row| row + row / 2).collect::<Vec<_>>();
@@ -48,12 +60,12 @@ fn pack_of(chunks: &[Rows]) -> PackBytes {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
-    fn chunks_come_back(chunks in prop::collection::vec(prop::collection::vec(samples(), 0..60), 0..4)) {
+    fn chunks_come_back(chunks in prop::collection::vec(prop::collection::vec(samples(), 0..60), 0..4), version in versions()) {
         let blocks = chunks.iter().map(|samples| build(samples)).collect::<Vec<_>>();
-        let opened = Opened::new(&pack_of(&blocks));
+        let opened = Opened::new(&pack_of(&blocks, version));
         prop_assert_eq!(opened.reader.namespace(), NamespaceId(7));
         prop_assert_eq!(opened.reader.chunks().len(), chunks.len());
         for (index, samples) in chunks.iter().enumerate() {
@@ -69,15 +81,18 @@ proptest! {
     }
 
     #[test]
-    fn single_rows_come_back(samples in prop::collection::vec(samples(), 1..80), wanted in prop::collection::vec(0..80_usize, 0..4)) {
+    fn single_rows_come_back(
+        samples in prop::collection::vec(samples(), 1..80),
+        wanted in prop::collection::vec(0..80_usize, 0..4),
+        version in versions(),
+    ) {
         let rows = build(&samples);
-        let opened = Opened::new(&pack_of(&[rows]));
-        let entry = &opened.reader.chunks()[0];
-        let bytes = bytes_of(&opened.object, &entry.range(PackColumn::Body));
-        let bodies = opened.reader.decode_bodies(entry, &opened.patterns, bytes, Some(&wanted)).expect("bodies that were written");
+        let opened = Opened::new(&pack_of(&[rows], version));
+        let stored = opened.stored(0);
+        let bodies = stored.bodies().expect("bodies that were written");
         for row in wanted {
             let mut body = Vec::new();
-            prop_assert_eq!(bodies.append(row, &mut body), row < samples.len());
+            prop_assert_eq!(bodies.read(row, &mut body).is_ok(), row < samples.len());
             prop_assert_eq!(body, samples.get(row).map(|sample| sample.entry.body.clone()).unwrap_or_default());
         }
     }
@@ -85,35 +100,38 @@ proptest! {
     #[test]
     fn single_slots_come_back(
         lines in prop::collection::vec(prop::sample::select(vec!["a1 b1 c1", "a1 b2 c1", "a2 b2 c1", "a3 b9 c9", "x1 x1"]), 1..40),
-        wanted in prop::collection::vec(0_u32..3, 0..3),
+        wanted in prop::collection::vec(0_usize..3, 0..3),
+        version in versions(),
     ) {
         let rows = build(&lines.iter().map(|line| Sample::of_body(line.as_bytes())).collect::<Vec<_>>());
-        let opened = Opened::new(&pack_of(std::slice::from_ref(&rows)));
-        let entry = &opened.reader.chunks()[0];
-        let bytes = bytes_of(&opened.object, &entry.range(PackColumn::Body));
-        let slots = (0..rows.len()).find(|row| rows.pattern(*row).slots == 3).map(|row| (row, wanted.clone())).into_iter().collect::<Vec<_>>();
-        let bodies = opened.reader.decode_slots(entry, &opened.patterns, bytes, &slots).expect("bodies that were written");
+        let stored = Opened::new(&pack_of(std::slice::from_ref(&rows), version)).stored(0);
+        let skeletons = stored.bodies().and_then(ChunkBodies::skeletons).expect("bodies that were written");
         for row in 0..rows.len() {
             for slot in wanted.iter().filter(|_| rows.pattern(row).slots == 3) {
-                prop_assert_eq!(bodies.variable_of(row, *slot), Some(rows.variable_of(row, *slot as usize)));
+                let mut variable = Vec::new();
+                skeletons.append_variable(row, *slot, &mut variable);
+                prop_assert_eq!(variable, rows.variable_of(row, *slot));
             }
         }
     }
 
     #[test]
-    fn any_column_of_values_comes_back(values in columns()) {
+    fn any_column_of_values_comes_back(values in columns(), version in versions()) {
         let samples = values.iter().map(|value| Sample::of_body(&[b"v ", &value[..], b" ", &value[..]].concat())).collect::<Vec<_>>();
         let rows = build(&samples);
-        let opened = Opened::new(&pack_of(&[rows]));
+        let opened = Opened::new(&pack_of(&[rows], version));
         assert_rows_are(&opened.rows(&opened.reader.chunks()[0]), &samples);
     }
 
     #[test]
-    fn any_body_block_is_read_or_refused(samples in prop::collection::vec(samples(), 1..30), edits in prop::collection::vec((0..7_usize, any::<prop::sample::Index>(), any::<u8>()), 1..4)) {
+    fn any_body_block_is_read_or_refused(
+        samples in prop::collection::vec(samples(), 1..30),
+        edits in prop::collection::vec((0..7_usize, any::<prop::sample::Index>(), any::<u8>()), 1..4),
+    ) {
         // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
         let mut streams = streams::BodyStreams::default();
-        body::BodyWriter::default().put(&rows, &mut streams);
+        text_writer::TextWriter::default().put(&rows, &mut streams);
         let mut patterns = patterns::PatternCollector::default();
         let numbers = patterns.add(&rows.patterns);
         let mut compressor = crate::compress::BlockCompressor::new(1);
@@ -129,15 +147,26 @@ proptest! {
         shared.put_chunk(&numbers, &mut compressor, &mut own);
         crate::wire::put_bytes(&mut block, &own);
         streams.compress(&mut compressor, &mut block);
-        for (wanted, is_all) in [(BodySelection::All, true), (BodySelection::Rows(&[0, 3]), false), (BodySelection::Slots(&[(0, vec![1])]), false)] {
-            if let Ok(bodies) = ChunkBodies::decode(&block, &PackPatterns::default(), rows.len(), wanted) {
-                for row in 0..bodies.len() {
-                    let is_there = bodies.append(row, &mut Vec::new());
-                    prop_assert!(is_there || !is_all);
-                    let _ = bodies.variable_of(row, 1);
-                }
+        if let Ok(bodies) = ChunkBodies::open_without_fields(&block, &PackPatterns::default(), rows.len()) {
+            for row in 0..bodies.len() {
+                prop_assert!(bodies.read(row, &mut Vec::new()).is_ok());
+                bodies.skeletons().expect("decoded when opened").append_variable(row, 1, &mut Vec::new());
             }
         }
+    }
+
+    #[test]
+    fn copied_chunks_make_the_same_pack(chunks in prop::collection::vec(prop::collection::vec(samples(), 0..20), 0..4)) {
+        let pack = pack_of(&chunks.iter().map(|samples| build(samples)).collect::<Vec<_>>(), StorageVersion::V2);
+        let (opened, mut writer) = (Opened::new(&pack), PackWriter::new(NamespaceId(7), StorageVersion::V2));
+        for entry in opened.reader.chunks() {
+            let range = entry.range_of_all();
+            let bytes = &opened.object[range.offset as usize..range.end() as usize];
+            prop_assert!(writer.copy_chunk(entry, &bytes[1..]).is_err());
+            prop_assert!(PackWriter::new(NamespaceId(7), StorageVersion::V1).copy_chunk(entry, bytes).is_err());
+            writer.copy_chunk(entry, bytes).expect("an intact chunk");
+        }
+        prop_assert_eq!(writer.finish(), pack);
     }
 
     #[test]
@@ -147,10 +176,11 @@ proptest! {
         if let Ok(reader) = PackReader::open(&bytes, &footer, &ByteRange { offset: 0, len }) {
             prop_assert!(reader.chunks().len() <= bytes.len());
         }
-        prop_assert!(ChunkBodies::decode(&bytes, &PackPatterns::default(), 5, BodySelection::All).is_err());
+        prop_assert!(ChunkBodies::open_without_fields(&bytes, &PackPatterns::default(), 5).is_err());
+        prop_assert!(ChunkBodies::open(&bytes.clone().into(), 5).is_err());
         prop_assert!(meta::get_meta(&bytes, 5).is_err());
         if let Ok(patterns) = PackPatterns::decode(&bytes) {
-            prop_assert!(patterns.as_slice().len() <= bytes.len());
+            prop_assert!(patterns.memory_bytes() <= 32 * bytes.len());
         }
     }
 }
@@ -186,64 +216,94 @@ fn some_chunks() -> Vec<Rows> {
 
 #[test]
 fn every_flipped_byte_is_found_where_it_is_read() {
-    let pack = pack_of(&some_chunks());
-    let whole = Opened::new(&pack);
-    for place in 0..pack.bytes.len() {
-        let mut object = whole.object.clone();
-        object[BEFORE as usize + place] ^= 1 << (place % 8);
-        let footer = pack.footer_at(BEFORE);
-        let range = ByteRange { offset: BEFORE, len: pack.bytes.len() as u32 };
-        let footer_is_read = PackReader::open(bytes_of(&object, &footer), &footer, &range).is_ok();
-        let patterns_are_read = whole.reader.decode_patterns(bytes_of(&object, &whole.reader.patterns_range())).is_ok();
-        let chunks_read = whole.reader.chunks().iter().filter(|entry| {
-            let range = entry.range_of_all();
-            whole.reader.decode_rows(entry, &whole.patterns, &object[range.offset as usize..][..range.len as usize]).is_ok()
-        });
-        // Exactly one part contains the byte, and only that part is rejected.
-        assert_eq!(usize::from(footer_is_read) + usize::from(patterns_are_read) + chunks_read.count(), 3, "byte {place}");
+    for version in VERSIONS {
+        let pack = pack_of(&some_chunks(), version);
+        let whole = Opened::new(&pack);
+        for place in 0..pack.bytes.len() {
+            let mut object = whole.object.clone();
+            object[BEFORE as usize + place] ^= 1 << (place % 8);
+            let footer = pack.footer_at(BEFORE);
+            let range = ByteRange { offset: BEFORE, len: pack.bytes.len() as u32 };
+            let footer_is_read = PackReader::open(bytes_of(&object, &footer), &footer, &range).is_ok();
+            let patterns_are_read = whole.reader.decode_patterns(bytes_of(&object, &whole.reader.patterns_range())).is_ok();
+            let chunks_read = whole.reader.chunks().iter().filter(|entry| {
+                let range = entry.range_of_all();
+                whole.reader.decode_rows(entry, &whole.patterns, &object[range.offset as usize..][..range.len as usize]).is_ok()
+            });
+            // Exactly one part contains the byte, and only that part is rejected.
+            assert_eq!(usize::from(footer_is_read) + usize::from(patterns_are_read) + chunks_read.count(), 3, "byte {place}");
+        }
     }
 }
 
 #[test]
 fn a_full_chunk_and_an_empty_one_come_back() {
-    let mut builder = RowsBuilder::new(NamespaceId(7));
-    let lines = (0..2048).map(|row| format!("GET /item/{} took {}ms id {:08x}", row % 97, row * 7 % 100, row * 0x9e37_79b1_u64)).collect::<Vec<_>>();
-    let samples = lines.iter().map(|line| Sample::of_body(line.as_bytes())).collect::<Vec<_>>();
-    for sample in &samples {
-        builder.push(&sample.borrowed()).expect("room");
+    for version in VERSIONS {
+        let mut builder = RowsBuilder::new(NamespaceId(7));
+        let lines =
+            (0..2048).map(|row| format!("GET /item/{} took {}ms id {:08x}", row % 97, row * 7 % 100, row * 0x9e37_79b1_u64)).collect::<Vec<_>>();
+        let samples = lines.iter().map(|line| Sample::of_body(line.as_bytes())).collect::<Vec<_>>();
+        for sample in &samples {
+            builder.push(&sample.borrowed()).expect("room");
+        }
+        let full = builder.finish();
+        let mut writer = PackWriter::new(NamespaceId(7), version);
+        writer.add_chunk(ChunkId(0), &full, &(0..2048).collect::<Vec<_>>()).expect("a full chunk");
+        writer.add_chunk(ChunkId(1), &builder.finish(), &[]).expect("an empty chunk");
+        let opened = Opened::new(&writer.finish());
+        assert_eq!(opened.rows(&opened.reader.chunks()[0]), full);
+        assert!(opened.rows(&opened.reader.chunks()[1]).is_empty());
+        assert_eq!(shown(&full, 2047), shown(&opened.rows(&opened.reader.chunks()[0]), 2047));
     }
-    let full = builder.finish();
-    let mut writer = PackWriter::new(NamespaceId(7));
-    writer.add_chunk(ChunkId(0), &full, &(0..2048).collect::<Vec<_>>()).expect("a full chunk");
-    writer.add_chunk(ChunkId(1), &builder.finish(), &[]).expect("an empty chunk");
-    let opened = Opened::new(&writer.finish());
-    assert_eq!(opened.rows(&opened.reader.chunks()[0]), full);
-    assert!(opened.rows(&opened.reader.chunks()[1]).is_empty());
-    assert_eq!(shown(&full, 2047), shown(&opened.rows(&opened.reader.chunks()[0]), 2047));
 }
 
 #[test]
 fn offsets_and_rows_know_each_other_across_gaps() {
-    let samples = (0..5).map(|_| Sample::of_body(b"x")).collect::<Vec<_>>();
-    let mut writer = PackWriter::new(NamespaceId(7));
-    writer.add_chunk(ChunkId(1), &build(&samples), &[0, 1, 5, 6, 2047]).expect("rising offsets");
-    let opened = Opened::new(&writer.finish());
-    let entry = &opened.reader.chunks()[0];
-    assert_eq!(entry.offsets().collect::<Vec<_>>(), [0, 1, 5, 6, 2047]);
-    for (row, offset) in entry.offsets().enumerate() {
-        assert_eq!((entry.offset_of(row), entry.row_at(offset)), (Some(offset), Some(row)));
+    for version in VERSIONS {
+        let samples = (0..5).map(|_| Sample::of_body(b"x")).collect::<Vec<_>>();
+        let mut writer = PackWriter::new(NamespaceId(7), version);
+        writer.add_chunk(ChunkId(1), &build(&samples), &[0, 1, 5, 6, 2047]).expect("rising offsets");
+        let opened = Opened::new(&writer.finish());
+        let entry = &opened.reader.chunks()[0];
+        assert_eq!(entry.offsets().collect::<Vec<_>>(), [0, 1, 5, 6, 2047]);
+        for (row, offset) in entry.offsets().enumerate() {
+            assert_eq!((entry.offset_of(row), entry.row_at(offset)), (Some(offset), Some(row)));
+        }
+        assert_eq!((entry.offset_of(5), entry.row_at(2), entry.row_at(2046)), (None, None, None));
     }
-    assert_eq!((entry.offset_of(5), entry.row_at(2), entry.row_at(2046)), (None, None, None));
 }
 
 #[test]
 fn what_does_not_belong_into_a_pack_is_refused() {
-    let rows = build(&[Sample::of_body(b"x")]);
-    let mut writer = PackWriter::new(NamespaceId(8));
-    assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[0]), Err(PackError::Namespace { .. })));
-    let mut writer = PackWriter::new(NamespaceId(7));
-    assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[]), Err(PackError::Offsets { .. })));
-    assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[2048]), Err(PackError::Offsets { .. })));
-    writer.add_chunk(ChunkId(1), &rows, &[3]).expect("one row");
-    assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[0]), Err(PackError::Order { .. })));
+    for version in VERSIONS {
+        let rows = build(&[Sample::of_body(b"x")]);
+        let mut writer = PackWriter::new(NamespaceId(8), version);
+        assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[0]), Err(PackError::Namespace { .. })));
+        let mut writer = PackWriter::new(NamespaceId(7), version);
+        assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[]), Err(PackError::Offsets { .. })));
+        assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[2048]), Err(PackError::Offsets { .. })));
+        writer.add_chunk(ChunkId(1), &rows, &[3]).expect("one row");
+        assert!(matches!(writer.add_chunk(ChunkId(1), &rows, &[0]), Err(PackError::Order { .. })));
+    }
+}
+
+#[test]
+fn a_truncated_chunk_or_footer_is_rejected() {
+    for version in VERSIONS {
+        let pack = pack_of(&some_chunks(), version);
+        let (opened, footer) = (Opened::new(&pack), pack.footer_at(BEFORE));
+        let entry = &opened.reader.chunks()[0];
+        let (all, columns) = (entry.range_of_all(), entry.range_without_vectors());
+        for length in 0..all.len as usize {
+            let bytes = &opened.object[all.offset as usize..][..length];
+            assert!(opened.reader.decode_rows(entry, &opened.patterns, bytes).is_err(), "{length} bytes");
+            let stored = StoredChunk::new(NamespaceId(7), entry, &opened.patterns, Bytes::copy_from_slice(bytes));
+            assert_eq!(stored.bodies().is_ok(), length >= entry.range(PackColumn::Body).len as usize, "{length} bytes");
+            assert_eq!(stored.columns().is_ok(), length >= columns.len as usize, "{length} bytes");
+        }
+        let range = ByteRange { offset: BEFORE, len: pack.bytes.len() as u32 };
+        for length in 0..footer.len as usize {
+            assert!(PackReader::open(&bytes_of(&opened.object, &footer)[..length], &footer, &range).is_err(), "{length} bytes");
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! The patterns of a pack. Those used by two or more chunks are *shared*: they are stored once, in byte order, in a separate block. The rest are
+//! The patterns of a version 1 or 2 pack. Those used by two or more chunks are *shared*: they are stored once, in byte order, in a separate block. The rest are
 //! stored in their chunk's body block, so reading one chunk never loads text that is unique to another.
 
 use crate::compress::{BlockCompressor, decompress};
@@ -6,7 +6,7 @@ use crate::rows::{Pattern, ROWS_BYTES_MAX};
 use crate::wire::{DecodeError, WireReader, put_bytes, put_varint};
 use hashbrown::HashTable;
 use siltstone_core::CHUNK_ROWS_MAX;
-use siltstone_core::pattern::{PatternHash, slot_count};
+use siltstone_core::pattern::PatternHash;
 use std::sync::Arc;
 
 const SHARED: &str = "a pack's shared patterns";
@@ -18,47 +18,42 @@ const SHARED_BYTES_MAX: usize = 64 << 20;
 /// The decoded shared patterns of a pack.
 #[derive(Clone, Debug, Default)]
 pub struct PackPatterns {
-    patterns: Arc<[Pattern]>,
+    patterns: Arc<[Box<[u8]>]>,
 }
 
 impl PackPatterns {
-    /// The patterns in byte order.
+    /// Returns the memory usage in bytes.
     #[must_use]
-    pub fn as_slice(&self) -> &[Pattern] {
-        &self.patterns
+    pub fn memory_bytes(&self) -> usize {
+        self.patterns.iter().map(|pattern| pattern.len() + 32).sum()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let raw = decompress(SHARED, bytes)?;
         let mut reader = WireReader::new(SHARED, &raw);
         let count = reader.count(1)?;
-        let patterns = (0..count).map(|_| reader.prefixed().map(pattern_of)).collect::<Result<_, _>>()?;
+        let patterns = (0..count).map(|_| reader.prefixed().map(Box::from)).collect::<Result<_, _>>()?;
         reader.end()?;
         Ok(Self { patterns })
     }
 
     /// Returns a chunk's patterns, indexed by their local numbers.
-    pub(super) fn of_chunk(&self, block: &[u8]) -> Result<Vec<Pattern>, DecodeError> {
-        let raw = decompress(OWN, block)?;
-        let mut reader = WireReader::new(OWN, &raw);
+    pub(super) fn of_chunk<'a>(&'a self, raw: &'a [u8]) -> Result<Vec<&'a [u8]>, DecodeError> {
+        let mut reader = WireReader::new(OWN, raw);
         let count = reader.varint_max(CHUNK_ROWS_MAX)?;
         let references = (0..count).map(|_| reader.varint_u32()).collect::<Result<Vec<_>, _>>()?;
         let mut bytes = 0;
         let mut find = |reference: &u32| {
-            let Some(shared) = reference.checked_sub(1) else { return reader.prefixed().map(pattern_of) };
+            let Some(shared) = reference.checked_sub(1) else { return reader.prefixed() };
             let pattern = self.patterns.get(shared as usize).ok_or_else(|| reader.corrupt("a shared pattern reference is out of range"))?;
-            bytes += pattern.bytes.len();
+            bytes += pattern.len();
             // A valid chunk lists each pattern once, but the input is untrusted.
-            if bytes <= ROWS_BYTES_MAX { Ok(pattern.clone()) } else { Err(reader.corrupt("the patterns are too large for a block of rows")) }
+            if bytes <= ROWS_BYTES_MAX { Ok(&**pattern) } else { Err(reader.corrupt("the patterns are too large for a block of rows")) }
         };
         let patterns = references.iter().map(&mut find).collect::<Result<_, _>>()?;
         reader.end()?;
         Ok(patterns)
     }
-}
-
-fn pattern_of(bytes: &[u8]) -> Pattern {
-    Pattern { hash: PatternHash::of(bytes), bytes: bytes.into(), slots: slot_count(bytes) as u32 }
 }
 
 /// Collects the patterns of a pack as chunks are added.

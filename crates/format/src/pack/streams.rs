@@ -1,7 +1,7 @@
 //! The streams of a chunk's body block. Bytes of the same kind are grouped, so that each stream compresses by its own statistics.
 
-use crate::compress::{BlockCompressor, decompress};
-use crate::wire::{DecodeError, WireReader, put_bytes};
+use crate::compress::BlockCompressor;
+use crate::wire::put_bytes;
 
 /// The output buffers of the body encoders. The field order is the order on disk.
 #[derive(Default)]
@@ -23,7 +23,7 @@ pub(super) struct BodyStreams {
 }
 
 /// How many streams there are.
-const STREAMS: usize = 7;
+pub(super) const STREAMS: usize = 7;
 
 impl BodyStreams {
     pub(super) fn clear(&mut self) {
@@ -45,43 +45,5 @@ impl BodyStreams {
             raw += stream.len();
         }
         raw
-    }
-}
-
-/// The streams of a body block, decompressed.
-pub(super) struct RawStreams {
-    raw: [Vec<u8>; STREAMS],
-}
-
-/// Readers over [`RawStreams`], advancing together.
-#[derive(Clone)]
-pub(super) struct StreamReaders<'a> {
-    pub(super) ids: WireReader<'a>,
-    pub(super) heads: WireReader<'a>,
-    pub(super) planes: WireReader<'a>,
-    pub(super) distinct: WireReader<'a>,
-    pub(super) hex: WireReader<'a>,
-    pub(super) lengths: WireReader<'a>,
-    pub(super) text: WireReader<'a>,
-}
-
-impl RawStreams {
-    pub(super) fn read(block: &'static str, reader: &mut WireReader<'_>) -> Result<Self, DecodeError> {
-        let mut raw = [const { Vec::new() }; STREAMS];
-        for stream in &mut raw {
-            *stream = decompress(block, reader.prefixed()?)?;
-        }
-        Ok(Self { raw })
-    }
-
-    pub(super) fn readers(&self, block: &'static str) -> StreamReaders<'_> {
-        let [ids, heads, planes, distinct, hex, lengths, text] = self.raw.each_ref().map(|bytes| WireReader::new(block, bytes));
-        StreamReaders { ids, heads, planes, distinct, hex, lengths, text }
-    }
-}
-
-impl StreamReaders<'_> {
-    pub(super) fn end(&self) -> Result<(), DecodeError> {
-        [&self.ids, &self.heads, &self.planes, &self.distinct, &self.hex, &self.lengths, &self.text].into_iter().try_for_each(WireReader::end)
     }
 }

@@ -1,16 +1,18 @@
 //! Builds packs from chunks.
 
 use super::PackError;
-use super::body::BodyWriter;
+use super::body_writer::BodyWriter;
 use super::footer::{ChunkEntry, PackFooter, runs_of};
 use super::meta::put_meta;
 use super::patterns::PatternCollector;
 use super::streams::BodyStreams;
+use super::text_writer::TextWriter;
+use super::vectors::put_vectors;
 use crate::columns::{put_attributes, put_vector_heads, put_vector_values};
 use crate::compress::BlockCompressor;
-use crate::manifest::CheckedRange;
+use crate::manifest::{CheckedRange, StorageVersion};
 use crate::rows::{Rows, VectorColumn};
-use crate::wire::{crc, put_bytes};
+use crate::wire::{DecodeError, crc, put_bytes};
 use siltstone_core::{ChunkId, NamespaceId};
 
 /// The zstd level for packs. Keeping up with ingest takes priority: on 37.6 MB of real bodies, level 6 compresses to 5.9 % at 250 MB/s and level
@@ -21,7 +23,9 @@ const ZSTD_LEVEL: i32 = 3;
 pub struct PackWriter {
     namespace: NamespaceId,
     compressor: BlockCompressor,
+    has_field_columns: bool,
     bodies: BodyWriter,
+    lines: TextWriter,
     streams: BodyStreams,
     patterns: PatternCollector,
     chunks: Vec<PendingPackChunk>,
@@ -59,11 +63,13 @@ impl PackBytes {
 impl PackWriter {
     /// A pack without chunks.
     #[must_use]
-    pub fn new(namespace: NamespaceId) -> Self {
+    pub fn new(namespace: NamespaceId, version: StorageVersion) -> Self {
         Self {
             namespace,
             compressor: BlockCompressor::new(ZSTD_LEVEL),
+            has_field_columns: version >= StorageVersion::V2,
             bodies: BodyWriter::default(),
+            lines: TextWriter::default(),
             streams: BodyStreams::default(),
             patterns: PatternCollector::default(),
             chunks: Vec::new(),
@@ -80,17 +86,20 @@ impl PackWriter {
         if rows.namespace != self.namespace {
             return Err(PackError::Namespace { chunk, rows: rows.namespace, pack: self.namespace });
         }
-        if let Some(before) = self.chunks.last().map(|pending| pending.entry.chunk).filter(|before| *before >= chunk) {
-            return Err(PackError::Order { chunk, before });
-        }
+        self.check_order(chunk)?;
         let runs = runs_of(offsets).filter(|_| offsets.len() == rows.len()).ok_or(PackError::Offsets { chunk })?;
         if !rows.vectors.iter().all(VectorColumn::is_loaded) {
             return Err(PackError::Vectors { chunk });
         }
-        self.streams.clear();
-        self.bodies.put(rows, &mut self.streams);
+
         let (mut streams, mut meta, mut attributes) = (Vec::new(), Vec::new(), Vec::new());
-        let mut raw_bytes = self.streams.compress(&mut self.compressor, &mut streams);
+        let (mut raw_bytes, patterns) = if self.has_field_columns {
+            (self.bodies.put(rows, &mut self.compressor, &mut streams), Vec::new())
+        } else {
+            self.streams.clear();
+            self.lines.put(rows, &mut self.streams);
+            (self.streams.compress(&mut self.compressor, &mut streams), self.patterns.add(&rows.patterns))
+        };
         raw_bytes += put_meta(rows, &mut self.compressor, &mut meta);
         if !rows.attributes.is_empty() {
             let mut raw = Vec::new();
@@ -102,10 +111,14 @@ impl PackWriter {
         if !rows.vectors.is_empty() {
             let (mut heads, mut values) = (Vec::new(), Vec::new());
             put_vector_heads(&mut heads, &rows.vectors, rows.len());
-            put_vector_values(&mut values, &rows.vectors);
-            raw_bytes += heads.len() + values.len();
             self.compressor.block(&heads, &mut vector_fields);
-            self.compressor.block(&values, &mut vectors);
+            if self.has_field_columns {
+                put_vectors(&rows.vectors, &mut vectors);
+            } else {
+                put_vector_values(&mut values, &rows.vectors);
+                self.compressor.block(&values, &mut vectors);
+            }
+            raw_bytes += heads.len() + if self.has_field_columns { vectors.len() } else { values.len() };
         }
         let (timestamp_min_ns, timestamp_max_ns) = rows.time_range_ns().unwrap_or((0, 0));
         let entry = ChunkEntry {
@@ -115,13 +128,34 @@ impl PackWriter {
             timestamp_max_ns,
             body_bytes: rows.body_bytes(),
             raw_bytes: raw_bytes as u64,
+            has_field_columns: self.has_field_columns,
             runs,
             ranges: Default::default(),
         };
         self.bytes += streams.len() + meta.len() + attributes.len() + vector_fields.len() + vectors.len();
-        let patterns = self.patterns.add(&rows.patterns);
         self.chunks.push(PendingPackChunk { entry, patterns, streams, meta, attributes, vector_fields, vectors });
         Ok(())
+    }
+
+    /// Appends a chunk of another pack of this namespace without decoding it. `bytes` are those of [`ChunkEntry::range_of_all`].
+    ///
+    /// # Errors
+    /// [`PackError`] if the chunk is out of order or corrupt, or if either pack has a version before 3.
+    pub fn copy_chunk(&mut self, entry: &ChunkEntry, bytes: &[u8]) -> Result<(), PackError> {
+        self.check_order(entry.chunk)?;
+        let failed = |source| PackError::Copy { chunk: entry.chunk, source };
+        if !self.has_field_columns || !entry.has_field_columns {
+            return Err(failed(DecodeError::Corrupt { block: "a pack's chunk", what: "it depends on the patterns of its pack" }));
+        }
+        self.bytes += bytes.len();
+        let [streams, meta, attributes, vector_fields, vectors] = entry.verify(bytes).map_err(failed)?.map(<[u8]>::to_vec);
+        self.chunks.push(PendingPackChunk { entry: entry.clone(), patterns: Vec::new(), streams, meta, attributes, vector_fields, vectors });
+        Ok(())
+    }
+
+    fn check_order(&self, chunk: ChunkId) -> Result<(), PackError> {
+        let before = self.chunks.last().map(|pending| pending.entry.chunk).filter(|before| *before >= chunk);
+        before.map_or(Ok(()), |before| Err(PackError::Order { chunk, before }))
     }
 
     /// The approximate size of the pack so far, excluding patterns.
@@ -140,15 +174,17 @@ impl PackWriter {
     #[must_use]
     pub fn finish(mut self) -> PackBytes {
         let mut patterns = Vec::new();
-        let shared = self.patterns.finish(&mut self.compressor, &mut patterns);
+        let shared = (!self.has_field_columns).then(|| self.patterns.finish(&mut self.compressor, &mut patterns));
         let mut bytes = Vec::with_capacity(self.bytes);
         let mut footer = PackFooter { namespace: self.namespace, chunks: Vec::new(), patterns: CheckedRange::default() };
         let (mut body, mut own) = (Vec::new(), Vec::new());
         for PendingPackChunk { mut entry, patterns, streams, meta, attributes, vector_fields, vectors } in self.chunks {
-            own.clear();
-            shared.put_chunk(&patterns, &mut self.compressor, &mut own);
             body.clear();
-            put_bytes(&mut body, &own);
+            if let Some(shared) = &shared {
+                own.clear();
+                shared.put_chunk(&patterns, &mut self.compressor, &mut own);
+                put_bytes(&mut body, &own);
+            }
             body.extend_from_slice(&streams);
             entry.ranges = [&body, &meta, &attributes, &vector_fields, &vectors].map(|block| append(&mut bytes, block));
             footer.chunks.push(entry);

@@ -1,10 +1,10 @@
 //! Builds rows from entries, one at a time, at the speed of the splitter.
 
-use super::intern::{PatternIntern, TagIntern, hash_of};
+use super::intern::{TagIntern, hash_of};
+use super::splitter::BodySplitter;
 use super::vectors::{check_vectors, push_vectors, vector_bytes};
 use super::{ATTRIBUTE_BYTES, AttributeColumn, AttributeValues, ROWS_BYTES_MAX, Rows, RowsError, TagColumn};
 use hashbrown::HashTable;
-use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{CHUNK_ROWS_MAX, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
 /// A borrowed entry whose namespace and timestamp ingest has resolved.
@@ -50,8 +50,7 @@ pub struct RowsBuilder {
     rows: Rows,
     /// An upper bound on [`Rows::block_bytes`].
     bytes: usize,
-    split: Split,
-    patterns: PatternIntern,
+    bodies: BodySplitter,
     deployment: TagIntern,
     pod: TagIntern,
     container: TagIntern,
@@ -80,7 +79,7 @@ impl RowsBuilder {
     pub fn restart(&mut self, namespace: NamespaceId) {
         self.rows = Rows { namespace, ..Rows::default() };
         self.bytes = 0;
-        self.patterns.clear();
+        self.bodies.restart(&mut self.rows);
         for tags in [&mut self.deployment, &mut self.pod, &mut self.container] {
             tags.clear();
         }
@@ -124,7 +123,7 @@ impl RowsBuilder {
         // The body's exact size is added after splitting.
         self.bytes += bytes - 2 * entry.body.len();
         let row = self.len() as u32;
-        self.push_body(entry.body);
+        self.bytes += self.bodies.push(&mut self.rows, entry.body);
         self.rows.timestamps_ns.push(entry.timestamp_ns);
         self.rows.severities.push(entry.severity.number());
         self.rows.flags.push(entry.flags.0);
@@ -137,25 +136,6 @@ impl RowsBuilder {
         }
         push_vectors(&mut self.rows.vectors, row, entry.vectors);
         Ok(())
-    }
-
-    fn push_body(&mut self, body: &[u8]) {
-        split(body, &mut self.split);
-        let pattern = self.split.pattern();
-        let rows = &mut self.rows;
-        let known = rows.patterns.len();
-        let number = self.patterns.number(&mut rows.patterns, PatternHash::of(pattern), pattern, self.split.slots() as u32);
-        if rows.patterns.len() > known {
-            self.bytes += pattern.len();
-        }
-        rows.pattern_ids.push(number);
-        rows.variable_starts.push(rows.variable_ends.len() as u32);
-        let bytes = rows.variable_bytes.len();
-        for variable in self.split.variables(body) {
-            rows.variable_bytes.extend_from_slice(variable);
-            rows.variable_ends.push(rows.variable_bytes.len() as u32);
-        }
-        self.bytes += rows.variable_bytes.len() - bytes;
     }
 
     fn push_attribute(&mut self, row: u32, name: &str, value: &Value) {

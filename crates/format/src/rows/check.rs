@@ -63,7 +63,7 @@ impl Rows {
         let rows = self.len();
         hold(rows <= CHUNK_ROWS_MAX, "more rows than a chunk holds")?;
         hold(self.patterns.len() <= CHUNK_ROWS_MAX, "more patterns than a chunk has rows")?;
-        let lengths = [self.variable_starts.len(), self.timestamps_ns.len(), self.severities.len(), self.flags.len()];
+        let lengths = [self.variable_starts.len(), self.pattern_ids.len(), self.severities.len(), self.flags.len()];
         hold(lengths.iter().all(|length| *length == rows), "a column's length differs from the row count")?;
         let is_pattern_true = |pattern: &super::Pattern| slot_count(&pattern.bytes) == pattern.slots as usize;
         hold(self.patterns.iter().all(is_pattern_true), "a pattern's slot count is wrong")?;

@@ -8,10 +8,12 @@ mod builder;
 mod check;
 mod concat;
 mod intern;
+mod splitter;
 mod vectors;
 
 pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
+pub(crate) use splitter::BodySplitter;
 pub use vectors::VectorColumn;
 
 use siltstone_core::pattern::{PatternHash, PatternPiece, join, pieces};
@@ -156,13 +158,13 @@ impl Rows {
     /// How many rows there are.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.pattern_ids.len()
+        self.timestamps_ns.len()
     }
 
     /// Whether there are none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.pattern_ids.is_empty()
+        self.timestamps_ns.is_empty()
     }
 
     /// The pattern of a row.

@@ -3,15 +3,17 @@
 mod lines;
 mod sample;
 
-use sample::{NAMESPACE, chunks, chunks_with_vectors, offsets};
+use sample::{NAMESPACE, chunks, chunks_with_fields, chunks_with_vectors, offsets};
 use siltstone_core::ChunkId;
 use siltstone_format::batch::{BatchWriter, decode_slice};
 use siltstone_format::container::{ObjectBytes, ObjectKind, ObjectSection, ObjectWriter, SectionKind, verify};
-use siltstone_format::manifest::{ByteRange, CheckedRange};
-use siltstone_format::pack::{ChunkEntry, PackError, PackReader, PackWriter, footer_of_pack};
+use siltstone_format::manifest::{ByteRange, CheckedRange, StorageVersion};
+use siltstone_format::pack::{ChunkEntry, PackError, PackReader, PackWriter, StoredChunk, footer_of_pack};
 use siltstone_format::{DecodeError, Rows};
 use siltstone_testkit::{Line, own_lines, real_lines};
 use std::path::PathBuf;
+
+const VERSIONS: [StorageVersion; 2] = [StorageVersion::V1, StorageVersion::V2];
 
 fn batch(chunks: &[Rows]) -> ObjectBytes {
     let mut writer = BatchWriter::new();
@@ -22,8 +24,8 @@ fn batch(chunks: &[Rows]) -> ObjectBytes {
 }
 
 /// Returns an object with a pack and an opaque section, and the ranges of the pack and its footer.
-fn object(chunks: &[Rows]) -> (ObjectBytes, ByteRange, CheckedRange) {
-    let mut pack = PackWriter::new(NAMESPACE);
+fn object(chunks: &[Rows], version: StorageVersion) -> (ObjectBytes, ByteRange, CheckedRange) {
+    let mut pack = PackWriter::new(NAMESPACE, version);
     for (rows, chunk) in chunks.iter().zip([1000, 1007]) {
         pack.add_chunk(ChunkId(chunk), rows, &offsets(rows.len())).expect("rising chunks of one namespace");
     }
@@ -90,16 +92,21 @@ fn check_batch(name: &str, chunks: &[Rows]) {
 
 #[test]
 fn the_golden_object_of_version_1_is_read() {
-    check_object("object-v1.hex", &chunks());
+    check_object("object-v1.hex", &chunks(), StorageVersion::V1);
 }
 
 #[test]
 fn the_golden_object_of_version_2_with_vectors_is_read() {
-    check_object("object-v2.hex", &chunks_with_vectors());
+    check_object("object-v2.hex", &chunks_with_vectors(), StorageVersion::V1);
 }
 
-fn check_object(name: &str, chunks: &[Rows]) {
-    let (written, _, _) = object(chunks);
+#[test]
+fn the_golden_object_of_version_3_with_field_columns_is_read() {
+    check_object("object-v3.hex", &chunks_with_fields(), StorageVersion::V2);
+}
+
+fn check_object(name: &str, chunks: &[Rows], version: StorageVersion) {
+    let (written, _, _) = object(chunks, version);
     let bytes = golden(name, &written.bytes);
     let (kind, footer) = verify(&bytes).expect("a whole object");
     assert_eq!(kind, ObjectKind::Object);
@@ -129,8 +136,8 @@ fn every_flipped_byte_of_a_batch_is_found_or_harmless() {
 
 #[test]
 fn every_flipped_byte_of_an_object_is_found_or_harmless() {
-    for chunks in [chunks(), chunks_with_vectors()] {
-        let (object, pack, footer) = object(&chunks);
+    for (chunks, version) in VERSIONS.into_iter().flat_map(|version| [chunks(), chunks_with_vectors()].map(|chunks| (chunks, version))) {
+        let (object, pack, footer) = object(&chunks, version);
         let expected = shown(&chunks);
         assert_eq!(shown(&read_pack(&object.bytes, &pack, &footer).expect("what was written")), expected);
         for place in 0..object.bytes.len() {
@@ -148,29 +155,32 @@ fn every_flipped_byte_of_an_object_is_found_or_harmless() {
 
 #[test]
 fn rows_without_the_numbers_of_their_vectors_are_read_and_never_packed() {
-    let (object, pack, footer) = object(&chunks_with_vectors());
-    let reader = PackReader::open(part(&object.bytes, &footer), &footer, &pack).expect("what was written");
-    let patterns = reader.decode_patterns(part(&object.bytes, &reader.patterns_range())).expect("what was written");
-    let entry = &reader.chunks()[0];
-    let bytes = |range: ByteRange| &object.bytes[range.offset as usize..range.end() as usize];
-    let rows = reader.decode_rows_without_vectors(entry, &patterns, bytes(entry.range_without_vectors())).expect("what was written");
-    let whole = reader.decode_rows(entry, &patterns, bytes(entry.range_of_all())).expect("what was written");
-    assert!(rows.vectors.iter().all(|column| !column.is_loaded()) && !whole.vectors.is_empty());
-    assert_eq!(reader.decode_vectors(entry, bytes(entry.range_of_vectors())).expect("what was written"), whole.vectors);
-    let fields = |rows: &Rows| rows.vectors.iter().map(|column| (column.field.clone(), column.rows.clone())).collect::<Vec<_>>();
-    assert_eq!(fields(&rows), fields(&whole));
-    let added = PackWriter::new(NAMESPACE).add_chunk(ChunkId(1), &rows, &offsets(rows.len()));
-    assert!(matches!(added, Err(PackError::Vectors { .. })));
+    for version in VERSIONS {
+        let (object, pack, footer) = object(&chunks_with_vectors(), version);
+        let reader = PackReader::open(part(&object.bytes, &footer), &footer, &pack).expect("what was written");
+        let patterns = reader.decode_patterns(part(&object.bytes, &reader.patterns_range())).expect("what was written");
+        let entry = &reader.chunks()[0];
+        let bytes = |range: ByteRange| &object.bytes[range.offset as usize..range.end() as usize];
+        let rows =
+            StoredChunk::new(NAMESPACE, entry, &patterns, bytes(entry.range_without_vectors()).to_vec().into()).rows().expect("what was written");
+        let whole = reader.decode_rows(entry, &patterns, bytes(entry.range_of_all())).expect("what was written");
+        assert!(rows.vectors.iter().all(|column| !column.is_loaded()) && !whole.vectors.is_empty());
+        assert_eq!(reader.decode_vectors(entry, bytes(entry.range_of_vectors())).expect("what was written"), whole.vectors);
+        let fields = |rows: &Rows| rows.vectors.iter().map(|column| (column.field.clone(), column.rows.clone())).collect::<Vec<_>>();
+        assert_eq!(fields(&rows), fields(&whole));
+        let added = PackWriter::new(NAMESPACE, version).add_chunk(ChunkId(1), &rows, &offsets(rows.len()));
+        assert!(matches!(added, Err(PackError::Vectors { .. })));
+    }
 }
 
 /// Round-trips lines through slices and packs, and returns the pack size as a percentage of the body size.
-fn percent_stored(lines: &[Line]) -> f64 {
+fn percent_stored(lines: &[Line], version: StorageVersion) -> f64 {
     let blocks = lines::blocks(lines);
     assert_eq!(blocks.iter().map(Rows::len).sum::<usize>(), lines.len());
     let mut stored = 0;
     for blocks in blocks.chunk_by(|left, right| left.namespace == right.namespace).flat_map(|blocks| blocks.chunks(32)) {
         let mut batch = BatchWriter::new();
-        let mut writer = PackWriter::new(blocks[0].namespace);
+        let mut writer = PackWriter::new(blocks[0].namespace, version);
         for (chunk, rows) in blocks.iter().enumerate() {
             batch.add_slice(rows);
             let offsets = (0..rows.len() as u16).collect::<Vec<_>>();
@@ -191,14 +201,18 @@ fn percent_stored(lines: &[Line]) -> f64 {
 
 #[test]
 fn every_line_comes_back_from_slices_and_packs_that_are_small() {
-    let percent = percent_stored(&own_lines(10_000));
-    assert!(percent <= 20.0, "{percent} %");
+    for version in VERSIONS {
+        let percent = percent_stored(&own_lines(10_000), version);
+        assert!(percent <= 20.0, "{percent} %");
+    }
 }
 
 #[test]
 fn every_real_line_comes_back_from_slices_and_packs() {
     let Some(real) = real_lines("every_real_line_comes_back_from_slices_and_packs", "logs.jsonl.gz", 10_000) else { return };
-    let percent = percent_stored(&real.lines);
-    // Measured: 5.9 % over all lines. The product's overall target is 20 % including the text index.
-    assert!(!real.is_whole() || percent <= 7.0, "{percent} %");
+    for version in VERSIONS {
+        let percent = percent_stored(&real.lines, version);
+        // Measured: 5.9 % over all lines in version 1. The product's overall target is 20 % including the text index.
+        assert!(!real.is_whole() || percent <= 7.0, "{version:?}: {percent} %");
+    }
 }

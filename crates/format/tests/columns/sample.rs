@@ -1,4 +1,4 @@
-//! Entries that together use every layout of version 1. Do not change them: the golden files contain them.
+//! Entries that together use every layout of a pack. Do not change them: the golden files contain them.
 
 use siltstone_core::{EntryFlags, EntryVector, NamespaceId, Severity, Value};
 use siltstone_format::{EntryRef, Rows, RowsBuilder};
@@ -12,15 +12,20 @@ pub(crate) fn offsets(rows: usize) -> Vec<u16> {
 
 /// Two chunks that share some patterns.
 pub(crate) fn chunks() -> [Rows; 2] {
-    [chunk(0, 40, false), chunk(1, 25, false)]
+    [chunk(0, 40, false, bodies), chunk(1, 25, false, bodies)]
 }
 
 /// Two chunks, of which one has vectors of two fields.
 pub(crate) fn chunks_with_vectors() -> [Rows; 2] {
-    [chunk(0, 8, true), chunk(1, 4, false)]
+    [chunk(0, 8, true, bodies), chunk(1, 4, false, bodies)]
 }
 
-fn chunk(number: u64, rounds: u64, with_vectors: bool) -> Rows {
+/// A chunk of lines with fields and vectors, and one of lines without either.
+pub(crate) fn chunks_with_fields() -> [Rows; 2] {
+    [chunk(0, 12, true, bodies_with_fields), chunk(1, 40, false, bodies)]
+}
+
+fn chunk(number: u64, rounds: u64, with_vectors: bool, bodies: fn(u64, u64) -> Vec<Vec<u8>>) -> Rows {
     let mut builder = RowsBuilder::new(NAMESPACE);
     for round in 0..rounds {
         for (kind, body) in bodies(number, round).into_iter().enumerate() {
@@ -66,6 +71,18 @@ fn bodies(number: u64, round: u64) -> Vec<Vec<u8>> {
         bodies.push(format!("only chunk {} has this: chunk{}own", "abc".repeat(1 + number as usize), number).into_bytes());
     }
     bodies
+}
+
+/// Lines with values in every place: in a column with each syntax, empty, and in the skeleton.
+fn bodies_with_fields(_: u64, round: u64) -> Vec<Vec<u8>> {
+    let (noise, took) = ((round + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15), round % 5);
+    let bodies = [
+        format!(r#"{{"took":99,"took":{took}.5,"ok":true,"http":{{"trace":"{noise:016x}"}},"tags":[{round}],"msg":"a\n{took}","user":""}}"#),
+        format!(r#"I{round:04} took=-{took} msg="retry {round} of 12" user="#),
+        format!(r#"10.0.0.{took} - - [10/Oct/2020:13:55:36 +0000] "GET /items/{round} HTTP/1.1" 20{took} 7"#),
+        format!("marker=\u{12} took={took}"),
+    ];
+    bodies.map(String::into_bytes).into()
 }
 
 /// A field present in every row, with values that fit in 16 bits, and a field present in some rows.

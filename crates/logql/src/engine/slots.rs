@@ -109,6 +109,24 @@ impl SlotParser {
         SlotTemplate(SlotStrategy::Slots { numbers, cells, is_constant })
     }
 
+    /// Like [`template`](Self::template), for a pattern in which some slots stand for whole field values without quotes, escapes or control
+    /// characters, and JSON numbers are quoted. Returns `None` if a parser could read such a line differently from the original one.
+    #[must_use]
+    pub fn template_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<SlotTemplate> {
+        let has_paths = self.parsers.iter().any(|parser| matches!(parser, Parser::Json(paths) if !paths.is_empty()));
+        let has_logfmt = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(_)));
+        // Values were not located as JSON unless the line is an object.
+        if (has_logfmt && !is_logfmt) || (has_paths && matches!(pattern.trim_ascii_start(), [b'[' | b'"', ..])) {
+            return None;
+        }
+        // A path can select the text of a whole object, in which the added quotes would show.
+        let is_object = |cell: &Vec<ValuePart>| matches!(cell.first(), Some(ValuePart::Text(text)) if text.starts_with('{'));
+        Some(self.template(pattern)).filter(|template| match &template.0 {
+            SlotStrategy::Whole { .. } => !has_paths,
+            SlotStrategy::Slots { cells, .. } => !has_paths || !cells.iter().flatten().any(is_object),
+        })
+    }
+
     /// Returns the record of a line, or `None` if it cannot be derived from the slots. The caller keeps `shared` per template and table; it
     /// caches the record if all lines of the pattern have the same one.
     pub fn record<'v, V>(&self, template: &SlotTemplate, variable: V, shared: &mut Option<RecordId>, records: &mut Records) -> Option<RecordId>

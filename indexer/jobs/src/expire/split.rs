@@ -2,10 +2,9 @@
 
 use super::{Cutoff, ExpireConfig};
 use crate::commit::Committer;
-use crate::merge::{PlacedChunk, chunks_of, write_pack, write_segment};
+use crate::merge::{PlacedChunk, chunks_of, empty_merge, write_pack, write_segment};
 use crate::seal::SealError;
-use siltstone_core::{NamespaceId, PackId};
-use siltstone_format::command::NamespaceMerge;
+use siltstone_core::PackId;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord};
 use siltstone_runtime::read::{PackCache, SegmentCache};
@@ -29,7 +28,7 @@ impl ExpirySplitter {
         cutoff: &Cutoff,
     ) -> Result<bool, SealError> {
         let mut object = self.committer.begin(2).await?;
-        let mut part = part_of(namespace.id);
+        let mut part = empty_merge(namespace.id);
         part.packs_in.push(pack.id);
         for chunks in sides(pack.chunks.iter().map(|chunk| (chunk, pack.clone())), cutoff) {
             let ids = (object.id(), PackId(object.next_id()));
@@ -55,7 +54,7 @@ impl ExpirySplitter {
         let sides = sides(chunks_of(namespace, [segment]).into_iter(), cutoff);
         let units: Vec<&[PlacedChunk]> = sides.iter().flat_map(|chunks| chunks.chunks(self.config.unit_chunks_max.max(1))).collect();
         let mut object = self.committer.begin(units.len()).await?;
-        let mut part = part_of(namespace.id);
+        let mut part = empty_merge(namespace.id);
         part.segments_in.push(segment.id);
         for chunks in units {
             part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
@@ -66,10 +65,6 @@ impl ExpirySplitter {
         }
         Ok(is_done)
     }
-}
-
-fn part_of(namespace: NamespaceId) -> NamespaceMerge {
-    NamespaceMerge { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
 }
 
 /// Returns the expired and the unexpired chunks, each sorted by id.

@@ -1,8 +1,10 @@
 //! Merges segments and packs of similar size. Only structures and locations are rewritten, never row addresses (RA-1), and query results do not
-//! change (RK-1). Segments of an older index version are rebuilt (`rebuild`) instead of merged.
+//! change (RK-1). Segments of an older index version are rebuilt (`rebuild`) instead of merged, and objects that are partly replaced are
+//! compacted (`compact`).
 //!
 //! Not handled here: tracking the live parts of a namespace (the manifest) and deleting replaced objects (`gc`).
 
+mod compact;
 mod pack;
 mod plan;
 mod rebuild;
@@ -15,19 +17,26 @@ pub(crate) use segment::{chunks_of, write_segment};
 
 use crate::commit::Committer;
 use crate::job::JobSession;
-use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
-use siltstone_core::{ObjectId, PackId, SegmentId};
+use crate::seal::{SealError, definition_version};
+use siltstone_core::NamespaceId;
 use siltstone_format::command::NamespaceMerge;
-use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::Manifest;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, ReadError, SegmentCache};
+use siltstone_runtime::read::{PackCache, SegmentCache};
 use siltstone_runtime::usage;
-use siltstone_segment::SegmentReader;
 use siltstone_store::ObjectStore;
+use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::Instant;
+
+/// Compaction waits for a pause of this length in the changes of the manifest, because merges would soon replace much of what it moves.
+const COMPACTION_PAUSE: Duration = Duration::from_secs(3);
+
+/// It does not wait longer than this.
+const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// The background job that merges, one namespace at a time.
 pub struct Merger {
@@ -50,9 +59,12 @@ impl Merger {
     /// Merges segments as they arrive, until the metadata client shuts down.
     pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), self.job.assignment().changes());
+        // Since when the manifest has had changes that compaction has not examined, and whether it is due.
+        let (mut changed_at, mut is_compacting) = (Some(Instant::now()), false);
         loop {
             manifests.mark_unchanged();
-            match self.merge_one(self.job.assignment()).await {
+            is_compacting |= changed_at.is_some_and(|at| at.elapsed() >= COMPACTION_WAIT_MAX);
+            match self.merge_one(self.job.assignment(), is_compacting).await {
                 Ok(true) => continue,
                 Ok(false) => {}
                 Err(error) => {
@@ -60,10 +72,15 @@ impl Merger {
                     tokio::time::sleep(self.job.patience().failure()).await;
                 }
             }
+            if std::mem::take(&mut is_compacting) {
+                changed_at = None;
+            }
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
+                () = tokio::time::sleep(COMPACTION_PAUSE), if changed_at.is_some() => is_compacting = true,
             }
+            changed_at.get_or_insert_with(Instant::now);
         }
     }
 
@@ -74,79 +91,65 @@ impl Merger {
 
     /// Merges until no plan is left.
     pub(crate) async fn merge_all(&self, assignment: &Assignment) -> Result<(), SealError> {
-        while self.merge_one(assignment).await? {}
+        while self.merge_one(assignment, true).await? {}
         Ok(())
     }
 
     /// Executes the first plan for the newest manifest and returns whether there was one. Merges run one at a time, because two would pick the
     /// same inputs.
-    async fn merge_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
+    async fn merge_one(&self, assignment: &Assignment, may_compact: bool) -> Result<bool, SealError> {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();
-        let planned = assignment.of(manifest).map(|namespace| (namespace, MergePlan::of(namespace, &self.config))).find(|(_, plan)| !plan.is_empty());
-        let Some((namespace, plan)) = planned else {
-            return Ok(false);
+        let version = definition_version(manifest.storage_version());
+        let mut planned = assignment.of(manifest).map(|namespace| (namespace.id, MergePlan::of(namespace, &self.config, version)));
+        let plans = match planned.find(|(_, plan)| !plan.is_empty()) {
+            Some((namespace, plan)) => BTreeMap::from([(namespace, vec![plan])]),
+            None if may_compact => compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace)),
+            None => BTreeMap::new(),
         };
-        usage::charge(&namespace.name, self.merge(manifest, namespace, plan)).await.map(|()| true)
+        if plans.is_empty() {
+            return Ok(false);
+        }
+        let step = usage::shared_step(manifest, plans.iter().map(|(namespace, plans)| (*namespace, plans.iter().map(MergePlan::bytes).sum())));
+        // Segments are merged again more often than packs. In one object, they would leave it partly replaced.
+        for is_for_packs in [true, false] {
+            step.scope(self.merge(manifest, &plans, is_for_packs)).await?;
+        }
+        Ok(true)
     }
 
-    async fn merge(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: MergePlan) -> Result<(), SealError> {
-        let mut object = self.committer.begin(2).await?;
-        let (id, pack, segment) = (object.id(), PackId(object.next_id()), SegmentId(object.next_id()));
-        let mut part = NamespaceMerge {
-            namespace: namespace.id,
-            segments_in: plan.segments.iter().map(|segment| segment.id).collect(),
-            segments_out: Vec::new(),
-            packs_in: plan.packs.iter().map(|pack| pack.id).collect(),
-            packs_out: Vec::new(),
-        };
-        if !plan.packs.is_empty() {
-            let chunks = plan.packs.iter().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk, pack.clone()))).collect();
-            let (bytes, mut pack) = write_pack(&self.packs, manifest, namespace.id, chunks, (id, pack)).await?;
-            pack.place(object.add(SectionKind::Pack, &bytes));
-            part.packs_out.push(pack.0);
+    /// Writes either the packs or the segments of some plans as one object.
+    async fn merge(&self, manifest: &Manifest, plans: &BTreeMap<NamespaceId, Vec<MergePlan>>, is_for_packs: bool) -> Result<(), SealError> {
+        let has_inputs = |plan: &&MergePlan| if is_for_packs { !plan.packs.is_empty() } else { !plan.segments.is_empty() };
+        let outputs = plans.values().flatten().filter(has_inputs).count();
+        if outputs == 0 {
+            return Ok(());
         }
-        if !plan.segments.is_empty() {
-            let (bytes, mut segment) = self.join_segments(manifest, namespace, &plan.segments, id, segment).await?;
-            let at = object.add(SectionKind::Segment, &bytes);
-            segment.range = at.range();
-            segment.footer = at;
-            part.segments_out.push(segment);
+        let (mut object, mut parts) = (self.committer.begin(outputs).await?, Vec::new());
+        for (&namespace, plans) in plans.iter().filter(|(_, plans)| plans.iter().any(|plan| has_inputs(&plan))) {
+            let mut part = empty_merge(namespace);
+            for plan in plans.iter().filter(has_inputs) {
+                if is_for_packs {
+                    part.packs_in.extend(plan.packs.iter().map(|pack| pack.id));
+                    part.packs_out.push(pack::join_packs(&self.packs, manifest, namespace, &plan.packs, &mut object).await?);
+                } else {
+                    part.segments_in.extend(plan.segments.iter().map(|segment| segment.id));
+                    part.segments_out.push(segment::join_segments(&self.segments, manifest, namespace, &plan.segments, &mut object).await?);
+                }
+            }
+            parts.push(part);
         }
-        let (segments, packs) = (part.segments_in.clone(), part.packs_in.clone());
-        if self.committer.commit(manifest, object, vec![part]).await? {
+        let segments: Vec<_> = parts.iter().flat_map(|part| part.segments_in.clone()).collect();
+        let packs: Vec<_> = parts.iter().flat_map(|part| part.packs_in.clone()).collect();
+        if self.committer.commit(manifest, object, parts).await? {
             self.segments.forget(&segments);
             self.packs.forget(&packs);
         }
         Ok(())
     }
+}
 
-    async fn join_segments(
-        &self,
-        manifest: &Manifest,
-        namespace: &NamespaceManifest,
-        inputs: &[Arc<SegmentRecord>],
-        object: ObjectId,
-        id: SegmentId,
-    ) -> Result<(Vec<u8>, SegmentRecord), SealError> {
-        let mut readers: Vec<Arc<SegmentReader>> = Vec::with_capacity(inputs.len());
-        for input in inputs {
-            readers.push(self.segments.open_once(manifest, namespace.id, input).await?);
-        }
-        let mut chunks: Vec<_> = inputs.iter().flat_map(|input| input.chunks.iter()).collect();
-        chunks.sort_unstable();
-        let bytes = usage::spawn_blocking(move || siltstone_segment::merge(&readers.iter().map(Arc::as_ref).collect::<Vec<_>>()))
-            .await
-            .map_err(ReadError::from)??;
-        let record = SegmentRecord {
-            id,
-            object,
-            range: ByteRange::default(),
-            footer: CheckedRange::default(),
-            definition_version: DEFAULT_DEFINITION_VERSION,
-            rows: inputs.iter().map(|input| input.rows).sum(),
-            chunks: ChunkList::new(&chunks).map_err(|error| SealError::Record(error.to_string()))?,
-        };
-        Ok((bytes, record))
-    }
+/// Returns a merge that changes nothing yet.
+pub(crate) const fn empty_merge(namespace: NamespaceId) -> NamespaceMerge {
+    NamespaceMerge { namespace, segments_in: Vec::new(), segments_out: Vec::new(), packs_in: Vec::new(), packs_out: Vec::new() }
 }

@@ -1,10 +1,12 @@
 //! Writes chunks of existing packs as a new pack. Shared by merging and expiry.
 
+use crate::commit::NewObject;
 use crate::seal::{SealError, UnplacedPack};
 use siltstone_core::{NamespaceId, ObjectId, PackId};
+use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
 use siltstone_format::pack::PackWriter;
-use siltstone_runtime::read::{PackCache, PackedChunk, ReadError};
+use siltstone_runtime::read::{CopiedChunk, PackCache, PackedChunk, ReadError};
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
@@ -20,13 +22,17 @@ pub(crate) async fn write_pack(
     (object, id): (ObjectId, PackId),
 ) -> Result<(Vec<u8>, UnplacedPack), SealError> {
     chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
-    let mut writer = PackWriter::new(namespace);
+    let mut writer = PackWriter::new(namespace, manifest.storage_version());
     // One chunk at a time, because a fully decoded pack would be many times its stored size.
     for (chunk, pack) in &chunks {
         let id = chunk.chunk;
-        let rows = packs.chunk_rows_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
-        let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
-        writer = added.await.map_err(ReadError::from)??;
+        match packs.chunk_to_copy(manifest, PackedChunk { namespace, pack, chunk: id }).await? {
+            CopiedChunk::Encoded(entry, bytes) => writer.copy_chunk(&entry, &bytes)?,
+            CopiedChunk::Decoded(rows) => {
+                let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
+                writer = added.await.map_err(ReadError::from)??;
+            }
+        }
     }
     let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(ReadError::from)?;
     let sealed: Vec<PackChunk> = chunks.into_iter().map(|(chunk, _)| chunk).collect();
@@ -38,4 +44,18 @@ pub(crate) async fn write_pack(
         chunks: PackChunks::new(&sealed).map_err(|error| SealError::Record(error.to_string()))?,
     };
     Ok((finished.bytes, UnplacedPack(record)))
+}
+
+/// Writes all chunks of some packs of one namespace as one pack of an object.
+pub(super) async fn join_packs(
+    packs: &PackCache,
+    manifest: &Manifest,
+    namespace: NamespaceId,
+    inputs: &[Arc<PackRecord>],
+    object: &mut NewObject,
+) -> Result<PackRecord, SealError> {
+    let chunks = inputs.iter().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk, pack.clone()))).collect();
+    let (bytes, mut pack) = write_pack(packs, manifest, namespace, chunks, (object.id(), PackId(object.next_id()))).await?;
+    pack.place(object.add(SectionKind::Pack, &bytes));
+    Ok(pack.0)
 }

@@ -3,7 +3,6 @@
 //! Merging is size-tiered: inputs of similar size are merged once there are enough of them. Each row is rewritten once per tier, and the number
 //! of segments grows logarithmically with the number of rows.
 
-use crate::seal::DEFAULT_DEFINITION_VERSION;
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, SegmentRecord};
 use std::sync::Arc;
 
@@ -20,30 +19,39 @@ pub struct MergeConfig {
     pub pack_bytes_max: u64,
     /// The maximum number of chunks per rebuilt segment, which bounds the builder's memory. 0 disables rebuilding.
     pub rebuild_chunks_max: usize,
+    /// Partly replaced objects are compacted once their replaced parts total at least this many bytes.
+    pub garbage_bytes_min: u64,
 }
 
 impl Default for MergeConfig {
     fn default() -> Self {
-        Self { fan_in: 8, segment_rows_max: 16 << 20, segment_bytes_max: u64::MAX, pack_bytes_max: 16 << 20, rebuild_chunks_max: 256 }
+        Self {
+            fan_in: 8,
+            segment_rows_max: 16 << 20,
+            segment_bytes_max: u64::MAX,
+            pack_bytes_max: 16 << 20,
+            rebuild_chunks_max: 256,
+            garbage_bytes_min: 256 << 10,
+        }
     }
 }
 
 /// The inputs of one merge in a namespace.
 #[derive(Clone, Debug, Default)]
 pub struct MergePlan {
-    /// The segments to merge: none, or at least two.
+    /// The segments to merge, all of one version. A single one is copied.
     pub segments: Vec<Arc<SegmentRecord>>,
-    /// The packs to merge: none, or at least two.
+    /// The packs to merge. A single one is copied.
     pub packs: Vec<Arc<PackRecord>>,
 }
 
 impl MergePlan {
-    /// Plans a merge of the namespace's smallest full tier.
+    /// Plans a merge of the namespace's smallest full tier. Only segments of the given version are merged.
     #[must_use]
-    pub fn of(namespace: &NamespaceManifest, config: &MergeConfig) -> Self {
+    pub fn of(namespace: &NamespaceManifest, config: &MergeConfig, definition_version: u32) -> Self {
         let may_grow = |segment: &&Arc<SegmentRecord>| {
             let is_small = segment.rows < config.segment_rows_max && u64::from(segment.range.len) < config.segment_bytes_max;
-            is_small && segment.definition_version == DEFAULT_DEFINITION_VERSION
+            is_small && segment.definition_version == definition_version
         };
         let segments = full_tier(namespace.segments.values().filter(may_grow), |segment| segment.rows, config);
         let packs = full_tier(
@@ -52,6 +60,11 @@ impl MergePlan {
             config,
         );
         Self { segments, packs }
+    }
+
+    /// Returns the total size of the inputs.
+    pub(super) fn bytes(&self) -> u64 {
+        self.packs.iter().map(|pack| pack.range.len).chain(self.segments.iter().map(|segment| segment.range.len)).map(u64::from).sum()
     }
 
     /// Whether there is nothing to merge.

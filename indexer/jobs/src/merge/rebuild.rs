@@ -1,20 +1,21 @@
-//! Rebuilds segments of an older index version from packs. Until then, word queries scan their rows.
+//! Rebuilds segments of an older index version from packs, after rewriting those packs if they have no field columns.
 //!
 //! The job runs alongside sealing and merging and sleeps as long as it works, so it uses at most half a core. Not handled here: merging, which
 //! skips outdated segments.
 
+use super::empty_merge;
+use super::pack::join_packs;
 use super::segment::{chunks_of, write_segment};
 use crate::commit::Committer;
 use crate::job::JobSession;
-use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use crate::seal::{SealError, definition_version};
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
-use siltstone_format::command::NamespaceMerge;
-use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord, StorageVersion};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, SegmentCache};
+use siltstone_runtime::read::{PackCache, PackedChunk, SegmentCache};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use std::cmp::Reverse;
@@ -33,13 +34,13 @@ impl<'m> RebuildPlan<'m> {
     /// Picks the newest segment of the oldest version, because most queries are for recent data. Adds others of the same namespace and version,
     /// up to `chunks_max` chunks in total. Returns `None` if every segment is current or excluded.
     pub(super) fn of(manifest: &'m Manifest, assignment: &Assignment, chunks_max: usize, is_left_out: &dyn Fn(SegmentId) -> bool) -> Option<Self> {
-        let old = manifest.namespaces.values().flat_map(|namespace| old_segments(namespace).map(move |segment| (namespace, segment)));
+        let old = manifest.namespaces.values().flat_map(|namespace| old_segments(manifest, namespace).map(move |segment| (namespace, segment)));
         let old = old.filter(|(namespace, segment)| assignment.contains(namespace.id) && !is_left_out(segment.id));
         let (namespace, first) = old.min_by_key(|(_, segment)| (segment.definition_version, Reverse(segment.id)))?;
         let mut plan = Self { namespace, segments: vec![first.clone()] };
         let mut chunks = first.chunks.len();
         let is_like = |segment: &&Arc<SegmentRecord>| segment.definition_version == first.definition_version && segment.id != first.id;
-        let mut others: Vec<_> = old_segments(namespace).filter(is_like).filter(|segment| !is_left_out(segment.id)).collect();
+        let mut others: Vec<_> = old_segments(manifest, namespace).filter(is_like).filter(|segment| !is_left_out(segment.id)).collect();
         others.sort_unstable_by_key(|segment| Reverse(segment.id));
         for segment in others {
             chunks += segment.chunks.len();
@@ -52,8 +53,9 @@ impl<'m> RebuildPlan<'m> {
     }
 }
 
-fn old_segments(namespace: &NamespaceManifest) -> impl Iterator<Item = &Arc<SegmentRecord>> {
-    namespace.segments.values().filter(|segment| segment.definition_version < DEFAULT_DEFINITION_VERSION)
+fn old_segments<'a>(manifest: &Manifest, namespace: &'a NamespaceManifest) -> impl Iterator<Item = &'a Arc<SegmentRecord>> + use<'a> {
+    let current = definition_version(manifest.storage_version());
+    namespace.segments.values().filter(move |segment| segment.definition_version < current)
 }
 
 /// The background job that rebuilds outdated segments.
@@ -127,18 +129,35 @@ impl Rebuilder {
     async fn rebuild(&self, manifest: &Manifest, plan: &RebuildPlan<'_>) -> Result<(), SealError> {
         let RebuildPlan { namespace, segments } = plan;
         let chunks = chunks_of(namespace, segments.iter().map(Arc::as_ref));
+        let mut checked = FxHashSet::default();
+        for (chunk, pack) in chunks.iter().filter(|(_, pack)| manifest.storage_version() >= StorageVersion::V2 && checked.insert(pack.id)) {
+            if !self.packs.has_field_columns(manifest, PackedChunk { namespace: namespace.id, pack, chunk: chunk.chunk }).await? {
+                // The segments stay outdated, so the next round continues with them.
+                return self.rewrite_pack(manifest, namespace, pack).await;
+            }
+        }
         let units: Vec<_> = chunks.chunks(self.chunks_max).collect();
         let mut object = self.committer.begin(units.len()).await?;
         let segments_in: Vec<SegmentId> = segments.iter().map(|segment| segment.id).collect();
-        let (segments_out, packs_in, packs_out) = (Vec::with_capacity(units.len()), Vec::new(), Vec::new());
-        let mut part = NamespaceMerge { namespace: namespace.id, segments_in: segments_in.clone(), segments_out, packs_in, packs_out };
+        let mut part = empty_merge(namespace.id);
+        part.segments_in.clone_from(&segments_in);
         for chunks in units {
             part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
         }
         if self.committer.commit(manifest, object, vec![part]).await? {
             self.segments.forget(&segments_in);
-            let left = old_segments(namespace).count() - segments.len();
+            let left = old_segments(manifest, namespace).count() - segments.len();
             tracing::info!(namespace = &*namespace.name, segments = segments.len(), left, "rebuilt outdated segments");
+        }
+        Ok(())
+    }
+
+    async fn rewrite_pack(&self, manifest: &Manifest, namespace: &NamespaceManifest, pack: &Arc<PackRecord>) -> Result<(), SealError> {
+        let (mut object, mut part) = (self.committer.begin(1).await?, empty_merge(namespace.id));
+        part.packs_in.push(pack.id);
+        part.packs_out.push(join_packs(&self.packs, manifest, namespace.id, std::slice::from_ref(pack), &mut object).await?);
+        if self.committer.commit(manifest, object, vec![part]).await? {
+            self.packs.forget(&[pack.id]);
         }
         Ok(())
     }
@@ -180,7 +199,7 @@ mod tests {
 
     #[test]
     fn the_newest_of_the_oldest_version_go_first_some_at_a_time() {
-        const NOW: u32 = DEFAULT_DEFINITION_VERSION;
+        const NOW: u32 = definition_version(StorageVersion::V1);
         assert_eq!(planned(&[(1, 2), (1, 2), (NOW, 2), (1, 2)], 4, &[]), [3, 1]);
         assert_eq!(planned(&[(1, 2), (0, 2), (1, 2)], 100, &[]), [1], "versions do not mix");
         assert_eq!(planned(&[(1, 50)], 4, &[]), [0], "a large one goes alone");

@@ -1,15 +1,15 @@
-//! Builds segments from the rows of packs. Shared by rebuilding and expiry.
+//! Writes segments, either from the rows of packs or from other segments.
 
 use super::PlacedChunk;
 use crate::commit::NewObject;
-use crate::seal::{DEFAULT_DEFINITION_VERSION, SealError};
+use crate::seal::{SealError, definition_version};
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
-use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, SegmentRecord};
-use siltstone_runtime::read::{PackCache, PackedChunk, ReadError};
+use siltstone_runtime::read::{PackCache, PackedChunk, ReadError, SegmentCache};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentBuilder;
+use std::sync::Arc;
 
 /// Returns the chunks of the segments with their packs, sorted by id.
 pub(crate) fn chunks_of<'a>(namespace: &NamespaceManifest, segments: impl IntoIterator<Item = &'a SegmentRecord>) -> Vec<PlacedChunk> {
@@ -28,7 +28,7 @@ pub(crate) async fn write_segment(
     chunks: &[PlacedChunk],
     object: &mut NewObject,
 ) -> Result<SegmentRecord, SealError> {
-    let mut builder = SegmentBuilder::new(namespace);
+    let mut builder = SegmentBuilder::new(namespace, manifest.storage_version());
     for (chunk, pack) in chunks {
         let id = chunk.chunk;
         let rows = packs.chunk_texts_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
@@ -36,15 +36,47 @@ pub(crate) async fn write_segment(
         builder = added.await.map_err(ReadError::from)??;
     }
     let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(ReadError::from)??;
-    let at = object.add(SectionKind::Segment, &bytes);
+    let (range, footer) = object.add_segment(&bytes.bytes, bytes.footer_at);
     let ids: Vec<ChunkId> = chunks.iter().map(|(chunk, _)| chunk.chunk).collect();
     Ok(SegmentRecord {
         id: SegmentId(object.next_id()),
         object: object.id(),
-        range: at.range(),
-        footer: at,
-        definition_version: DEFAULT_DEFINITION_VERSION,
+        range,
+        footer,
+        definition_version: definition_version(manifest.storage_version()),
         rows: chunks.iter().map(|(chunk, _)| u64::from(chunk.rows)).sum(),
         chunks: ChunkList::new(&ids).map_err(|error| SealError::Record(error.to_string()))?,
+    })
+}
+
+/// Merges segments of one namespace and version into an object. A single segment is copied.
+pub(super) async fn join_segments(
+    segments: &SegmentCache,
+    manifest: &Manifest,
+    namespace: NamespaceId,
+    inputs: &[Arc<SegmentRecord>],
+    object: &mut NewObject,
+) -> Result<SegmentRecord, SealError> {
+    let (range, footer) = if let [only] = inputs {
+        let (_, bytes) = segments.read_whole(manifest, namespace, only).await?;
+        object.add_segment(&bytes, only.footer.offset.saturating_sub(only.range.offset) as usize)
+    } else {
+        let mut readers = Vec::with_capacity(inputs.len());
+        for input in inputs {
+            readers.push(segments.read_whole(manifest, namespace, input).await?.0);
+        }
+        let merged = usage::spawn_blocking(move || siltstone_segment::merge(&Vec::from_iter(&readers))).await.map_err(ReadError::from)??;
+        object.add_segment(&merged.bytes, merged.footer_at)
+    };
+    let mut chunks: Vec<_> = inputs.iter().flat_map(|input| input.chunks.iter()).collect();
+    chunks.sort_unstable();
+    Ok(SegmentRecord {
+        id: SegmentId(object.next_id()),
+        object: object.id(),
+        range,
+        footer,
+        definition_version: inputs.first().map_or(0, |input| input.definition_version),
+        rows: inputs.iter().map(|input| input.rows).sum(),
+        chunks: ChunkList::new(&chunks).map_err(|error| SealError::Record(error.to_string()))?,
     })
 }

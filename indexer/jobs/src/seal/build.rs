@@ -4,15 +4,19 @@ use super::SealError;
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{ChunkId, NamespaceId, ObjectId, PackId, SegmentId};
 use siltstone_format::Rows;
-use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, ChunkRecord, PackChunks, PackRecord, SegmentRecord};
+use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, ChunkRecord, PackChunks, PackRecord, SegmentRecord, StorageVersion};
 use siltstone_format::pack::PackWriter;
-use siltstone_segment::SegmentBuilder;
+use siltstone_segment::{SegmentBuilder, SegmentBytes};
 use std::sync::Arc;
 
-/// The version of the built-in `default` index, which covers body text, tags, severity, time and attributes. Version 1 used the first analyzer
-/// and did not index words within attributes.
-pub(crate) const DEFAULT_DEFINITION_VERSION: u32 = 2;
-
+/// Returns the version of the built-in `default` index, which covers body text, tags, severity, time and attributes. It equals the version of
+/// its segments: 1 used the first analyzer and did not index words within attributes, and 2 was read whole.
+pub(crate) const fn definition_version(version: StorageVersion) -> u32 {
+    match version {
+        StorageVersion::V1 => 2,
+        StorageVersion::V2 => 3,
+    }
+}
 const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new index version");
 
 /// A chunk with the rows of its slices and their first offsets.
@@ -23,7 +27,7 @@ pub(super) struct BuiltUnit {
     pub(super) pack: UnplacedPack,
     pub(super) pack_bytes: Vec<u8>,
     pub(super) segment: SegmentRecord,
-    pub(super) segment_bytes: Vec<u8>,
+    pub(super) segment_bytes: SegmentBytes,
 }
 
 /// A pack record whose ranges are still relative to the start of the pack.
@@ -38,14 +42,14 @@ impl UnplacedPack {
 }
 
 pub(super) fn build_unit(
-    namespace: NamespaceId,
+    (namespace, version): (NamespaceId, StorageVersion),
     chunks: Vec<ChunkSlices>,
     object: ObjectId,
     pack: PackId,
     segment: SegmentId,
 ) -> Result<BuiltUnit, SealError> {
-    let mut writer = PackWriter::new(namespace);
-    let mut index = SegmentBuilder::new(namespace);
+    let mut writer = PackWriter::new(namespace, version);
+    let mut index = SegmentBuilder::new(namespace, version);
     let mut sealed = Vec::with_capacity(chunks.len());
     let mut rows_total = 0;
     for (id, record, slices) in &chunks {
@@ -85,7 +89,7 @@ pub(super) fn build_unit(
         object,
         range: ByteRange::default(),
         footer: CheckedRange::default(),
-        definition_version: DEFAULT_DEFINITION_VERSION,
+        definition_version: definition_version(version),
         rows: rows_total,
         chunks: ChunkList::new(&ids).map_err(|error| SealError::Record(error.to_string()))?,
     };

@@ -10,7 +10,7 @@ pub use plan::{SealConfig, SealPlan, SealUnit};
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobSession;
 use build::{BuiltUnit, build_unit};
-pub(crate) use build::{DEFAULT_DEFINITION_VERSION, UnplacedPack};
+pub(crate) use build::{UnplacedPack, definition_version};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, NamespaceSeal};
@@ -157,8 +157,8 @@ impl Sealer {
             let slices: Vec<_> = stream::iter(reads).buffered(SLICES_AT_ONCE).try_collect().await?;
             chunks.push((*id, record.clone(), slices));
         }
-        let namespace = unit.namespace;
-        usage::spawn_blocking(move || build_unit(namespace, chunks, object, pack, segment)).await.map_err(ReadError::from)?
+        let target = (unit.namespace, manifest.storage_version());
+        usage::spawn_blocking(move || build_unit(target, chunks, object, pack, segment)).await.map_err(ReadError::from)?
     }
 
     fn forget_live(&self, plan: &SealPlan) {
@@ -178,9 +178,7 @@ fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<BuiltUnit>) -> Vec<
         let at = object.add(SectionKind::Pack, &built.pack_bytes);
         built.pack.place(at);
         part.packs.push(built.pack.0);
-        let at = object.add(SectionKind::Segment, &built.segment_bytes);
-        built.segment.range = at.range();
-        built.segment.footer = at;
+        (built.segment.range, built.segment.footer) = object.add_segment(&built.segment_bytes.bytes, built.segment_bytes.footer_at);
         part.segments.push(built.segment);
     }
     parts.into_values().collect()

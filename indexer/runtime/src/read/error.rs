@@ -6,7 +6,7 @@ use siltstone_core::{BatchId, ChunkId, CommitToken, ErrorKind, ModelId, Namespac
 use siltstone_format::vectors::PatternVectorsError;
 use siltstone_format::{DecodeError, RowsError};
 use siltstone_metadata_client::ClientError;
-use siltstone_segment::SegmentError;
+use siltstone_segment::{FetchError, SegmentError};
 use siltstone_store::StoreError;
 use siltstone_vector::VectorError;
 use tokio::task::JoinError;
@@ -78,6 +78,14 @@ pub enum ReadError {
         what: String,
         /// The object.
         key: String,
+        /// The cause.
+        source: DecodeError,
+    },
+    /// A column of a chunk is invalid although its checksum matches.
+    #[error("failed to read rows of chunk {chunk}: {source}")]
+    Chunk {
+        /// The chunk.
+        chunk: ChunkId,
         /// The cause.
         source: DecodeError,
     },
@@ -243,6 +251,7 @@ impl ReadError {
             Self::Corrupt { .. }
             | Self::OtherNamespace { .. }
             | Self::OtherRows { .. }
+            | Self::Chunk { .. }
             | Self::Cut { .. }
             | Self::OtherIndex { .. }
             | Self::IndexAddresses { .. }
@@ -254,5 +263,11 @@ impl ReadError {
             Self::VectorIndex { source, .. } => source.kind(),
             Self::UnknownObject { .. } | Self::UnknownBatch { .. } | Self::NoRow { .. } | Self::NoChunk { .. } => ErrorKind::Internal,
         }
+    }
+}
+
+impl From<ReadError> for FetchError {
+    fn from(error: ReadError) -> Self {
+        Self { kind: error.kind(), source: Box::new(error) }
     }
 }

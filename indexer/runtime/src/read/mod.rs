@@ -3,7 +3,9 @@
 mod damage;
 mod error;
 mod live;
+mod memory;
 mod packs;
+mod parts;
 mod pattern_vectors;
 mod read_ahead;
 mod segments;
@@ -12,12 +14,16 @@ mod vector_indexes;
 pub use damage::DamagedIndexes;
 pub use error::ReadError;
 pub use live::LiveRows;
-pub use packs::{ChunkVectors, PackCache, PackedChunk};
+pub use memory::MemoryCache;
+pub use packs::{ChunkVectors, CopiedChunk, PackCache, PackedChunk};
+pub use parts::{PartReader, ReadSize};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
 pub use vector_indexes::{OpenedIndex, VectorIndexCache};
 
+use crate::usage::WorkContext;
 use std::sync::Arc;
+use tokio::runtime::Handle;
 
 /// One reader per kind of stored data. Clones share the caches.
 #[derive(Clone)]
@@ -41,4 +47,16 @@ impl MemoryUsage {
     pub const fn of(bytes: u64, bytes_max: u64) -> Self {
         Self { bytes, bytes_max }
     }
+}
+
+/// Blocks a query thread until a read completes or the query is stopped.
+pub fn wait<T>(runtime: &Handle, read: impl Future<Output = Result<T, ReadError>>) -> Result<T, ReadError> {
+    let query = WorkContext::current();
+    runtime.block_on(async {
+        tokio::select! {
+            biased;
+            result = read => result,
+            reason = query.cancelled() => Err(reason.into()),
+        }
+    })
 }

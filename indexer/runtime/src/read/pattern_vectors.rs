@@ -1,8 +1,8 @@
 //! A cache of opened pattern vector sets, keyed by id. Sets are immutable.
 
+use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::{MemoryUsage, ReadError};
 use crate::keys;
-use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::VectorSetId;
 use siltstone_format::manifest::{Manifest, VectorSetRecord};
 use siltstone_format::vectors::PatternVectors;
@@ -20,37 +20,26 @@ pub struct VectorSet {
     pub vectors: Arc<PatternVectors>,
 }
 
-#[derive(Clone)]
-struct SetWeight;
-
-impl Weighter<VectorSetId, Arc<PatternVectors>> for SetWeight {
-    fn weight(&self, _: &VectorSetId, set: &Arc<PatternVectors>) -> u64 {
-        set.heap_bytes() as u64 + 256
-    }
-}
-
 /// Opens and caches vector sets.
 pub struct VectorSetCache {
     store: Arc<dyn ObjectStore>,
-    cache: Cache<VectorSetId, Arc<PatternVectors>, SetWeight>,
+    memory: Arc<MemoryCache>,
 }
 
-/// The expected number of sets, for sizing the cache's tables.
-const SETS_EXPECTED: usize = 1_024;
-
 impl VectorSetCache {
-    pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
-        Self { store, cache: Cache::with_weighter(SETS_EXPECTED, bytes_max, SetWeight) }
+    pub const fn new(store: Arc<dyn ObjectStore>, memory: Arc<MemoryCache>) -> Self {
+        Self { store, memory }
     }
 
     /// The current memory usage.
     pub fn held(&self) -> MemoryUsage {
-        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
+        self.memory.held(CacheKind::VectorSets)
     }
 
     /// Opens a set from the manifest.
     pub async fn open(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {
-        self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await
+        let read = async { self.read(manifest, record).await.map(|set| (set.clone(), set.heap_bytes())) };
+        Ok((*self.memory.get_or_read(CacheKey::VectorSet(record.id), read).await?).clone())
     }
 
     /// Like [`open`](Self::open), but also returns the set's id and key for error messages.
@@ -60,15 +49,15 @@ impl VectorSetCache {
 
     /// Like [`open`](Self::open), but without adding to the cache.
     pub async fn open_once(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {
-        match self.cache.get(&record.id) {
-            Some(set) => Ok(set),
+        match self.memory.get::<Arc<PatternVectors>>(&CacheKey::VectorSet(record.id)) {
+            Some(set) => Ok((*set).clone()),
             None => self.read(manifest, record).await,
         }
     }
 
     /// Evicts replaced sets. Running queries retain their references.
     pub fn forget(&self, replaced: &[VectorSetId]) {
-        self.cache.retain(|set, _| !replaced.contains(set));
+        self.memory.forget(|key| matches!(key, CacheKey::VectorSet(id) if replaced.contains(id)));
     }
 
     async fn read(&self, manifest: &Manifest, record: &VectorSetRecord) -> Result<Arc<PatternVectors>, ReadError> {

@@ -1,7 +1,7 @@
-//! Reads a namespace's newest packs into the disk cache while its segments are opened.
+//! Reads a namespace's newest packs into the disk cache while its segments are opened for ranking.
 //!
 //! Ranking fetches timestamps one chunk at a time, each read depending on the previous one. Without read-ahead, each would be a round trip to the
-//! object store. Packs are about as large as the segments that a cold query reads anyway.
+//! object store.
 
 use crate::keys;
 use crate::storage::DiskCache;

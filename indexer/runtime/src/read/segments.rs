@@ -1,102 +1,202 @@
-//! A cache of opened segments, keyed by id. Segments are immutable, and one ranged read opens each.
+//! Opens segments by reading their footers, and provides their pages to searches. Segments before version 3 are read whole.
 
+use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::packs::other_namespace;
-use super::{MemoryUsage, ReadError};
-use crate::keys;
-use quick_cache::{OptionsBuilder, Weighter, sync::Cache};
-use siltstone_core::{NamespaceId, SegmentId};
-use siltstone_format::manifest::{Manifest, SegmentRecord};
-use siltstone_segment::SegmentReader;
-use siltstone_store::ObjectStore;
+use super::{MemoryUsage, PartReader, ReadError, ReadSize};
+use crate::{keys, usage};
+use bytes::Bytes;
+use futures::future::try_join_all;
+use siltstone_core::{ChunkId, NamespaceId, SegmentId};
+use siltstone_format::manifest::{ByteRange, Manifest, SegmentRecord};
+use siltstone_query::Expr;
+use siltstone_segment::{CachedValue, FetchError, PageRequest, Segment, SegmentError, SegmentFooter, SegmentKey, SegmentReader, SegmentSource};
+use siltstone_store::ObjectKey;
+use std::ops::Range;
 use std::sync::Arc;
+use tokio::runtime::Handle;
 
+/// The maximum number of pages that are prefetched for the keys of one filter.
+const PREFETCHED_PAGES_MAX: usize = 8;
+
+/// A larger footer is decoded on a blocking thread.
+const INLINE_FOOTER_BYTES_MAX: usize = 64 << 10;
+
+/// The location of a segment.
 #[derive(Clone)]
-struct OpenedSegment {
-    reader: Arc<SegmentReader>,
-    bytes: u64,
+struct SegmentPlace {
+    id: SegmentId,
+    key: Arc<ObjectKey>,
+    range: ByteRange,
 }
 
-#[derive(Clone)]
-struct OpenedWeight;
-
-impl Weighter<SegmentId, OpenedSegment> for OpenedWeight {
-    fn weight(&self, _: &SegmentId, opened: &OpenedSegment) -> u64 {
-        opened.bytes
-    }
+struct OpenedSegment {
+    place: SegmentPlace,
+    footer: Arc<SegmentFooter>,
 }
 
 /// Opens and caches segments.
 pub struct SegmentCache {
-    store: Arc<dyn ObjectStore>,
-    cache: Cache<SegmentId, OpenedSegment, OpenedWeight>,
+    reader: PartReader,
+    memory: Arc<MemoryCache>,
 }
 
-/// The expected number of segments, for sizing the cache's tables.
-const SEGMENTS_EXPECTED: usize = 1_024;
-
-/// A reader holds the segment's bytes, plus about as much again in decoded patterns and indexes.
-const MEMORY_FACTOR: u64 = 2;
-
 impl SegmentCache {
-    pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
-        // One shard, because a segment that is larger than its shard would never be cached.
-        let options = OptionsBuilder::new().shards(1).estimated_items_capacity(SEGMENTS_EXPECTED).weight_capacity(bytes_max).build();
-        let options = options.expect("both capacities are set");
-        Self { store, cache: Cache::with_options(options, OpenedWeight, Default::default(), Default::default()) }
+    pub const fn new(reader: PartReader, memory: Arc<MemoryCache>) -> Self {
+        Self { reader, memory }
     }
 
     /// The current memory usage.
     pub fn held(&self) -> MemoryUsage {
-        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
+        self.memory.held(CacheKind::Segments)
     }
 
-    /// Opens a segment that the manifest records for a namespace.
-    pub async fn open(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
-        crate::usage::count_lookup(self.is_open(record.id));
-        let opened = self.cache.get_or_insert_async(&record.id, self.read(manifest, record)).await?;
-        check(manifest, namespace, record, opened.reader)
+    /// Opens a segment that the manifest records for a namespace. Searching it blocks, and must run on a query thread.
+    pub async fn open(self: &Arc<Self>, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Segment, ReadError> {
+        let opened = self.open_footer(manifest, namespace, record, ReadSize::Exact).await?;
+        let source = StoredSegment { segments: Arc::clone(self), place: opened.place.clone(), runtime: Handle::current() };
+        Ok(Segment::new(Arc::clone(&opened.footer), Arc::new(source)))
     }
 
-    /// Like [`open`](Self::open), but uses the cache without adding to it.
+    /// Reads and verifies a whole segment for a job, without adding to the memory cache. Returns it with its bytes.
+    pub async fn read_whole(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<(SegmentReader, Bytes), ReadError> {
+        let place = place_of(manifest, record);
+        let bytes = self.read(&place, 0..u64::from(record.range.len), ReadSize::Blocks).await?;
+        let opened = usage::spawn_blocking(move || SegmentReader::open(bytes.clone()).map(|reader| (reader, bytes))).await?;
+        let (reader, bytes) = opened.map_err(|source| self.corrupt(&place, source))?;
+        check(&place, namespace, reader.namespace()).map(|()| (reader, bytes))
+    }
+
+    /// Like [`read_whole`](Self::read_whole), without the bytes.
     pub async fn open_once(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
-        let opened = match self.cache.get(&record.id) {
-            Some(opened) => opened,
-            None => self.read(manifest, record).await?,
-        };
-        check(manifest, namespace, record, opened.reader)
+        Ok(Arc::new(self.read_whole(manifest, namespace, record).await?.0))
     }
 
-    /// Whether a segment is cached.
+    /// Opens a segment and reads the pages that a filter needs first into the disk cache. For a filter that requires an id, returns the chunks
+    /// that may have it, unless the id's page was already in memory.
+    pub async fn prefetch(
+        &self,
+        manifest: &Manifest,
+        namespace: NamespaceId,
+        record: &SegmentRecord,
+        expr: &Expr,
+    ) -> Result<Vec<ChunkId>, ReadError> {
+        let id = siltstone_segment::required_id(expr);
+        // Most segments lack a given id. For other filters, the last block has the tables and, if the segment is small, everything else.
+        let opened = self.open_footer(manifest, namespace, record, if id.is_some() { ReadSize::Exact } else { ReadSize::Blocks }).await?;
+        let (OpenedSegment { place, footer }, mut requests, mut chunks) = (&*opened, Vec::new(), Vec::new());
+        if self.reader.disk_cache.is_none() {
+            return Ok(chunks);
+        }
+        let is_missing = |request: &PageRequest| !self.memory.contains(&CacheKey::OfSegment(record.id, request.key.clone()));
+        footer.first_requests(expr, &mut requests);
+        requests.retain(is_missing);
+        requests.truncate(PREFETCHED_PAGES_MAX);
+        let pages = try_join_all(requests.iter().map(|request| self.read(place, request.range.clone(), ReadSize::Exact))).await?;
+        if let Some((id, wanted)) = id.and_then(|id| Some((id, footer.id_request(id)?)))
+            && let Some(page) = requests.iter().position(|request| request.key == wanted.key)
+        {
+            chunks = footer.chunks_with_id(id, &pages[page]).map_err(|source| self.corrupt(place, source))?;
+        }
+        Ok(chunks)
+    }
+
+    /// Reads the tables of an open segment into the disk cache, unless they are in memory.
+    pub async fn prefetch_tables(&self, segment: SegmentId) -> Result<(), ReadError> {
+        let Some(opened) = self.memory.get::<OpenedSegment>(&CacheKey::Footer(segment)) else { return Ok(()) };
+        match opened.footer.tables_request().filter(|request| !self.memory.contains(&CacheKey::OfSegment(segment, request.key.clone()))) {
+            Some(request) => self.read(&opened.place, request.range, ReadSize::Exact).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a segment's footer is cached.
     pub fn is_open(&self, segment: SegmentId) -> bool {
-        self.cache.contains_key(&segment)
+        self.memory.contains(&CacheKey::Footer(segment))
     }
 
-    /// The memory that a segment uses once opened.
+    /// The memory that a search of a segment may hold: the pages that it decompresses and, if it is read whole, its bytes.
     pub fn memory_bytes(record: &SegmentRecord) -> u64 {
-        u64::from(record.range.len) * MEMORY_FACTOR
+        u64::from(record.range.len) + u64::from(record.footer.len)
     }
 
-    /// Evicts replaced segments. Open views retain their references.
+    /// Evicts replaced segments.
     pub fn forget(&self, replaced: &[SegmentId]) {
-        self.cache.retain(|segment, _| !replaced.contains(segment));
+        if !replaced.is_empty() {
+            self.memory.forget(|key| matches!(key, CacheKey::Footer(id) | CacheKey::OfSegment(id, _) if replaced.contains(id)));
+        }
     }
 
-    async fn read(&self, manifest: &Manifest, record: &SegmentRecord) -> Result<OpenedSegment, ReadError> {
-        let key = keys::of_named_object(manifest, record.object);
-        let what = || format!("segment {}", record.id);
-        let range = record.range.offset..record.range.end();
-        let bytes = self.store.get_range(&key, range).await.map_err(|source| ReadError::Store { what: what(), source })?;
-        let len = bytes.len() as u64;
-        let opened = crate::usage::spawn_blocking(move || SegmentReader::open(bytes)).await.map_err(ReadError::from)?;
-        let reader = opened.map_err(|source| ReadError::Segment { segment: record.id, key: key.to_string(), source })?;
-        Ok(OpenedSegment { reader: Arc::new(reader), bytes: len * MEMORY_FACTOR })
+    async fn open_footer(
+        &self,
+        manifest: &Manifest,
+        namespace: NamespaceId,
+        record: &SegmentRecord,
+        size: ReadSize,
+    ) -> Result<Arc<OpenedSegment>, ReadError> {
+        let read = async {
+            let (place, start) = (place_of(manifest, record), record.footer.offset.saturating_sub(record.range.offset));
+            let bytes = self.read(&place, start..start + u64::from(record.footer.len), if start == 0 { ReadSize::Blocks } else { size }).await?;
+            let footer = match bytes.len() {
+                ..=INLINE_FOOTER_BYTES_MAX => SegmentFooter::open(bytes),
+                _ => usage::spawn_blocking(move || SegmentFooter::open(bytes)).await?,
+            };
+            let footer = Arc::new(footer.map_err(|source| self.corrupt(&place, source))?);
+            let bytes = footer.memory_bytes();
+            Ok::<_, ReadError>((OpenedSegment { place, footer }, bytes))
+        };
+        let opened = self.memory.get_or_read(CacheKey::Footer(record.id), read).await?;
+        check(&opened.place, namespace, opened.footer.namespace()).map(|()| opened)
+    }
+
+    async fn read(&self, place: &SegmentPlace, range: Range<u64>, size: ReadSize) -> Result<Bytes, ReadError> {
+        // A corrupt footer must not lead to another namespace's bytes (NS-1).
+        if range.end > u64::from(place.range.len) {
+            return Err(self.corrupt(place, SegmentError::Corrupt { block: "footer", reason: "a page is outside the segment" }));
+        }
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        let read = self.reader.read(&place.key, place.range, place.range.offset + range.start..place.range.offset + range.end, size).await;
+        read.map_err(|source| ReadError::Store { what: format!("segment {}", place.id), source })
+    }
+
+    fn corrupt(&self, place: &SegmentPlace, source: SegmentError) -> ReadError {
+        self.reader.forget(place.key.as_str());
+        ReadError::Segment { segment: place.id, key: place.key.to_string(), source }
     }
 }
 
+fn place_of(manifest: &Manifest, record: &SegmentRecord) -> SegmentPlace {
+    SegmentPlace { id: record.id, key: Arc::new(keys::of_named_object(manifest, record.object)), range: record.range }
+}
+
 /// NS-1: rejects a segment that belongs to another namespace, regardless of the manifest.
-fn check(manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord, reader: Arc<SegmentReader>) -> Result<Arc<SegmentReader>, ReadError> {
-    match reader.namespace() {
-        found if found == namespace => Ok(reader),
-        found => Err(other_namespace(&keys::of_named_object(manifest, record.object), format!("segment {}", record.id), namespace, found)),
+fn check(place: &SegmentPlace, namespace: NamespaceId, found: NamespaceId) -> Result<(), ReadError> {
+    if found == namespace { Ok(()) } else { Err(other_namespace(&place.key, format!("segment {}", place.id), namespace, found)) }
+}
+
+/// The pages of one segment.
+struct StoredSegment {
+    segments: Arc<SegmentCache>,
+    place: SegmentPlace,
+    runtime: Handle,
+}
+
+impl SegmentSource for StoredSegment {
+    fn read(&self, range: Range<u64>) -> Result<Bytes, FetchError> {
+        Ok(super::wait(&self.runtime, self.segments.read(&self.place, range, ReadSize::Exact))?)
+    }
+
+    fn get(&self, key: &SegmentKey) -> Option<CachedValue> {
+        self.segments.memory.get_any(&CacheKey::OfSegment(self.place.id, key.clone()))
+    }
+
+    fn get_or_load(&self, key: SegmentKey, load: &mut dyn FnMut() -> Option<(CachedValue, usize)>) -> Option<CachedValue> {
+        self.segments.memory.get_or_load(&CacheKey::OfSegment(self.place.id, key), load)
+    }
+
+    fn corrupt(&self, error: SegmentError) -> SegmentError {
+        let _runtime = self.runtime.enter();
+        SegmentError::Read { source: self.segments.corrupt(&self.place, error).into() }
     }
 }

@@ -4,10 +4,10 @@
 //! the rows that are scored.
 
 use super::damage::DamagedIndexes;
+use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::{MemoryUsage, ReadError};
 use crate::keys;
 use bytes::Bytes;
-use quick_cache::{Weighter, sync::Cache};
 use siltstone_core::{RowAddress, VectorIndexId};
 use siltstone_format::addresses::decode_addresses;
 use siltstone_format::manifest::{Manifest, VectorIndexRecord};
@@ -24,37 +24,24 @@ pub struct OpenedIndex {
     pub key: ObjectKey,
 }
 
-#[derive(Clone)]
-struct IndexWeight;
-
-impl Weighter<VectorIndexId, Arc<OpenedIndex>> for IndexWeight {
-    fn weight(&self, _: &VectorIndexId, opened: &Arc<OpenedIndex>) -> u64 {
-        (opened.index.memory_bytes() + size_of_val(opened.addresses.as_slice())) as u64 + 256
-    }
-}
-
 /// Opens and caches vector indexes.
 pub struct VectorIndexCache {
     store: Arc<dyn ObjectStore>,
-    cache: Cache<VectorIndexId, Arc<OpenedIndex>, IndexWeight>,
-    bytes_max: u64,
+    memory: Arc<MemoryCache>,
     damaged: DamagedIndexes,
 }
 
-/// The expected number of indexes, for sizing the cache's tables.
-const INDEXES_EXPECTED: usize = 256;
-
-/// An index is loaded entirely if it takes at most 1/N of the index memory.
+/// An index is loaded entirely if it takes at most 1/N of the cache.
 const WHOLE_PART: u64 = 4;
 
 impl VectorIndexCache {
-    pub fn new(store: Arc<dyn ObjectStore>, bytes_max: u64) -> Self {
-        Self { store, cache: Cache::with_weighter(INDEXES_EXPECTED, bytes_max, IndexWeight), bytes_max, damaged: DamagedIndexes::default() }
+    pub fn new(store: Arc<dyn ObjectStore>, memory: Arc<MemoryCache>) -> Self {
+        Self { store, memory, damaged: DamagedIndexes::default() }
     }
 
     /// The current memory usage.
     pub fn held(&self) -> MemoryUsage {
-        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
+        self.memory.held(CacheKind::VectorIndexes)
     }
 
     /// Opens an index from the manifest.
@@ -62,25 +49,25 @@ impl VectorIndexCache {
         if let Some(text) = self.damaged.text_of(record.id) {
             return Err(ReadError::DamagedIndex { text });
         }
-        let residence = if u64::from(record.range.len) <= self.bytes_max / WHOLE_PART { Residency::ALL } else { Residency::CODES };
-        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, residence)).await
+        let residence = if u64::from(record.range.len) <= self.held().bytes_max / WHOLE_PART { Residency::ALL } else { Residency::CODES };
+        self.memory.get_or_read(CacheKey::VectorIndex(record.id), self.read(manifest, record, residence)).await
     }
 
     /// Opens an index without loading its full vectors.
     pub async fn open_codes(&self, manifest: &Manifest, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
-        self.cache.get_or_insert_async(&record.id, self.read(manifest, record, Residency::CODES)).await
+        self.memory.get_or_read(CacheKey::VectorIndex(record.id), self.read(manifest, record, Residency::CODES)).await
     }
 
     /// Evicts replaced indexes. Running queries retain their references.
     pub fn forget(&self, replaced: &[VectorIndexId]) {
-        self.cache.retain(|index, _| !replaced.contains(index));
+        self.memory.forget(|key| matches!(key, CacheKey::VectorIndex(id) if replaced.contains(id)));
         self.damaged.forget(replaced);
     }
 
     /// Marks an unreadable index as damaged, evicts it and returns the degradation message. Other errors are passed through.
     pub fn give_up(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
         let text = self.damaged.note(record, error)?;
-        self.cache.remove(&record.id);
+        self.memory.forget(|key| *key == CacheKey::VectorIndex(record.id));
         Ok(text)
     }
 
@@ -99,7 +86,7 @@ impl VectorIndexCache {
         self.store.get_range(key, start..end).await.map_err(|source| ReadError::Store { what: format!("vector index {}", record.id), source })
     }
 
-    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residency) -> Result<Arc<OpenedIndex>, ReadError> {
+    async fn read(&self, manifest: &Manifest, record: &VectorIndexRecord, residence: Residency) -> Result<(OpenedIndex, usize), ReadError> {
         let epoch = manifest.objects.get(&record.object).map_or_else(Default::default, |object| object.record.epoch);
         let key = keys::of_object(manifest, epoch, record.object);
         let what = format!("the addresses of vector index {}", record.id);
@@ -128,6 +115,7 @@ impl VectorIndexCache {
         if !is_of_field || index.rows() as usize != addresses.len() || index.rows() != record.vectors {
             return Err(ReadError::OtherIndex { index: record.id, key: key.to_string() });
         }
-        Ok(Arc::new(OpenedIndex { record: record.clone(), index, addresses, key }))
+        let bytes = index.memory_bytes() + size_of_val(addresses.as_slice());
+        Ok((OpenedIndex { record: record.clone(), index, addresses, key }, bytes))
     }
 }

@@ -19,15 +19,13 @@ impl<C: Collector> Round<C> {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
     pub(super) fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<C::State, QueryError> {
         let (context, config) = (&self.context, self.context.views.config());
-        let mut cold: Vec<_> = tasks.iter().map(|task| &task.leaf).filter(|leaf| !context.is_open(leaf)).collect();
-        if cold.len() > 1 {
-            context.wait(context.prefetch(&cold, stop))?;
-            cold.retain(|leaf| !context.is_open(leaf));
-        }
+        let cold = tasks.iter().filter(|task| context.has_disk_cache() && !context.is_open(&task.leaf)).count();
+        let leaves: Vec<_> = tasks.iter().map(|task| (&task.leaf, &task.namespace.expr)).collect();
+        context.wait(context.prefetch(&leaves, self.plan.collector.pack_reads(), stop))?;
         let rows: u64 = tasks.iter().map(|task| task.leaf.rows).sum();
         let threads = if rows >= config.split_rows { config.threads } else { 1 };
         let units = self.divide(tasks, rows, threads);
-        let helpers = context.views.helper_threads(threads.max(cold.len().min(COLD_THREADS)).min(units.len()).saturating_sub(1));
+        let helpers = context.views.helper_threads(threads.max(cold.min(COLD_THREADS)).min(units.len()).saturating_sub(1));
         let (next, results) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
         usage::on_threads(1 + helpers.as_ref().map_or(0, |permit| permit.num_permits()), &|| {
             let mut state = C::State::default();

@@ -10,7 +10,7 @@ use siltstone_core::Severity;
 use siltstone_logql::{
     LabelFilter, LabelOrigin, LabelPushdown, LabelTest, LineFilter, LineTest, Matcher, PushdownFilters, Regex, RequiredLiteral, TextTest,
 };
-use siltstone_query::{Expr, Field, Literal, Needle, Predicate};
+use siltstone_query::{Expr, Field, Literal, Needle, Predicate, Text};
 
 /// A condition that every entry of the result matches.
 pub(super) struct IndexFilter {
@@ -122,8 +122,14 @@ where
 /// Matches the lines that may have a field with this value. Both appear literally unless the line has escapes. In a label name, `_` stands for any
 /// other character and for the nesting of objects.
 fn of_field(name: &str, value: &str) -> Expr {
-    let parts = name.split('_').filter(|part| !part.is_empty()).chain([value]);
-    let as_written = Expr::And(parts.map(|part| containing(part, false)).collect());
+    // A part of an id is searched in all chunks, which takes longer than reading the field's column.
+    let is_selective = |part: &&str| !part.bytes().all(|byte| byte.is_ascii_hexdigit() || !byte.is_ascii_alphanumeric());
+    let mut parts: Vec<Expr> = name.split('_').chain([value]).filter(is_selective).map(|part| containing(part, false)).collect();
+    // Such a value cannot be an unquoted number, so quotes or spaces delimit it, and its runs are whole words.
+    if !is_selective(&value) && value.parse::<f64>().is_err() && value.bytes().all(|byte| byte.is_ascii_hexdigit() || b"-.:".contains(&byte)) {
+        parts.extend(value.split(['-', '.', ':']).filter(|run| !run.is_empty()).map(|run| Expr::Text(Text::Term(run.to_ascii_lowercase()))));
+    }
+    let as_written = Expr::And(parts);
     Expr::Or(vec![as_written, containing("\\", false)])
 }
 
@@ -233,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_field_of_the_line_is_written_there() {
-        let expected = r#"(contains("http") AND contains("code") AND contains("500")) OR contains("\\")"#;
+        let expected = r#"(contains("http") AND contains("code")) OR contains("\\")"#;
         assert_eq!(of_field("http_code", "500").simplify().to_string(), expected);
     }
 }

@@ -160,8 +160,6 @@ impl Export {
     fn find(&self, limit: usize, after: Option<RowPosition>) -> Result<Vec<(usize, RowPosition)>, QueryError> {
         let views = &self.view.namespaces;
         let rows = query::first_rows(views, &self.resolved.filter, ByTime { order: self.order, limit, after, stages: None });
-        // An export may last for hours, so it holds no segments between pages.
-        self.view.context.release();
         rows.inspect(|rows| query::prefetch(views, &rows.iter().map(|(place, row)| Hit::new(*place, row.address, 0.0)).collect::<Vec<_>>()))
     }
 

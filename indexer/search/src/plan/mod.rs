@@ -16,11 +16,11 @@ pub(crate) mod sort;
 
 pub(crate) use fetch::{Addresses, Fetch};
 
-use crate::view::Reservation;
+use crate::view::{PackReads, Reservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
-use siltstone_query::{Expr, Field, Predicate, TimeRange};
+use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{Batch, Leaf, LeafPart, ScanRequest, SegmentError, TimeOrder};
 
@@ -110,6 +110,11 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
         None
     }
 
+    /// The chunks that are worth reading while the segments are opened.
+    fn pack_reads(&self) -> PackReads {
+        self.order().map_or(PackReads::None, PackReads::First)
+    }
+
     /// The times at which further matches can still change the result, or `None` if it is complete.
     fn remaining(&self, _state: &Self::State) -> Option<TimeRange> {
         Some(TimeRange::ALL)
@@ -123,7 +128,7 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
 
 /// Whether a filter may read the values of every row, instead of looking up keys.
 fn reads_values(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(_), Predicate::Range(..) | Predicate::Prefix(_))) || expr.parts().iter().any(reads_values)
+    matches!(expr, Expr::Field(Field::Attribute(_), _)) || expr.parts().iter().any(reads_values)
 }
 
 /// Keeps the first `limit` items of an order, sorted.

@@ -2,6 +2,7 @@
 
 use super::logql::LineProgram;
 use super::{Collector, LeafInput, StateMemory, keep_first, reads_values};
+use crate::view::PackReads;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, TimeRange};
@@ -80,6 +81,11 @@ impl Collector for Statistics {
 
     fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
         other.into_iter().for_each(|(namespace, more)| state.entry(namespace).or_default().add(&more));
+    }
+
+    /// Ranking follows, and fetches timestamps one chunk at a time.
+    fn pack_reads(&self) -> PackReads {
+        PackReads::Scattered
     }
 
     fn is_valid(&self, state: &Self::State) -> bool {

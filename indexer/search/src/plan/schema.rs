@@ -1,8 +1,10 @@
 //! Collectors that describe leaves instead of their matches.
 
 use super::{Collector, LeafInput, StateMemory};
+use crate::view::PackReads;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
+use siltstone_query::Expr;
 use siltstone_segment::SegmentError;
 use std::collections::BTreeSet;
 
@@ -68,8 +70,12 @@ impl Collector for Warm {
     const NAME: &'static str = "warm";
     type State = ();
 
-    fn collect(&self, _: &LeafInput<'_>, (): &mut ()) -> Result<(), SegmentError> {
-        Ok(())
+    fn collect(&self, input: &LeafInput<'_>, (): &mut ()) -> Result<(), SegmentError> {
+        input.leaf.count(&Expr::All).map(drop)
+    }
+
+    fn pack_reads(&self) -> PackReads {
+        PackReads::Scattered
     }
 
     fn merge(&self, (): &mut (), (): (), _: &StateMemory) {}

@@ -3,14 +3,15 @@
 use super::NamespaceView;
 use bytes::Bytes;
 use rustc_hash::FxHashMap;
-use siltstone_core::{ChunkId, ErrorKind, NamespaceId};
+use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
+use siltstone_format::pack::StoredChunk;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
 use siltstone_runtime::read::ReadError;
-use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk};
+use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk, ReadSize, wait};
 use siltstone_runtime::read::{OpenedIndex, VectorIndexCache};
 use siltstone_runtime::usage::{self, WorkContext};
-use siltstone_segment::{ChunkFetcher, ChunkField, ChunkRows, ExtractedColumns, FetchError, ScanSlice};
+use siltstone_segment::{ChunkAccess, ChunkFetcher, ChunkRows, FetchError, ScanSlice};
 use siltstone_vector::ByteRange;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -27,9 +28,7 @@ pub(super) struct SealedChunks {
 }
 
 impl SealedChunks {
-    /// Also starts reading ahead the newest packs.
     pub(super) fn new(packs: Arc<PackCache>, indexes: Arc<VectorIndexCache>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
-        packs.read_ahead(&manifest, &namespace);
         Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
     }
 
@@ -50,6 +49,29 @@ impl SealedChunks {
         let at = self.place_of(chunk)?;
         WorkContext::current().read_rows(at.pack.chunks.get(chunk).map_or(0, |packed| packed.rows.into()))?;
         Ok(at)
+    }
+
+    /// Starts reading the newest packs into the disk cache.
+    pub(super) fn read_ahead(&self) {
+        self.packs.read_ahead(&self.manifest, &self.namespace);
+    }
+
+    /// Starts reading a chunk into the disk cache.
+    pub(super) async fn prefetch(&self, chunk: ChunkId) -> Result<(), ReadError> {
+        self.packs.prefetch(&self.manifest, self.place_of(chunk)?).await
+    }
+
+    /// Reads a chunk into the memory cache.
+    pub(super) async fn load(&self, chunk: ChunkId, size: ReadSize) -> Result<Arc<StoredChunk>, ReadError> {
+        self.packs.chunk(&self.manifest, self.place_of(chunk)?, size).await
+    }
+
+    /// Returns a chunk for reading some of its rows. One that is read from start to end is not cached.
+    pub(super) fn for_rows(&self, chunk: ChunkId, is_scan: bool) -> Result<Arc<StoredChunk>, ReadError> {
+        match is_scan {
+            true => wait(&self.runtime, self.packs.scan_chunk(&self.manifest, self.place_of(chunk)?)),
+            false => wait(&self.runtime, self.load(chunk, ReadSize::Blocks)),
+        }
     }
 
     /// All rows of a chunk.
@@ -123,7 +145,7 @@ impl NamespaceView {
     pub(crate) fn prefetch(&self, chunk: ChunkId) {
         let chunks = self.chunks().clone();
         if chunks.place_of(chunk).is_ok_and(|at| chunks.packs.is_worth_prefetching(at)) {
-            let prefetch = async move { chunks.packs.prefetch(&chunks.manifest, chunks.place_of(chunk)?).await };
+            let prefetch = async move { chunks.prefetch(chunk).await };
             self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
         }
     }
@@ -131,25 +153,20 @@ impl NamespaceView {
 
 impl ChunkFetcher for SealedChunks {
     fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, FetchError> {
-        self.timestamps(chunk).map_err(fetch_error)
+        Ok(self.timestamps(chunk)?)
     }
 
     fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, FetchError> {
-        self.place_to_scan(chunk).and_then(|_| self.rows(chunk)).map_err(fetch_error)
+        Ok(self.place_to_scan(chunk).and_then(|_| self.rows(chunk))?)
     }
 
-    fn bodies(&self, chunk: ChunkId, rows: &[usize]) -> Result<Vec<Vec<u8>>, FetchError> {
-        self.place_to_scan(chunk).and_then(|at| self.runtime.block_on(self.packs.chunk_bodies(&self.manifest, at, rows))).map_err(fetch_error)
-    }
-
-    fn cached_field(&self, chunk: ChunkId, name: &Arc<str>) -> Option<Arc<ExtractedColumns>> {
-        self.packs.cached_field(self.place_of(chunk).ok()?, name)
-    }
-
-    fn field(&self, chunk: ChunkId, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, FetchError> {
-        siltstone_runtime::usage::check().map_err(|error| fetch_error(error.into()))?;
-        let at = self.place_of(chunk).map_err(fetch_error)?;
-        self.runtime.block_on(self.packs.chunk_field(&self.manifest, at, field)).map_err(fetch_error)
+    fn stored(&self, chunk: ChunkId, access: ChunkAccess) -> Result<Arc<StoredChunk>, FetchError> {
+        usage::check().map_err(ReadError::from)?;
+        Ok(match access {
+            ChunkAccess::Columns => self.for_rows(chunk, true),
+            ChunkAccess::Lines => self.place_to_scan(chunk).and_then(|_| self.for_rows(chunk, true)),
+            ChunkAccess::Lookup => wait(&self.runtime, self.load(chunk, ReadSize::Exact)),
+        }?)
     }
 }
 
@@ -172,9 +189,4 @@ fn part_of(rows: &Rows, range: Range<usize>) -> Result<Rows, RowsError> {
         builder.push(&parts)?;
     }
     Ok(builder.finish())
-}
-
-fn fetch_error(error: ReadError) -> FetchError {
-    let kind: ErrorKind = error.kind();
-    FetchError { kind, source: Box::new(error) }
 }

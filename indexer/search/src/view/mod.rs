@@ -11,6 +11,7 @@ mod leaves;
 mod namespace;
 mod pins;
 mod placement;
+mod prefetch;
 mod reservation;
 mod slices;
 
@@ -20,6 +21,7 @@ pub use namespace::NamespaceView;
 pub(crate) use leaves::{LeafRef, ViewContext};
 pub(crate) use namespace::LastChunk;
 pub(crate) use placement::{Placement, ViewSize};
+pub(crate) use prefetch::PackReads;
 pub(crate) use reservation::Reservation;
 
 use futures::future::try_join_all;
@@ -29,7 +31,9 @@ use quick_cache::sync::Cache;
 use siltstone_core::{CommitToken, ModelId, SegmentId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
-use siltstone_runtime::read::{LiveRows, MemoryUsage, PackCache, ReadError, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache};
+use siltstone_runtime::read::{
+    LiveRows, MemoryCache, MemoryUsage, PackCache, PartReader, ReadError, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache,
+};
 use siltstone_runtime::storage::DiskCache;
 use siltstone_runtime::usage::StageTimer;
 use siltstone_store::ObjectStore;
@@ -50,14 +54,8 @@ const NAMESPACES_AT_ONCE: usize = 32;
 /// Limits for views and the queries on them.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewConfig {
-    /// Bytes of opened segments.
-    pub segment_bytes_max: u64,
-    /// Bytes of decoded chunks of packs.
-    pub chunk_bytes_max: u64,
-    /// Bytes of opened entry vector indexes.
-    pub index_bytes_max: u64,
-    /// Bytes of opened sets of pattern vectors.
-    pub vector_set_bytes_max: u64,
+    /// Bytes of the cache of segment pages, columns, chunks and vectors.
+    pub cache_bytes_max: u64,
     /// Bytes of segments and live rows held open by all running queries, including cached ones.
     pub query_bytes_max: u64,
     /// A view whose opened segments fit into this many bytes uses the locally available ones. Larger views are searched on all indexers in parallel.
@@ -77,10 +75,7 @@ pub struct ViewConfig {
 impl Default for ViewConfig {
     fn default() -> Self {
         Self {
-            segment_bytes_max: 1 << 30,
-            chunk_bytes_max: 256 << 20,
-            index_bytes_max: 1 << 30,
-            vector_set_bytes_max: 256 << 20,
+            cache_bytes_max: 2 << 30,
             query_bytes_max: u64::MAX,
             small_view_bytes_max: 128 << 20,
             answer_bytes_max: u64::MAX,
@@ -182,11 +177,11 @@ impl Views {
         cache: Option<DiskCache>,
         live: Arc<LiveRows>,
     ) -> Self {
-        let store = cache.clone().map_or(store, |cache| Arc::new(cache));
-        let segments = Arc::new(SegmentCache::new(store.clone(), config.segment_bytes_max));
-        let vector_sets = Arc::new(VectorSetCache::new(store.clone(), config.vector_set_bytes_max));
-        let indexes = Arc::new(VectorIndexCache::new(store.clone(), config.index_bytes_max));
-        let packs = Arc::new(PackCache::new(store, cache, config.chunk_bytes_max));
+        let (memory, reader) = (Arc::new(MemoryCache::new(config.cache_bytes_max)), PartReader { store: store.clone(), disk_cache: cache.clone() });
+        let store = cache.map_or(store, |cache| Arc::new(cache));
+        let vector_sets = Arc::new(VectorSetCache::new(store.clone(), memory.clone()));
+        let indexes = Arc::new(VectorIndexCache::new(store, memory.clone()));
+        let (segments, packs) = (Arc::new(SegmentCache::new(reader.clone(), memory.clone())), Arc::new(PackCache::new(reader, memory)));
         let pins = Arc::new(QueryMemoryPool::new(config.query_bytes_max, config.answer_bytes_max));
         let (bounds_ns, helpers, placement) = (Cache::new(BOUNDS_MAX), Semaphore::new(HELPERS_MIN.max(2 * config.threads)), OnceLock::new());
         Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, bounds_ns, helpers, placement }) }

@@ -7,8 +7,9 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::Rows;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, SliceRef};
+use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
-use siltstone_segment::{ChunkRows, Leaf, ScanLeaf, ScanSlice};
+use siltstone_segment::{Leaf, ScanLeaf, ScanSlice};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ pub struct NamespaceView {
 
 /// The sealed chunk that was read last. Rows in address order mostly share it with the previous row.
 #[derive(Default)]
-pub(crate) struct LastChunk(Option<(ChunkId, ChunkRows)>);
+pub(crate) struct LastChunk(Option<Arc<StoredChunk>>);
 
 impl NamespaceView {
     /// The namespace's name.
@@ -88,7 +89,7 @@ impl NamespaceView {
     /// Like [`entry`](Self::entry), for a caller that needs one entry at a time. Its buffers are reused, and it is not accounted for.
     pub(crate) fn read_entry(&self, address: RowAddress, last: &mut LastChunk, entry: &mut Entry) -> Result<EntryFlags, ReadError> {
         let offset = address.offset();
-        let mut read = |rows: &Rows, row: usize| {
+        let read = |entry: &mut Entry, rows: &Rows, row: usize| {
             self.name().clone_into(&mut entry.namespace);
             rows.deployment.value(row).clone_into(&mut entry.deployment);
             rows.pod.value(row).clone_into(&mut entry.pod);
@@ -96,20 +97,23 @@ impl NamespaceView {
             (entry.timestamp_ns, entry.severity, entry.vectors) = (Some(rows.timestamps_ns[row]), rows.severity(row), rows.vectors_of(row).collect());
             entry.attributes.clear();
             entry.attributes.extend(rows.attributes_of(row).map(|(name, value)| (name.to_owned(), value)));
-            entry.body.clear();
-            rows.body(row, &mut entry.body);
+
             rows.flags(row)
         };
         if let Some(slices) = self.live.get(&address.chunk()) {
             let within = |slice: &ScanSlice| offset.checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len());
-            return slices.iter().find_map(|slice| Some(read(&slice.rows, within(slice)?))).ok_or(ReadError::NoRow { address });
+            let (rows, row) = slices.iter().find_map(|slice| Some((&slice.rows, within(slice)?))).ok_or(ReadError::NoRow { address })?;
+            entry.body.clear();
+            rows.body(row, &mut entry.body);
+            return Ok(read(entry, rows, row));
         }
         let chunk = match &mut last.0 {
-            Some((id, chunk)) if *id == address.chunk() => chunk,
-            last => &mut last.insert((address.chunk(), self.chunks.rows(address.chunk())?)).1,
+            Some(chunk) if chunk.entry().chunk == address.chunk() => chunk,
+            last => last.insert(self.chunks.for_rows(address.chunk(), false)?),
         };
-        let row = u16::try_from(offset).ok().and_then(|offset| chunk.offsets.binary_search(&offset).ok()).ok_or(ReadError::NoRow { address })?;
-        Ok(read(&chunk.rows, row))
+        let row = chunk.entry().row_at(offset).ok_or(ReadError::NoRow { address })?;
+        let columns = chunk.bodies().and_then(|bodies| bodies.read(row, &mut entry.body)).and_then(|()| chunk.columns());
+        Ok(read(entry, columns.map_err(|source| ReadError::Chunk { chunk: address.chunk(), source })?, row))
     }
 }
 

@@ -47,8 +47,6 @@ pub(super) struct PinnedMemory {
     read: AtomicU64,
     /// The bytes reserved for intermediate results.
     reserved: AtomicU64,
-    /// The bytes of the segments that the query retains. They have their own pins, but count toward its limit.
-    retained: AtomicU64,
 }
 
 impl PinnedMemory {
@@ -81,10 +79,6 @@ impl PinnedMemory {
         fits
     }
 
-    pub(super) fn set_retained(&self, bytes: u64) {
-        self.retained.store(bytes, Ordering::Relaxed);
-    }
-
     pub(super) fn release(&self, bytes: u64) {
         self.reserved.fetch_sub(bytes, Ordering::Relaxed);
         self.pins.answer_bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -103,7 +97,7 @@ impl PinnedMemory {
         if own > SHORT_ANSWER_BYTES && of_all > bytes_max {
             return Err(ReadError::ManyAnswers { bytes_max });
         }
-        Ok((self.bytes + self.retained.load(Ordering::Relaxed)).saturating_add(own))
+        Ok(self.bytes.saturating_add(own))
     }
 }
 
@@ -152,20 +146,9 @@ impl QueryMemoryPool {
         Ok(self.pinned(&wanted))
     }
 
-    /// Pins an item without waiting, if it is pinned already or at most half of the memory is then in use.
-    pub(super) fn pin_spare(self: &Arc<Self>, wanted: (PinId, u64)) -> Option<PinnedMemory> {
-        let fits = self.state.lock().add(&[wanted], self.bytes_max / 2);
-        fits.then(|| self.pinned(&[wanted]))
-    }
-
-    /// Whether this many bytes could be pinned now.
-    pub(super) fn has_room(&self, bytes: u64) -> bool {
-        self.state.lock().bytes.saturating_add(bytes) <= self.bytes_max
-    }
-
     fn pinned(self: &Arc<Self>, wanted: &[(PinId, u64)]) -> PinnedMemory {
         let (ids, bytes) = (wanted.iter().map(|(id, _)| *id).collect(), wanted.iter().map(|(_, bytes)| bytes).sum());
-        PinnedMemory { pins: self.clone(), ids, bytes, read: AtomicU64::new(0), reserved: AtomicU64::new(0), retained: AtomicU64::new(0) }
+        PinnedMemory { pins: self.clone(), ids, bytes, read: AtomicU64::new(0), reserved: AtomicU64::new(0) }
     }
 }
 

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A small view uses at most 1/N of the segment cache.
+/// A small view uses at most 1/N of the cache.
 const SMALL_SHARE: u64 = 4;
 
 /// A namespace is copied after this many small views needed peers within this time, which is what one or two dashboards cause.
@@ -62,8 +62,8 @@ impl Views {
     pub(super) fn size_of(&self, namespaces: &[&Arc<NamespaceManifest>]) -> ViewSize {
         let config = &self.inner.config;
         match namespaces.iter().flat_map(|namespace| namespace.segments.values()).map(|record| SegmentCache::memory_bytes(record)).sum::<u64>() {
-            bytes if bytes <= config.small_view_bytes_max.min(config.segment_bytes_max / SMALL_SHARE) => ViewSize::Small,
-            bytes if bytes <= config.segment_bytes_max => ViewSize::Medium,
+            bytes if bytes <= config.small_view_bytes_max.min(config.cache_bytes_max / SMALL_SHARE) => ViewSize::Small,
+            bytes if bytes <= config.cache_bytes_max => ViewSize::Medium,
             _ => ViewSize::Large,
         }
     }

@@ -61,5 +61,5 @@ pub(super) fn layout(chunks: &[BuiltChunk], final_pattern: &[u32]) -> Layout {
         columns.push(column.into());
         present.iter().for_each(|pattern| scratch[*pattern as usize] = 0);
     }
-    Layout { chunks: table, cells, forward: ForwardColumn::from_columns(columns) }
+    Layout { chunks: table.into(), cells: cells.into(), forward: ForwardColumn::from_columns(columns) }
 }

@@ -6,13 +6,15 @@ use super::write::{SegmentParts, SegmentWriter};
 use super::{Occurrence, SegmentBuilder, token_key};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
+use crate::footer::{SegmentBytes, SegmentSummary};
+use crate::key;
 use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
-use crate::wire::PagesWriter;
+use crate::wire::{PagesWriter, WHOLE_VERSION};
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
 
-pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
+pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentError> {
     if builder.occurrences.len() > u32::MAX as usize {
         return Err(SegmentError::TooLarge { what: "the number of variable tokens", limit: u64::from(u32::MAX) });
     }
@@ -32,6 +34,16 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
         ForwardColumn::encode(layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len(), &mut forward);
     }
     let mut writer = SegmentWriter::default();
+    let pattern_rows = layout.cells.pattern_rows(order.len());
+    let sorted = || (0..).zip(order.iter().map(|pattern| &builder.patterns.patterns[*pattern as usize]));
+    let with_contexts: Vec<_> = sorted().filter(|(_, pattern)| !pattern.slots.are_plain()).map(|(number, _)| (number, 1)).collect();
+    let special: Vec<_> = sorted().filter(|(_, pattern)| key::is_special(&pattern.bytes)).map(|(number, _)| (number, 1)).collect();
+    for (key, patterns) in [(key::CONTEXT_PATTERNS, with_contexts), (key::SPECIAL_PATTERNS, special)] {
+        if builder.version > WHOLE_VERSION && !patterns.is_empty() {
+            let words = writer.put_words(&patterns, &pattern_rows);
+            writer.put_key(key, &KeyEntry { words, rows: RowsRef::None });
+        }
+    }
     for (key, rows) in builder.fields.into_sorted() {
         let rows = match rows.as_slice() {
             [row] => RowsRef::One { row: *row, slot: 0 },
@@ -41,7 +53,6 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
     }
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
     let rows = Grouped::occurrences(&builder.occurrences, builder.tokens.len());
-    let pattern_rows = layout.cells.pattern_rows(order.len());
     let mut text = TextWriter::default();
     let mut key = Vec::new();
     for token in builder.tokens.sorted() {
@@ -50,17 +61,17 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<Vec<u8>, SegmentError> {
         token_key(builder.tokens.get(token), &mut key);
         writer.put_key(&key, &KeyEntry { words, rows });
     }
-    Ok(writer.finish(SegmentParts {
+    let summary = SegmentSummary {
+        version: builder.version,
         namespace: builder.namespace,
         splitter_version: SPLITTER_VERSION,
         analyzer_version: ANALYZER_VERSION,
-        chunks: &layout.chunks,
-        cells: &layout.cells,
-        forward,
-        patterns,
-        irregular: &builder.irregular,
-        length: builder.length,
-    }))
+        tokens: builder.length,
+        may_have_prose: true,
+        attribute_names: None,
+    };
+    let (chunks, cells, irregular) = (&*layout.chunks, &*layout.cells, &builder.irregular);
+    Ok(writer.finish(SegmentParts { summary, chunks, cells, forward, patterns, irregular, ids: builder.ids }))
 }
 
 /// Items grouped by token, in insertion order within each token.

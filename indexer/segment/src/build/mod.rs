@@ -10,13 +10,17 @@ mod patterns;
 mod row_slots;
 mod write;
 
+pub(crate) use row_slots::RowSlots;
 pub(crate) use write::{SegmentParts, SegmentWriter};
 
 use crate::error::SegmentError;
+use crate::footer::SegmentBytes;
+use crate::ids::{id_entry, id_hash, is_id};
 use crate::irregular::IrregularRows;
 use crate::key;
 use crate::layout::{CHUNKS_MAX, ChunkSummary};
 use crate::pattern_tokens::is_slot_token;
+use crate::wire::{VERSION, WHOLE_VERSION};
 use chunk::BuiltChunk;
 use fields::FieldRows;
 use interner::Interner;
@@ -24,11 +28,15 @@ use patterns::BuiltPatterns;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::Rows;
+use siltstone_format::manifest::StorageVersion;
 
 /// Builds a segment over chunks of one namespace.
 pub struct SegmentBuilder {
     namespace: NamespaceId,
+    version: u32,
     chunks: Vec<BuiltChunk>,
+    /// The entries of the id filter.
+    ids: Vec<u64>,
     patterns: BuiltPatterns,
     /// Keys of words and variable tokens, without the kind byte.
     tokens: Interner,
@@ -52,10 +60,12 @@ struct Occurrence {
 impl SegmentBuilder {
     /// Creates a builder for a namespace.
     #[must_use]
-    pub fn new(namespace: NamespaceId) -> Self {
+    pub fn new(namespace: NamespaceId, version: StorageVersion) -> Self {
         Self {
             namespace,
+            version: if version >= StorageVersion::V2 { VERSION } else { WHOLE_VERSION },
             chunks: Vec::new(),
+            ids: Vec::new(),
             patterns: BuiltPatterns::default(),
             tokens: Interner::default(),
             occurrences: Vec::new(),
@@ -100,15 +110,17 @@ impl SegmentBuilder {
             let mut extra_tokens = 0;
             let mut is_irregular = false;
             for (slot, variable) in (0_u32..).zip(rows.variables(index)) {
-                let before = self.occurrences.len();
-                let (tokens, occurrences) = (&mut self.tokens, &mut self.occurrences);
+                let (tokens, occurrences, ids, mut count) = (&mut self.tokens, &mut self.occurrences, &mut self.ids, 0);
                 reader.tokens(variable, &mut self.scratch, |token| {
+                    count += 1;
+                    if self.version > WHOLE_VERSION && is_id(token) {
+                        return ids.push(id_entry(id_hash(token), row >> CHUNK_ROWS_BITS));
+                    }
                     is_irregular |= !is_slot_token(token);
                     occurrences.push(Occurrence { token: tokens.intern(token.as_bytes()), row, slot });
                 });
-                let count = self.occurrences.len() - before;
                 is_irregular |= count != 1 || !variable.is_ascii();
-                extra_tokens += count as i32 - 1;
+                extra_tokens += count - 1;
             }
             if is_irregular {
                 self.irregular.push(row, extra_tokens);
@@ -121,7 +133,7 @@ impl SegmentBuilder {
     ///
     /// # Errors
     /// [`SegmentError::TooLarge`] if a limit of the format is exceeded.
-    pub fn finish(self) -> Result<Vec<u8>, SegmentError> {
+    pub fn finish(self) -> Result<SegmentBytes, SegmentError> {
         finish::finish(self)
     }
 }

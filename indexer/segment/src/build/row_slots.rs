@@ -40,7 +40,7 @@ impl RowSlots {
     }
 
     /// Encodes the slots stream entry for a posting of these rows.
-    pub(super) fn entry(&self, rows: &[u32], is_flat: bool, layout: &Layout) -> Result<Vec<u8>, SegmentError> {
+    pub(crate) fn entry(&self, rows: &[u32], is_flat: bool, layout: &Layout) -> Result<Vec<u8>, SegmentError> {
         let mut entry = Vec::new();
         if let (true, Some(slot)) = (self.is_constant, self.first) {
             SlotsView::put_constant(&mut entry, slot);

@@ -3,12 +3,17 @@
 use super::row_slots::RowSlots;
 use crate::dictionary::{DictionaryWriter, KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
+use crate::footer::{SegmentBytes, SegmentSummary};
 use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::postings::PostingEncoder;
-use crate::wire::{BlockKind, EnvelopeWriter, PagesWriter, put_varint};
-use siltstone_core::NamespaceId;
+use crate::wire::{BLOCKS, BlockKind, PagedBlock, PagesWriter, WHOLE_VERSION};
+use crate::{ids, key};
+use std::collections::BTreeSet;
+
+/// The footer lists attribute names up to this total length.
+const ATTRIBUTE_NAMES_BYTES_MAX: usize = 4 << 10;
 
 /// Accepts keys in ascending order, then writes the segment.
 #[derive(Default)]
@@ -19,21 +24,23 @@ pub(crate) struct SegmentWriter {
     slots: PagesWriter,
     encoder: PostingEncoder,
     scratch: Vec<u8>,
+    has_prose: bool,
+    attribute_names: BTreeSet<String>,
+    attribute_names_bytes: usize,
 }
 
 /// The parts of a segment other than its keys.
 pub(crate) struct SegmentParts<'a> {
-    pub(crate) namespace: NamespaceId,
-    pub(crate) splitter_version: u32,
-    pub(crate) analyzer_version: u32,
+    /// The writer fills in what it learns from the keys.
+    pub(crate) summary: SegmentSummary,
     pub(crate) chunks: &'a ChunkTable,
     pub(crate) cells: &'a Cells,
     /// The forward column.
     pub(crate) forward: PagesWriter,
     pub(crate) patterns: PatternTableWriter,
     pub(crate) irregular: &'a IrregularRows,
-    /// The total token count of all rows.
-    pub(crate) length: u64,
+    /// The entries of the id filter, in any order.
+    pub(crate) ids: Vec<u64>,
 }
 
 impl SegmentWriter {
@@ -81,28 +88,36 @@ impl SegmentWriter {
 
     /// Adds a key, which must be greater than all previous ones.
     pub(crate) fn put_key(&mut self, key: &[u8], entry: &KeyEntry) {
+        self.has_prose |= key.first() == Some(&key::PROSE);
+        if let Some(name) = key::attribute_name(key).filter(|_| self.attribute_names_bytes <= ATTRIBUTE_NAMES_BYTES_MAX)
+            && !self.attribute_names.contains(name)
+        {
+            self.attribute_names_bytes += name.len() + 1;
+            self.attribute_names.insert(name.to_owned());
+        }
         self.dictionary.push(key, entry);
     }
 
-    pub(crate) fn finish(self, parts: SegmentParts<'_>) -> Vec<u8> {
-        let mut envelope = EnvelopeWriter::new(parts.namespace);
-        let rows = parts.chunks.summaries.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>();
-        let mut meta = Vec::new();
-        for number in [u64::from(parts.splitter_version), u64::from(parts.analyzer_version), rows, parts.length] {
-            put_varint(&mut meta, number);
+    pub(crate) fn finish(self, parts: SegmentParts<'_>) -> SegmentBytes {
+        let attribute_names = (self.attribute_names_bytes <= ATTRIBUTE_NAMES_BYTES_MAX).then_some(self.attribute_names);
+        let summary = SegmentSummary { may_have_prose: self.has_prose, attribute_names, ..parts.summary };
+        let [patterns, pattern_meta, pattern_sizes] = parts.patterns.finish(summary.version > WHOLE_VERSION);
+        let ((dictionary, page_keys), mut blocks) = (self.dictionary.finish(), <[PagedBlock; BLOCKS]>::default());
+        for (kind, block) in [
+            (BlockKind::Cells, PagedBlock::of(parts.cells.encode())),
+            (BlockKind::Forward, parts.forward.finish()),
+            (BlockKind::Patterns, patterns),
+            (BlockKind::PatternMeta, pattern_meta),
+            (BlockKind::PatternSizes, pattern_sizes),
+            (BlockKind::Irregular, PagedBlock::of(parts.irregular.encode())),
+            (BlockKind::Dictionary, dictionary),
+            (BlockKind::Words, self.words.finish()),
+            (BlockKind::Postings, self.postings.finish()),
+            (BlockKind::Slots, self.slots.finish()),
+            (BlockKind::Ids, ids::encode(parts.ids, parts.chunks.len())),
+        ] {
+            blocks[kind as usize] = block;
         }
-        let (patterns, pattern_meta) = parts.patterns.finish();
-        envelope.push(BlockKind::Meta, &meta);
-        envelope.push(BlockKind::Chunks, &parts.chunks.encode());
-        envelope.push(BlockKind::Cells, &parts.cells.encode());
-        envelope.push(BlockKind::Forward, &parts.forward.finish());
-        envelope.push(BlockKind::Patterns, &patterns);
-        envelope.push(BlockKind::PatternMeta, &pattern_meta);
-        envelope.push(BlockKind::Irregular, &parts.irregular.encode());
-        envelope.push(BlockKind::Dictionary, &self.dictionary.finish());
-        envelope.push(BlockKind::Words, &self.words.finish());
-        envelope.push(BlockKind::Postings, &self.postings.finish());
-        envelope.push(BlockKind::Slots, &self.slots.finish());
-        envelope.finish()
+        summary.encode(parts.chunks, blocks, &page_keys)
     }
 }

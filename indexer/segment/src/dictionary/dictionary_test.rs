@@ -1,7 +1,9 @@
 use super::*;
+use crate::wire::{BLOCKS, BlockKind, Cursor, PageTable, SegmentFile};
 use bytes::Bytes;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// Builds entries with contiguous stream offsets, as a writer produces them.
 fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
@@ -32,10 +34,15 @@ fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
     distinct.into_iter().map(entry).collect()
 }
 
-fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>) -> Dictionary {
+/// Returns the dictionary and its page count.
+fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>) -> (Dictionary, usize) {
     let mut writer = DictionaryWriter::default();
     entries.iter().for_each(|(key, entry)| writer.push(key, entry));
-    Dictionary::open(&Bytes::from(writer.finish())).expect("our own bytes")
+    let ((block, keys), mut table, mut tables) = (writer.finish(), Vec::new(), <[PageTable; BLOCKS]>::default());
+    block.put_table(true, &mut table);
+    tables[BlockKind::Dictionary as usize] = PageTable::read(&mut Cursor::new("footer", &table), true).expect("our own bytes");
+    let file = SegmentFile::new(tables.into(), None, Arc::new(Bytes::from(block.bytes)));
+    (Dictionary::open(&Arc::new(file), &keys.into()), block.lengths.len())
 }
 
 fn key() -> impl Strategy<Value = Vec<u8>> {
@@ -53,7 +60,7 @@ proptest! {
         wanted in proptest::collection::vec(key(), 0..40),
     ) {
         let entries = placed(keys);
-        let dictionary = written(&entries);
+        let (dictionary, _) = written(&entries);
         for key in entries.keys().chain(&wanted) {
             prop_assert_eq!(dictionary.get(key).expect("sound pages"), entries.get(key).copied());
         }
@@ -72,8 +79,8 @@ proptest! {
 fn a_dictionary_of_many_pages_is_walked_and_looked_up() {
     let keys = (0..60_000_u32).map(|number| (format!("{:08x}", number.wrapping_mul(2_654_435_761)).into_bytes(), 4, number)).collect();
     let entries = placed(keys);
-    let dictionary = written(&entries);
-    assert!(dictionary.page_count() > 1, "the test is of several pages");
+    let (dictionary, pages) = written(&entries);
+    assert!(pages > 1, "the test is of several pages");
     for (key, entry) in entries.iter().step_by(97) {
         assert_eq!(dictionary.get(key).expect("sound pages"), Some(*entry));
         assert_eq!(dictionary.get(&[key.as_slice(), b"!"].concat()).expect("sound pages"), None);

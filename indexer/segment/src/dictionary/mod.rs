@@ -9,7 +9,7 @@ mod reader;
 mod writer;
 
 pub(crate) use reader::{Dictionary, DictionaryIter};
-pub(crate) use writer::DictionaryWriter;
+pub(crate) use writer::{DictionaryWriter, PageKey};
 
 /// The number of keys per block. The first is stored in full, and a lookup scans half a block on average.
 const BLOCK_KEYS: usize = 32;

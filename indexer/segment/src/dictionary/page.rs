@@ -144,6 +144,11 @@ impl DictionaryPage {
         Ok((self.block_keys(block), false))
     }
 
+    /// Returns the front-coded keys, which contain every byte of every key.
+    pub(super) fn key_bytes(&self) -> &[u8] {
+        &self.bytes[self.keys.clone()]
+    }
+
     pub(super) fn heap_bytes(&self) -> usize {
         self.bytes.len() + self.blocks.len() * (size_of::<BlockStart>() + 8)
     }

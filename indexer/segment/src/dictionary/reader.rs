@@ -1,65 +1,36 @@
 //! Key lookup and ordered iteration.
 
 use super::KeyEntry;
-use super::page::{BLOCK, DictionaryPage, KeyEntryReader, shared_and_rest};
-use super::writer::StreamOffsets;
+use super::page::{DictionaryPage, KeyEntryReader, shared_and_rest};
+use super::writer::PageKey;
 use crate::error::SegmentError;
-use crate::wire::{Cursor, decompress};
-use bytes::Bytes;
-use std::sync::OnceLock;
+use crate::source::Derived;
+use crate::wire::{BlockKind, Cursor, SegmentFile};
+use std::sync::{Arc, OnceLock};
 
-/// An opened dictionary. Pages are decompressed on first use.
+/// An opened dictionary. It holds the pages that it has used until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
-    pages: Vec<PageSlot>,
-}
-
-#[derive(Debug)]
-struct PageSlot {
-    first_key: Box<[u8]>,
-    base: StreamOffsets,
-    raw_bytes: u64,
-    packed: Bytes,
-    page: OnceLock<DictionaryPage>,
+    file: Arc<SegmentFile>,
+    keys: Arc<[PageKey]>,
+    pages: Vec<OnceLock<Arc<DictionaryPage>>>,
 }
 
 impl Dictionary {
-    pub(crate) fn open(bytes: &Bytes) -> Result<Self, SegmentError> {
-        let mut cursor = Cursor::new(BLOCK, bytes);
-        let count = cursor.count()?;
-        let mut pages = Vec::with_capacity(count);
-        let mut lengths = Vec::with_capacity(count);
-        for _ in 0..count {
-            let first_key: Box<[u8]> = cursor.bytes()?.into();
-            if pages.last().is_some_and(|last: &PageSlot| last.first_key >= first_key) {
-                return Err(cursor.corrupt("pages are not in ascending order"));
-            }
-            let base = StreamOffsets { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
-            let raw_bytes = cursor.varint()?;
-            lengths.push(cursor.bounded(bytes.len() as u64, "page larger than its block")? as usize);
-            pages.push(PageSlot { first_key, base, raw_bytes, packed: Bytes::new(), page: OnceLock::new() });
-        }
-        let mut at = bytes.len() - cursor.rest().len();
-        for (page, length) in pages.iter_mut().zip(lengths) {
-            cursor.take(length)?;
-            page.packed = bytes.slice(at..at + length);
-            at += length;
-        }
-        cursor.finish()?;
-        Ok(Self { pages })
+    pub(crate) fn open(file: &Arc<SegmentFile>, keys: &Arc<[PageKey]>) -> Self {
+        Self { file: Arc::clone(file), keys: Arc::clone(keys), pages: keys.iter().map(|_| OnceLock::new()).collect() }
     }
 
     /// Returns the entry for a key, if present.
     pub(crate) fn get(&self, key: &[u8]) -> Result<Option<KeyEntry>, SegmentError> {
-        let after = self.pages.partition_point(|page| &*page.first_key <= key);
-        let Some(slot) = after.checked_sub(1).map(|index| &self.pages[index]) else { return Ok(None) };
-        let page = slot.page()?;
+        let Some(number) = PageKey::page_of(&self.keys, key) else { return Ok(None) };
+        let page = self.page(number)?;
         let block = page.block_of(key)?;
         let (index, is_found) = page.find(block, key)?;
         if !is_found {
             return Ok(None);
         }
-        let mut values = page.values(block, slot.base)?;
+        let mut values = page.values(block, self.keys[number].base)?;
         for _ in 0..index {
             values.next()?;
         }
@@ -68,10 +39,12 @@ impl Dictionary {
 
     /// Returns an iterator that starts at the first key that is at least `key`.
     pub(crate) fn from(&self, key: &[u8]) -> Result<DictionaryIter<'_>, SegmentError> {
-        let page = self.pages.partition_point(|page| &*page.first_key <= key).saturating_sub(1);
-        let mut entries = DictionaryIter { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new() };
-        let Some(slot) = self.pages.get(page) else { return Ok(entries) };
-        let opened = slot.page()?;
+        let page = PageKey::page_of(&self.keys, key).unwrap_or(0);
+        let mut entries = DictionaryIter { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new(), texts: &[] };
+        if page == self.pages.len() {
+            return Ok(entries);
+        }
+        let opened = self.page(page)?;
         entries.block = opened.block_of(key)?;
         let (index, _) = opened.find(entries.block, key)?;
         for _ in 0..index {
@@ -80,23 +53,16 @@ impl Dictionary {
         Ok(entries)
     }
 
-    #[cfg(test)]
-    pub(super) fn page_count(&self) -> usize {
-        self.pages.len()
-    }
-
-    pub(crate) fn heap_bytes(&self) -> usize {
-        self.pages.iter().map(|slot| slot.first_key.len() + slot.page.get().map_or(0, DictionaryPage::heap_bytes)).sum()
-    }
-}
-
-impl PageSlot {
-    fn page(&self) -> Result<&DictionaryPage, SegmentError> {
-        if let Some(page) = self.page.get() {
+    fn page(&self, number: usize) -> Result<&DictionaryPage, SegmentError> {
+        if let Some(page) = self.pages[number].get() {
             return Ok(page);
         }
-        let page = DictionaryPage::parse(decompress(BLOCK, &self.packed, self.raw_bytes)?)?;
-        Ok(self.page.get_or_init(|| page))
+        let page = self.file.cached(Derived::Page(BlockKind::Dictionary as u8, number as u32), || {
+            let page = DictionaryPage::parse(self.file.page(BlockKind::Dictionary, number)?)?;
+            let bytes = page.heap_bytes();
+            Ok((page, bytes))
+        })?;
+        Ok(self.pages[number].get_or_init(|| page))
     }
 }
 
@@ -109,9 +75,16 @@ pub(crate) struct DictionaryIter<'a> {
     left: usize,
     keys: Option<(Cursor<'a>, KeyEntryReader<'a>)>,
     key: Vec<u8>,
+    texts: &'a [&'a [u8]],
 }
 
-impl DictionaryIter<'_> {
+impl<'a> DictionaryIter<'a> {
+    /// Allows skipping keys that contain none of these texts.
+    pub(crate) const fn containing(mut self, texts: &'a [&'a [u8]]) -> Self {
+        self.texts = texts;
+        self
+    }
+
     /// Returns the next key. This is not an `Iterator` because the key is borrowed from `self`.
     pub(crate) fn next(&mut self) -> Result<Option<(&[u8], KeyEntry)>, SegmentError> {
         if self.left == 0 && !self.begin_block()? {
@@ -130,15 +103,20 @@ impl DictionaryIter<'_> {
     }
 
     fn begin_block(&mut self) -> Result<bool, SegmentError> {
-        let Some(mut slot) = self.dictionary.pages.get(self.page) else { return Ok(false) };
-        if self.block >= slot.page()?.blocks() {
-            self.page += 1;
-            self.block = 0;
-            let Some(next) = self.dictionary.pages.get(self.page) else { return Ok(false) };
-            slot = next;
-        }
-        let page = slot.page()?;
-        self.keys = Some((page.keys(self.block)?, page.values(self.block, slot.base)?));
+        let dictionary = self.dictionary;
+        let page = loop {
+            if self.page >= dictionary.pages.len() {
+                return Ok(false);
+            }
+            let page = dictionary.page(self.page)?;
+            // Most pages hold only numbers, and lack some letter of a word.
+            let may_have = |text: &&[u8]| text.iter().all(|byte| memchr::memchr(*byte, page.key_bytes()).is_some());
+            if self.block < page.blocks() && (self.block > 0 || self.texts.is_empty() || self.texts.iter().any(may_have)) {
+                break page;
+            }
+            (self.page, self.block) = (self.page + 1, 0);
+        };
+        self.keys = Some((page.keys(self.block)?, page.values(self.block, dictionary.keys[self.page].base)?));
         self.left = page.block_keys(self.block);
         self.key.clear();
         self.block += 1;

@@ -1,14 +1,14 @@
 //! Writes keys in ascending order.
 
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_ONE, WordsRef};
-use crate::wire::{PAGE_BYTES, compress, put_bytes, put_varint};
+use crate::error::SegmentError;
+use crate::wire::{Cursor, PAGE_BYTES, PagedBlock, compress, put_bytes, put_varint};
 
-/// Writes the dictionary block. Layout: the page count; per page its first key, its start offset in each stream, and its lengths; then the pages.
+/// Writes the dictionary block.
 #[derive(Default)]
 pub(crate) struct DictionaryWriter {
-    pages: u64,
-    directory: Vec<u8>,
-    packed: Vec<u8>,
+    page_keys: Vec<PageKey>,
+    block: PagedBlock,
     /// The current page.
     blocks: Vec<u8>,
     block_start: [usize; 4],
@@ -132,25 +132,47 @@ impl DictionaryWriter {
         page.append(&mut self.slots);
         self.single_rows.clear();
         self.block_start = [0; 4];
-        let packed = compress(&page);
-        put_bytes(&mut self.directory, &self.first_key);
-        for base in self.page_base.as_array() {
-            put_varint(&mut self.directory, base);
-        }
-        put_varint(&mut self.directory, page.len() as u64);
-        put_varint(&mut self.directory, packed.len() as u64);
-        self.packed.extend_from_slice(&packed);
-        self.pages += 1;
+        self.block.push(page.len(), &compress(&page));
+        self.page_keys.push(PageKey { first_key: self.first_key.as_slice().into(), base: self.page_base });
         self.count = 0;
     }
 
-    pub(crate) fn finish(mut self) -> Vec<u8> {
+    pub(crate) fn finish(mut self) -> (PagedBlock, Vec<PageKey>) {
         self.flush();
-        let mut out = Vec::with_capacity(self.directory.len() + self.packed.len() + 10);
-        put_varint(&mut out, self.pages);
-        out.append(&mut self.directory);
-        out.append(&mut self.packed);
-        out
+        (self.block, self.page_keys)
+    }
+}
+
+/// The first key of a page, and the offset of its first entry in each stream.
+#[derive(Debug)]
+pub(crate) struct PageKey {
+    pub(super) first_key: Box<[u8]>,
+    pub(super) base: StreamOffsets,
+}
+
+impl PageKey {
+    pub(crate) fn put(&self, out: &mut Vec<u8>) {
+        put_bytes(out, &self.first_key);
+        self.base.as_array().into_iter().for_each(|base| put_varint(out, base));
+    }
+
+    /// Reads the key of the next page and appends it to `keys`.
+    pub(crate) fn read(cursor: &mut Cursor<'_>, keys: &mut Vec<Self>) -> Result<(), SegmentError> {
+        let first_key: Box<[u8]> = cursor.bytes()?.into();
+        if keys.last().is_some_and(|last| last.first_key >= first_key) {
+            return Err(cursor.corrupt("pages are not in ascending order"));
+        }
+        keys.push(Self { first_key, base: StreamOffsets { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? } });
+        Ok(())
+    }
+
+    /// Returns the only page that can have a key.
+    pub(crate) fn page_of(keys: &[Self], key: &[u8]) -> Option<usize> {
+        keys.partition_point(|page| &*page.first_key <= key).checked_sub(1)
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.first_key.len()
     }
 }
 

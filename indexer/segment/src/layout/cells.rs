@@ -75,6 +75,11 @@ impl Cells {
         &inverted.places[inverted.starts[pattern] as usize..inverted.starts[pattern + 1] as usize]
     }
 
+    /// Returns the memory usage in bytes, once the cells of patterns were looked up.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.starts.len() * 4 + self.patterns.len() * 14
+    }
+
     fn invert(&self) -> Inverted {
         let patterns = self.patterns.iter().max().map_or(0, |max| *max as usize + 1);
         let mut starts = vec![0_u32; patterns + 1];
@@ -150,6 +155,8 @@ impl Cells {
             cells.starts.push(0);
         }
         cursor.finish()?;
+        cells.patterns.shrink_to_fit();
+        cells.counts.shrink_to_fit();
         Ok(cells)
     }
 }

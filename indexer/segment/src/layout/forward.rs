@@ -2,9 +2,8 @@
 
 use super::{Cells, ChunkTable};
 use crate::error::SegmentError;
-use crate::wire::{Pages, PagesWriter};
-use bytes::Bytes;
-use std::sync::OnceLock;
+use crate::wire::{BlockKind, Pages, PagesWriter, SegmentFile};
+use std::sync::{Arc, OnceLock};
 
 const BLOCK: &str = "forward";
 
@@ -31,15 +30,15 @@ impl ForwardColumn {
         Self { pages: None, starts: Vec::new(), chunks: columns.into_iter().map(OnceLock::from).collect() }
     }
 
-    pub(crate) fn open(bytes: &Bytes, chunks: &ChunkTable, cells: &Cells) -> Result<Self, SegmentError> {
-        let pages = Pages::open(BLOCK, bytes)?;
+    pub(crate) fn open(file: &Arc<SegmentFile>, chunks: &ChunkTable, cells: &Cells) -> Self {
+        let pages = Pages::open(BlockKind::Forward, file);
         let mut start = 0;
         let mut starts = Vec::with_capacity(chunks.len());
         for chunk in 0..chunks.len() as u32 {
             starts.push(start);
             start += Self::bytes(chunk, chunks, cells);
         }
-        Ok(Self { pages: Some(pages), starts, chunks: (0..chunks.len()).map(|_| OnceLock::new()).collect() })
+        Self { pages: Some(pages), starts, chunks: (0..chunks.len()).map(|_| OnceLock::new()).collect() }
     }
 
     fn bytes(chunk: u32, chunks: &ChunkTable, cells: &Cells) -> u64 {
@@ -55,14 +54,16 @@ impl ForwardColumn {
         }
         let bytes = self.stored(chunk, chunks, cells)?;
         let count = cells.patterns(chunk).len();
-        let mut column = vec![BURNED; chunks.span(chunk)];
-        let width = width(count);
-        for (rank, bytes) in bytes.chunks_exact(width).enumerate() {
-            let number = if width == 1 { u16::from(bytes[0]) } else { u16::from_le_bytes([bytes[0], bytes[1]]) };
-            if usize::from(number) >= count {
-                return Err(SegmentError::corrupt(BLOCK, "cell out of range"));
-            }
-            column[usize::from(chunks.offset_of_rank(chunk, rank))] = number;
+        let mut column: Vec<u16> = match width(count) {
+            1 => bytes.iter().copied().map(u16::from).collect(),
+            _ => bytes.as_chunks().0.iter().copied().map(u16::from_le_bytes).collect(),
+        };
+        if column.iter().copied().max().is_some_and(|number| usize::from(number) >= count) {
+            return Err(SegmentError::corrupt(BLOCK, "cell out of range"));
+        }
+        if chunks.span(chunk) != column.len() {
+            let dense = std::mem::replace(&mut column, vec![BURNED; chunks.span(chunk)]);
+            dense.into_iter().enumerate().for_each(|(rank, number)| column[usize::from(chunks.offset_of_rank(chunk, rank))] = number);
         }
         Ok(cell.get_or_init(|| column.into()))
     }

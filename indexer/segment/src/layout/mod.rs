@@ -14,6 +14,7 @@ pub(crate) use forward::{BURNED, ForwardColumn};
 
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
+use std::sync::Arc;
 
 /// The maximum number of chunks per segment, so that row numbers (chunk ordinal << 11 | offset) and the row count fit in 32 bits.
 pub(crate) const CHUNKS_MAX: usize = (1 << 21) - 1;
@@ -21,8 +22,8 @@ pub(crate) const CHUNKS_MAX: usize = (1 << 21) - 1;
 /// Chunks, cells and the forward column.
 #[derive(Debug)]
 pub(crate) struct Layout {
-    pub(crate) chunks: ChunkTable,
-    pub(crate) cells: Cells,
+    pub(crate) chunks: Arc<ChunkTable>,
+    pub(crate) cells: Arc<Cells>,
     pub(crate) forward: ForwardColumn,
 }
 

@@ -9,9 +9,9 @@ use super::{
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
 use crate::fetch::ChunkRows;
-use crate::query::Evaluator;
+use crate::footer::SegmentFooter;
 use crate::rank::TopKHeap;
-use crate::reader::SegmentReader;
+use crate::reader::Segment;
 use crate::scan::scan_matches;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// A leaf that scans the rows of a segment from another analyzer version.
 pub struct OutdatedSegment {
-    reader: Arc<SegmentReader>,
+    footer: Arc<SegmentFooter>,
     segment: SegmentLeaf,
 }
 
@@ -46,12 +46,8 @@ impl ScannedChunk {
 impl OutdatedSegment {
     /// Creates a leaf for a segment's rows.
     #[must_use]
-    pub fn new(reader: Arc<SegmentReader>, fetcher: Arc<dyn ChunkFetcher>) -> Self {
-        Self { segment: SegmentLeaf::new(reader.clone(), fetcher), reader }
-    }
-
-    fn evaluator(&self) -> Evaluator<'_> {
-        self.segment.evaluator()
+    pub fn new(segment: Segment, fetcher: Arc<dyn ChunkFetcher>) -> Self {
+        Self { footer: Arc::clone(&segment.footer), segment: SegmentLeaf::new(segment, fetcher) }
     }
 
     /// Visits the chunks that may have matching rows.
@@ -59,10 +55,10 @@ impl OutdatedSegment {
     where
         F: FnMut(ScannedChunk) -> Result<(), SegmentError>,
     {
-        for ordinal in self.evaluator().chunks_to_scan(&ScanRequest::of(expr)) {
-            let ChunkRows { rows, offsets } = self.evaluator().rows_of_chunk(ordinal)?;
-            let slice = ScanSlice { chunk: self.reader.chunks()[ordinal as usize].id, first_offset: 0, rows };
-            visit(ScannedChunk { scan: ScanLeaf::new(self.reader.namespace(), vec![slice]), offsets })?;
+        for ordinal in self.segment.evaluator()?.chunks_to_scan(&ScanRequest::of(expr)) {
+            let ChunkRows { rows, offsets } = self.segment.evaluator()?.rows_of_chunk(ordinal)?;
+            let slice = ScanSlice { chunk: self.footer.chunks()[ordinal as usize].id, first_offset: 0, rows };
+            visit(ScannedChunk { scan: ScanLeaf::new(self.footer.namespace(), vec![slice]), offsets })?;
         }
         Ok(())
     }
@@ -93,8 +89,8 @@ impl Leaf for OutdatedSegment {
 
     fn scan(&self, request: &ScanRequest<'_>, visit: &mut BatchVisitor<'_>) -> Result<(), SegmentError> {
         // Even a filter without words needs the rows, because the segment locates body fields by their words.
-        for ordinal in self.evaluator().chunks_to_scan(request) {
-            let (chunk, ChunkRows { rows, offsets }) = (self.reader.chunks()[ordinal as usize], self.evaluator().rows_of_chunk(ordinal)?);
+        for ordinal in self.segment.evaluator()?.chunks_to_scan(request) {
+            let (chunk, ChunkRows { rows, offsets }) = (self.footer.chunks()[ordinal as usize], self.segment.evaluator()?.rows_of_chunk(ordinal)?);
             let (matches, offset_of) = (scan_matches(&rows, request.expr)?, |row: u16| offsets[usize::from(row)]);
             let batch = RowsBatch { chunk: chunk.id, rows: &rows, matches, bounds_ns: (chunk.first_ns, chunk.last_ns), offset_of: &offset_of };
             if !matches.is_empty() && !visit(&batch)? {
@@ -171,7 +167,7 @@ impl Leaf for OutdatedSegment {
         if is_wordless(expr) {
             return self.segment.explain(expr);
         }
-        let chunks = self.reader.chunks().len();
+        let chunks = self.footer.chunks().len();
         let action = format!("scan {chunks} chunks for {expr}: they were indexed by an older analyzer version and are being reindexed");
         Ok(LeafPlan { action, rows: self.row_count(), is_exact: false, parts: Vec::new() })
     }

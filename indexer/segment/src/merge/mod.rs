@@ -8,7 +8,10 @@ mod postings;
 
 use crate::build::{SegmentParts, SegmentWriter};
 use crate::error::SegmentError;
+use crate::footer::{SegmentBytes, SegmentSummary};
+use crate::ids;
 use crate::reader::SegmentReader;
+use crate::wire::BlockKind;
 use chunks::MergedChunks;
 use patterns::MergedPatterns;
 use siltstone_core::ChunkId;
@@ -18,7 +21,7 @@ use siltstone_core::ChunkId;
 /// # Errors
 /// [`SegmentError::Input`] if there are no segments, a chunk is in two of them, or their namespaces or versions differ; [`SegmentError::Corrupt`]
 /// if one is corrupt; [`SegmentError::TooLarge`] if there are too many chunks.
-pub fn merge(segments: &[&SegmentReader]) -> Result<Vec<u8>, SegmentError> {
+pub fn merge(segments: &[&SegmentReader]) -> Result<SegmentBytes, SegmentError> {
     let first_chunk = |segment: &SegmentReader| segment.chunks().first().map_or(ChunkId(0), |chunk| chunk.id);
     let Some(first) = segments.first() else {
         return Err(SegmentError::Input { chunk: ChunkId(0), reason: "there are no segments to merge" });
@@ -27,23 +30,37 @@ pub fn merge(segments: &[&SegmentReader]) -> Result<Vec<u8>, SegmentError> {
         if segment.namespace() != first.namespace() {
             return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "NS-1: its segment belongs to another namespace" });
         }
-        if (segment.splitter_version(), segment.analyzer_version()) != (first.splitter_version(), first.analyzer_version()) {
-            return Err(SegmentError::Input { chunk: first_chunk(segment), reason: "its segment has a different splitter or analyzer version" });
+        if versions(segment) != versions(first) {
+            return Err(SegmentError::Input {
+                chunk: first_chunk(segment),
+                reason: "its segment has a different format, splitter or analyzer version",
+            });
         }
     }
     let patterns = MergedPatterns::new(segments)?;
     let chunks = MergedChunks::new(segments, &patterns)?;
     let mut writer = SegmentWriter::default();
     keys::merge_keys(segments, &chunks, &patterns, &mut writer)?;
-    Ok(writer.finish(SegmentParts {
-        namespace: first.namespace(),
-        splitter_version: first.splitter_version(),
-        analyzer_version: first.analyzer_version(),
-        chunks: &chunks.table,
-        cells: &chunks.cells,
-        forward: chunks.forward,
-        patterns: patterns.writer,
-        irregular: &chunks.irregular,
-        length: segments.iter().map(|segment| segment.token_count()).sum(),
-    }))
+    let summary = SegmentSummary { tokens: segments.iter().map(|segment| segment.token_count()).sum(), ..first.segment.footer.summary.clone() };
+    let ids = merge_ids(segments, &chunks)?;
+    let MergedChunks { table, cells, forward, irregular, .. } = chunks;
+    Ok(writer.finish(SegmentParts { summary, chunks: &table, cells: &cells, forward, patterns: patterns.writer, irregular: &irregular, ids }))
+}
+
+fn versions(segment: &SegmentReader) -> [u32; 3] {
+    let summary = &segment.segment.footer.summary;
+    [summary.version, summary.splitter_version, summary.analyzer_version]
+}
+
+fn merge_ids(segments: &[&SegmentReader], chunks: &MergedChunks) -> Result<Vec<u64>, SegmentError> {
+    let mut entries = Vec::new();
+    for (number, reader) in segments.iter().enumerate() {
+        let file = &reader.segment.file;
+        for page in 0..file.table(BlockKind::Ids).len() {
+            ids::decode(&file.page(BlockKind::Ids, page)?, reader.chunks().len(), |hash, ordinal| {
+                chunks.ordinal(number, ordinal).map(|ordinal| entries.push(ids::id_entry(hash, ordinal))).is_ok()
+            })?;
+        }
+    }
+    Ok(entries)
 }

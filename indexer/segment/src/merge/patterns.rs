@@ -28,7 +28,7 @@ impl MergedPatterns {
                     continue;
                 }
                 let pattern = merged.numbers[segment].len() as u32;
-                let other = *reader.patterns.meta(pattern);
+                let other = reader.patterns.meta(pattern)?;
                 let known = meta.get_or_insert(other);
                 known.first_ns = known.first_ns.min(other.first_ns);
                 known.last_ns = known.last_ns.max(other.last_ns);
@@ -57,5 +57,5 @@ fn head<'a>(segment: &'a SegmentReader, pattern: u32) -> Result<Option<Order<'a>
     if pattern as usize >= segment.patterns.len() {
         return Ok(None);
     }
-    Ok(Some((segment.patterns.bytes(pattern)?, segment.patterns.meta(pattern).foreign_hash)))
+    Ok(Some((segment.patterns.bytes(pattern)?, segment.patterns.meta(pattern)?.foreign_hash)))
 }

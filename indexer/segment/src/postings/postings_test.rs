@@ -20,7 +20,7 @@ fn layout(chunks: &[Vec<Option<u16>>]) -> Layout {
         cells.push_chunk(numbers.iter().map(|cell| (u32::from(*cell), chunk.iter().filter(|other| **other == Some(*cell)).count() as u16)));
         columns.push(chunk.iter().map(place).collect());
     }
-    Layout { chunks: table, cells, forward: ForwardColumn::from_columns(columns) }
+    Layout { chunks: table.into(), cells: cells.into(), forward: ForwardColumn::from_columns(columns) }
 }
 
 /// A chunk whose last offset has a row.

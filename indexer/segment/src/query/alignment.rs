@@ -2,7 +2,7 @@
 
 use super::PatternSet;
 use crate::error::SegmentError;
-use crate::pattern_tokens::{Token, TokenHash, is_slot_token};
+use crate::pattern_tokens::{Token, TokenHash, is_slot_token, tokens_of};
 use crate::reader::SegmentReader;
 use siltstone_core::analyze::{PatternToken, tokens_of_pattern};
 
@@ -96,7 +96,7 @@ impl<'a> Alignments<'a> {
     }
 
     fn find(&mut self, pattern: u32, reader: &SegmentReader) -> Result<PatternAlignments, SegmentError> {
-        let tokens = reader.pattern_tokens.of(pattern, &reader.patterns)?;
+        let tokens = tokens_of(reader.patterns.bytes(pattern)?, &mut self.scratch);
         let fits = |(token, wanted): (&Token, &Wanted)| match wanted {
             Wanted::Slot => token.slot().is_some(),
             Wanted::Word(hash) => token.is_word(*hash),
@@ -123,7 +123,7 @@ impl<'a> Alignments<'a> {
     }
 
     fn has_place(&mut self, pattern: u32, reader: &SegmentReader) -> Result<bool, SegmentError> {
-        let tokens = reader.pattern_tokens.of(pattern, &reader.patterns)?;
+        let tokens = tokens_of(reader.patterns.bytes(pattern)?, &mut self.scratch);
         let fits = |(token, wanted): (&Token, &Wanted)| matches!(wanted, Wanted::Word(hash) if token.is_word(*hash));
         let starts: Vec<usize> = tokens
             .windows(self.hashes.len())

@@ -1,20 +1,22 @@
-//! The columns of a segment's chunks. Tags and attributes come from postings, and body fields from patterns and their slots, so rows are not read.
+//! The columns of a segment's chunks. Tags and attributes come from postings, and body fields from the columns of packs, so lines are not assembled.
 
-use super::Evaluator;
-use crate::body_field::BodyField;
+use super::{Evaluator, PatternSet, RowRestriction};
 use crate::column::{Column, ColumnBuilder};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
-use crate::field_column::{BodyExtractor, ChunkField, ExtractedColumns, FieldLocations, FieldPlace, PatternRule};
+use crate::extract::extract;
+use crate::fetch::ChunkAccess;
+use crate::field_column::{BodyExtractor, ExtractedColumns, stored_field_column};
 use crate::key;
 use crate::layout::BURNED;
 use crate::leaf::StoredColumn;
 use crate::postings::GroupRef;
 use crate::scan::column_of_rows;
-use rustc_hash::FxHashMap;
+use crate::source::Derived;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
+use siltstone_format::pack::{FieldStorage, NumberBounds, StoredChunk};
 use siltstone_query::Field;
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -30,11 +32,9 @@ pub(super) struct SegmentColumns<'a> {
     evaluator: Evaluator<'a>,
     values_max: usize,
     opened: RefCell<Vec<(StoredColumn, OpenedColumn<'a>)>>,
-    rules: RefCell<ExtractorRules>,
+    /// The chunk that was read last, which serves all its columns.
+    last: RefCell<Option<(u32, Arc<StoredChunk>)>>,
 }
-
-/// The key of an extractor, and its rule for each pattern that was needed so far.
-type ExtractorRules = (Option<Arc<str>>, Vec<Option<Arc<dyn PatternRule>>>);
 
 /// Where the values of a column come from.
 enum OpenedColumn<'a> {
@@ -47,7 +47,8 @@ enum OpenedColumn<'a> {
         has_nan: bool,
     },
     Rows,
-    InBody(Arc<BodyField>),
+    /// The name, and the patterns whose lines may have the field.
+    InBody(Arc<str>, Arc<PatternSet>),
     Patterns,
 }
 
@@ -66,7 +67,7 @@ enum PostedRows<'a> {
 impl<'a> SegmentColumns<'a> {
     /// Prepares for a scan of this many chunks.
     pub(super) fn new(evaluator: Evaluator<'a>, chunks: usize) -> Self {
-        Self { evaluator, values_max: VALUES_MAX.min(chunks * VALUES_PER_CHUNK), opened: RefCell::default(), rules: RefCell::default() }
+        Self { evaluator, values_max: VALUES_MAX.min(chunks * VALUES_PER_CHUNK), opened: RefCell::default(), last: RefCell::default() }
     }
 
     pub(super) fn get(&self, column: &StoredColumn, ordinal: u32, matches: &Block) -> Result<Arc<Column>, SegmentError> {
@@ -77,8 +78,12 @@ impl<'a> SegmentColumns<'a> {
         }
         Ok(match &opened[place].1 {
             OpenedColumn::Constant(column) => Arc::clone(column),
-            OpenedColumn::Rows => Arc::new(column_of_rows(&evaluator.rows_of_chunk(ordinal)?.rows, matches, column)),
-            OpenedColumn::InBody(field) => evaluator.body_column(field, ordinal)?,
+            OpenedColumn::Rows => {
+                let stored = self.stored(ordinal)?;
+                Arc::new(column_of_rows(stored.columns().map_err(SegmentError::of_chunk(stored.entry().chunk))?, matches, column))
+            }
+            OpenedColumn::InBody(_, named) if !evaluator.is_wanted(ordinal, RowRestriction::Patterns(named)) => Arc::new(Column::constant(None)),
+            OpenedColumn::InBody(name, _) => evaluator.body_column(name, ordinal, &|| self.stored(ordinal))?,
             OpenedColumn::Postings { values, rows, has_nan } => {
                 let rows = &rows[rows.partition_point(|rows| rows.chunk < ordinal)..rows.partition_point(|rows| rows.chunk <= ordinal)];
                 let (nan, others) = rows.split_at(if *has_nan { rows.partition_point(|rows| rows.value == 0) } else { 0 });
@@ -92,20 +97,19 @@ impl<'a> SegmentColumns<'a> {
     }
 
     pub(super) fn extract(&self, extractor: &dyn BodyExtractor, ordinal: u32) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        let (evaluator, (key, rules)) = (&self.evaluator, &mut *self.rules.borrow_mut());
-        if let Some(columns) = evaluator.cached_columns(extractor.key(), ordinal) {
-            return Ok(columns);
+        self.evaluator.reader.segment.file.cached(Derived::Extracted(ordinal, Arc::clone(extractor.key())), || {
+            let stored = self.stored(ordinal)?;
+            let columns = stored.bodies().and_then(|bodies| extract(bodies, extractor)).map_err(SegmentError::of_chunk(stored.entry().chunk))?;
+            let bytes = columns.memory_bytes();
+            Ok((columns, bytes))
+        })
+    }
+
+    fn stored(&self, ordinal: u32) -> Result<Arc<StoredChunk>, SegmentError> {
+        match &mut *self.last.borrow_mut() {
+            Some((last, stored)) if *last == ordinal => Ok(Arc::clone(stored)),
+            last => Ok(Arc::clone(&last.insert((ordinal, self.evaluator.stored(ordinal, ChunkAccess::Columns)?)).1)),
         }
-        if key.as_ref() != Some(extractor.key()) {
-            (*key, *rules) = (Some(Arc::clone(extractor.key())), vec![None; evaluator.reader.patterns.len()]);
-        }
-        for pattern in evaluator.reader.layout.cells.patterns(ordinal) {
-            if rules[*pattern as usize].is_none() {
-                rules[*pattern as usize] = Some(extractor.rule(evaluator.reader.patterns.bytes(*pattern)?));
-            }
-        }
-        let places = evaluator.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, rules[pattern as usize].as_deref()?))).collect();
-        evaluator.fetch_columns(ordinal, &ChunkField { name: extractor.key(), places: FieldLocations::Extracted(extractor, places) })
     }
 
     fn open(&self, column: &StoredColumn) -> Result<OpenedColumn<'a>, SegmentError> {
@@ -117,9 +121,13 @@ impl<'a> SegmentColumns<'a> {
             StoredColumn::Attribute(name) => key::attribute(name),
             StoredColumn::Pattern => return Ok(OpenedColumn::Patterns),
             StoredColumn::InBody(name) => {
-                let field = self.evaluator.body_field(name)?;
-                let is_absent = field.constants.is_empty() && field.varying.is_empty();
-                return Ok(if is_absent { OpenedColumn::Constant(Arc::new(Column::constant(None))) } else { OpenedColumn::InBody(field) });
+                let name: Arc<str> = name.as_str().into();
+                let named = self.evaluator.patterns_with_name(&name)?;
+                return Ok(if named.is_empty() {
+                    OpenedColumn::Constant(Arc::new(Column::constant(None)))
+                } else {
+                    OpenedColumn::InBody(name, named)
+                });
             }
         };
         let reader = self.evaluator.reader;
@@ -203,44 +211,47 @@ impl Evaluator<'_> {
         Ok(builder.finish())
     }
 
-    /// Returns the column of a body field.
-    pub(super) fn body_column(&self, field: &BodyField, ordinal: u32) -> Result<Arc<Column>, SegmentError> {
-        let columns = match self.cached_columns(&field.key, ordinal) {
-            Some(columns) => columns,
-            None => {
-                let patterns = self.reader.layout.cells.patterns(ordinal);
-                if field.varying.is_empty() || !patterns.iter().any(|pattern| matches!(field.place_in(*pattern), Some(FieldPlace::Slots(_)))) {
-                    let mut codes = FxHashMap::default();
-                    let add = |pattern, builder: &mut ColumnBuilder| {
-                        Ok(field
-                            .constant_in(pattern)
-                            .map_or(0, |value| *codes.entry(value).or_insert_with(|| builder.add_value(&field.values[value]))))
-                    };
-                    return self.column_by_pattern(ordinal, add).map(Arc::new);
-                }
-                let places = self.first_rows(ordinal)?.filter_map(|(row, pattern)| Some((row, field.place_in(pattern)?))).collect();
-                self.fetch_columns(ordinal, &ChunkField { name: &field.key, places: FieldLocations::Field(places) })?
-            }
+    /// Returns the column of a body field. `stored` provides the chunk if the column is not cached.
+    fn body_column(
+        &self,
+        name: &Arc<str>,
+        ordinal: u32,
+        stored: &dyn Fn() -> Result<Arc<StoredChunk>, SegmentError>,
+    ) -> Result<Arc<Column>, SegmentError> {
+        self.reader.segment.file.cached(Derived::FieldColumn(ordinal, Arc::clone(name)), || {
+            let stored = stored()?;
+            let column =
+                stored.bodies().and_then(|bodies| stored_field_column(bodies, name)).map_err(SegmentError::of_chunk(stored.entry().chunk))?;
+            let bytes = column.memory_bytes();
+            Ok((column, bytes))
+        })
+    }
+
+    /// Returns the column of a body field, or `None` if the chunk's bounds for it show that no number is within `wanted`.
+    pub(super) fn body_column_within(
+        &self,
+        name: &Arc<str>,
+        ordinal: u32,
+        wanted: Option<NumberBounds>,
+    ) -> Result<Option<Arc<Column>>, SegmentError> {
+        let (file, last) = (&self.reader.segment.file, RefCell::new(None));
+        if let Some(column) = file.get(Derived::FieldColumn(ordinal, Arc::clone(name))) {
+            return Ok(Some(column));
+        }
+        let stored = || last.take().map_or_else(|| self.stored(ordinal, ChunkAccess::Columns), Ok);
+        let load_bounds = || {
+            let chunk = stored()?;
+            let bounds = match chunk.bodies().map_err(SegmentError::of_chunk(chunk.entry().chunk))?.field(name) {
+                FieldStorage::Absent => NumberBounds::NONE,
+                FieldStorage::InLines => NumberBounds::ANY,
+                FieldStorage::Column(column) => column.bounds(),
+            };
+            last.replace(Some(chunk));
+            Ok((bounds, size_of::<NumberBounds>()))
         };
-        columns.columns.first().cloned().ok_or(SegmentError::Mismatch { chunk: self.reader.chunks()[ordinal as usize].id, what: "field values" })
-    }
-
-    /// Returns the first row of each pattern in a chunk, with the pattern.
-    fn first_rows(&self, ordinal: u32) -> Result<impl Iterator<Item = (usize, u32)>, SegmentError> {
-        let layout = &self.reader.layout;
-        let mut patterns: Vec<Option<u32>> = layout.cells.patterns(ordinal).iter().copied().map(Some).collect();
-        let cells = layout.cell_of_offset(ordinal)?.iter().filter(|cell| **cell != BURNED).enumerate();
-        Ok(cells.filter_map(move |(row, cell)| Some((row, patterns.get_mut(usize::from(*cell))?.take()?))))
-    }
-
-    fn cached_columns(&self, key: &Arc<str>, ordinal: u32) -> Option<Arc<ExtractedColumns>> {
-        let chunk = self.reader.chunks()[ordinal as usize];
-        self.fetcher.cached_field(chunk.id, key).filter(|columns| columns.chunk_rows == chunk.rows as usize)
-    }
-
-    fn fetch_columns(&self, ordinal: u32, field: &ChunkField<'_>) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        let chunk = self.reader.chunks()[ordinal as usize];
-        let columns = self.fetcher.field(chunk.id, field).map_err(|source| SegmentError::Fetch { what: "field values", chunk: chunk.id, source })?;
-        if columns.chunk_rows == chunk.rows as usize { Ok(columns) } else { Err(SegmentError::Mismatch { chunk: chunk.id, what: "field values" }) }
+        match wanted {
+            Some(wanted) if !file.cached(Derived::FieldBounds(ordinal, Arc::clone(name)), load_bounds)?.overlaps(wanted) => Ok(None),
+            _ => self.body_column(name, ordinal, &stored).map(Some),
+        }
     }
 }

@@ -139,7 +139,7 @@ impl Evaluator<'_> {
         Ok(found.unwrap_or_else(|| self.all()))
     }
 
-    fn eval_keys(&self, entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
+    pub(super) fn eval_keys(&self, entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let mut patterns = Vec::new();
         for entry in entries {
             patterns.extend(self.reader.word_patterns(&entry.words)?.into_iter().map(|(pattern, _)| pattern));
@@ -244,7 +244,7 @@ impl Evaluator<'_> {
 }
 
 /// Returns the restriction that these matches impose on the remaining parts.
-fn within(found: &MatchSet) -> RowRestriction<'_> {
+pub(super) fn within(found: &MatchSet) -> RowRestriction<'_> {
     match (found.patterns.is_empty(), found.rows.is_empty()) {
         (true, _) => RowRestriction::Rows(&found.rows),
         (false, true) => RowRestriction::Patterns(&found.patterns),

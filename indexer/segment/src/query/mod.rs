@@ -7,6 +7,7 @@ mod columns;
 mod contained;
 mod eval;
 mod field;
+mod ids;
 mod match_set;
 mod names;
 mod pattern_set;
@@ -19,14 +20,15 @@ mod scan;
 mod time;
 mod top_k;
 
-use field::equal_int;
 pub(crate) use match_set::MatchSet;
 pub(crate) use pattern_set::PatternSet;
 use time::RowRestriction;
 
 use crate::error::SegmentError;
-use crate::fetch::{ChunkFetcher, ChunkRows};
+use crate::fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
 use crate::reader::SegmentReader;
+use siltstone_format::pack::StoredChunk;
+use std::sync::Arc;
 
 /// Evaluates expressions on one segment.
 #[derive(Clone, Copy)]
@@ -44,11 +46,18 @@ impl Evaluator<'_> {
         chunks.span(ordinal) != chunks.rows(ordinal) as usize
     }
 
+    /// Returns a chunk whose columns are decoded on request.
+    fn stored(&self, ordinal: u32, access: ChunkAccess) -> Result<Arc<StoredChunk>, SegmentError> {
+        let summary = self.reader.chunks().get(ordinal as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?;
+        let stored = self.fetcher.stored(summary.id, access).map_err(|source| SegmentError::Fetch { what: "columns", chunk: summary.id, source })?;
+        if stored.entry().rows == summary.rows { Ok(stored) } else { Err(SegmentError::Mismatch { chunk: summary.id, what: "columns" }) }
+    }
+
     /// Returns the bodies of some rows of a chunk.
     fn bodies(&self, ordinal: u32, rows: &[usize]) -> Result<Vec<Vec<u8>>, SegmentError> {
-        let chunk = self.reader.chunks().get(ordinal as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?.id;
-        let bodies = self.fetcher.bodies(chunk, rows).map_err(|source| SegmentError::Fetch { what: "bodies", chunk, source })?;
-        if bodies.len() == rows.len() { Ok(bodies) } else { Err(SegmentError::Mismatch { chunk, what: "bodies" }) }
+        let (stored, mut line) = (self.stored(ordinal, ChunkAccess::Lines)?, Vec::new());
+        let body = |row: &usize| stored.bodies()?.read(*row, &mut line).map(|()| line.clone());
+        rows.iter().map(body).collect::<Result<_, _>>().map_err(SegmentError::of_chunk(stored.entry().chunk))
     }
 
     /// All rows of a chunk.

@@ -6,6 +6,7 @@ use crate::error::SegmentError;
 use crate::key;
 use crate::leaf::TimeOrder;
 use crate::scan::{NAMES_MAX, add_field_names};
+use crate::source::Derived;
 use siltstone_line::names_of_pattern;
 use std::collections::BTreeSet;
 
@@ -17,9 +18,11 @@ const CHUNKS_MAX: usize = 4;
 
 impl Evaluator<'_> {
     pub(crate) fn field_names(&self) -> Result<BTreeSet<String>, SegmentError> {
-        if let Some(known) = self.reader.field_names.get() {
-            return Ok(known.clone());
-        }
+        let load = || self.read_field_names().map(|names| (bytes_of(&names), names)).map(|(bytes, names)| (names, bytes));
+        Ok((*self.reader.segment.file.cached(Derived::FieldNames, load)?).clone())
+    }
+
+    fn read_field_names(&self) -> Result<BTreeSet<String>, SegmentError> {
         let mut names = self.read_attribute_names()?;
         let mut is_read = vec![false; self.reader.patterns.len()];
         let (mut patterns, mut chunks) = (0, 0);
@@ -41,16 +44,14 @@ impl Evaluator<'_> {
                 break;
             }
         }
-        Ok(self.reader.field_names.get_or_init(|| names).clone())
+        Ok(names)
     }
 
     /// Returns the names of all attributes, or `None` if there are too many.
     pub(crate) fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {
-        if let Some(known) = self.reader.attribute_names.get() {
-            return Ok(known.clone());
-        }
-        let names = Some(self.read_attribute_names()?).filter(|names| names.len() < NAMES_MAX);
-        Ok(self.reader.attribute_names.get_or_init(|| names).clone())
+        let load = || self.read_attribute_names().map(|names| (bytes_of(&names), names)).map(|(bytes, names)| (names, bytes));
+        let names = self.reader.segment.file.cached(Derived::AttributeNames, load)?;
+        Ok((names.len() < NAMES_MAX).then(|| (*names).clone()))
     }
 
     fn read_attribute_names(&self) -> Result<BTreeSet<String>, SegmentError> {
@@ -66,4 +67,8 @@ impl Evaluator<'_> {
         }
         Ok(names)
     }
+}
+
+fn bytes_of(names: &BTreeSet<String>) -> usize {
+    names.iter().map(|name| name.len() + 48).sum()
 }

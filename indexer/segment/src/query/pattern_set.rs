@@ -53,6 +53,12 @@ impl PatternSet {
         self.universe
     }
 
+    /// Returns the set with its memory usage in bytes.
+    pub(crate) fn with_size(self) -> (Self, usize) {
+        let bytes = self.as_list().map_or(self.universe / 8, size_of_val);
+        (self, bytes)
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         // An empty bitmap is normally converted to a list first.
         match &self.form {

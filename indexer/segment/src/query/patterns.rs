@@ -60,7 +60,7 @@ impl<'a> Evaluator<'a> {
         let mut tallies = vec![Tally { rows: 0, latest_ns: i64::MIN }; reader.patterns.len()];
         for pattern in found.patterns.iter() {
             let rows = reader.pattern_rows[pattern as usize];
-            tallies[pattern as usize] = Tally { rows, latest_ns: reader.patterns.meta(pattern).last_ns };
+            tallies[pattern as usize] = Tally { rows, latest_ns: reader.patterns.meta(pattern)?.last_ns };
         }
         let missing = || SegmentError::corrupt("postings", "row out of range");
         for (ordinal, offsets) in found.rows.chunks() {
@@ -147,7 +147,7 @@ impl PatternLookup for FoundPatterns<'_> {
         let reader = self.evaluator.reader;
         let rows = self.tallies[number as usize].rows;
         let (first_ns, last_ns) = if rows == reader.pattern_rows[number as usize] {
-            let meta = reader.patterns.meta(number);
+            let meta = reader.patterns.meta(number)?;
             (meta.first_ns, meta.last_ns)
         } else {
             (self.first_ns(number, TimeOrder::Oldest)?, self.first_ns(number, TimeOrder::Newest)?)

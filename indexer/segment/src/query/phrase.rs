@@ -13,6 +13,7 @@ use crate::error::SegmentError;
 use crate::pattern_tokens::is_slot_token;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::scan::RowText;
+use crate::source::Derived;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::RowSet;
 
@@ -27,20 +28,17 @@ struct Candidate {
 impl Evaluator<'_> {
     pub(super) fn eval_phrase(&self, words: &[String], entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let slot_tokens: Vec<usize> = (0..words.len()).filter(|index| is_slot_token(&words[*index])).collect();
-        let mut patterns: Option<PatternSet> = None;
-        for (_, entry) in words.iter().zip(entries).filter(|(word, _)| !is_slot_token(word)) {
-            let with_word = self.patterns_with(entry)?;
-            patterns = Some(match patterns {
-                None => with_word,
-                Some(patterns) => patterns.and(&with_word),
-            });
-        }
-        let patterns = patterns.unwrap_or_else(|| PatternSet::full(self.reader.patterns.len()));
+        let alignments = || {
+            let mut with_words = words.iter().zip(entries).filter(|(word, _)| !is_slot_token(word)).map(|(_, entry)| self.patterns_with(entry));
+            let all = PatternSet::full(self.reader.patterns.len());
+            with_words.try_fold(all, |patterns, more| more.map(|more| patterns.and(&more))).map(|patterns| Alignments::new(words, patterns))
+        };
         let mut found = MatchSet::nothing(self.reader);
-        let mut alignments = Alignments::new(words, patterns);
         if slot_tokens.is_empty() {
-            found.patterns = alignments.patterns_with_words(self.reader)?;
+            let load = || alignments()?.patterns_with_words(self.reader).map(PatternSet::with_size);
+            found.patterns = (*self.reader.segment.file.cached(Derived::PhrasePatterns(words.into()), load)?).clone();
         } else {
+            let mut alignments = alignments()?;
             // Patterns with more alignments than one pass handles need further passes. This is rare.
             while !alignments.is_done() {
                 let rows = self.rows_with_slots(entries, &slot_tokens, &mut alignments, limits)?;
@@ -55,7 +53,7 @@ impl Evaluator<'_> {
         Ok(found)
     }
 
-    fn patterns_with(&self, entry: &KeyEntry) -> Result<PatternSet, SegmentError> {
+    pub(super) fn patterns_with(&self, entry: &KeyEntry) -> Result<PatternSet, SegmentError> {
         let patterns = self.reader.word_patterns(&entry.words)?.into_iter().map(|(pattern, _)| pattern).collect();
         Ok(PatternSet::from_sorted(patterns, self.reader.patterns.len()))
     }
@@ -159,7 +157,7 @@ impl Evaluator<'_> {
 
     /// Returns the irregular rows that contain the phrase. Rows with all its tokens are read, except those of `match_set` patterns, which all match.
     fn irregular_rows(&self, words: &[String], entries: &[KeyEntry], found: &PatternSet, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
-        let mut candidates = MatchSet::of_rows(self.reader.irregular_set.clone(), self.reader);
+        let mut candidates = MatchSet::of_rows((*self.reader.irregular_set).clone(), self.reader);
         if let RowRestriction::Rows(rows) = limits {
             candidates.rows = candidates.rows.and(rows);
         }

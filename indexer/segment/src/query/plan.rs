@@ -1,13 +1,13 @@
 //! Query plans: an expression annotated with dictionary entries. Keys are looked up first, so that the work can be ordered by cardinality.
 
 use super::body::BodyMatch;
+use super::contained::NeedleMatches;
 use super::prose::ProsePhrase;
 use super::{Evaluator, MatchSet, PatternSet, field};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::leaf::LeafPlan;
-use crate::needle_cache::NeedleMatches;
 use crate::scan::prose::text_within;
 use rustc_hash::FxHashMap;
 use siltstone_query::{Expr, Field, Text, TimeRange};
@@ -159,10 +159,14 @@ impl<'e> Evaluator<'_> {
     /// Plans a text search in bodies.
     pub(super) fn plan_bodies(&self, expr: &'e Expr, text: &'e Text) -> Result<Node<'e>, SegmentError> {
         match text {
-            Text::Term(term) => self.keys(expr, vec![self.reader.token(term)?]),
-            Text::Prefix(prefix) => self.keys(expr, field::prefixed(&self.reader.dictionary, &key::text(prefix))?),
+            Text::Term(term) => self.keys(expr, vec![self.token(term)?]),
+            Text::Prefix(prefix) => {
+                let mut entries = field::prefixed(&self.reader.dictionary, &key::text(prefix))?;
+                entries.extend(self.ids_with_prefix(prefix)?);
+                self.keys(expr, entries)
+            }
             Text::Phrase(words) => {
-                let entries = words.iter().map(|word| self.reader.token(word)).collect::<Result<Vec<_>, _>>()?;
+                let entries = words.iter().map(|word| self.token(word)).collect::<Result<Vec<_>, _>>()?;
                 let mut rows = self.reader.row_count();
                 for entry in &entries {
                     rows = rows.min(self.count_entry(entry)?.0);
@@ -210,7 +214,7 @@ impl<'e> Evaluator<'_> {
     }
 
     /// Returns an upper bound on a key's row count, and whether it is exact.
-    fn count_entry(&self, entry: &KeyEntry) -> Result<(u64, bool), SegmentError> {
+    pub(super) fn count_entry(&self, entry: &KeyEntry) -> Result<(u64, bool), SegmentError> {
         let by_rows = self.reader.rows_len(&entry.rows)?;
         let by_words = self.reader.word_rows(&entry.words)?;
         Ok((by_rows + by_words, entry.rows == RowsRef::None || entry.words == WordsRef::None))
@@ -232,7 +236,7 @@ impl Node<'_> {
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_values(),
-            NodeKind::Body(body) => body.reads_values(),
+            NodeKind::Body(_) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
             _ => false,

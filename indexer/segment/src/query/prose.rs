@@ -23,7 +23,7 @@ pub(crate) struct ProsePhrase<'e> {
 impl<'e> Evaluator<'_> {
     /// Plans a text search in all attributes, or in the named one. Returns `None` if no row can match.
     pub(super) fn plan_prose(&self, expr: &'e Expr, text: Text, name: Option<&'e str>) -> Result<Option<Node<'e>>, SegmentError> {
-        if !self.reader.has_prose()? {
+        if !self.reader.segment.footer.summary.may_have_prose {
             return Ok(None);
         }
         let node = match &text {

@@ -17,6 +17,9 @@ use std::sync::Arc;
 const FIRST_WINDOW_CHUNKS: usize = 8;
 const WINDOW_FACTOR: usize = 4;
 
+/// With at most this many chunks per window, the columns that the filter has read are still cached when the matches are visited.
+const WINDOW_CHUNKS_MAX: usize = 128;
+
 impl Evaluator<'_> {
     /// Returns the ordinals of the chunks that a request covers, in its order.
     pub(crate) fn chunks_to_scan(&self, request: &ScanRequest<'_>) -> Vec<u32> {
@@ -36,11 +39,12 @@ impl Evaluator<'_> {
         // Time is applied per chunk, which keeps whole patterns in the matches instead of expanding them to rows.
         let (ordinals, (expr, range)) = (self.chunks_to_scan(request), request.expr.split_time());
         let node = self.plan(&expr)?;
-        let mut window = if request.order.is_some() && node.reads_values() { FIRST_WINDOW_CHUNKS } else { usize::MAX };
+        let window_max = if node.reads_values() { WINDOW_CHUNKS_MAX } else { usize::MAX };
+        let mut window = if request.order.is_some() && node.reads_values() { FIRST_WINDOW_CHUNKS } else { window_max };
         let (columns, mut is_chosen, mut rest) = (SegmentColumns::new(*self, ordinals.len()), Vec::new(), ordinals.as_slice());
         while node.rows > 0 && !rest.is_empty() {
             let (now, later) = rest.split_at(window.min(rest.len()));
-            (rest, window) = (later, window.saturating_mul(WINDOW_FACTOR));
+            (rest, window) = (later, window.saturating_mul(WINDOW_FACTOR).min(window_max));
             let mut is_wanted = vec![false; self.reader.chunks().len()];
             now.iter().for_each(|ordinal| is_wanted[*ordinal as usize] = true);
             node.reset();

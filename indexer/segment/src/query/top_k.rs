@@ -12,13 +12,6 @@ use crate::postings::TokenRows;
 use siltstone_query::Expr;
 
 impl Evaluator<'_> {
-    /// Returns the BM25 statistics, including the number of rows that contain each term.
-    pub(crate) fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError> {
-        let count = |term: &String| self.count_bodies(term);
-        let row_frequencies = terms.terms().iter().map(count).collect::<Result<Vec<_>, _>>()?;
-        Ok(TextStatistics { rows: self.reader.row_count(), tokens: self.reader.token_count(), row_frequencies })
-    }
-
     pub(crate) fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
         if terms.is_empty() {
             // All scores are equal, so the newest rows rank first.
@@ -32,7 +25,7 @@ impl Evaluator<'_> {
         }
         let mut looked_up = Vec::new();
         for term in terms.terms() {
-            let entry = self.reader.token(term)?;
+            let entry = self.token(term)?;
             looked_up.push(Term { words: self.reader.word_patterns(&entry.words)?, rows: TokenRows::open(self.reader, &entry.rows)? });
         }
         let mut ranker = Ranker::new(*self, statistics, looked_up, limit);

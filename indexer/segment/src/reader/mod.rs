@@ -1,142 +1,121 @@
-//! The segment reader.
+//! The segment reader. It lives for one search and holds the pages that the search has used. Everything that outlives it is in the source's cache.
 
-use crate::body_field::BodyFieldCache;
+mod found;
+mod lookup;
+
+pub(crate) use found::FoundPosting;
+pub use lookup::{PageRequest, Segment, required_id};
+
 use crate::dictionary::{Dictionary, KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
+use crate::footer::{SegmentFooter, TABLE_BLOCKS};
 use crate::irregular::IrregularRows;
-use crate::layout::{Cells, ChunkTable, ForwardColumn, Layout};
+use crate::layout::{Cells, ForwardColumn, Layout};
 use crate::leaf::TimeOrder;
-use crate::needle_cache::NeedleCache;
-use crate::pattern_tokens::PatternTokens;
-use crate::patterns::PatternTable;
+use crate::patterns::{PatternSizes, PatternTable};
 use crate::postings::{PostingView, SlotsView};
-use crate::wire::{BlockKind, Cursor, Envelope, Pages};
+use crate::source::Derived;
+use crate::wire::{BlockKind, Pages};
 use bytes::Bytes;
+use found::FoundPostings;
 use siltstone_core::NamespaceId;
 use siltstone_core::bitmap::RowSet;
 use siltstone_core::pattern::PatternHash;
-use std::collections::BTreeSet;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 pub use crate::layout::ChunkSummary;
 
-/// A segment opened from one contiguous byte range. All checksums are verified on open; pages are decompressed on first use.
+/// The decoded blocks that every search needs.
+#[derive(Clone)]
+struct Tables {
+    cells: Arc<Cells>,
+    sizes: Arc<PatternSizes>,
+    pattern_rows: Arc<[u32]>,
+    irregular: Arc<IrregularRows>,
+    irregular_set: Arc<RowSet>,
+}
+
+impl Tables {
+    fn read(Segment { footer, file }: &Segment) -> Result<(Self, usize), SegmentError> {
+        let whole_blocks = [BlockKind::Cells, BlockKind::PatternMeta, BlockKind::Irregular];
+        let [cells, sizes, irregular] = file.adjacent(if footer.is_paged() { TABLE_BLOCKS } else { whole_blocks })?;
+        let sizes = PatternSizes::decode(&sizes, !footer.is_paged())?;
+        let (cells, irregular) = (Cells::decode(&cells, &footer.chunks, sizes.len())?, IrregularRows::decode(&irregular)?);
+        let (pattern_rows, irregular_set) = (cells.pattern_rows(sizes.len()).into(), Arc::new(irregular.to_set()?));
+        let bytes = cells.memory_bytes() + 20 * sizes.len() + 8 * irregular.rows.len() + irregular_set.heap_bytes();
+        Ok((Self { cells: cells.into(), sizes: sizes.into(), pattern_rows, irregular: irregular.into(), irregular_set }, bytes))
+    }
+}
+
+/// A segment with its tables. Other blocks are read page by page on first use.
 #[derive(Debug)]
 pub struct SegmentReader {
-    namespace: NamespaceId,
-    splitter_version: u32,
-    analyzer_version: u32,
-    row_count: u64,
-    length: u64,
-    bytes: usize,
-    block_bytes: Vec<(&'static str, usize)>,
-    /// Chunk ordinals by latest timestamp, descending, and by earliest timestamp, ascending.
-    newest_first: Vec<u32>,
-    oldest_first: Vec<u32>,
-    pub(crate) body_fields: BodyFieldCache,
-    pub(crate) texts: NeedleCache,
-    /// The attribute names, loaded on first use; `None` if there are too many.
-    pub(crate) attribute_names: OnceLock<Option<BTreeSet<String>>>,
-    /// The names of attributes and body fields, cached because autocompletion requests them constantly.
-    pub(crate) field_names: OnceLock<BTreeSet<String>>,
-    /// Whether any words within attributes are indexed, determined on first use.
-    has_prose: OnceLock<bool>,
-    /// The patterns sorted by hash, built on first use.
-    by_hash: OnceLock<Vec<(PatternHash, u32)>>,
+    pub(crate) segment: Segment,
+    by_hash: OnceLock<Arc<Vec<(PatternHash, u32)>>>,
     pub(crate) layout: Layout,
     pub(crate) patterns: PatternTable,
-    pub(crate) pattern_tokens: PatternTokens,
     /// The row count of each pattern.
-    pub(crate) pattern_rows: Vec<u32>,
-    pub(crate) irregular: IrregularRows,
-    pub(crate) irregular_set: RowSet,
+    pub(crate) pattern_rows: Arc<[u32]>,
+    pub(crate) irregular: Arc<IrregularRows>,
+    pub(crate) irregular_set: Arc<RowSet>,
     pub(crate) dictionary: Dictionary,
-    pub(crate) words: Pages,
-    pub(crate) postings: Pages,
-    pub(crate) slots: Pages,
+    pub(crate) found: FoundPostings,
+    words: Pages,
+    postings: Pages,
+    slots: Pages,
 }
 
 impl SegmentReader {
-    /// Opens a segment from all of its bytes.
+    /// Opens a segment from all of its bytes, without a cache.
     ///
     /// # Errors
     /// [`SegmentError::Corrupt`], naming the corrupt block, or [`SegmentError::Version`] for a newer version.
     pub fn open(bytes: Bytes) -> Result<Self, SegmentError> {
-        let envelope = Envelope::open(&bytes)?;
-        let block = |kind| envelope.block(kind);
-        let mut meta = Cursor::new(BlockKind::Meta.name(), block(BlockKind::Meta));
-        let (splitter_version, analyzer_version) = (meta.u32()?, meta.u32()?);
-        let (row_count, length) = (meta.varint()?, meta.varint()?);
-        meta.finish()?;
-        let chunks = ChunkTable::decode(block(BlockKind::Chunks))?;
-        let patterns = PatternTable::open(block(BlockKind::Patterns), block(BlockKind::PatternMeta))?;
-        let cells = Cells::decode(block(BlockKind::Cells), &chunks, patterns.len())?;
-        let forward = ForwardColumn::open(block(BlockKind::Forward), &chunks, &cells)?;
-        if chunks.summaries.iter().map(|chunk| u64::from(chunk.rows)).sum::<u64>() != row_count {
-            return Err(SegmentError::corrupt(BlockKind::Meta.name(), "row count does not match the chunks"));
-        }
-        let irregular = IrregularRows::decode(block(BlockKind::Irregular))?;
-        let mut newest_first: Vec<u32> = (0..chunks.len() as u32).collect();
-        let mut oldest_first = newest_first.clone();
-        newest_first.sort_by_key(|ordinal| std::cmp::Reverse(chunks.summaries[*ordinal as usize].last_ns));
-        oldest_first.sort_by_key(|ordinal| chunks.summaries[*ordinal as usize].first_ns);
+        Self::new(Segment::new(SegmentFooter::of_segment(&bytes)?.into(), Arc::new(bytes)))
+    }
+
+    /// Reads the tables of a segment, unless they are cached.
+    pub fn new(segment: Segment) -> Result<Self, SegmentError> {
+        let Segment { footer, file } = &segment;
+        let Tables { cells, sizes, pattern_rows, irregular, irregular_set } = (*file.cached(Derived::Tables, || Tables::read(&segment))?).clone();
         Ok(Self {
-            namespace: envelope.namespace,
-            newest_first,
-            oldest_first,
-            body_fields: BodyFieldCache::default(),
-            texts: NeedleCache::default(),
-            attribute_names: OnceLock::new(),
-            field_names: OnceLock::new(),
-            has_prose: OnceLock::new(),
             by_hash: OnceLock::new(),
-            splitter_version,
-            analyzer_version,
-            row_count,
-            length,
-            bytes: bytes.len(),
-            block_bytes: BlockKind::ALL.iter().map(|kind| (kind.name(), block(*kind).len())).collect(),
-            pattern_tokens: PatternTokens::new(patterns.len()),
-            pattern_rows: cells.pattern_rows(patterns.len()),
-            layout: Layout { chunks, cells, forward },
-            patterns,
-            irregular_set: irregular.to_set()?,
+            layout: Layout { forward: ForwardColumn::open(file, &footer.chunks, &cells), chunks: Arc::clone(&footer.chunks), cells },
+            patterns: PatternTable::open(file, sizes),
+            pattern_rows,
             irregular,
-            dictionary: Dictionary::open(block(BlockKind::Dictionary))?,
-            words: Pages::open(BlockKind::Words.name(), block(BlockKind::Words))?,
-            postings: Pages::open(BlockKind::Postings.name(), block(BlockKind::Postings))?,
-            slots: Pages::open(BlockKind::Slots.name(), block(BlockKind::Slots))?,
+            irregular_set,
+            dictionary: segment.dictionary(),
+            found: FoundPostings::default(),
+            words: Pages::open(BlockKind::Words, file),
+            postings: Pages::open(BlockKind::Postings, file),
+            slots: Pages::open(BlockKind::Slots, file),
+            segment,
         })
+    }
+
+    /// Returns the segment.
+    #[must_use]
+    pub const fn segment(&self) -> &Segment {
+        &self.segment
     }
 
     /// The namespace of every row.
     #[must_use]
     pub fn namespace(&self) -> NamespaceId {
-        self.namespace
-    }
-
-    /// Returns the version of the splitter that produced the patterns.
-    #[must_use]
-    pub fn splitter_version(&self) -> u32 {
-        self.splitter_version
-    }
-
-    /// Returns the version of the analyzer that produced the tokens.
-    #[must_use]
-    pub fn analyzer_version(&self) -> u32 {
-        self.analyzer_version
+        self.segment.footer.namespace()
     }
 
     /// Returns the number of rows.
     #[must_use]
     pub fn row_count(&self) -> u64 {
-        self.row_count
+        self.segment.footer.rows
     }
 
     /// Returns the total number of tokens in all bodies.
     #[must_use]
     pub fn token_count(&self) -> u64 {
-        self.length
+        self.segment.footer.summary.tokens
     }
 
     /// Returns the number of distinct patterns.
@@ -151,27 +130,6 @@ impl SegmentReader {
         &self.layout.chunks.summaries
     }
 
-    /// Returns the stored size of each block.
-    #[must_use]
-    pub fn block_bytes(&self) -> &[(&'static str, usize)] {
-        &self.block_bytes
-    }
-
-    /// Returns the memory usage in bytes: the segment itself, plus everything decompressed or cached so far.
-    #[must_use]
-    pub fn memory_bytes(&self) -> usize {
-        let pages = self.words.heap_bytes() + self.postings.heap_bytes() + self.slots.heap_bytes();
-        let by_hash = self.by_hash.get().map_or(0, |known| size_of_val(known.as_slice()));
-        self.body_fields.memory_bytes()
-            + self.texts.memory_bytes()
-            + by_hash
-            + self.bytes
-            + pages
-            + self.dictionary.heap_bytes()
-            + self.patterns.heap_bytes()
-            + self.pattern_tokens.heap_bytes()
-    }
-
     /// Returns the patterns with their hashes, sorted by hash.
     ///
     /// # Errors
@@ -180,9 +138,12 @@ impl SegmentReader {
         if let Some(known) = self.by_hash.get() {
             return Ok(known);
         }
-        let hashed = (0..self.patterns.len() as u32).map(|pattern| Ok((self.patterns.hash(pattern)?, pattern)));
-        let mut by_hash = hashed.collect::<Result<Vec<_>, SegmentError>>()?;
-        by_hash.sort_unstable();
+        let by_hash = self.segment.file.cached(Derived::PatternsByHash, || {
+            let mut by_hash = Vec::with_capacity(self.patterns.len());
+            (0..self.patterns.len() as u32).try_for_each(|pattern| self.patterns.hash(pattern).map(|hash| by_hash.push((hash, pattern))))?;
+            by_hash.sort_unstable();
+            Ok((by_hash, self.patterns.len() * size_of::<(PatternHash, u32)>()))
+        })?;
         Ok(self.by_hash.get_or_init(|| by_hash))
     }
 
@@ -207,14 +168,14 @@ impl SegmentReader {
     /// Returns the chunk ordinals, starting with the chunks whose rows come first in the given order.
     pub(crate) fn chunks_by_time(&self, order: TimeOrder) -> &[u32] {
         match order {
-            TimeOrder::Newest => &self.newest_first,
-            TimeOrder::Oldest => &self.oldest_first,
+            TimeOrder::Newest => &self.segment.footer.newest_first,
+            TimeOrder::Oldest => &self.segment.footer.oldest_first,
         }
     }
 
     /// The posting of a key that has many rows.
     pub(crate) fn posting(&self, at: u64, bytes: u64) -> Result<PostingView<'_>, SegmentError> {
-        PostingView::open(self.postings.entry(at, bytes)?)
+        PostingView::open(self.found.get(at).map_or_else(|| self.postings.entry(at, bytes), |found| Ok(&found.posting))?)
     }
 
     /// Returns the number of rows that have a key, excluding matches in pattern words.
@@ -228,7 +189,7 @@ impl SegmentReader {
 
     /// The slots of a token that has many rows.
     pub(crate) fn slots(&self, posting: &PostingView<'_>, at: u64, bytes: u64) -> Result<SlotsView<'_>, SegmentError> {
-        SlotsView::open(self.slots.entry(at, bytes)?, posting.group_count())
+        SlotsView::open(self.found.get(at).map_or_else(|| self.slots.entry(at, bytes), |found| Ok(&found.slots))?, posting.group_count())
     }
 
     /// Returns the patterns that contain a word, with its frequency.
@@ -254,18 +215,9 @@ impl SegmentReader {
         }
     }
 
-    /// Returns a token's dictionary entry, which is empty if the token is absent.
-    pub(crate) fn token(&self, token: &str) -> Result<KeyEntry, SegmentError> {
+    /// Returns the dictionary entry of a token that is not an id. It is empty if the token is absent.
+    pub(crate) fn word(&self, token: &str) -> Result<KeyEntry, SegmentError> {
         Ok(self.dictionary.get(&crate::key::text(token))?.unwrap_or_default())
-    }
-
-    /// Returns whether any words within attributes are indexed. Most segments have none, which saves a lookup per word.
-    pub(crate) fn has_prose(&self) -> Result<bool, SegmentError> {
-        if let Some(known) = self.has_prose.get() {
-            return Ok(*known);
-        }
-        let first = self.dictionary.from(&[crate::key::PROSE])?.next()?.is_some_and(|(key, _)| key.first() == Some(&crate::key::PROSE));
-        Ok(*self.has_prose.get_or_init(|| first))
     }
 
     /// The set of one row.

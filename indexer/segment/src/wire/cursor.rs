@@ -66,6 +66,11 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
+    /// Reads a little-endian number.
+    pub(crate) fn fixed_u32(&mut self) -> Result<u32, SegmentError> {
+        Ok(self.take(4)?.iter().rev().fold(0, |number, byte| number << 8 | u32::from(*byte)))
+    }
+
     /// Reads length-prefixed bytes.
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], SegmentError> {
         let length = self.count()?;

@@ -1,68 +1,33 @@
-//! The segment envelope: header, blocks, directory and trailer. Every byte is covered by a checksum, and all are verified on open.
+//! The envelope of segment versions 1 and 2, which are read whole: header, blocks, directory and trailer. All checksums are verified on open.
 
+use super::BlockKind;
 use crate::error::SegmentError;
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
 
-const HEADER_MAGIC: [u8; 8] = *b"SLTSEGMT";
-const TRAILER_MAGIC: [u8; 8] = *b"SLTSEGND";
+pub(crate) const HEADER_MAGIC: [u8; 8] = *b"SLTSEGMT";
+pub(crate) const TRAILER_MAGIC: [u8; 8] = *b"SLTSEGND";
 
-/// The format version that this binary writes, and the newest that it reads. Version 1 does not index words within attributes.
-pub(crate) const VERSION: u32 = 2;
+/// The newest format version.
+pub(crate) const VERSION: u32 = 3;
 
-const HEADER_BYTES: usize = 16;
+/// The newest version that is read whole. Version 1 does not index words within attributes.
+pub(crate) const WHOLE_VERSION: u32 = 2;
+
+pub(crate) const HEADER_BYTES: usize = 16;
+
+/// Returns the first bytes of a segment.
+pub(crate) fn header(magic: [u8; 8], version: u32, namespace: NamespaceId) -> Vec<u8> {
+    [&magic[..], &version.to_le_bytes(), &namespace.0.to_le_bytes()].concat()
+}
+
 /// Directory offset u64, directory length u32, checksum u32, magic.
 const TRAILER_BYTES: usize = 24;
 /// Kind u32, length u64, checksum u32.
 const DIRECTORY_ENTRY_BYTES: usize = 16;
 
-macro_rules! blocks {
-    ($($(#[$doc:meta])* $name:ident = $label:literal,)*) => {
-        /// The blocks of a segment, in storage order.
-        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        #[repr(usize)]
-        pub(crate) enum BlockKind {
-            $($(#[$doc])* $name,)*
-        }
-
-        impl BlockKind {
-            pub(crate) const ALL: &[Self] = &[$(Self::$name,)*];
-
-            pub(crate) const fn name(self) -> &'static str {
-                match self {
-                    $(Self::$name => $label,)*
-                }
-            }
-        }
-    };
-}
-
-blocks! {
-    /// Versions and totals.
-    Meta = "meta",
-    /// Chunk ids, rows, burned offsets, time bounds.
-    Chunks = "chunks",
-    /// The patterns of each chunk, with their row counts.
-    Cells = "cells",
-    /// Per row: its cell number within the chunk.
-    Forward = "forward",
-    /// Pattern bytes.
-    Patterns = "patterns",
-    /// Per pattern: words, slots, first and last timestamp.
-    PatternMeta = "pattern meta",
-    /// Rows with a variable that is not exactly one token.
-    Irregular = "irregular rows",
-    /// Keys and the locations of their postings.
-    Dictionary = "dictionary",
-    /// Per word: its patterns.
-    Words = "words",
-    /// Per key: its rows.
-    Postings = "postings",
-    /// Per variable token: the slots that it has in its rows.
-    Slots = "slots",
-}
-
-const BLOCKS: usize = BlockKind::ALL.len();
+/// The number of blocks in versions 1 and 2.
+const BLOCKS: usize = BlockKind::Slots as usize + 1;
 
 /// Concatenates blocks into a segment.
 pub(crate) struct EnvelopeWriter {
@@ -73,11 +38,7 @@ pub(crate) struct EnvelopeWriter {
 
 impl EnvelopeWriter {
     pub(crate) fn new(namespace: NamespaceId) -> Self {
-        let mut bytes = Vec::new();
-        bytes.extend_from_slice(&HEADER_MAGIC);
-        bytes.extend_from_slice(&VERSION.to_le_bytes());
-        bytes.extend_from_slice(&namespace.0.to_le_bytes());
-        Self { bytes, directory: Vec::new(), next: 0 }
+        Self { bytes: header(HEADER_MAGIC, WHOLE_VERSION, namespace), directory: Vec::new(), next: 0 }
     }
 
     /// Adds the next block. Every kind must be added, in order.
@@ -107,8 +68,10 @@ impl EnvelopeWriter {
 
 /// A segment's blocks, with verified checksums.
 pub(crate) struct Envelope {
+    pub(crate) version: u32,
     pub(crate) namespace: NamespaceId,
-    blocks: Vec<Bytes>,
+    /// Each block with its offset.
+    blocks: Vec<(u64, Bytes)>,
 }
 
 impl Envelope {
@@ -122,7 +85,7 @@ impl Envelope {
             return Err(header_error("not a segment"));
         }
         let version = u32_at(bytes, 8);
-        if !(1..=VERSION).contains(&version) {
+        if !(1..=WHOLE_VERSION).contains(&version) {
             // A flipped bit in the version of a valid segment also ends up here; it is not read either way.
             return Err(SegmentError::Version { version, known: VERSION });
         }
@@ -140,22 +103,22 @@ impl Envelope {
         if checksum != u32_at(bytes, trailer + 12) {
             return Err(SegmentError::corrupt("directory", "checksum mismatch"));
         }
-        Ok(Self { namespace: NamespaceId(u32_at(bytes, 12)), blocks: blocks(bytes, directory, directory_bytes)? })
+        Ok(Self { version, namespace: NamespaceId(u32_at(bytes, 12)), blocks: blocks(bytes, directory, directory_bytes)? })
     }
 
-    pub(crate) fn block(&self, kind: BlockKind) -> &Bytes {
+    pub(crate) fn block(&self, kind: BlockKind) -> &(u64, Bytes) {
         &self.blocks[kind as usize]
     }
 }
 
-fn blocks(bytes: &Bytes, directory: usize, directory_bytes: usize) -> Result<Vec<Bytes>, SegmentError> {
+fn blocks(bytes: &Bytes, directory: usize, directory_bytes: usize) -> Result<Vec<(u64, Bytes)>, SegmentError> {
     let directory_error = |reason| SegmentError::corrupt("directory", reason);
     if directory_bytes != BLOCKS * DIRECTORY_ENTRY_BYTES {
         return Err(directory_error("wrong number of blocks"));
     }
     let mut start = HEADER_BYTES;
     let mut blocks = Vec::with_capacity(BLOCKS);
-    for (index, kind) in BlockKind::ALL.iter().enumerate() {
+    for (index, kind) in BlockKind::ALL[..BLOCKS].iter().enumerate() {
         let at = directory + index * DIRECTORY_ENTRY_BYTES;
         let length = u64_at(bytes, at + 4);
         if u32_at(bytes, at) != index as u32 || length > (directory - start) as u64 {
@@ -165,8 +128,8 @@ fn blocks(bytes: &Bytes, directory: usize, directory_bytes: usize) -> Result<Vec
         if crc32c::crc32c(&block) != u32_at(bytes, at + 12) {
             return Err(SegmentError::corrupt(kind.name(), "checksum mismatch"));
         }
+        blocks.push((start as u64, block));
         start += length as usize;
-        blocks.push(block);
     }
     if start == directory { Ok(blocks) } else { Err(directory_error("gap between the blocks and the directory")) }
 }

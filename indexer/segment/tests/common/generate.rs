@@ -1,6 +1,6 @@
 //! Generates rows and expressions from a small vocabulary, so that they often match.
 
-use super::{Memory, NAMESPACE};
+use super::{Formats, Memory, NAMESPACE, ids};
 use proptest::prelude::*;
 use siltstone_core::analyze::{self, SlotContexts};
 use siltstone_core::pattern::{PatternHash, Split, split};
@@ -74,13 +74,9 @@ impl ChunkOfEntries {
 }
 
 impl Case {
-    pub(crate) fn memory(&self) -> Memory {
-        let mut memory = Memory::default();
-        for chunk in &self.chunks {
-            let offsets = chunk.rows.iter().map(|(offset, _)| *offset).collect();
-            memory.add(chunk.id, rows_of(chunk.rows.iter().map(|(_, row)| row)), Some(offsets));
-        }
-        memory
+    pub(crate) fn memory(&self, formats: Formats) -> Memory {
+        let offsets = |chunk: &ChunkOfEntries| chunk.rows.iter().map(|(offset, _)| *offset).collect();
+        Memory::new(self.chunks.iter().map(|chunk| (chunk.id, rows_of(chunk.rows.iter().map(|(_, row)| row)), offsets(chunk))), formats)
     }
 
     /// Live slices: runs of offsets, cut once more in the middle.
@@ -158,6 +154,7 @@ fn body() -> impl Strategy<Value = Vec<u8>> {
         2 => (0_u32..12, 0_u32..4).prop_map(|(number, other)| format!("retry {number} to connect 10.0.{other}.{number} failed").into_bytes()),
         1 => (0_u32..3).prop_map(|number| format!("{number} {number} 7 {number} error").into_bytes()),
         3 => line_with_fields(),
+        4 => ids::line(),
         1 => (0_u32..12, 1_u32..3).prop_map(|(number, colour)| {
             format!("\u{1b}[3{colour}mERROR\u{1b}[0m retry {number} to connect\\n\\tfailed {number}").into_bytes()
         }),
@@ -247,6 +244,7 @@ fn value() -> impl Strategy<Value = Value> {
             Number::Int(int) => Value::Int(int),
             Number::Float(float) => Value::Float(float),
         }),
+        prop_oneof![ids::id(), ids::id().prop_map(|id| format!("trace {id} failed"))].prop_map(Value::Str),
         Just(Value::Float(f64::NAN)),
         any::<bool>().prop_map(Value::Bool),
     ]
@@ -295,7 +293,7 @@ fn chunks() -> impl Strategy<Value = Vec<ChunkOfEntries>> {
 }
 
 /// The tokens of a text.
-fn tokens(text: &str) -> Vec<String> {
+pub(super) fn tokens(text: &str) -> Vec<String> {
     let mut tokens = Vec::new();
     analyze::tokens(text.as_bytes(), &mut String::new(), |token, _| tokens.push(token.to_owned()));
     tokens
@@ -427,6 +425,7 @@ fn expr() -> impl Strategy<Value = Expr> {
     let leaf = prop_oneof![
         8 => text().prop_map(Expr::Text),
         4 => needle(),
+        7 => ids::expr(),
         3 => field(),
         1 => Just(Expr::All),
         1 => Just(Expr::Nothing),
@@ -441,6 +440,11 @@ fn expr() -> impl Strategy<Value = Expr> {
             1 => inner.prop_map(|part| Expr::Not(Box::new(part))),
         ]
     })
+}
+
+/// Many queries for ids.
+pub(crate) fn id_exprs() -> impl Strategy<Value = Vec<Expr>> {
+    prop::collection::vec(ids::expr(), 20)
 }
 
 pub(crate) fn case() -> impl Strategy<Value = Case> {

@@ -7,10 +7,10 @@ use siltstone_logql::{Records, SlotParser, SlotTemplate, WantedLabels};
 use siltstone_segment::{BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns, PatternRule};
 use std::any::Any;
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// The maximum number of cached patterns, at 32 bytes each, and of the distinct templates that they share.
-const PATTERNS_MAX: usize = 1 << 19;
+const PATTERNS_MAX: usize = 1 << 17;
 const TEMPLATES_MAX: usize = 1 << 15;
 
 /// Extracts one column for each parser and wanted label.
@@ -22,7 +22,7 @@ pub(super) struct LabelExtractor {
 
 #[derive(Default)]
 struct Templates {
-    by_pattern: FxHashMap<u128, Arc<LabelRule>>,
+    by_pattern: FxHashMap<u128, Option<Arc<LabelRule>>>,
     distinct: FxHashSet<Arc<LabelRule>>,
 }
 
@@ -42,19 +42,20 @@ impl LabelExtractor {
         Some(Self { key: format!("labels {:?}{}", wanted.names, wanted.parsers).into(), parser, templates: Mutex::default() })
     }
 
-    fn template(&self, pattern: &[u8]) -> Arc<LabelRule> {
-        let hash = xxh3_128(pattern);
+    /// Returns the cached result of `parse` for a pattern. `kind` distinguishes the ways to parse it.
+    fn template(&self, pattern: &[u8], kind: u64, parse: impl Fn() -> Option<SlotTemplate>) -> Option<Arc<dyn PatternRule>> {
+        let hash = xxh3_128_with_seed(pattern, kind);
         if let Some(known) = self.templates.lock().by_pattern.get(&hash) {
-            return Arc::clone(known);
+            return known.clone().map(|rule| rule as _);
         }
-        let (template, mut templates) = (Arc::new(LabelRule(self.parser.template(pattern))), self.templates.lock());
+        let (template, mut templates) = (parse().map(|template| Arc::new(LabelRule(template))), self.templates.lock());
         if templates.by_pattern.len() >= PATTERNS_MAX || templates.distinct.len() >= TEMPLATES_MAX {
             *templates = Templates::default();
         }
-        let template = templates.distinct.get(&template).cloned().unwrap_or(template);
-        templates.distinct.insert(Arc::clone(&template));
-        templates.by_pattern.insert(hash, Arc::clone(&template));
-        template
+        let template = template.map(|template| templates.distinct.get(&template).cloned().unwrap_or(template));
+        templates.distinct.extend(template.clone());
+        templates.by_pattern.insert(hash, template.clone());
+        template.map(|rule| rule as _)
     }
 }
 
@@ -64,7 +65,11 @@ impl BodyExtractor for LabelExtractor {
     }
 
     fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule> {
-        self.template(pattern)
+        self.template(pattern, 0, || Some(self.parser.template(pattern))).unwrap_or_else(|| Arc::new(LabelRule(self.parser.template(pattern))))
+    }
+
+    fn rule_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<Arc<dyn PatternRule>> {
+        self.template(pattern, 1 + u64::from(is_logfmt), || self.parser.template_with_values(pattern, is_logfmt))
     }
 
     fn extract(&self, variables: &dyn ChunkVariables, rules: &[Option<&dyn PatternRule>], rows: &Block) -> ExtractedColumns {
@@ -87,6 +92,6 @@ impl BodyExtractor for LabelExtractor {
                 builder.set(row, code);
             }
         }
-        ExtractedColumns { chunk_rows: ids.len(), columns: builders.into_iter().map(|builder| Arc::new(builder.finish())).collect(), undecided }
+        ExtractedColumns { columns: builders.into_iter().map(|builder| Arc::new(builder.finish())).collect(), undecided }
     }
 }

@@ -1,4 +1,4 @@
-//! Writing the bodies of a chunk.
+//! Writes a list of texts, already split into patterns and variables, as streams.
 
 use super::column::ColumnWriter;
 use super::streams::BodyStreams;
@@ -9,16 +9,16 @@ use crate::wire::put_varint;
 /// Variables of a pattern with fewer rows than this are written row by row, because column heads would cost more than columns save.
 pub(super) const COLUMN_ROWS_MIN: usize = 4;
 
-/// Writes bodies into streams, reusing its buffers.
+/// Writes the bodies of rows into streams, reusing its buffers.
 #[derive(Default)]
-pub(super) struct BodyWriter {
+pub(super) struct TextWriter {
     columns: ColumnWriter,
     /// Rows by pattern: `order[starts[p]..starts[p + 1]]` are those of pattern `p`.
     order: Vec<u32>,
     starts: Vec<u32>,
 }
 
-impl BodyWriter {
+impl TextWriter {
     pub(super) fn put(&mut self, rows: &Rows, streams: &mut BodyStreams) {
         self.group(rows);
         let ids = rows.pattern_ids.iter().map(|id| u64::from(*id)).collect::<Vec<_>>();
@@ -57,7 +57,7 @@ impl BodyWriter {
         }
         let mut next = self.starts.clone();
         self.order.clear();
-        self.order.resize(rows.len(), 0);
+        self.order.resize(rows.pattern_ids.len(), 0);
         for (row, id) in rows.pattern_ids.iter().enumerate() {
             let place = &mut next[*id as usize];
             self.order[*place as usize] = row as u32;

@@ -1,0 +1,148 @@
+//! Tests of the body block on lines with fields, and on near misses of them.
+
+use super::body_writer::BodyWriter;
+use super::tests::{Opened, pack_of};
+use super::*;
+use crate::Rows;
+use crate::compress::{BlockCompressor, decompress};
+use crate::manifest::StorageVersion;
+use crate::rows::tests::{Sample, bodies, build};
+use crate::wire::{DecodeError, WireReader, put_bytes};
+use memchr::memmem;
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+
+const ACCESS: &str = r#"10.0.0.1 - bob [10/Oct/2020:13:55:36 +0000] "GET /a?b=7 HTTP/1.1" 200 7 "-" "curl/8 a=1" b=2"#;
+
+fn line() -> impl Strategy<Value = Vec<u8>> {
+    let value = || {
+        prop_oneof![
+            4 => "-?[0-9]{1,3}(\\.[0-9])?|0[0-9]{3}|[0-9]{19,22}|true|null|1e\\+?2",
+            4 => "\"([0-9a-f]{8}|[0-9A-F]{8}|v[0-9]{1,2}ms|[a é=]{0,3}|-7)\"",
+            1 => "\"(a\\\\n7|\\\\u0037|\\\\\"|\u{10}7|\u{11}|\u{12}|\u{fffd})\"|\\[1,\"a\"\\]|\\{\"a\":[0-9]\\}",
+        ]
+    };
+    let members = || prop::collection::vec((select(vec!["a", "b", "a.a", "p99", ""]), value()), 0..5);
+    let json =
+        members().prop_map(|all| format!("{{{}}}", all.iter().map(|(name, value)| format!("\"{name}\":{value}")).collect::<Vec<_>>().join(",")));
+    let pairs = members().prop_map(|all| all.iter().map(|(name, value)| format!("{name}={value} ")).collect());
+    let intact = (select(vec!["", "", "I7 ", "a=1 "]), prop_oneof![3 => json, 3 => pairs, 1 => Just(ACCESS.to_owned())]);
+    let byte = prop_oneof![select(b"\x10\x11\x12\"\\{}=: \n7\xff".to_vec()), any::<u8>()];
+    let edited = (intact, prop::option::weighted(0.3, (any::<Index>(), byte))).prop_map(|((prefix, line), edit)| {
+        let mut line = format!("{prefix}{line}").into_bytes();
+        edit.into_iter().for_each(|(at, byte)| line.insert(at.index(line.len() + 1), byte));
+        line
+    });
+    prop_oneof![5 => edited, 1 => bodies()]
+}
+
+/// Mixed lines, or enough lines of one shape for their variables to be stored in columns.
+fn lines() -> impl Strategy<Value = Vec<Vec<u8>>> {
+    let uniform = (any::<u64>(), 1..400_u64, 1..700_u64).prop_map(|(seed, distinct, count)| {
+        let line = |row: u64| {
+            let id = (row % distinct).wrapping_mul(seed);
+            format!(r#"I{row:04} {{"a":{},"b":"{id:016x}-{:02X} v{}ms","p99":"{id}"}}"#, row * 3, id % 256, id % 7).into_bytes()
+        };
+        (0..count).map(line).collect()
+    });
+    prop_oneof![5 => prop::collection::vec(line(), 0..40), 1 => uniform]
+}
+
+fn rows_of(lines: &[Vec<u8>]) -> Rows {
+    build(&lines.iter().map(|line| Sample::of_body(line)).collect::<Vec<_>>())
+}
+
+/// Calls every accessor. Errors are acceptable.
+fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
+    let _ = bodies.rows_with_variable(&VariableSearch { part: memmem::Finder::new("7"), length_min: 2, accepts: &|_| true });
+    for row in 0..bodies.len() {
+        let _ = bodies.read(row, &mut Vec::new());
+        for (column, _) in bodies.marked_fields(row) {
+            let _ = (column.bounds(), column.places(), column.values().map(|values| values.append_variable(row, 1, &mut Vec::new())));
+        }
+    }
+    let _ = bodies.field("a");
+    bodies.skeletons().map(|skeletons| (0..bodies.len()).for_each(|row| _ = skeletons.pattern(row)))
+}
+
+proptest! {
+    #[test]
+    fn bodies_are_read_back_byte_for_byte(chunks in prop::collection::vec(lines(), 1..3)) {
+        let rows = chunks.iter().map(|lines| rows_of(lines)).collect::<Vec<_>>();
+        let (opened, mut body) = (Opened::new(&pack_of(&rows, StorageVersion::V2)), Vec::new());
+        for (index, lines) in chunks.iter().enumerate() {
+            let stored = opened.stored(index);
+            for (row, line) in lines.iter().enumerate().rev() {
+                stored.bodies().unwrap().read(row, &mut body).unwrap();
+                prop_assert_eq!(body.escape_ascii().to_string(), line.escape_ascii().to_string());
+            }
+            prop_assert!(stored.rows().unwrap() == rows[index]);
+        }
+    }
+
+    #[test]
+    fn a_variable_search_finds_the_same_rows_as_a_scan(lines in lines(), part in "[0-9a-f]{0,2}", length_min in 1..18_usize) {
+        let rows = rows_of(&lines);
+        let search = VariableSearch { part: memmem::Finder::new(&part), length_min, accepts: &|variable| !variable.ends_with(b"1") };
+        let is_match = |variable: Vec<u8>| variable.len() >= length_min && search.part.find(&variable).is_some() && (search.accepts)(&variable);
+        let wanted = (0..rows.len() as u16).filter(|row| rows.variables(usize::from(*row)).map(<[u8]>::to_ascii_lowercase).any(is_match));
+        for version in [StorageVersion::V1, StorageVersion::V2] {
+            let stored = Opened::new(&pack_of(std::slice::from_ref(&rows), version)).stored(0);
+            let found = stored.bodies().unwrap().rows_with_variable(&search).unwrap();
+            prop_assert_eq!(found.iter().collect::<Vec<_>>(), wanted.clone().collect::<Vec<_>>(), "{:?}", version);
+        }
+    }
+
+    #[test]
+    fn a_damaged_directory_never_causes_a_panic(
+        lines in lines(),
+        edits in prop::collection::vec((any::<Index>(), prop_oneof![any::<u8>(), 0..9_u8]), 12),
+    ) {
+        let (mut compressor, mut block) = (BlockCompressor::new(1), Vec::new());
+        BodyWriter::default().put(&rows_of(&lines), &mut compressor, &mut block);
+        let mut reader = WireReader::new("a test", &block);
+        let head = decompress("a test", reader.prefixed().unwrap()).unwrap();
+        // The head also has the small pieces. It is damaged before it is compressed, as by a faulty writer.
+        for (at, byte) in edits {
+            let (mut head, mut compressed, mut damaged) = (head.clone(), Vec::new(), Vec::new());
+            *at.get_mut(&mut head) = byte;
+            compressor.block(&head, &mut compressed);
+            put_bytes(&mut damaged, &compressed);
+            damaged.extend_from_slice(&block[block.len() - reader.remaining()..]);
+            let _ = ChunkBodies::open(&damaged.into(), lines.len()).and_then(|bodies| read_all(&bodies));
+            prop_assert!(ChunkBodies::open(&block[..at.index(block.len())].to_vec().into(), lines.len()).is_err());
+        }
+    }
+}
+
+#[test]
+fn a_column_has_the_last_value_of_each_row_and_the_bounds_of_its_numbers() {
+    let lines = [r#"{"a":99,"a":7,"b":"x","c":[1]}"#, r#"a="-2.5" b="#, "no fields"].map(|line| line.as_bytes().to_vec());
+    let stored = Opened::new(&pack_of(&[rows_of(&lines)], StorageVersion::V2)).stored(0);
+    let bodies = stored.bodies().unwrap();
+    let column = |name| if let FieldStorage::Column(column) = bodies.field(name) { column } else { panic!("{name} has no column") };
+    assert_eq!(["a", "b", "c"].map(|name| column(name).bounds()), [NumberBounds { min: -2.5, max: 7.0 }, NumberBounds::NONE, NumberBounds::ANY]);
+    assert_eq!(column("a").places(), [Some(ValuePlace::JsonBare), Some(ValuePlace::Pair), None]);
+    let mut values = Vec::new();
+    (0..3).for_each(|row| column("a").values().unwrap().append(row, &mut values));
+    assert_eq!(values, b"7-2.5");
+    assert!(matches!(bodies.field("d"), FieldStorage::Absent));
+}
+
+#[test]
+fn names_beyond_the_column_limit_stay_in_their_lines() {
+    let lines = (0..600).map(|row| format!("a={row} n{row}=v").into_bytes()).collect::<Vec<_>>();
+    let rows = [rows_of(&lines), rows_of(&lines[599..])];
+    let opened = Opened::new(&pack_of(&rows, StorageVersion::V2));
+    let (many, few) = (opened.stored(0), opened.stored(1));
+    assert!(matches!(["n510", "n511"].map(|name| many.bodies().unwrap().field(name)), [FieldStorage::Column(_), FieldStorage::InLines]));
+    assert!(matches!(["n599", "n511"].map(|name| few.bodies().unwrap().field(name)), [FieldStorage::Column(_), FieldStorage::Absent]));
+    assert!([many.rows().unwrap(), few.rows().unwrap()] == rows);
+}
+
+#[test]
+fn a_footer_with_huge_sizes_does_not_overflow_the_memory_estimate() {
+    let stored = Opened::new(&pack_of(&[rows_of(&[b"a=1".to_vec()])], StorageVersion::V2)).stored(0);
+    let entry = ChunkEntry { raw_bytes: u64::MAX, ..stored.entry().clone() };
+    assert!(StoredChunk::new(stored.rows().unwrap().namespace, &entry, &PackPatterns::default(), bytes::Bytes::new()).memory_bytes() > 0);
+}

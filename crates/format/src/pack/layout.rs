@@ -1,0 +1,93 @@
+//! How a line is divided: its plain field values are stored in one column per name, and the rest of the line in the *skeleton*.
+
+use siltstone_line::ValueSyntax;
+
+/// Replaces each value in a skeleton that is stored in a column.
+pub const VALUE_MARKER: u8 = 0x12;
+
+/// The maximum number of field columns per chunk. Names that are ids would otherwise make a column for each row.
+pub(super) const COLUMNS_MAX: usize = 512;
+
+/// Where a row stores the value of a field.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[repr(u8)]
+pub enum ValuePlace {
+    /// In the column: a JSON string.
+    JsonText,
+    /// In the column: a JSON number or boolean.
+    JsonBare,
+    /// In the column: the value of a `key=value` pair.
+    Pair,
+    /// In the column: an access log field.
+    Positional,
+    /// Nowhere, because it is the empty text.
+    Empty,
+    /// In the skeleton, because it is an array or has escapes or other special characters. Reading it means parsing the line.
+    Skeleton,
+}
+
+impl ValuePlace {
+    pub(super) const ALL: [Self; 6] = [Self::JsonText, Self::JsonBare, Self::Pair, Self::Positional, Self::Empty, Self::Skeleton];
+
+    /// Whether the value is in the column, and a marker in the skeleton.
+    #[must_use]
+    pub const fn is_in_column(self) -> bool {
+        !matches!(self, Self::Empty | Self::Skeleton)
+    }
+
+    /// A value goes to the column if every parser reads it verbatim and would parse the rest of the line alike with any other such value.
+    pub(super) fn of(syntax: ValueSyntax, value: &[u8]) -> Self {
+        let is_text = || {
+            let (has_special, bits) =
+                value.iter().fold((false, 0), |(found, bits), byte| (found | (*byte < b' ') | (*byte == b'\\') | (*byte == b'"'), bits | byte));
+            !has_special && (bits < 0x80 || str::from_utf8(value).is_ok_and(|text| !text.contains(char::REPLACEMENT_CHARACTER)))
+        };
+        match syntax {
+            _ if value.is_empty() => Self::Empty,
+            ValueSyntax::JsonText if is_text() => Self::JsonText,
+            ValueSyntax::JsonBare if is_decimal(value) || matches!(value, b"true" | b"false") => Self::JsonBare,
+            ValueSyntax::Pair if is_text() && !value.contains(&b'=') => Self::Pair,
+            ValueSyntax::PairText if is_text() => Self::Pair,
+            ValueSyntax::Positional if is_text() => Self::Positional,
+            _ => Self::Skeleton,
+        }
+    }
+}
+
+fn is_decimal(value: &[u8]) -> bool {
+    let mut parts = value.strip_prefix(b"-").unwrap_or(value).splitn(2, |byte| *byte == b'.');
+    parts.all(|digits| !digits.is_empty() && digits.iter().all(u8::is_ascii_digit))
+}
+
+/// The fields of a row: each one's column and place. Those in columns are in line order.
+pub(super) type RowLayout = Vec<(u16, ValuePlace)>;
+
+/// The smallest and the largest number among the values of a field, rounded to floats. `min` exceeds `max` if there are none.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct NumberBounds {
+    /// No number is smaller.
+    pub min: f64,
+    /// No number is larger.
+    pub max: f64,
+}
+
+impl NumberBounds {
+    /// The bounds of no numbers.
+    pub const NONE: Self = Self { min: f64::INFINITY, max: f64::NEG_INFINITY };
+    /// Bounds that exclude nothing.
+    pub const ANY: Self = Self { min: f64::NEG_INFINITY, max: f64::INFINITY };
+
+    pub(super) fn add(&mut self, value: &[u8]) {
+        if value.iter().all(|byte| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E'))
+            && let Some(number) = str::from_utf8(value).ok().and_then(|text| text.parse::<f64>().ok())
+        {
+            (self.min, self.max) = (self.min.min(number), self.max.max(number));
+        }
+    }
+
+    /// Whether a number may be within both bounds.
+    #[must_use]
+    pub fn overlaps(self, other: Self) -> bool {
+        self.min.max(other.min) <= self.max.min(other.max)
+    }
+}

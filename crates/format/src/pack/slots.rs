@@ -1,0 +1,267 @@
+//! Random access to the variables in a list of texts. Opening a slot only locates its values, which are printed on request.
+
+use super::column::{
+    CONSTANT, DECIMAL, DECIMAL_DELTA, DIGITS, DIGITS_DELTA, HEX_LOWER, HEX_UPPER, LAYOUT_MASK, SAME, TEXT, TEXT_FIXED, WITH_AFFIXES, WITH_DICTIONARY,
+};
+use super::shape::write_decimal;
+use crate::columns::{get_planes, width_of};
+use crate::rows::ROWS_BYTES_MAX;
+use crate::wire::{DecodeError, WireReader, unzigzag};
+
+/// A range of a buffer.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Span {
+    pub(super) start: u32,
+    pub(super) end: u32,
+}
+
+impl Span {
+    #[inline]
+    pub(super) fn of(self, bytes: &[u8]) -> &[u8] {
+        &bytes[self.start as usize..self.end as usize]
+    }
+
+    const fn len(self) -> usize {
+        (self.end - self.start) as usize
+    }
+}
+
+/// The values of one slot of one pattern.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Slot {
+    prefix: Span,
+    suffix: Span,
+    /// The position, width and row count of the dictionary indexes.
+    dictionary: Option<(u32, u8, u16)>,
+    /// The number of stored values.
+    count: u16,
+    values: SlotValues,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum SlotValues {
+    /// The prefix is the whole value.
+    #[default]
+    Constant,
+    Planes {
+        at: u32,
+        width: u8,
+        digits: u8,
+        base: u64,
+    },
+    /// Delta-encoded numbers, which are summed when the slot is opened.
+    Numbers {
+        first: u32,
+        digits: u8,
+    },
+    Hex {
+        at: u32,
+        width: u8,
+        is_upper: bool,
+    },
+    Fixed {
+        at: u32,
+        length: u8,
+    },
+    Text {
+        first: u32,
+        step: u32,
+    },
+}
+
+/// The streams that hold the values of all slots.
+#[derive(Debug, Default)]
+pub(super) struct SlotStreams {
+    pub(super) planes: Vec<u8>,
+    pub(super) distinct: Vec<u8>,
+    pub(super) hex: Vec<u8>,
+    pub(super) text: Vec<u8>,
+    pub(super) numbers: Vec<u64>,
+    pub(super) spans: Vec<Span>,
+}
+
+impl Slot {
+    /// Appends the value of the pattern's `rank`-th text.
+    #[inline]
+    pub(super) fn append(&self, streams: &SlotStreams, rank: usize, out: &mut Vec<u8>) {
+        let index = self.dictionary.map_or(rank, |(at, width, rows)| number_at(&streams.distinct, at, width, rows, rank) as usize);
+        self.append_stored(streams, index, out);
+    }
+
+    /// Appends every stored value, each followed by a space, unless all are shorter than `length_min`.
+    pub(super) fn append_all(&self, streams: &SlotStreams, length_min: usize, out: &mut Vec<u8>) {
+        let longest = match self.values {
+            SlotValues::Constant => 0,
+            SlotValues::Planes { width: width @ ..8, digits, base, .. } => {
+                (base.saturating_add(1 << (8 * width)).ilog10() as usize + 1).max(usize::from(digits))
+            }
+            SlotValues::Hex { width, .. } => 2 * usize::from(width),
+            SlotValues::Fixed { length, .. } => usize::from(length),
+            SlotValues::Planes { .. } | SlotValues::Numbers { .. } | SlotValues::Text { .. } => length_min,
+        };
+        if longest + self.prefix.len() + self.suffix.len() >= length_min {
+            for index in 0..usize::from(self.count) {
+                if out.len() <= ROWS_BYTES_MAX {
+                    self.append_stored(streams, index, out);
+                    out.push(b' ');
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn append_stored(&self, streams: &SlotStreams, index: usize, out: &mut Vec<u8>) {
+        if self.prefix.len() > 0 {
+            out.extend_from_slice(self.prefix.of(&streams.text));
+        }
+        match self.values {
+            SlotValues::Constant => {}
+            SlotValues::Planes { at, width, digits, base } => {
+                write_decimal(base.wrapping_add(number_at(&streams.planes, at, width, self.count, index)), usize::from(digits), out);
+            }
+            SlotValues::Numbers { first, digits } => write_decimal(streams.numbers[first as usize + index], usize::from(digits), out),
+            SlotValues::Hex { at, width, is_upper } => {
+                let (bytes, start) = (&streams.hex[at as usize + index * usize::from(width)..][..usize::from(width)], out.len());
+                out.resize(start + 2 * bytes.len(), 0);
+                let letters = if is_upper { b'A' - 10 } else { b'a' - 10 };
+                let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { letters };
+                out[start..].as_chunks_mut().0.iter_mut().zip(bytes).for_each(|(pair, byte)| *pair = [digit(byte >> 4), digit(byte & 15)]);
+            }
+            SlotValues::Fixed { at, length } => out.extend_from_slice(&streams.text[at as usize + index * usize::from(length)..][..length.into()]),
+            SlotValues::Text { first, step } => out.extend_from_slice(streams.spans[first as usize + index * step as usize].of(&streams.text)),
+        }
+        if self.suffix.len() > 0 {
+            out.extend_from_slice(self.suffix.of(&streams.text));
+        }
+    }
+}
+
+#[inline]
+fn number_at(planes: &[u8], at: u32, width: u8, count: u16, index: usize) -> u64 {
+    (0..usize::from(width)).fold(0, |number, plane| number | u64::from(planes[at as usize + plane * usize::from(count) + index]) << (8 * plane))
+}
+
+/// Reads slots in order. It validates every position, so that reading a value cannot fail.
+pub(super) struct SlotReader<'a> {
+    heads: WireReader<'a>,
+    lengths: WireReader<'a>,
+    streams: SlotStreams,
+    /// The bytes consumed from `planes`, `distinct`, `hex` and `text`.
+    used: [usize; 4],
+}
+
+const PLANES: usize = 0;
+const DISTINCT: usize = 1;
+const HEX: usize = 2;
+const TEXTS: usize = 3;
+
+impl<'a> SlotReader<'a> {
+    pub(super) const fn new(heads: WireReader<'a>, lengths: WireReader<'a>, streams: SlotStreams) -> Self {
+        Self { heads, lengths, streams, used: [0; 4] }
+    }
+
+    fn sizes(&self) -> [usize; 4] {
+        [&self.streams.planes, &self.streams.distinct, &self.streams.hex, &self.streams.text].map(Vec::len)
+    }
+
+    fn take(&mut self, stream: usize, bytes: usize) -> Result<Span, DecodeError> {
+        let start = self.used[stream];
+        if bytes > self.sizes()[stream] - start {
+            return Err(self.heads.corrupt("unexpected end of data"));
+        }
+        self.used[stream] += bytes;
+        Ok(Span { start: start as u32, end: (start + bytes) as u32 })
+    }
+
+    /// Returns the index of the first of `count` new spans.
+    fn take_texts(&mut self, count: usize) -> Result<u32, DecodeError> {
+        let first = self.streams.spans.len() as u32;
+        for _ in 0..count {
+            let length = self.lengths.varint_max(ROWS_BYTES_MAX)?;
+            let span = self.take(TEXTS, length)?;
+            self.streams.spans.push(span);
+        }
+        Ok(first)
+    }
+
+    /// Reads the slots of a pattern whose variables are stored text by text.
+    pub(super) fn rows(&mut self, slots: u32, rows: u16, out: &mut Vec<Slot>) -> Result<(), DecodeError> {
+        let first = self.take_texts(slots as usize * usize::from(rows))?;
+        out.extend((0..slots).map(|slot| Slot { count: rows, values: SlotValues::Text { first: first + slot, step: slots }, ..Slot::default() }));
+        Ok(())
+    }
+
+    /// Reads one column. `earlier` has the previous slots of its pattern.
+    pub(super) fn column(&mut self, rows: u16, earlier: &[Slot]) -> Result<Slot, DecodeError> {
+        let (head, mut slot) = (self.heads.u8()?, Slot { count: rows, ..Slot::default() });
+        if head == CONSTANT {
+            let length = self.heads.varint_max(ROWS_BYTES_MAX)?;
+            return Ok(Slot { prefix: self.take(TEXTS, length)?, count: 1, ..slot });
+        }
+        if head == SAME {
+            let back = self.heads.varint_max(earlier.len())?;
+            return earlier.iter().rev().nth(back).copied().ok_or_else(|| self.heads.corrupt("a column refers to a missing column"));
+        }
+        if head & WITH_AFFIXES != 0 {
+            let (prefix, suffix) = (self.heads.varint_max(ROWS_BYTES_MAX)?, self.heads.varint_max(ROWS_BYTES_MAX)?);
+            (slot.prefix, slot.suffix) = (self.take(TEXTS, prefix)?, self.take(TEXTS, suffix)?);
+        }
+        if head & WITH_DICTIONARY != 0 {
+            slot.count = self.heads.varint_max(usize::from(rows))? as u16;
+            // A single value is encoded as a constant.
+            if slot.count < 2 {
+                return Err(self.heads.corrupt("a dictionary has fewer than two values"));
+            }
+            let width = width_of(u64::from(slot.count) - 1);
+            let at = self.take(DISTINCT, usize::from(rows) * usize::from(width))?.start;
+            if (0..usize::from(rows)).any(|row| number_at(&self.streams.distinct, at, width, rows, row) >= u64::from(slot.count)) {
+                return Err(self.heads.corrupt("a dictionary index is out of range"));
+            }
+            slot.dictionary = Some((at, width, rows));
+        }
+        slot.values = self.values(head & LAYOUT_MASK, usize::from(slot.count))?;
+        Ok(slot)
+    }
+
+    fn values(&mut self, layout: u8, count: usize) -> Result<SlotValues, DecodeError> {
+        Ok(match layout {
+            DECIMAL | DECIMAL_DELTA | DIGITS | DIGITS_DELTA => {
+                let digits = if layout >= DIGITS { self.heads.u8()? } else { 0 };
+                let (base, width) = (self.heads.varint()?, self.heads.u8()?);
+                if width > 8 {
+                    return Err(self.heads.corrupt("a number is wider than 8 bytes"));
+                }
+                let span = self.take(PLANES, count * usize::from(width))?;
+                if matches!(layout, DECIMAL | DIGITS) {
+                    return Ok(SlotValues::Planes { at: span.start, width, digits, base });
+                }
+                let deltas = get_planes(&mut WireReader::new("a plane column", span.of(&self.streams.planes)), count, width)?;
+                let (first, mut number) = (self.streams.numbers.len(), base);
+                if first > ROWS_BYTES_MAX / 2 {
+                    return Err(self.heads.corrupt("too many variables for a block of rows"));
+                }
+                self.streams.numbers.extend(deltas.into_iter().map(|delta| {
+                    number = number.wrapping_add(unzigzag(delta) as u64);
+                    number
+                }));
+                SlotValues::Numbers { first: first as u32, digits }
+            }
+            HEX_LOWER | HEX_UPPER => {
+                let width = self.heads.u8()? / 2;
+                SlotValues::Hex { at: self.take(HEX, count * usize::from(width))?.start, width, is_upper: layout == HEX_UPPER }
+            }
+            TEXT_FIXED => {
+                let length = self.heads.u8()?;
+                SlotValues::Fixed { at: self.take(TEXTS, count * usize::from(length))?.start, length }
+            }
+            TEXT => SlotValues::Text { first: self.take_texts(count)?, step: 1 },
+            _ => return Err(self.heads.corrupt("unknown column layout")),
+        })
+    }
+
+    /// Checks that all streams were consumed.
+    pub(super) fn finish(self) -> Result<SlotStreams, DecodeError> {
+        self.heads.end().and(self.lengths.end())?;
+        if self.used == self.sizes() { Ok(self.streams) } else { Err(self.heads.corrupt("unexpected trailing bytes")) }
+    }
+}

@@ -1,0 +1,182 @@
+//! The cache of everything that is decoded from immutable objects. All kinds share one budget, so memory goes to whatever is being queried.
+//!
+//! The eviction policy is S3-FIFO: an item that is used only once, as by a scan, does not displace those that are used repeatedly.
+
+use super::MemoryUsage;
+use crate::usage::count_lookup;
+use quick_cache::sync::{Cache, GuardResult};
+use quick_cache::{OptionsBuilder, Weighter};
+use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
+use siltstone_segment::{CachedValue, SegmentKey};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The typical size of an item, for sizing the tables.
+const ITEM_BYTES_EXPECTED: u64 = 32 << 10;
+
+/// The key, the table entry and the allocations of an item.
+const ITEM_OVERHEAD_BYTES: u64 = 320;
+
+/// Identifies a cached value, and determines its type.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(super) enum CacheKey {
+    Footer(SegmentId),
+    OfSegment(SegmentId, SegmentKey),
+    Pack(PackId),
+    /// Repacking moves chunks, and both locations stay valid. The namespace is included so that cached data was checked for it (NS-1).
+    Chunk(NamespaceId, PackId, ChunkId, ChunkForm),
+    VectorSet(VectorSetId),
+    VectorIndex(VectorIndexId),
+}
+
+/// The ways in which a chunk is cached.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(super) enum ChunkForm {
+    Stored,
+    Rows,
+    Timestamps,
+    Vectors,
+}
+
+/// The kinds whose memory use is reported.
+#[derive(Clone, Copy)]
+pub(super) enum CacheKind {
+    Segments,
+    Chunks,
+    VectorSets,
+    VectorIndexes,
+}
+
+impl CacheKey {
+    const fn kind(&self) -> CacheKind {
+        match self {
+            Self::Footer(_) | Self::OfSegment(..) => CacheKind::Segments,
+            Self::Pack(_) | Self::Chunk(..) => CacheKind::Chunks,
+            Self::VectorSet(_) => CacheKind::VectorSets,
+            Self::VectorIndex(_) => CacheKind::VectorIndexes,
+        }
+    }
+}
+
+/// Counts toward the usage of its kind until it is dropped.
+struct CacheItem {
+    value: CachedValue,
+    bytes: u64,
+    usage: Arc<AtomicU64>,
+}
+
+impl Drop for CacheItem {
+    fn drop(&mut self) {
+        self.usage.fetch_sub(self.bytes, Ordering::Relaxed);
+    }
+}
+
+#[derive(Clone)]
+struct ItemWeight;
+
+impl Weighter<CacheKey, Arc<CacheItem>> for ItemWeight {
+    fn weight(&self, _: &CacheKey, item: &Arc<CacheItem>) -> u64 {
+        item.bytes
+    }
+}
+
+/// The memory cache of a process.
+pub struct MemoryCache {
+    items: Cache<CacheKey, Arc<CacheItem>, ItemWeight>,
+    /// By [`CacheKind`].
+    usage: [Arc<AtomicU64>; 4],
+}
+
+impl MemoryCache {
+    /// Creates an empty cache that holds at most `bytes_max` bytes.
+    #[must_use]
+    pub fn new(bytes_max: u64) -> Self {
+        let items = (bytes_max / ITEM_BYTES_EXPECTED).clamp(256, 1 << 20) as usize;
+        // One shard, because an item that is larger than its shard would never be cached.
+        let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(bytes_max).build();
+        let items = Cache::with_options(options.expect("both capacities are set"), ItemWeight, Default::default(), Default::default());
+        Self { items, usage: Default::default() }
+    }
+
+    /// Returns the usage of one kind. Its limit is the whole budget.
+    pub(super) fn held(&self, kind: CacheKind) -> MemoryUsage {
+        MemoryUsage::of(self.usage[kind as usize].load(Ordering::Relaxed), self.items.capacity())
+    }
+
+    pub(super) fn contains(&self, key: &CacheKey) -> bool {
+        self.items.contains_key(key)
+    }
+
+    pub(super) fn get_any(&self, key: &CacheKey) -> Option<CachedValue> {
+        self.items.get(key).map(|item| Arc::clone(&item.value)).inspect(|_| count_lookup(true))
+    }
+
+    pub(super) fn get<T: Send + Sync + 'static>(&self, key: &CacheKey) -> Option<Arc<T>> {
+        self.get_any(key)?.downcast().ok()
+    }
+
+    /// Returns a cached value, or else that of `read`, which also returns its size. Concurrent callers share one read.
+    pub(super) async fn get_or_read<T, E>(&self, key: CacheKey, read: impl Future<Output = Result<(T, usize), E>>) -> Result<Arc<T>, E>
+    where
+        T: Send + Sync + 'static,
+    {
+        let guard = match self.items.get_value_or_guard_async(&key).await {
+            Ok(item) => match Arc::clone(&item.value).downcast() {
+                Ok(value) => return Ok(value).inspect(|_| count_lookup(true)),
+                Err(_) => None,
+            },
+            Err(guard) => Some(guard),
+        };
+        count_lookup(false);
+        let (value, bytes) = read.await.map(|(value, bytes)| (Arc::new(value), bytes))?;
+        // This fails only if the key was removed in the meantime.
+        let _ = guard.map(|guard| guard.insert(self.item(&key, value.clone(), bytes)));
+        Ok(value)
+    }
+
+    /// Like [`get_or_read`](Self::get_or_read), for query threads.
+    pub(super) fn get_or_load(&self, key: &CacheKey, load: &mut dyn FnMut() -> Option<(CachedValue, usize)>) -> Option<CachedValue> {
+        let guard = match self.items.get_value_or_guard(key, None) {
+            GuardResult::Value(item) => return Some(Arc::clone(&item.value)).inspect(|_| count_lookup(true)),
+            GuardResult::Guard(guard) => Some(guard),
+            GuardResult::Timeout => None,
+        };
+        count_lookup(false);
+        let (value, bytes) = load()?;
+        let _ = guard.map(|guard| guard.insert(self.item(key, Arc::clone(&value), bytes)));
+        Some(value)
+    }
+
+    fn item(&self, key: &CacheKey, value: CachedValue, bytes: usize) -> Arc<CacheItem> {
+        let (bytes, usage) = (bytes as u64 + ITEM_OVERHEAD_BYTES, Arc::clone(&self.usage[key.kind() as usize]));
+        usage.fetch_add(bytes, Ordering::Relaxed);
+        Arc::new(CacheItem { value, bytes, usage })
+    }
+
+    /// Evicts the items of replaced data. Running queries retain their references.
+    pub(super) fn forget(&self, is_replaced: impl Fn(&CacheKey) -> bool) {
+        self.items.retain(|key, _| !is_replaced(key));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn load(cache: &MemoryCache, key: CacheKey) {
+        cache.get_or_load(&key, &mut || Some((Arc::new(()), 10_000)));
+    }
+
+    #[test]
+    fn a_scan_of_one_kind_stays_within_the_budget_and_keeps_what_is_used_repeatedly() {
+        let cache = MemoryCache::new(1 << 20);
+        let footers = || (0..30).map(|id| CacheKey::Footer(SegmentId(id)));
+        footers().chain(footers()).for_each(|key| load(&cache, key));
+        (0..10_000).for_each(|id| load(&cache, CacheKey::Pack(PackId(id))));
+        assert!(footers().all(|key| cache.contains(&key)));
+        let (segments, chunks) = (cache.held(CacheKind::Segments).bytes, cache.held(CacheKind::Chunks).bytes);
+        assert!(chunks > 1 << 19 && segments + chunks <= 1 << 20, "{segments} and {chunks}");
+        cache.forget(|key| matches!(key, CacheKey::Pack(_)));
+        assert_eq!(cache.held(CacheKind::Chunks).bytes, 0);
+    }
+}

@@ -1,0 +1,41 @@
+//! Reads ranges of packs, segments and slices, through the disk cache if there is one.
+
+use crate::storage::DiskCache;
+use bytes::Bytes;
+use siltstone_format::manifest::ByteRange;
+use siltstone_store::{ObjectKey, ObjectStore, StoreError};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// How much of a part is fetched on a miss.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ReadSize {
+    /// Only the range.
+    Exact,
+    /// The blocks around the range, because its neighbours are likely to be read too.
+    Blocks,
+}
+
+/// The object store, and the disk cache in front of it.
+#[derive(Clone)]
+pub struct PartReader {
+    pub store: Arc<dyn ObjectStore>,
+    pub disk_cache: Option<DiskCache>,
+}
+
+impl PartReader {
+    pub(super) async fn read(&self, key: &ObjectKey, part: ByteRange, range: Range<u64>, size: ReadSize) -> Result<Bytes, StoreError> {
+        match (&self.disk_cache, size) {
+            (Some(cache), ReadSize::Exact) => cache.read_exact_range(key, &(part.offset..part.end()), range).await,
+            (Some(cache), ReadSize::Blocks) => cache.read(key, &(part.offset..part.end()), range).await,
+            (None, _) => self.store.get_range(key, range).await,
+        }
+    }
+
+    /// Evicts an object that was found to be corrupt from the disk cache.
+    pub(super) fn forget(&self, key: &str) {
+        if let Some(cache) = &self.disk_cache {
+            cache.forget(key);
+        }
+    }
+}

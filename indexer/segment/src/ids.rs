@@ -1,0 +1,168 @@
+//! The id filter, which maps the hashes of id tokens to the chunks that may have them.
+//!
+//! Trace ids and similar tokens are random and nearly unique, so a dictionary would store them a second time. The filter takes about three
+//! bytes for each token and chunk, and a search verifies the chunks that it names.
+
+use crate::error::SegmentError;
+use crate::wire::{Cursor, PagedBlock, put_varint};
+use xxhash_rust::xxh3::xxh3_64;
+
+const BLOCK: &str = "ids";
+
+/// Shorter tokens repeat often enough to belong in the dictionary.
+pub(crate) const ID_BYTES_MIN: usize = 8;
+
+/// The mean number of entries per page. A lookup decodes half a page.
+const PAGE_ENTRIES: usize = 1024;
+
+/// Whether a text can be part of an id token.
+pub(crate) fn is_hexadecimal(text: &[u8]) -> bool {
+    text.iter().fold(true, |is_hex, byte| is_hex & (byte.is_ascii_digit() | (b'a'..=b'f').contains(byte)))
+}
+
+/// Whether a token is an id. Those without a digit are words of patterns.
+pub(crate) fn is_id(token: &str) -> bool {
+    token.len() >= ID_BYTES_MIN && is_hexadecimal(token.as_bytes()) && token.bytes().any(|byte| byte.is_ascii_digit())
+}
+
+pub(crate) fn id_hash(token: &str) -> u32 {
+    (xxh3_64(token.as_bytes()) >> 32) as u32
+}
+
+/// An entry of the filter: the hash in the high half, and the chunk ordinal in the low half.
+pub(crate) const fn id_entry(hash: u32, ordinal: u32) -> u64 {
+    (hash as u64) << 32 | ordinal as u64
+}
+
+/// Returns the page that has a hash. Pages divide the hashes into equal ranges.
+pub(crate) const fn page_of(hash: u32, pages: usize) -> usize {
+    ((hash as u64 * pages as u64) >> 32) as usize
+}
+
+/// Encodes entries. A page has their count, the first as `hash * chunks + ordinal`, a Rice parameter, and the Rice-coded gaps.
+pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize) -> PagedBlock {
+    entries.sort_unstable();
+    entries.dedup();
+    let (pages, mut block, mut rest) = (entries.len().div_ceil(PAGE_ENTRIES), PagedBlock::default(), entries.as_slice());
+    let value = |entry: &u64| (entry >> 32) * chunks as u64 + u64::from(*entry as u32);
+    for number in 0..pages {
+        let own;
+        (own, rest) = rest.split_at(rest.partition_point(|entry| page_of((entry >> 32) as u32, pages) == number));
+        let (first, last) = (own.first().map_or(0, value), own.last().map_or(0, value));
+        let shift = ((last - first) / own.len().max(1) as u64).max(1).ilog2();
+        let mut page = BitWriter::default();
+        [own.len() as u64, first, u64::from(shift)].into_iter().for_each(|number| put_varint(&mut page.bytes, number));
+        for gap in own.windows(2).map(|pair| value(&pair[1]) - value(&pair[0]) - 1) {
+            (0..(gap >> shift) / 32).for_each(|_| page.put(0, 32));
+            page.put(1 << ((gap >> shift) % 32), ((gap >> shift) % 32) as u32 + 1);
+            page.put(gap & ((1 << shift) - 1), shift);
+        }
+        page.put(0, 7);
+        block.push(page.bytes.len(), &page.bytes);
+    }
+    block
+}
+
+/// Calls `each` with the hash and the chunk ordinal of a page's entries in order, until it returns `false`.
+pub(crate) fn decode(page: &[u8], chunks: usize, mut each: impl FnMut(u32, u32) -> bool) -> Result<(), SegmentError> {
+    let chunks = chunks.max(1) as u64;
+    for_each_value(page, |value| each((value / chunks) as u32, (value % chunks) as u32))
+}
+
+/// Returns the ordinals of the chunks that a page has for a hash.
+pub(crate) fn look_up(page: &[u8], chunks: usize, hash: u32) -> Result<Vec<u32>, SegmentError> {
+    let (wanted, mut ordinals) = (u64::from(hash) * chunks as u64..(u64::from(hash) + 1) * chunks as u64, Vec::new());
+    for_each_value(page, |value| {
+        if wanted.contains(&value) {
+            ordinals.push((value - wanted.start) as u32);
+        }
+        value < wanted.end
+    })?;
+    Ok(ordinals)
+}
+
+fn for_each_value(page: &[u8], mut each: impl FnMut(u64) -> bool) -> Result<(), SegmentError> {
+    let mut cursor = Cursor::new(BLOCK, page);
+    let (count, mut value, shift) = (cursor.varint()?, cursor.varint()?, cursor.bounded(u64::from(WORD_BITS), "invalid Rice parameter")? as usize);
+    let (bytes, mut at) = (cursor.rest(), 0);
+    let word = |at: usize| {
+        let rest = bytes.get(at / 8..).unwrap_or_default();
+        let padded = || rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
+        rest.first_chunk().map_or_else(padded, |word| u64::from_le_bytes(*word)) >> (at % 8)
+    };
+    for left in (0..count).rev() {
+        if !each(value) || left == 0 {
+            break;
+        }
+        let start = at;
+        while word(at).trailing_zeros() >= WORD_BITS && at < 8 * bytes.len() {
+            at += WORD_BITS as usize;
+        }
+        at += word(at).trailing_zeros() as usize + 1;
+        let gap = ((at - 1 - start) as u64) << shift | word(at) & ((1 << shift) - 1);
+        at += shift;
+        value =
+            value.checked_add(gap).and_then(|value| value.checked_add(1)).filter(|_| at <= 8 * bytes.len()).ok_or(cursor.corrupt("invalid gap"))?;
+    }
+    Ok(())
+}
+
+/// The bits that one unaligned read provides. A value has at most 53.
+const WORD_BITS: u32 = 56;
+
+#[derive(Default)]
+struct BitWriter {
+    bytes: Vec<u8>,
+    pending: u64,
+    pending_bits: u32,
+}
+
+impl BitWriter {
+    /// Appends the low bits of a number, lowest first.
+    fn put(&mut self, number: u64, bits: u32) {
+        self.pending |= number << self.pending_bits;
+        self.pending_bits += bits;
+        while self.pending_bits >= 8 {
+            self.bytes.push(self.pending as u8);
+            (self.pending, self.pending_bits) = (self.pending >> 8, self.pending_bits - 8);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+    use std::collections::BTreeSet;
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(48))]
+
+        #[test]
+        fn every_entry_is_found_in_its_page(
+            entries in prop::collection::btree_set((prop_oneof![any::<u32>(), 0..9_u32, Just(u32::MAX)], any::<u32>()), 0..3000),
+            chunks in prop::sample::select(vec![1, 7, 500, crate::layout::CHUNKS_MAX]),
+        ) {
+            let entries: BTreeSet<_> = entries.into_iter().map(|(hash, ordinal)| (hash, ordinal % chunks as u32)).collect();
+            let block = encode(entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal)).collect(), chunks);
+            let mut rest = block.bytes.as_slice();
+            let pages: Vec<&[u8]> = block.lengths.iter().map(|(_, bytes)| rest.split_off(..*bytes).unwrap()).collect();
+            let mut decoded = Vec::new();
+            for page in &pages {
+                decode(page, chunks, |hash, ordinal| { decoded.push((hash, ordinal)); true }).unwrap();
+            }
+            prop_assert_eq!(&decoded, &Vec::from_iter(entries.iter().copied()));
+            for (hash, _) in entries.iter().step_by(97) {
+                let expected: Vec<u32> = entries.range((*hash, 0)..=(*hash, u32::MAX)).map(|(_, ordinal)| *ordinal).collect();
+                prop_assert_eq!(look_up(pages[page_of(*hash, pages.len())], chunks, *hash).unwrap(), expected);
+            }
+        }
+
+        #[test]
+        fn any_page_is_decoded_or_rejected(page in prop::collection::vec(any::<u8>(), 0..40)) {
+            let mut entries = 0;
+            let _ = decode(&page, 3, |_, _| { entries += 1; true });
+            prop_assert!(entries <= 8 * page.len());
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! What a footer and a few pages show about a filter, before the tables of a segment are read.
+
+use crate::dictionary::{Dictionary, PageKey};
+use crate::error::SegmentError;
+use crate::footer::{SegmentFooter, TABLE_BLOCKS};
+use crate::ids::{self, id_hash, is_id};
+use crate::key;
+use crate::source::{Derived, SegmentKey, SegmentSource};
+use crate::wire::{BlockKind, SegmentFile};
+use bytes::Bytes;
+use siltstone_core::ChunkId;
+use siltstone_query::{Expr, Field, Predicate, Text};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// A segment whose footer was read, for one search.
+#[derive(Clone, Debug)]
+pub struct Segment {
+    pub(crate) footer: Arc<SegmentFooter>,
+    pub(crate) file: Arc<SegmentFile>,
+}
+
+/// A page that a search will read.
+#[derive(Clone, Debug)]
+pub struct PageRequest {
+    /// Its key in the cache.
+    pub key: SegmentKey,
+    /// Its range in the segment.
+    pub range: Range<u64>,
+}
+
+/// Returns an id that is in the body or an attribute of every match.
+#[must_use]
+pub fn required_id(expr: &Expr) -> Option<&str> {
+    match expr {
+        Expr::And(parts) => parts.iter().find_map(required_id),
+        Expr::Text(Text::Term(term)) => Some(term.as_str()).filter(|term| is_id(term)),
+        Expr::Text(Text::Phrase(words)) => words.iter().map(String::as_str).find(|word| is_id(word)),
+        _ => None,
+    }
+}
+
+impl SegmentFooter {
+    fn request(&self, kind: BlockKind, page: usize) -> PageRequest {
+        PageRequest { key: SegmentKey(Derived::Page(kind as u8, page as u32)), range: self.tables[kind as usize].page_range(page) }
+    }
+
+    fn id_page(&self, token: &str) -> Option<usize> {
+        let pages = self.tables[BlockKind::Ids as usize].len();
+        (pages > 0).then(|| ids::page_of(id_hash(token), pages))
+    }
+
+    /// Returns the page of the id filter that has a token, or `None` if there is no filter or it is empty.
+    #[must_use]
+    pub fn id_request(&self, token: &str) -> Option<PageRequest> {
+        self.id_page(token).map(|page| self.request(BlockKind::Ids, page))
+    }
+
+    /// Returns the chunks that may have an id, given the bytes of its [page](Self::id_request).
+    pub fn chunks_with_id(&self, token: &str, stored: &Bytes) -> Result<Vec<ChunkId>, SegmentError> {
+        let Some(page) = self.id_page(token) else { return Ok(Vec::new()) };
+        let page = self.tables[BlockKind::Ids as usize].decode(BlockKind::Ids, page, stored)?;
+        Ok(ids::look_up(&page, self.chunks.len(), id_hash(token))?.into_iter().map(|ordinal| self.chunks()[ordinal as usize].id).collect())
+    }
+
+    /// Returns the tables that every search reads unless its first pages rule out all matches.
+    #[must_use]
+    pub fn tables_request(&self) -> Option<PageRequest> {
+        let [first, .., last] = TABLE_BLOCKS.map(|kind| self.tables[kind as usize].range());
+        self.is_paged().then_some(PageRequest { key: SegmentKey(Derived::Tables), range: first.start..last.end })
+    }
+
+    /// Appends the pages in which a search looks up the keys of a filter.
+    pub fn first_requests(&self, expr: &Expr, requests: &mut Vec<PageRequest>) {
+        let page_of = |key: &[u8]| PageKey::page_of(&self.page_keys, key).map(|page| self.request(BlockKind::Dictionary, page));
+        let words = match expr {
+            _ if !self.is_paged() => return,
+            Expr::Text(Text::Term(word) | Text::Prefix(word)) => std::slice::from_ref(word),
+            Expr::Text(Text::Phrase(words)) => words,
+            Expr::Severity(first, _) => return requests.extend(page_of(&key::severity(first.number()))),
+            Expr::Field(field, _) => return requests.extend(page_of(&key::field(field))),
+            _ => return expr.parts().iter().for_each(|part| self.first_requests(part, requests)),
+        };
+        for word in words {
+            requests.extend(if is_id(word) { self.id_request(word) } else { page_of(&key::text(word)) });
+            requests.extend(self.summary.may_have_prose.then(|| page_of(&key::prose(word))).flatten());
+        }
+    }
+}
+
+impl Segment {
+    /// Prepares a segment for reading. Nothing is read yet.
+    #[must_use]
+    pub fn new(footer: Arc<SegmentFooter>, source: Arc<dyn SegmentSource>) -> Self {
+        Self { file: Arc::new(SegmentFile::new(Arc::clone(&footer.tables), footer.whole.clone(), source)), footer }
+    }
+
+    /// Returns the footer.
+    #[must_use]
+    pub fn footer(&self) -> &SegmentFooter {
+        &self.footer
+    }
+
+    pub(crate) fn dictionary(&self) -> Dictionary {
+        Dictionary::open(&self.file, &self.footer.page_keys)
+    }
+
+    /// Whether the id filter has a token instead of the dictionary.
+    pub(crate) fn is_in_id_filter(&self, token: &str) -> bool {
+        self.footer.is_paged() && is_id(token)
+    }
+
+    /// Whether the id filter may have tokens that contain a text.
+    pub(crate) fn may_have_ids_with(&self, text: &str) -> bool {
+        self.file.table(BlockKind::Ids).len() > 0 && ids::is_hexadecimal(text.as_bytes())
+    }
+
+    /// Returns the ordinals of the chunks that may have an id.
+    pub(crate) fn ordinals_with_id(&self, token: &str) -> Result<Vec<u32>, SegmentError> {
+        let Some(number) = self.footer.id_page(token) else { return Ok(Vec::new()) };
+        let load = || self.file.page(BlockKind::Ids, number).map(|page| (page.len(), page)).map(|(bytes, page)| (page, bytes));
+        let page = self.file.cached(Derived::Page(BlockKind::Ids as u8, number as u32), load)?;
+        ids::look_up(&page, self.footer.chunks.len(), id_hash(token))
+    }
+
+    /// Returns `false` if a key that every match must have is missing.
+    pub(crate) fn may_match(&self, expr: &Expr) -> Result<bool, SegmentError> {
+        let has_key_from =
+            |first: &[u8], accepts: &dyn Fn(&[u8]) -> bool| Ok(self.dictionary().from(first)?.next()?.is_some_and(|(key, _)| accepts(key)));
+        let has_word = |word: &String| -> Result<bool, SegmentError> {
+            let is_in_body = match self.is_in_id_filter(word) {
+                true => !self.ordinals_with_id(word)?.is_empty(),
+                false => self.dictionary().get(&key::text(word))?.is_some(),
+            };
+            Ok(is_in_body || (self.footer.summary.may_have_prose && has_key_from(&key::prose(word), &|key| key.starts_with(&key::prose(word)))?))
+        };
+        match expr {
+            Expr::And(parts) => parts.iter().try_fold(true, |may, part| Ok(may && self.may_match(part)?)),
+            Expr::Or(parts) => parts.iter().try_fold(false, |may, part| Ok(may || self.may_match(part)?)),
+            Expr::Text(Text::Term(word)) => has_word(word),
+            Expr::Text(Text::Phrase(words)) => words.iter().try_fold(true, |may, word| Ok(may && has_word(word)?)),
+            Expr::Severity(first, last) => has_key_from(&key::severity(first.number()), &|key| key <= &key::severity(last.number())[..]),
+            Expr::Field(tag @ (Field::Deployment | Field::Pod | Field::Container), Predicate::Equals(literal)) => {
+                let mut key = key::field(tag);
+                key::push_str(&mut key, &literal.text);
+                Ok(self.dictionary().get(&key)?.is_some())
+            }
+            _ => Ok(true),
+        }
+    }
+}
