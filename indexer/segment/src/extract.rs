@@ -98,7 +98,12 @@ fn plan_group<'a>(
     extractor: &dyn BodyExtractor,
     found: &mut RequestedVariables,
 ) -> Result<Option<(u32, Vec<SlotSource<'a>>)>, DecodeError> {
-    let (mut fields, mut pattern, mut sources) = (bodies.marked_fields(row), Vec::with_capacity(skeleton.len() + 16), Vec::new());
+    let mut fields = bodies.marked_fields(row).peekable();
+    if fields.peek().is_none() {
+        let id = found.add_rule(extractor.rule(skeleton));
+        return Ok(Some((id, found.slots[id as usize].iter().map(|slot| SlotSource::Skeleton(*slot as usize)).collect())));
+    }
+    let (mut pattern, mut sources) = (Vec::with_capacity(skeleton.len() + 64), Vec::with_capacity(32));
     let (mut skeleton_slots, mut are_pairs, mut is_escaped) = (0, true, false);
     for byte in skeleton.iter().copied() {
         let was_escaped = std::mem::replace(&mut is_escaped, false);
@@ -117,10 +122,7 @@ fn plan_group<'a>(
         is_escaped = byte == ESCAPE_BYTE && !was_escaped;
         pattern.push(byte);
     }
-    let rule = match sources.len() == skeleton_slots {
-        true => Some(extractor.rule(&pattern)),
-        false => extractor.rule_with_values(&pattern, are_pairs && has_only_quotes_of_pairs(skeleton)),
-    };
+    let rule = extractor.rule_with_values(&pattern, are_pairs && has_only_quotes_of_pairs(skeleton));
     let Some(id) = rule.map(|rule| found.add_rule(rule)) else { return Ok(None) };
     let source = |slot: &u32| match sources.get(*slot as usize) {
         Some(Err(column)) => column.values().map(SlotSource::Column),

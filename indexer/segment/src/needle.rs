@@ -17,7 +17,7 @@ impl NeedleFinder {
         Self::of(needle.text.as_bytes(), needle.ignores_case)
     }
 
-    fn of(text: &[u8], ignores_case: bool) -> Self {
+    pub(crate) fn of(text: &[u8], ignores_case: bool) -> Self {
         let mut folded = Vec::new();
         if ignores_case {
             fold(text, &mut folded);

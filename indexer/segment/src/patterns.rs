@@ -105,6 +105,30 @@ const fn gcd(mut left: u64, mut right: u64) -> u64 {
     left
 }
 
+/// The block that has the sizes. Searches by words need only the number of patterns, so the rest is decoded on first use.
+#[derive(Debug)]
+pub(crate) struct EncodedSizes {
+    block: Box<[u8]>,
+    count: usize,
+    is_within_meta: bool,
+}
+
+impl EncodedSizes {
+    /// Takes the sizes block, or the metadata block of a segment that has none.
+    pub(crate) fn new(block: Box<[u8]>, is_within_meta: bool, rows: u64) -> Result<Self, SegmentError> {
+        let count = Cursor::new(META, &block).bounded(rows, "more patterns than rows")? as usize;
+        Ok(Self { block, count, is_within_meta })
+    }
+
+    pub(crate) const fn count(&self) -> usize {
+        self.count
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.block.len()
+    }
+}
+
 /// The length of each pattern in bytes and in tokens.
 #[derive(Debug)]
 pub(crate) struct PatternSizes {
@@ -114,11 +138,10 @@ pub(crate) struct PatternSizes {
 }
 
 impl PatternSizes {
-    /// Decodes the sizes block, or the metadata block of a segment that has none.
-    pub(crate) fn decode(block: &[u8], is_within_meta: bool) -> Result<Self, SegmentError> {
-        let (count, raw) = unpack(block)?;
+    fn decode(encoded: &EncodedSizes) -> Result<Self, SegmentError> {
+        let (count, raw) = unpack(&encoded.block)?;
         let mut cursor = Cursor::new(META, &raw);
-        if is_within_meta {
+        if encoded.is_within_meta {
             cursor.varint().and_then(|_| cursor.varint())?;
         }
         let mut sizes = Self { starts: Vec::with_capacity(count + 1), tokens: Vec::with_capacity(count) };
@@ -132,8 +155,9 @@ impl PatternSizes {
         Ok(sizes)
     }
 
-    pub(crate) const fn len(&self) -> usize {
-        self.tokens.len()
+    /// Returns the number of words and slots in a pattern.
+    pub(crate) fn tokens(&self, pattern: u32) -> u32 {
+        self.tokens[pattern as usize]
     }
 }
 
@@ -170,22 +194,31 @@ impl PatternTimes {
     }
 }
 
-/// An opened pattern table. Pattern bytes and times are read on first use.
+/// An opened pattern table. Pattern bytes, sizes and times are read on first use.
 #[derive(Debug)]
 pub(crate) struct PatternTable {
     file: Arc<SegmentFile>,
-    sizes: Arc<PatternSizes>,
+    encoded_sizes: Arc<EncodedSizes>,
+    sizes: OnceLock<Arc<PatternSizes>>,
     times: OnceLock<Arc<PatternTimes>>,
     bytes: Pages,
 }
 
 impl PatternTable {
-    pub(crate) fn open(file: &Arc<SegmentFile>, sizes: Arc<PatternSizes>) -> Self {
-        Self { file: Arc::clone(file), sizes, times: OnceLock::new(), bytes: Pages::open(BlockKind::Patterns, file) }
+    pub(crate) fn open(file: &Arc<SegmentFile>, encoded_sizes: Arc<EncodedSizes>) -> Self {
+        Self { file: Arc::clone(file), encoded_sizes, sizes: OnceLock::new(), times: OnceLock::new(), bytes: Pages::open(BlockKind::Patterns, file) }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.sizes.len()
+        self.encoded_sizes.count
+    }
+
+    pub(crate) fn sizes(&self) -> Result<&PatternSizes, SegmentError> {
+        if let Some(sizes) = self.sizes.get() {
+            return Ok(sizes);
+        }
+        let sizes = self.file.cached(Derived::PatternSizes, || Ok((PatternSizes::decode(&self.encoded_sizes)?, 12 * self.len())))?;
+        Ok(self.sizes.get_or_init(|| sizes))
     }
 
     fn times(&self) -> Result<&PatternTimes, SegmentError> {
@@ -201,16 +234,16 @@ impl PatternTable {
     pub(crate) fn meta(&self, pattern: u32) -> Result<PatternMeta, SegmentError> {
         let times = self.times()?;
         let (first_ns, last_ns) = times.bounds_ns[pattern as usize];
-        Ok(PatternMeta { tokens: self.tokens(pattern), first_ns, last_ns, foreign_hash: times.foreign_hashes.get(&u64::from(pattern)).copied() })
-    }
-
-    /// Returns the number of words and slots in a pattern.
-    pub(crate) fn tokens(&self, pattern: u32) -> u32 {
-        self.sizes.tokens[pattern as usize]
+        Ok(PatternMeta {
+            tokens: self.sizes()?.tokens(pattern),
+            first_ns,
+            last_ns,
+            foreign_hash: times.foreign_hashes.get(&u64::from(pattern)).copied(),
+        })
     }
 
     pub(crate) fn bytes(&self, pattern: u32) -> Result<&[u8], SegmentError> {
-        let (starts, pattern) = (&self.sizes.starts, pattern as usize);
+        let (starts, pattern) = (&self.sizes()?.starts, pattern as usize);
         self.bytes.entry(starts[pattern], starts[pattern + 1] - starts[pattern])
     }
 

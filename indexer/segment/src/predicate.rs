@@ -5,6 +5,14 @@ use siltstone_query::{Literal, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::Bound;
 
+/// Returns the text that a matching value has in its line, unless it is written with numeric escapes. A number has many spellings, and after
+/// what looks like a drive letter the analyzer decodes no escapes.
+pub(crate) fn verbatim_text(predicate: &Predicate) -> Option<&str> {
+    let Predicate::Equals(literal) = predicate else { return None };
+    let is_plain = literal.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_./@+,=".contains(&byte));
+    (is_plain && literal.number.is_none() && literal.truth.is_none()).then_some(&literal.text)
+}
+
 /// Matches a tag, which is never treated as a number.
 pub(crate) fn is_tag_matching(text: &str, predicate: &Predicate) -> bool {
     match predicate {

@@ -18,6 +18,8 @@ pub(crate) enum Derived {
     /// A page, by block and number.
     Page(u8, u32),
     Tables,
+    CellsByPattern,
+    PatternSizes,
     PatternTimes,
     PatternsByHash,
     ContextPatterns,

@@ -155,8 +155,10 @@ pub(super) enum PatternElement<'a> {
 }
 
 /// Whether a text or a pattern may have an escape or a control sequence.
-pub(super) fn has_context(text: &[u8]) -> bool {
-    text.iter().any(|byte| matches!(*byte, ESC | b'\\' | b'#' | b'^'))
+#[must_use]
+pub fn has_context(text: &[u8]) -> bool {
+    // Without an early exit, the loop is vectorized.
+    text.iter().fold(false, |found, byte| found | (*byte == ESC) | (*byte == b'\\') | (*byte == b'#') | (*byte == b'^'))
 }
 
 /// Calls `each` with the runs and slots of a pattern, in order.

@@ -29,11 +29,11 @@ mod cut;
 mod prose;
 
 pub use characters::{continues_word, is_whole_word};
-pub use context::{SlotContexts, VariableReader};
+pub use context::{SlotContexts, VariableReader, has_context};
 pub use prose::AttributeTextPolicy;
 
 use crate::pattern::{PatternPiece, Split, pieces, split};
-use context::{PatternElement, has_context, parts_in_context};
+use context::{PatternElement, parts_in_context};
 
 /// The version of the tokenization rules. Data indexed under another version is reindexed.
 pub const ANALYZER_VERSION: u32 = 2;

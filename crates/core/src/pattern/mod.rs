@@ -19,7 +19,7 @@ mod split;
 mod tests;
 
 pub use hash::PatternHash;
-pub use pieces::{JoinError, PatternPiece, PatternPieces, join, pieces, slot_count};
+pub use pieces::{JoinError, PatternPiece, PatternPieces, join, literal_bytes, pieces, slot_count};
 pub use split::{BODY_BYTES_MAX, Split, split};
 
 /// The version of the splitting rules and of the pattern's escapes. Patterns of different versions never share a hash.

@@ -26,7 +26,23 @@ pub fn pieces(pattern: &[u8]) -> PatternPieces<'_> {
 /// How many variables a pattern has.
 #[must_use]
 pub fn slot_count(pattern: &[u8]) -> usize {
-    pieces(pattern).filter(|piece| *piece == PatternPiece::Slot).count()
+    count_plain_slots(pattern).unwrap_or_else(|| pieces(pattern).filter(|piece| *piece == PatternPiece::Slot).count())
+}
+
+/// Returns the number of body bytes that a pattern has outside its slots.
+#[must_use]
+pub fn literal_bytes(pattern: &[u8]) -> usize {
+    let length = |piece| if let PatternPiece::Literal(bytes) = piece { bytes.len() } else { 0 };
+    count_plain_slots(pattern).map_or_else(|| pieces(pattern).map(length).sum(), |slots| pattern.len() - slots)
+}
+
+/// Counts the slots of a pattern without escapes. The counters are bytes, so that the loop is vectorized.
+fn count_plain_slots(pattern: &[u8]) -> Option<usize> {
+    pattern.chunks(224).try_fold(0, |total, part| {
+        let count = |(slots, has_escape): (u8, bool), byte: &u8| (slots + u8::from(*byte == SLOT_BYTE), has_escape | (*byte == ESCAPE_BYTE));
+        let (slots, has_escape) = part.iter().fold((0, false), count);
+        (!has_escape).then_some(total + usize::from(slots))
+    })
 }
 
 impl<'a> Iterator for PatternPieces<'a> {

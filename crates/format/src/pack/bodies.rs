@@ -6,7 +6,7 @@ use super::layout::{COLUMNS_MAX, NumberBounds, RowLayout, VALUE_MARKER, ValuePla
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
 use super::texts::{BLOCK, TextList, VariableSearch, corrupt};
-use crate::columns::{get_planes, width_of};
+use crate::columns::width_of;
 use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader};
@@ -100,11 +100,11 @@ impl ChunkBodies {
             return Err(corrupt("the pieces do not fill the block"));
         }
         (bodies.pieces_at, bodies.head) = (head.len() - directory.used[0], head);
-        let ids = planes(&bodies.piece(&ids)?, rows, width_of(bodies.layouts.len().saturating_sub(1) as u64))?;
-        if ids.iter().any(|id| *id >= bodies.layouts.len() as u64) {
+        bodies.layout_ids = planes(&bodies.piece(&ids)?, rows, width_of(bodies.layouts.len().saturating_sub(1) as u64))?;
+        if bodies.layout_ids.iter().max().is_some_and(|id| usize::from(*id) >= bodies.layouts.len()) {
             return Err(corrupt("a layout number is out of range"));
         }
-        bodies.layout_ids = ids.into_iter().map(|id| id as u16).collect();
+
         Ok(bodies)
     }
 
@@ -249,24 +249,28 @@ impl ChunkBodies {
             count += usize::from(of_layouts[usize::from(*id)]);
         }
         let (bytes, mut codes) = (self.piece(&column.pieces[0])?, vec![NO_VALUE; self.len()]);
-        let (mut next, mut is_valid) = (0_u64, true);
+        let (mut next, mut is_valid) = (0_u16, true);
         if column.distinct == 1 {
             rows[..count].iter().for_each(|row| codes[usize::from(*row)] = 0);
             return Ok(codes);
         }
         for (row, back) in rows.iter().zip(planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?) {
             is_valid &= back <= next;
-            codes[usize::from(*row)] = next.wrapping_sub(back) as u16;
-            next += u64::from(back == 0);
+            codes[usize::from(*row)] = next.wrapping_sub(back);
+            next += u16::from(back == 0);
         }
-        if is_valid && next == column.distinct as u64 { Ok(codes) } else { Err(corrupt("a value number is out of range")) }
+        if is_valid && usize::from(next) == column.distinct { Ok(codes) } else { Err(corrupt("a value number is out of range")) }
     }
 }
 
-fn planes(bytes: &[u8], count: usize, width: u8) -> Result<Vec<u64>, DecodeError> {
-    let mut reader = WireReader::new(BLOCK, bytes);
-    let numbers = get_planes(&mut reader, count, width)?;
-    reader.end().map(|()| numbers)
+/// Decodes numbers of at most two byte planes.
+fn planes(bytes: &[u8], count: usize, width: u8) -> Result<Vec<u16>, DecodeError> {
+    match width {
+        _ if bytes.len() != count * usize::from(width) => Err(corrupt("a piece does not have one number per row")),
+        0 => Ok(vec![0; count]),
+        1 => Ok(bytes.iter().map(|byte| u16::from(*byte)).collect()),
+        _ => Ok(bytes[..count].iter().zip(&bytes[count..]).map(|(low, high)| u16::from_le_bytes([*low, *high])).collect()),
+    }
 }
 
 impl<'a> FieldColumn<'a> {

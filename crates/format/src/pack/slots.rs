@@ -88,7 +88,7 @@ impl Slot {
         self.append_stored(streams, index, out);
     }
 
-    /// Appends every stored value, each followed by a space, unless all are shorter than `length_min`.
+    /// Appends every stored value, unless all are shorter than `length_min`.
     pub(super) fn append_all(&self, streams: &SlotStreams, length_min: usize, out: &mut Vec<u8>) {
         let longest = match self.values {
             SlotValues::Constant => 0,
@@ -99,11 +99,16 @@ impl Slot {
             SlotValues::Fixed { length, .. } => usize::from(length),
             SlotValues::Planes { .. } | SlotValues::Numbers { .. } | SlotValues::Text { .. } => length_min,
         };
-        if longest + self.prefix.len() + self.suffix.len() >= length_min {
-            for index in 0..usize::from(self.count) {
-                if out.len() <= ROWS_BYTES_MAX {
-                    self.append_stored(streams, index, out);
-                    out.push(b' ');
+        match self.values {
+            _ if longest + self.prefix.len() + self.suffix.len() < length_min => {}
+            SlotValues::Hex { at, width, is_upper } if self.prefix.len() + self.suffix.len() == 0 => {
+                write_hex(&streams.hex[at as usize..][..usize::from(self.count) * usize::from(width)], is_upper, out);
+            }
+            _ => {
+                for index in 0..usize::from(self.count) {
+                    if out.len() <= ROWS_BYTES_MAX {
+                        self.append_stored(streams, index, out);
+                    }
                 }
             }
         }
@@ -121,11 +126,7 @@ impl Slot {
             }
             SlotValues::Numbers { first, digits } => write_decimal(streams.numbers[first as usize + index], usize::from(digits), out),
             SlotValues::Hex { at, width, is_upper } => {
-                let (bytes, start) = (&streams.hex[at as usize + index * usize::from(width)..][..usize::from(width)], out.len());
-                out.resize(start + 2 * bytes.len(), 0);
-                let letters = if is_upper { b'A' - 10 } else { b'a' - 10 };
-                let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { letters };
-                out[start..].as_chunks_mut().0.iter_mut().zip(bytes).for_each(|(pair, byte)| *pair = [digit(byte >> 4), digit(byte & 15)]);
+                write_hex(&streams.hex[at as usize + index * usize::from(width)..][..usize::from(width)], is_upper, out);
             }
             SlotValues::Fixed { at, length } => out.extend_from_slice(&streams.text[at as usize + index * usize::from(length)..][..length.into()]),
             SlotValues::Text { first, step } => out.extend_from_slice(streams.spans[first as usize + index * step as usize].of(&streams.text)),
@@ -134,6 +135,15 @@ impl Slot {
             out.extend_from_slice(self.suffix.of(&streams.text));
         }
     }
+}
+
+#[inline]
+fn write_hex(bytes: &[u8], is_upper: bool, out: &mut Vec<u8>) {
+    let start = out.len();
+    out.resize(start + 2 * bytes.len(), 0);
+    let letters = if is_upper { b'A' - 10 } else { b'a' - 10 };
+    let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { letters };
+    out[start..].as_chunks_mut().0.iter_mut().zip(bytes).for_each(|(pair, byte)| *pair = [digit(byte >> 4), digit(byte & 15)]);
 }
 
 #[inline]

@@ -16,7 +16,7 @@ pub use check::RowsError;
 pub(crate) use splitter::BodySplitter;
 pub use vectors::VectorColumn;
 
-use siltstone_core::pattern::{PatternHash, PatternPiece, join, pieces};
+use siltstone_core::pattern::{PatternHash, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256 MiB. It guarantees that a reader can
@@ -249,7 +249,8 @@ impl Rows {
     /// The smallest and the largest timestamp; `None` without rows.
     #[must_use]
     pub fn time_range_ns(&self) -> Option<(i64, i64)> {
-        Some((*self.timestamps_ns.iter().min()?, *self.timestamps_ns.iter().max()?))
+        let first = *self.timestamps_ns.first()?;
+        Some(self.timestamps_ns.iter().fold((first, first), |(min, max), time| (min.min(*time), max.max(*time))))
     }
 
     /// The total size of all bodies in bytes.
@@ -291,8 +292,7 @@ impl Pattern {
     /// The number of body bytes that are not in variables.
     #[must_use]
     pub fn literal_bytes(&self) -> u64 {
-        let literal = |piece| if let PatternPiece::Literal(bytes) = piece { bytes.len() as u64 } else { 0 };
-        pieces(&self.bytes).map(literal).sum()
+        siltstone_core::pattern::literal_bytes(&self.bytes) as u64
     }
 }
 

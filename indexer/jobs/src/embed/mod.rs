@@ -30,7 +30,7 @@ use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{ReadError, Readers};
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, WorkKind};
-use state::{EmbedState, StateSize};
+use state::{CheckBudget, EmbedState, StateSize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,6 +50,12 @@ const PENDING_BYTES_MIN: usize = 64 << 10;
 
 /// The number of sets that a merge reads concurrently.
 const READS_MAX: usize = 8;
+
+/// After a start, every segment is checked for patterns without a vector. So that the first queries do not compete with that, a round checks for
+/// this long, and the job then pauses for a multiple of the time. The pause is limited because it also delays new patterns.
+const CHECK_TIME_PER_ROUND: Duration = Duration::from_millis(10);
+const CHECK_PAUSE_FACTOR: u32 = 15;
+const CHECK_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// Embedding configuration.
 #[derive(Clone, Copy, Debug)]
@@ -147,13 +153,16 @@ struct Round {
     merged: Vec<NewSet>,
     room_bytes: usize,
     deadline: Instant,
+    check: CheckBudget,
 }
 
-/// The result of a round that committed something.
+/// The result of a round that committed something or has more to check.
 struct RoundWork {
     patterns: usize,
     /// Whether a limit ended the round or left patterns pending.
     has_backlog: bool,
+    /// The time spent on segments that had nothing to embed.
+    check_time: Duration,
 }
 
 impl EmbedJob {
@@ -210,7 +219,7 @@ impl EmbedJob {
     /// Embeds until every pattern in the assigned namespaces has a vector for each model.
     pub async fn embed_all(&self, assignment: &Assignment) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
-        while self.round(assignment).await?.is_some() {}
+        while self.round(assignment, Duration::MAX).await?.is_some() {}
         Ok(())
     }
 
@@ -218,9 +227,10 @@ impl EmbedJob {
     /// patterns then produces few large sets, and a low rate adds almost no delay.
     async fn embed_paced(&self) -> Result<(), EmbedJobError> {
         self.ensure_built_in().await?;
-        while let Some(work) = self.round(self.job.assignment()).await? {
+        while let Some(work) = self.round(self.job.assignment(), CHECK_TIME_PER_ROUND).await? {
             if !work.has_backlog {
-                tokio::time::sleep(Duration::from_millis(self.config.commit_ms_max.min(work.patterns as u64))).await;
+                let pause = Duration::from_millis(self.config.commit_ms_max.min(work.patterns as u64));
+                tokio::time::sleep(pause.max(CHECK_PAUSE_MAX.min(work.check_time * CHECK_PAUSE_FACTOR))).await;
             }
         }
         Ok(())
@@ -243,7 +253,7 @@ impl EmbedJob {
 
     /// Embeds at most one commit's worth of patterns and returns `None` if there was no work. A failure in one namespace or model does not block
     /// the others, which are committed first.
-    async fn round(&self, assignment: &Assignment) -> Result<Option<RoundWork>, EmbedJobError> {
+    async fn round(&self, assignment: &Assignment, check_time_max: Duration) -> Result<Option<RoundWork>, EmbedJobError> {
         let mut known = self.known.lock().await;
         // Read under the lock. An older manifest would lack the previous round's commit, and that work would be repeated.
         let manifest = self.job.metadata().manifest();
@@ -256,7 +266,8 @@ impl EmbedJob {
         let mut models: Vec<_> = manifest.models.values().collect();
         models.sort_by_key(|model| model.state != ModelState::Serving);
         let deadline = Instant::now() + Duration::from_millis(self.config.commit_ms_max);
-        let mut round = Round { embedded: Vec::new(), merged: Vec::new(), room_bytes: self.config.commit_bytes_max(), deadline };
+        let check = CheckBudget { spent: Duration::ZERO, limit: check_time_max };
+        let mut round = Round { embedded: Vec::new(), merged: Vec::new(), room_bytes: self.config.commit_bytes_max(), deadline, check };
         let (size_max, mut size) = (self.config.state_size_max(), total_size(&known));
         let (mut failed, mut has_backlog) = (None, false);
         'all: for model in models {
@@ -288,7 +299,7 @@ impl EmbedJob {
                 }
             }
         }
-        if round.embedded.is_empty() && round.merged.is_empty() {
+        if round.embedded.is_empty() && round.merged.is_empty() && !round.check.is_spent() {
             return failed.map_or(Ok(None), Err);
         }
         let patterns = round.embedded.iter().map(|set| set.patterns).sum();
@@ -299,7 +310,7 @@ impl EmbedJob {
                 context.scope(self.commit(&manifest, sets, &mut known)).await?;
             }
         }
-        Ok(Some(RoundWork { patterns, has_backlog }))
+        Ok(Some(RoundWork { patterns, has_backlog, check_time: round.check.spent }))
     }
 
     /// Embeds the patterns of a namespace that have no vector, up to the limits of the round, and merges its small sets.
@@ -312,9 +323,13 @@ impl EmbedJob {
         limit: StateSize,
         round: &mut Round,
     ) -> Result<(), EmbedJobError> {
-        state.scan(&self.sources, manifest, namespace, &model.id, limit).await?;
-        let waiting = state.pending_count();
-        self.waiting.lock().insert((namespace.id, model.id.clone()), waiting as u64);
+        let is_scanned = state.scan(&self.sources, manifest, namespace, &model.id, limit, &mut round.check).await?;
+        let (key, waiting) = ((namespace.id, model.id.clone()), state.pending_count());
+        if !is_scanned && waiting == 0 {
+            self.waiting.lock().remove(&key);
+            return Ok(());
+        }
+        self.waiting.lock().insert(key, waiting as u64);
         if waiting > 0 {
             let set = self.embed(manifest.storage_version(), namespace.id, model, state, round).await?;
             round.embedded.push(set);

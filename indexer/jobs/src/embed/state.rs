@@ -15,6 +15,8 @@ use siltstone_runtime::usage;
 use siltstone_segment::{SegmentError, SegmentReader};
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// A pattern without a vector, and its bytes.
 pub(super) type PendingPattern = (PatternHash, Arc<[u8]>);
@@ -27,6 +29,18 @@ const PENDING_OVERHEAD_BYTES: usize = 64;
 pub(super) struct StateSize {
     pub(super) keys: usize,
     pub(super) pending_bytes: usize,
+}
+
+/// Limits the time that a round spends confirming that sealed patterns have vectors, which is all that the first scan usually does.
+pub(super) struct CheckBudget {
+    pub(super) spent: Duration,
+    pub(super) limit: Duration,
+}
+
+impl CheckBudget {
+    pub(super) fn is_spent(&self) -> bool {
+        self.spent >= self.limit
+    }
 }
 
 /// The patterns that are known to have a vector, and those that need one.
@@ -143,7 +157,8 @@ impl EmbedState {
         self.index.lock().add_embedded(embedded, true);
     }
 
-    /// Scans new slices and segments. If no pattern is pending afterwards, every pattern of the namespace has a vector.
+    /// Scans new slices and segments. Returns `false` if the budget ended the scan. Otherwise, if no pattern is pending afterwards, every
+    /// pattern of the namespace has a vector.
     pub(super) async fn scan(
         &mut self,
         sources: &Readers,
@@ -151,12 +166,17 @@ impl EmbedState {
         namespace: &NamespaceManifest,
         model: &ModelId,
         limit: StateSize,
-    ) -> Result<(), EmbedJobError> {
+        budget: &mut CheckBudget,
+    ) -> Result<bool, EmbedJobError> {
+        if self.sets.is_empty() && namespace.chunks.is_empty() && budget.is_spent() {
+            return Ok(false);
+        }
         self.learn_sets(sources, manifest, namespace, model, limit.keys).await?;
         self.skip_covered_segments(namespace);
         loop {
             let is_complete = self.scan_chunks(sources, manifest, namespace, limit.pending_bytes).await?
-                && self.scan_segments(sources, manifest, namespace, limit.pending_bytes).await?;
+                && self.scan_segments(sources, manifest, namespace, limit.pending_bytes, budget).await?;
+            let has_room = self.size().pending_bytes < limit.pending_bytes;
             if !self.has_caught_up {
                 for record in namespace.vectors.values() {
                     if self.sets.get(&record.id) == Some(&false) && self.pending_count() > 0 {
@@ -166,8 +186,8 @@ impl EmbedState {
                 }
             }
             self.has_caught_up |= is_complete;
-            if is_complete || self.pending_count() > 0 {
-                return Ok(());
+            if is_complete || has_room || self.pending_count() > 0 {
+                return Ok(is_complete || !has_room);
             }
             if self.size().keys > limit.keys {
                 self.evict_keys();
@@ -247,14 +267,17 @@ impl EmbedState {
         manifest: &Manifest,
         namespace: &NamespaceManifest,
         bytes_max: usize,
+        budget: &mut CheckBudget,
     ) -> Result<bool, EmbedJobError> {
-        for record in namespace.segments.values() {
+        // The newest are the most likely to have patterns without a vector.
+        for (_, record) in namespace.segments.iter().rev() {
             if self.segments.contains_key(&record.id) {
                 continue;
             }
-            if self.size().pending_bytes >= bytes_max {
+            if self.size().pending_bytes >= bytes_max || (!self.has_caught_up && budget.is_spent()) {
                 return Ok(false);
             }
+            let (begun, pending) = (Instant::now(), self.pending_count());
             let reader = sources.segments.open_once(manifest, namespace.id, record).await?;
             let (index, first) = (self.index.clone(), self.resume.filter(|(id, _)| *id == record.id).map_or(0, |(_, number)| number));
             let scanned = usage::spawn_blocking(move || index.lock().scan_segment(&reader, first, bytes_max)).await.map_err(ReadError::from)?;
@@ -263,6 +286,9 @@ impl EmbedState {
                 return Ok(false);
             }
             self.segments.insert(record.id, record.clone());
+            if !self.has_caught_up && self.pending_count() == pending {
+                budget.spent += begun.elapsed();
+            }
         }
         Ok(true)
     }

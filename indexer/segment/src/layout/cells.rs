@@ -3,7 +3,6 @@
 use super::ChunkTable;
 use crate::error::SegmentError;
 use crate::wire::{Cursor, compress, decompress, put_varint};
-use std::sync::OnceLock;
 
 const BLOCK: &str = "cells";
 
@@ -14,15 +13,29 @@ pub(crate) struct Cells {
     starts: Vec<u32>,
     patterns: Vec<u32>,
     counts: Vec<u16>,
-    /// The cells of each pattern, built on first use.
-    inverted: OnceLock<Inverted>,
 }
 
+/// The cells of each pattern.
 #[derive(Debug)]
-struct Inverted {
+pub(crate) struct CellsByPattern {
     starts: Vec<u32>,
     /// (chunk, cell number).
     places: Vec<(u32, u16)>,
+}
+
+impl CellsByPattern {
+    /// The cells of a pattern: (chunk, cell number), ascending by chunk.
+    pub(crate) fn of(&self, pattern: u32) -> &[(u32, u16)] {
+        match self.starts.get(pattern as usize..pattern as usize + 2) {
+            Some(&[start, end]) => &self.places[start as usize..end as usize],
+            _ => &[],
+        }
+    }
+
+    /// Returns the memory usage in bytes.
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.starts.len() * 4 + self.places.len() * 8
+    }
 }
 
 impl Cells {
@@ -65,22 +78,12 @@ impl Cells {
         rows
     }
 
-    /// The cells of a pattern: (chunk, cell number), ascending by chunk.
-    pub(crate) fn of_pattern(&self, pattern: u32) -> &[(u32, u16)] {
-        let inverted = self.inverted.get_or_init(|| self.invert());
-        let pattern = pattern as usize;
-        if pattern + 1 >= inverted.starts.len() {
-            return &[];
-        }
-        &inverted.places[inverted.starts[pattern] as usize..inverted.starts[pattern + 1] as usize]
-    }
-
-    /// Returns the memory usage in bytes, once the cells of patterns were looked up.
+    /// Returns the memory usage in bytes.
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.starts.len() * 4 + self.patterns.len() * 14
+        self.starts.len() * 4 + self.patterns.len() * 6
     }
 
-    fn invert(&self) -> Inverted {
+    pub(crate) fn by_pattern(&self) -> CellsByPattern {
         let patterns = self.patterns.iter().max().map_or(0, |max| *max as usize + 1);
         let mut starts = vec![0_u32; patterns + 1];
         for pattern in &self.patterns {
@@ -98,7 +101,7 @@ impl Cells {
                 *place += 1;
             }
         }
-        Inverted { starts, places }
+        CellsByPattern { starts, places }
     }
 
     /// Layout: per chunk its cell count; per cell its pattern as delta − 1 and its row count − 1. Compressed as one block.

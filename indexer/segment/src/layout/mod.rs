@@ -7,7 +7,7 @@ mod cells;
 mod chunks;
 mod forward;
 
-pub(crate) use cells::Cells;
+pub(crate) use cells::{Cells, CellsByPattern};
 pub use chunks::ChunkSummary;
 pub(crate) use chunks::ChunkTable;
 pub(crate) use forward::{BURNED, ForwardColumn};

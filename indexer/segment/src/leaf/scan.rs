@@ -99,13 +99,14 @@ impl Leaf for ScanLeaf {
     }
 
     fn time_bounds_ns(&self) -> Option<(i64, i64)> {
-        let times = || self.slices.iter().flat_map(|slice| slice.rows.timestamps_ns.iter().copied());
-        Some((times().min()?, times().max()?))
+        self.slices.iter().filter_map(|slice| slice.rows.time_range_ns()).reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
     }
 
     fn scan(&self, request: &ScanRequest<'_>, visit: &mut BatchVisitor<'_>) -> Result<(), SegmentError> {
         let slices = self.slices[request.part.of(self.slices.len())].iter();
         let mut slices: Vec<_> = slices.filter_map(|slice| Some((slice.rows.time_range_ns()?, slice))).collect();
+        let range = request.expr.time_bounds();
+        slices.retain(|(bounds_ns, _)| range.overlaps(*bounds_ns));
         if let Some(order) = request.order {
             slices.sort_by_key(|(bounds_ns, _)| std::cmp::Reverse(order.turn_bounds(*bounds_ns).1));
         }

@@ -8,6 +8,7 @@ use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
+use crate::predicate::verbatim_text;
 use crate::source::Derived;
 use siltstone_core::bitmap::RowSetBuilder;
 use siltstone_format::pack::NumberBounds;
@@ -100,14 +101,6 @@ impl<'e> Evaluator<'_> {
         }
         Ok(MatchSet::of_rows(out.finish(), self.reader))
     }
-}
-
-/// Returns the text that a matching value has in its line, unless it is written with numeric escapes. A number has many spellings, and after
-/// what looks like a drive letter the analyzer decodes no escapes.
-fn verbatim_text(predicate: &Predicate) -> Option<&str> {
-    let Predicate::Equals(literal) = predicate else { return None };
-    let is_plain = literal.text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_./@+,=".contains(&byte));
-    (is_plain && literal.number.is_none() && literal.truth.is_none()).then_some(&literal.text)
 }
 
 /// Returns bounds that contain every matching value, if only numbers can match.

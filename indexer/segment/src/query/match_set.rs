@@ -117,23 +117,13 @@ fn corrupt_rows() -> SegmentError {
 pub(crate) fn rows_of(patterns: &PatternSet, reader: &SegmentReader) -> Result<RowSet, SegmentError> {
     let mut out = RowSetBuilder::new();
     let mut is_chosen = Vec::new();
-    let mut one_chunk = |chunk: u32| -> Result<(), SegmentError> {
+    for chunk in 0..if patterns.is_empty() { 0 } else { reader.layout.chunks.len() as u32 } {
         let block = match choose(chunk, patterns, reader, &mut is_chosen) {
-            CellCoverage::None => return Ok(()),
+            CellCoverage::None => continue,
             CellCoverage::All => reader.layout.chunks.block(chunk),
             CellCoverage::Some => reader.layout.rows_of_cells(chunk, &is_chosen)?,
         };
-        out.push_block(chunk, &block).map_err(|_| corrupt_rows())
-    };
-    match patterns.as_list() {
-        // For a few patterns, look up their chunks instead of scanning all chunks.
-        Some(list) if list.len() < 64 => {
-            let mut chunks: Vec<u32> = list.iter().flat_map(|pattern| reader.layout.cells.of_pattern(*pattern)).map(|(chunk, _)| *chunk).collect();
-            chunks.sort_unstable();
-            chunks.dedup();
-            chunks.into_iter().try_for_each(one_chunk)?;
-        }
-        _ => (0..reader.layout.chunks.len() as u32).try_for_each(&mut one_chunk)?,
+        out.push_block(chunk, &block).map_err(|_| corrupt_rows())?;
     }
     Ok(out.finish())
 }

@@ -101,7 +101,7 @@ impl FoundPatterns<'_> {
     /// Returns the timestamp of a pattern's first matching row in the given order. Chunks are mostly in time order, so few are read.
     fn first_ns(&self, pattern: u32, order: TimeOrder) -> Result<i64, SegmentError> {
         let Evaluator { reader, .. } = self.evaluator;
-        let places = reader.layout.cells.of_pattern(pattern);
+        let places = reader.cells_by_pattern()?.of(pattern);
         let places: Box<dyn Iterator<Item = &(u32, u16)>> = match order {
             TimeOrder::Newest => Box::new(places.iter().rev()),
             TimeOrder::Oldest => Box::new(places.iter()),
@@ -129,7 +129,7 @@ impl FoundPatterns<'_> {
     /// The matching row of a pattern with the highest address.
     fn last_row(&self, pattern: u32) -> Result<RowAddress, SegmentError> {
         let reader = self.evaluator.reader;
-        for place in reader.layout.cells.of_pattern(pattern).iter().rev() {
+        for place in reader.cells_by_pattern()?.of(pattern).iter().rev() {
             if let Some(offset) = self.rows_of_cell(pattern, *place)?.iter().last() {
                 return Ok(RowAddress::new(reader.chunks()[place.0 as usize].id, usize::from(offset)));
             }

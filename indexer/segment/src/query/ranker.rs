@@ -6,6 +6,7 @@
 use super::{Evaluator, MatchSet};
 use crate::error::SegmentError;
 use crate::leaf::{RowPosition, ScoredRow, TextStatistics, TimeOrder};
+use crate::patterns::PatternSizes;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::rank::{Bm25, TopKHeap};
 use siltstone_core::address::CHUNK_ROWS_BITS;
@@ -31,6 +32,7 @@ pub(super) struct Term<'a> {
 /// Scores the rows of one expression.
 pub(super) struct Ranker<'a> {
     evaluator: Evaluator<'a>,
+    sizes: &'a PatternSizes,
     scorer: Bm25,
     terms: Vec<Term<'a>>,
     top: TopKHeap<ScoredRow>,
@@ -50,16 +52,17 @@ struct VariablesOfChunk {
 }
 
 impl<'a> Ranker<'a> {
-    pub(super) fn new(evaluator: Evaluator<'a>, statistics: &TextStatistics, terms: Vec<Term<'a>>, limit: usize) -> Self {
-        Self {
+    pub(super) fn new(evaluator: Evaluator<'a>, statistics: &TextStatistics, terms: Vec<Term<'a>>, limit: usize) -> Result<Self, SegmentError> {
+        Ok(Self {
             evaluator,
+            sizes: evaluator.reader.patterns.sizes()?,
             scorer: Bm25::new(statistics),
             terms,
             top: TopKHeap::new(limit),
             counts: Vec::new(),
             times: None,
             variables: VariablesOfChunk::default(),
-        }
+        })
     }
 
     /// Returns the results, best first.
@@ -77,7 +80,7 @@ impl<'a> Ranker<'a> {
     }
 
     fn length_of(&self, pattern: u32) -> u32 {
-        self.evaluator.reader.patterns.tokens(pattern)
+        self.sizes.tokens(pattern)
     }
 
     /// Whether a row of the chunk with this score could be among the best.
@@ -317,8 +320,8 @@ impl<'a> Ranker<'a> {
     fn same_score(&mut self, patterns: &[(f32, u32)]) -> Result<(), SegmentError> {
         let score = patterns[0].0;
         let reader = self.evaluator.reader;
-        let cells = &reader.layout.cells;
-        let mut places: Vec<(u32, u16)> = patterns.iter().flat_map(|(_, pattern)| cells.of_pattern(*pattern)).copied().collect();
+        let (cells, by_pattern) = (&reader.layout.cells, reader.cells_by_pattern()?);
+        let mut places: Vec<(u32, u16)> = patterns.iter().flat_map(|(_, pattern)| by_pattern.of(*pattern)).copied().collect();
         let chunks = reader.chunks();
         places.sort_unstable_by_key(|(chunk, _)| (Reverse(chunks[*chunk as usize].last_ns), *chunk));
         let mut is_chosen = Vec::new();

@@ -28,7 +28,7 @@ impl Evaluator<'_> {
             let entry = self.token(term)?;
             looked_up.push(Term { words: self.reader.word_patterns(&entry.words)?, rows: TokenRows::open(self.reader, &entry.rows)? });
         }
-        let mut ranker = Ranker::new(*self, statistics, looked_up, limit);
+        let mut ranker = Ranker::new(*self, statistics, looked_up, limit)?;
         ranker.irregular_rows(&found)?;
         ranker.single_rows(&found)?;
         ranker.whole_patterns(&found)?;

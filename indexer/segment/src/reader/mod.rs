@@ -10,9 +10,9 @@ use crate::dictionary::{Dictionary, KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::footer::{SegmentFooter, TABLE_BLOCKS};
 use crate::irregular::IrregularRows;
-use crate::layout::{Cells, ForwardColumn, Layout};
+use crate::layout::{Cells, CellsByPattern, ForwardColumn, Layout};
 use crate::leaf::TimeOrder;
-use crate::patterns::{PatternSizes, PatternTable};
+use crate::patterns::{EncodedSizes, PatternTable};
 use crate::postings::{PostingView, SlotsView};
 use crate::source::Derived;
 use crate::wire::{BlockKind, Pages};
@@ -29,7 +29,7 @@ pub use crate::layout::ChunkSummary;
 #[derive(Clone)]
 struct Tables {
     cells: Arc<Cells>,
-    sizes: Arc<PatternSizes>,
+    sizes: Arc<EncodedSizes>,
     pattern_rows: Arc<[u32]>,
     irregular: Arc<IrregularRows>,
     irregular_set: Arc<RowSet>,
@@ -39,10 +39,10 @@ impl Tables {
     fn read(Segment { footer, file }: &Segment) -> Result<(Self, usize), SegmentError> {
         let whole_blocks = [BlockKind::Cells, BlockKind::PatternMeta, BlockKind::Irregular];
         let [cells, sizes, irregular] = file.adjacent(if footer.is_paged() { TABLE_BLOCKS } else { whole_blocks })?;
-        let sizes = PatternSizes::decode(&sizes, !footer.is_paged())?;
-        let (cells, irregular) = (Cells::decode(&cells, &footer.chunks, sizes.len())?, IrregularRows::decode(&irregular)?);
-        let (pattern_rows, irregular_set) = (cells.pattern_rows(sizes.len()).into(), Arc::new(irregular.to_set()?));
-        let bytes = cells.memory_bytes() + 20 * sizes.len() + 8 * irregular.rows.len() + irregular_set.heap_bytes();
+        let sizes = EncodedSizes::new(sizes, !footer.is_paged(), footer.rows)?;
+        let (cells, irregular) = (Cells::decode(&cells, &footer.chunks, sizes.count())?, IrregularRows::decode(&irregular)?);
+        let (pattern_rows, irregular_set) = (cells.pattern_rows(sizes.count()).into(), Arc::new(irregular.to_set()?));
+        let bytes = cells.memory_bytes() + sizes.memory_bytes() + 4 * sizes.count() + 8 * irregular.rows.len() + irregular_set.heap_bytes();
         Ok((Self { cells: cells.into(), sizes: sizes.into(), pattern_rows, irregular: irregular.into(), irregular_set }, bytes))
     }
 }
@@ -52,6 +52,7 @@ impl Tables {
 pub struct SegmentReader {
     pub(crate) segment: Segment,
     by_hash: OnceLock<Arc<Vec<(PatternHash, u32)>>>,
+    cells_by_pattern: OnceLock<Arc<CellsByPattern>>,
     pub(crate) layout: Layout,
     pub(crate) patterns: PatternTable,
     /// The row count of each pattern.
@@ -80,6 +81,7 @@ impl SegmentReader {
         let Tables { cells, sizes, pattern_rows, irregular, irregular_set } = (*file.cached(Derived::Tables, || Tables::read(&segment))?).clone();
         Ok(Self {
             by_hash: OnceLock::new(),
+            cells_by_pattern: OnceLock::new(),
             layout: Layout { forward: ForwardColumn::open(file, &footer.chunks, &cells), chunks: Arc::clone(&footer.chunks), cells },
             patterns: PatternTable::open(file, sizes),
             pattern_rows,
@@ -145,6 +147,18 @@ impl SegmentReader {
             Ok((by_hash, self.patterns.len() * size_of::<(PatternHash, u32)>()))
         })?;
         Ok(self.by_hash.get_or_init(|| by_hash))
+    }
+
+    pub(crate) fn cells_by_pattern(&self) -> Result<&CellsByPattern, SegmentError> {
+        if let Some(known) = self.cells_by_pattern.get() {
+            return Ok(known);
+        }
+        let cells = self.segment.file.cached(Derived::CellsByPattern, || {
+            let cells = self.layout.cells.by_pattern();
+            let bytes = cells.memory_bytes();
+            Ok((cells, bytes))
+        })?;
+        Ok(self.cells_by_pattern.get_or_init(|| cells))
     }
 
     /// A pattern's bytes.

@@ -1,6 +1,9 @@
 //! Predicates on tags, attributes and body fields.
 
-use crate::predicate::{is_matching, is_tag_matching, is_text_matching};
+use crate::pattern_tokens::is_slot_token;
+use crate::predicate::{is_matching, is_tag_matching, is_text_matching, verbatim_text};
+use memchr::memmem;
+use siltstone_core::analyze::has_context;
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeColumn, AttributeValues, Rows, TagColumn};
 use siltstone_line::{FieldName, FieldTemplate, PatternField};
@@ -55,11 +58,15 @@ enum Decision {
 
 fn body(rows: &Rows, name: &str, predicate: &Predicate, among: &Block, found: &mut Block) {
     let name = FieldName::new(name);
+    // A run with a digit is a variable, unless it is written with escapes.
+    let mut runs = verbatim_text(predicate).unwrap_or_default().split(|character: char| !character.is_ascii_alphanumeric());
+    let needs_escape = runs.any(|run| is_slot_token(run) && memmem::find(&rows.variable_bytes, run.as_bytes()).is_none());
+    let field_of = |pattern: &[u8]| if needs_escape && !has_context(pattern) { PatternField::Absent } else { name.in_pattern(pattern) };
     let mut of_pattern = (0..rows.patterns.len()).map(|_| None).collect::<Vec<Option<Decision>>>();
     for row in among.iter().filter(|row| !found.contains(*row)).collect::<Vec<_>>() {
         let index = usize::from(row);
         let pattern = rows.pattern_ids[index] as usize;
-        let decision = of_pattern[pattern].get_or_insert_with(|| match name.in_pattern(&rows.patterns[pattern].bytes) {
+        let decision = of_pattern[pattern].get_or_insert_with(|| match field_of(&rows.patterns[pattern].bytes) {
             PatternField::Absent => Decision::All(false),
             PatternField::Constant(value) => Decision::All(is_matching(&value, predicate)),
             PatternField::Varying(template) => Decision::ByValue(template),

@@ -1,6 +1,8 @@
 //! Word and phrase matching in the bodies of scanned rows.
 
-use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern, tokens_of_row};
+use crate::needle::NeedleFinder;
+use crate::pattern_tokens::is_slot_token;
+use siltstone_core::analyze::{PatternToken, SlotContexts, has_context, tokens_of_pattern, tokens_of_row};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::Text;
@@ -19,6 +21,8 @@ const OTHER: u32 = u32::MAX;
 enum PatternWordMatch {
     /// It is among the pattern's own words.
     Found,
+    /// It is in none of the pattern's rows.
+    Absent,
     /// It may be in variables.
     Open(SlotContexts),
 }
@@ -34,7 +38,13 @@ impl RowText {
     }
 
     fn matching_tokens(&mut self, rows: &Rows, among: &Block, wanted: &str, is_prefix: bool) -> Block {
+        if among.is_empty() {
+            return Block::EMPTY;
+        }
         let is_wanted = |token: &str| if is_prefix { token.starts_with(wanted) } else { token == wanted };
+        // In ASCII text without escapes, a token is a substring, and searching for one is much faster than tokenizing.
+        let (mut finder, may_be_word) = (NeedleFinder::of(wanted.as_bytes(), true), !is_slot_token(wanted));
+        let may_be_variable = !rows.variable_bytes.is_ascii() || finder.is_in(&rows.variable_bytes);
         let mut of_pattern: Vec<Option<PatternWordMatch>> = (0..rows.patterns.len()).map(|_| None).collect();
         let mut found = Block::EMPTY;
         for row in among {
@@ -42,6 +52,9 @@ impl RowText {
             let pattern = rows.pattern_ids[index] as usize;
             let decided = of_pattern[pattern].get_or_insert_with(|| {
                 let bytes = &rows.patterns[pattern].bytes;
+                if bytes.is_ascii() && !has_context(bytes) && !(may_be_word && finder.is_in(bytes)) {
+                    return if may_be_variable { PatternWordMatch::Open(SlotContexts::default()) } else { PatternWordMatch::Absent };
+                }
                 let mut is_found = false;
                 tokens_of_pattern(bytes, &mut self.scratch, |token| {
                     is_found |= matches!(token, PatternToken::Word(word) if is_wanted(word));
@@ -50,6 +63,7 @@ impl RowText {
             });
             let is_found = match decided {
                 PatternWordMatch::Found => true,
+                PatternWordMatch::Absent => false,
                 PatternWordMatch::Open(slots) => has_token(rows.variables(index), slots, wanted, is_prefix, &mut self.scratch),
             };
             if is_found {
