@@ -276,7 +276,7 @@ async fn damaged_objects_are_an_error_and_never_an_answer() {
     for path in found {
         let mut bytes = std::fs::read(&path).unwrap();
         if bytes.starts_with(b"SiltObjt") {
-            let (start, end) = (16, bytes.len() - 200);
+            let (start, end) = (16, bytes.len().saturating_sub(200).max(16));
             bytes[start..end].iter_mut().for_each(|byte| *byte ^= 0x55);
             std::fs::write(&path, bytes).unwrap();
         }

@@ -160,7 +160,7 @@ async fn until(what: &str, is_so: impl Fn() -> bool) {
 #[tokio::test]
 async fn a_cold_answer_takes_two_round_trips_at_most_and_a_warm_one_none() {
     let bed = Bed::start().await;
-    for (query, round_trips_max) in [("refused", 1), ("", 1), ("near:\"cannot connect\"", 2), ("near:\"cannot connect\" refused", 2)] {
+    for (query, round_trips_max) in [("refused", 1), ("", 2), ("near:\"cannot connect\"", 2), ("near:\"cannot connect\" refused", 2)] {
         let (searcher, expected) = (bed.searcher(|_| ()).await, bed.search(&bed.writer, query).await);
         assert!(expected.len() >= 20, "{query}");
         assert_eq!(bed.search(&searcher.indexer, query).await, expected, "{query}");
@@ -172,6 +172,18 @@ async fn a_cold_answer_takes_two_round_trips_at_most_and_a_warm_one_none() {
     let uncached = bed.searcher(|config| config.cache.bytes_max = 0).await;
     bed.search(&uncached.indexer, "refused").await;
     assert!(uncached.round_trips() > 20 && uncached.cached_bytes() == 0, "the count sees reads that wait for each other");
+}
+
+#[tokio::test]
+async fn an_id_is_found_in_four_round_trips_that_read_few_packs() {
+    let bed = Bed::start().await;
+    let query = format!("{:x}", 3_100_i64.wrapping_mul(0x1e37_79b9_7f4a_7c15));
+    let searcher = bed.searcher(|config| config.view.cache_bytes_max = 16 << 20).await;
+    let found = bed.search(&searcher.indexer, &query).await;
+    assert_eq!((found.len(), &found), (NAMESPACES.len(), &bed.search(&bed.writer, &query).await));
+    assert!(searcher.round_trips() <= 4, "{}", searcher.round_trips());
+    let totals = bed.group.manifest().totals;
+    assert!(searcher.cached_bytes() < (totals.pack_bytes + totals.segment_bytes) / 2, "{} bytes of {totals:?}", searcher.cached_bytes());
 }
 
 #[tokio::test]

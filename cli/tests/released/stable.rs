@@ -86,6 +86,10 @@ pub fn without_volatile(value: Value) -> Value {
                     *token = json!("#");
                 }
             }
+            // The size of pattern vectors depends on their format.
+            if let Some(bytes) = fields.get_mut("vector_bytes").filter(|bytes| bytes.is_number()) {
+                *bytes = json!("#");
+            }
             fields.into_iter().map(|(name, value)| (name, without_volatile(value))).collect()
         }
         Value::Array(list) => {
@@ -117,7 +121,14 @@ pub fn output(text: &str) -> Vec<Value> {
 /// The standard error of a command: all of it after a failure, otherwise only hints and notes, since the rest contains timings.
 pub fn diagnostics(text: &str, has_failed: bool) -> Vec<String> {
     let is_compared = |line: &&str| has_failed || ["hint: ", "note: ", "degraded: "].iter().any(|start| line.starts_with(start));
-    text.lines().filter(is_compared).map(str::to_owned).collect()
+    // A cost estimate depends on how the data is stored.
+    let mask = |line: &str| match line.split_once("estimated at $") {
+        Some((before, rest)) => {
+            format!("{before}estimated at $#{}", rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '.'))
+        }
+        None => line.to_owned(),
+    };
+    text.lines().filter(is_compared).map(mask).collect()
 }
 
 /// Removes all prose from an HTTP response. An error is reduced to its status and code. Applying this twice changes nothing.

@@ -1,5 +1,5 @@
-//! The patterns of a version 1 or 2 pack. Those used by two or more chunks are *shared*: they are stored once, in byte order, in a separate block. The rest are
-//! stored in their chunk's body block, so reading one chunk never loads text that is unique to another.
+//! The patterns of a version 1 or 2 pack. Those used by two or more chunks are *shared*: they are stored once, in byte order, in a separate block.
+//! The rest are stored in their chunk's body block, so reading one chunk never loads text that is unique to another.
 
 use crate::compress::{BlockCompressor, decompress};
 use crate::rows::{Pattern, ROWS_BYTES_MAX};

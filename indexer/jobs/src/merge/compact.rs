@@ -4,6 +4,7 @@
 //! garbage, the remaining parts of the emptiest objects are moved, and those of one namespace are merged on the way.
 
 use super::{MergeConfig, MergePlan};
+use crate::seal::definition_version;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{NamespaceId, ObjectId};
 use siltstone_format::manifest::Manifest;
@@ -38,9 +39,9 @@ pub(super) fn plan_compaction(
         let mut packs: Vec<_> = namespace.packs.values().filter(|pack| objects.contains(&pack.object)).cloned().collect();
         let mut segments: Vec<_> = namespace.segments.values().filter(|segment| objects.contains(&segment.object)).cloned().collect();
         packs.sort_by_key(|pack| pack.chunks.iter().next().map(|chunk| chunk.chunk));
-        segments.sort_by_key(|segment| (segment.definition_version, segment.chunks.iter().next()));
-        let packs = runs(packs, |pack| (0, pack.range.len), config.pack_bytes_max.saturating_mul(fan_in));
-        let segments = runs(segments, |segment| (segment.definition_version, segment.range.len), config.segment_bytes_max.min(config.pack_bytes_max));
+        segments.sort_by_key(|segment| segment.chunks.iter().next());
+        let packs = runs(packs, |pack| pack.range.len, config.pack_bytes_max.saturating_mul(fan_in));
+        let segments = runs(segments, |segment| segment.range.len, config.segment_bytes_max.min(config.pack_bytes_max));
         let packs = packs.into_iter().map(|packs| MergePlan { packs, segments: Vec::new() });
         let own: Vec<_> = packs.chain(segments.into_iter().map(|segments| MergePlan { segments, packs: Vec::new() })).collect();
         plans.extend((!own.is_empty()).then_some((namespace.id, own)));
@@ -48,19 +49,19 @@ pub(super) fn plan_compaction(
     plans
 }
 
-/// Divides items into runs that have one version and, unless they have one item, at most `bytes_max` bytes.
-fn runs<T>(items: Vec<T>, version_and_bytes: impl Fn(&T) -> (u32, u32), bytes_max: u64) -> Vec<Vec<T>> {
-    let (mut runs, mut last) = (Vec::<Vec<T>>::new(), (0, 0));
+/// Divides items into runs that have one item or at most `bytes_max` bytes.
+fn runs<T>(items: Vec<T>, bytes_of: impl Fn(&T) -> u32, bytes_max: u64) -> Vec<Vec<T>> {
+    let (mut runs, mut run_bytes) = (Vec::<Vec<T>>::new(), 0);
     for item in items {
-        let (version, bytes) = version_and_bytes(&item);
-        match runs.last_mut().filter(|_| last.0 == version && last.1 + u64::from(bytes) <= bytes_max) {
+        let bytes = u64::from(bytes_of(&item));
+        match runs.last_mut().filter(|_| run_bytes + bytes <= bytes_max) {
             Some(run) => run.push(item),
             None => {
                 runs.push(vec![item]);
-                last = (version, 0);
+                run_bytes = 0;
             }
         }
-        last.1 += u64::from(bytes);
+        run_bytes += bytes;
     }
     runs
 }
@@ -77,6 +78,10 @@ fn choose_objects(manifest: &Manifest, config: &MergeConfig, is_assigned: &dyn F
             }
         }
     }
+    // The rebuilder replaces segments of other versions, and one commit cannot mix versions.
+    let (version, segments) =
+        (definition_version(manifest.storage_version()), manifest.namespaces.values().flat_map(|namespace| namespace.segments.values()));
+    segments.filter(|segment| segment.definition_version != version).for_each(|segment| _ = usage.remove(&segment.object));
     let sized = usage.into_iter().filter_map(|(id, usage)| Some((id, manifest.objects.get(&id)?.record.len_bytes, usage)));
     let mut objects: Vec<_> =
         sized.map(|(id, bytes, usage)| (id, bytes, bytes.saturating_sub(usage.live_bytes + OBJECT_OVERHEAD_BYTES), usage.own)).collect();
@@ -94,4 +99,42 @@ fn choose_objects(manifest: &Manifest, config: &MergeConfig, is_assigned: &dyn F
         is_first || (bytes <= bytes_max && parts <= PARTS_MAX)
     };
     objects.into_iter().take_while(fits).map(|(id, ..)| id).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_core::{ChunkId, Epoch, SegmentId};
+    use siltstone_format::manifest::{
+        ByteRange, CheckedRange, ChunkList, NamespaceManifest, ObjectRecord, ObjectState, SegmentRecord, StorageVersion,
+    };
+
+    const CURRENT: u32 = definition_version(StorageVersion::V1);
+
+    /// Returns the planned runs for segments given as (object, bytes, version). Every object has a million bytes.
+    fn planned(segments: &[(u64, u32, u32)]) -> Vec<Vec<u64>> {
+        let (mut manifest, mut namespace) = (Manifest::default(), NamespaceManifest::new(NamespaceId(1), "shop".into(), 0));
+        for (number, &(object, len, definition_version)) in (0..).zip(segments) {
+            let (id, object, chunks) = (SegmentId(number), ObjectId(object), ChunkList::new(&[ChunkId(number)]).unwrap());
+            let (range, footer) = (ByteRange { offset: 0, len }, CheckedRange::default());
+            namespace.segments.insert_mut(id, SegmentRecord { id, object, range, footer, definition_version, rows: 1, chunks }.into());
+            let record = ObjectRecord { id: object, epoch: Epoch(1), len_bytes: 1_000_000, footer };
+            manifest.objects.insert_mut(object, ObjectState { record, parts: 1, retired_at_ms: None });
+        }
+        manifest.namespaces.insert_mut(namespace.id, namespace.into());
+        let plans = plan_compaction(&manifest, &MergeConfig { segment_bytes_max: 300_000, ..MergeConfig::default() }, &|_| true);
+        plans.values().flatten().map(|plan| plan.segments.iter().map(|segment| segment.id.0).collect()).collect()
+    }
+
+    #[test]
+    fn parts_of_mostly_replaced_objects_are_moved_in_bounded_runs() {
+        let segments = [(1, 100_000, CURRENT), (2, 990_000, CURRENT), (3, 150_000, CURRENT), (3, 100_000, CURRENT)];
+        assert_eq!(planned(&segments), [vec![0, 2], vec![3]]);
+        assert!(planned(&[(1, 900_000, CURRENT)]).is_empty(), "too little garbage");
+    }
+
+    #[test]
+    fn an_object_with_an_outdated_segment_is_left_to_the_rebuilder() {
+        assert_eq!(planned(&[(1, 1_000, CURRENT - 1), (1, 1_000, CURRENT), (2, 1_000, CURRENT)]), [[2]]);
+    }
 }

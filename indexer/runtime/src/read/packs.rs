@@ -131,6 +131,8 @@ impl PackCache {
     async fn read_chunk(&self, opened: &OpenedPack, at: PackedChunk<'_>, size: ReadSize) -> Result<StoredChunk, ReadError> {
         let (entry, what) = (entry_of(opened, at.chunk)?, || format!("chunk {}", at.chunk));
         let bytes = self.read(&opened.key, at.pack.range, what, entry.range_without_vectors(), size).await?;
+        // The disk cache may return a slice of a much larger block, which a cached chunk would keep in memory.
+        let bytes = if self.disk_cache().is_some() && size == ReadSize::Blocks { Bytes::copy_from_slice(&bytes) } else { bytes };
         let chunk = StoredChunk::new(at.namespace, entry, &opened.patterns, bytes);
         chunk.bodies().map_err(self.corrupt(&opened.key, what))?;
         Ok(chunk)

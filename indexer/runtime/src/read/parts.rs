@@ -14,6 +14,8 @@ pub enum ReadSize {
     Exact,
     /// The blocks around the range, because its neighbours are likely to be read too.
     Blocks,
+    /// Only the range, bypassing the disk cache.
+    Uncached,
 }
 
 /// The object store, and the disk cache in front of it.
@@ -28,7 +30,7 @@ impl PartReader {
         match (&self.disk_cache, size) {
             (Some(cache), ReadSize::Exact) => cache.read_exact_range(key, &(part.offset..part.end()), range).await,
             (Some(cache), ReadSize::Blocks) => cache.read(key, &(part.offset..part.end()), range).await,
-            (None, _) => self.store.get_range(key, range).await,
+            (None, _) | (_, ReadSize::Uncached) => self.store.get_range(key, range).await,
         }
     }
 

@@ -59,16 +59,26 @@ impl SegmentCache {
 
     /// Reads and verifies a whole segment for a job, without adding to the memory cache. Returns it with its bytes.
     pub async fn read_whole(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<(SegmentReader, Bytes), ReadError> {
+        self.read_all(manifest, namespace, record, ReadSize::Blocks).await
+    }
+
+    async fn read_all(
+        &self,
+        manifest: &Manifest,
+        namespace: NamespaceId,
+        record: &SegmentRecord,
+        size: ReadSize,
+    ) -> Result<(SegmentReader, Bytes), ReadError> {
         let place = place_of(manifest, record);
-        let bytes = self.read(&place, 0..u64::from(record.range.len), ReadSize::Blocks).await?;
+        let bytes = self.read(&place, 0..u64::from(record.range.len), size).await?;
         let opened = usage::spawn_blocking(move || SegmentReader::open(bytes.clone()).map(|reader| (reader, bytes))).await?;
         let (reader, bytes) = opened.map_err(|source| self.corrupt(&place, source))?;
         check(&place, namespace, reader.namespace()).map(|()| (reader, bytes))
     }
 
-    /// Like [`read_whole`](Self::read_whole), without the bytes.
+    /// Like [`read_whole`](Self::read_whole), for a job that visits every segment and must not displace the disk cache.
     pub async fn open_once(&self, manifest: &Manifest, namespace: NamespaceId, record: &SegmentRecord) -> Result<Arc<SegmentReader>, ReadError> {
-        Ok(Arc::new(self.read_whole(manifest, namespace, record).await?.0))
+        Ok(Arc::new(self.read_all(manifest, namespace, record, ReadSize::Uncached).await?.0))
     }
 
     /// Opens a segment and reads the pages that a filter needs first into the disk cache. For a filter that requires an id, returns the chunks

@@ -35,16 +35,18 @@ impl ViewContext {
         self.views.inner.packs.disk_cache().is_some()
     }
 
-    /// Prefetches for leaves, each with its filter. Stops once they would no longer fit into the cache together.
+    /// Prefetches for leaves, each with its filter. Skips those that would no longer fit into the cache.
     pub(crate) async fn prefetch(&self, leaves: &[(&LeafRef, &Expr)], packs: PackReads, stop: &AtomicBool) -> Result<(), ReadError> {
         let (mut room, mut has_whole, mut reads) = (self.views.config().cache_bytes_max / 2, false, Vec::new());
         for (leaf, expr) in leaves.iter().filter(|(leaf, _)| self.has_disk_cache() || !self.is_open(leaf)) {
             let Some(record) = leaf.segment() else { continue };
-            has_whole |= record.footer.len == record.range.len;
+            // Footers that do not fit into memory stay in the disk cache. Whole segments are too large to be decoded without a reservation.
+            let is_whole = record.footer.len == record.range.len;
             room = room.saturating_sub(u64::from(record.footer.len));
-            if room == 0 && !self.has_disk_cache() {
-                break;
+            if room == 0 && (is_whole || !self.has_disk_cache()) {
+                continue;
             }
+            has_whole |= is_whole;
             reads.push(self.prefetch_leaf(leaf, expr, packs));
         }
         stream::iter(reads)
