@@ -189,7 +189,7 @@ mod tests {
     fn on_a_large_machine_only_the_cache_and_the_memory_for_queries_grow() {
         let (config, default) = (fitted("ingest,build,search,embed", 16 << 30), IndexerConfig::default());
         let ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, .. } = default.view;
-        assert!(config.view.cache_bytes_max > 8 << 30);
+        assert!(config.view.cache_bytes_max > 2 * cache_bytes_max, "{}", config.view.cache_bytes_max);
         let view = ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, ..config.view };
         assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
         assert!(config.view.query_bytes_max > 3 << 30, "queries get a part of the unused memory");

@@ -20,7 +20,8 @@ impl<C: Collector> Round<C> {
     pub(super) fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<C::State, QueryError> {
         let (context, config) = (&self.context, self.context.views.config());
         let cold = tasks.iter().filter(|task| context.has_disk_cache() && !context.is_open(&task.leaf)).count();
-        let leaves: Vec<_> = tasks.iter().map(|task| (&task.leaf, &task.namespace.expr)).collect();
+        let lookup = self.plan.collector.lookup();
+        let leaves: Vec<_> = tasks.iter().map(|task| (&task.leaf, lookup.as_ref().unwrap_or(&task.namespace.expr))).collect();
         context.wait(context.prefetch(&leaves, self.plan.collector.pack_reads(), stop))?;
         let rows: u64 = tasks.iter().map(|task| task.leaf.rows).sum();
         let threads = if rows >= config.split_rows { config.threads } else { 1 };

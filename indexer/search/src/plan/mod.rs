@@ -115,6 +115,11 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
         self.order().map_or(PackReads::None, PackReads::First)
     }
 
+    /// Returns what it looks up in each segment, if that is not the plan's filter. This only affects prefetching.
+    fn lookup(&self) -> Option<Expr> {
+        None
+    }
+
     /// The times at which further matches can still change the result, or `None` if it is complete.
     fn remaining(&self, _state: &Self::State) -> Option<TimeRange> {
         Some(TimeRange::ALL)

@@ -5,7 +5,7 @@ use super::{Collector, LeafInput, StateMemory, keep_first, reads_values};
 use crate::view::PackReads;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
-use siltstone_query::{Expr, TimeRange};
+use siltstone_query::{Expr, Text, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{Batch, RowPosition, ScanRequest, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder, first_by_time};
 use std::collections::BTreeMap;
@@ -86,6 +86,10 @@ impl Collector for Statistics {
     /// Ranking follows, and fetches timestamps one chunk at a time.
     fn pack_reads(&self) -> PackReads {
         PackReads::Scattered
+    }
+
+    fn lookup(&self) -> Option<Expr> {
+        Some(Expr::And(self.0.terms().iter().map(|term| Expr::Text(Text::Term(term.clone()))).collect()))
     }
 
     fn is_valid(&self, state: &Self::State) -> bool {
