@@ -2,7 +2,7 @@
 //! version is raised only after the last old indexer has stopped, and the results stay the same while the data is rewritten.
 //!
 //! `SILTSTONE_OLD_PROGRAM` is the old binary, and `SILTSTONE_PROGRAM` optionally the new one. `SILTSTONE_UPGRADE_ROUNDS` sets the number of rounds
-//! of writes and queries between two replacements.
+//! of writes and queries between two replacements, which is at least 2.
 
 use crate::isolation::percent_encoded;
 use crate::support::group::Group;
@@ -194,7 +194,7 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
 
     loop {
         let mut expected = Vec::new();
-        for round in 0..rounds.max(1) {
+        for round in 0..rounds.max(2) {
             // Each round seals the live rows of the previous one, so that both versions read segments that both have written.
             settle(&cluster.indexers[round % INDEXERS]).await;
             cluster.write().await;

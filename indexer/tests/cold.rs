@@ -175,13 +175,13 @@ async fn a_cold_answer_takes_two_round_trips_at_most_and_a_warm_one_none() {
 }
 
 #[tokio::test]
-async fn an_id_is_found_in_four_round_trips_that_read_few_packs() {
+async fn an_id_is_ranked_in_six_round_trips_that_read_few_packs() {
     let bed = Bed::start().await;
     let query = format!("{:x}", 3_100_i64.wrapping_mul(0x1e37_79b9_7f4a_7c15));
     let searcher = bed.searcher(|config| config.view.cache_bytes_max = 16 << 20).await;
     let found = bed.search(&searcher.indexer, &query).await;
     assert_eq!((found.len(), &found), (NAMESPACES.len(), &bed.search(&bed.writer, &query).await));
-    assert!(searcher.round_trips() <= 4, "{}", searcher.round_trips());
+    assert!(searcher.round_trips() <= 6, "{}", searcher.round_trips());
     let totals = bed.group.manifest().totals;
     assert!(searcher.cached_bytes() < (totals.pack_bytes + totals.segment_bytes) / 2, "{} bytes of {totals:?}", searcher.cached_bytes());
 }

@@ -110,13 +110,12 @@ impl SegmentCache {
         Ok(chunks)
     }
 
-    /// Reads the tables of an open segment into the disk cache, unless they are in memory.
+    /// Reads the tables and the first forward pages of an open segment into the disk cache, unless they are in memory.
     pub async fn prefetch_tables(&self, segment: SegmentId) -> Result<(), ReadError> {
         let Some(opened) = self.memory.get::<OpenedSegment>(&CacheKey::Footer(segment)) else { return Ok(()) };
-        match opened.footer.tables_request().filter(|request| !self.memory.contains(&CacheKey::OfSegment(segment, request.key.clone()))) {
-            Some(request) => self.read(&opened.place, request.range, ReadSize::Exact).await.map(drop),
-            None => Ok(()),
-        }
+        let requests = opened.footer.tables_request().into_iter().chain(opened.footer.forward_requests().take(PREFETCHED_PAGES_MAX));
+        let missing: Vec<_> = requests.filter(|request| !self.memory.contains(&CacheKey::OfSegment(segment, request.key.clone()))).collect();
+        try_join_all(missing.into_iter().map(|request| self.read(&opened.place, request.range, ReadSize::Exact))).await.map(drop)
     }
 
     /// Whether a segment's footer is cached.

@@ -70,6 +70,11 @@ impl SegmentFooter {
         self.is_paged().then_some(PageRequest { key: SegmentKey(Derived::Tables), range: first.start..last.end })
     }
 
+    /// Returns the pages that map rows to their patterns.
+    pub fn forward_requests(&self) -> impl Iterator<Item = PageRequest> {
+        (0..self.tables[BlockKind::Forward as usize].len()).map(|page| self.request(BlockKind::Forward, page))
+    }
+
     /// Appends the pages in which a search looks up the keys of a filter.
     pub fn first_requests(&self, expr: &Expr, requests: &mut Vec<PageRequest>) {
         let page_of = |key: &[u8]| PageKey::page_of(&self.page_keys, key).map(|page| self.request(BlockKind::Dictionary, page));
