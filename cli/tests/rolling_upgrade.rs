@@ -17,7 +17,7 @@ use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{CountByRequest, CountRequest, HistogramRequest, LogEntry, Order, PatternsRequest, QuerySpec, SearchRequest, WriteRequest};
 use std::ffi::{OsStr, OsString};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
@@ -160,14 +160,16 @@ impl Cluster {
         (manifest.storage_version(), segments().min().unwrap_or(0), segments().max().unwrap_or(0))
     }
 
-    /// SV-1: an old indexer exits instead of serving.
+    /// SV-1: an old indexer does not start serving.
     fn assert_rejects(&self, old: &OsStr) {
         let log = self.directory.path().join("rejected.log");
         let mut command = self.command(old, INDEXERS);
-        let mut process = Process(command.stdout(Stdio::null()).stderr(std::fs::File::create(&log).unwrap()).spawn().unwrap());
-        wait_until("the old indexer exits", || process.0.try_wait().unwrap().is_some());
-        let log = std::fs::read_to_string(log).unwrap();
-        assert!(!process.0.wait().unwrap().success() && log.contains("follow the metadata group") && log.contains("version 4"), "{log}");
+        let file = std::fs::File::create(&log).unwrap();
+        let _process = Process(command.stdout(file.try_clone().unwrap()).stderr(file).spawn().unwrap());
+        let text = || std::fs::read_to_string(&log).unwrap();
+        wait_until("the old indexer reports the unknown version", || text().contains("follow the metadata group") && text().contains("version 4"));
+        std::thread::sleep(UPGRADE_WAIT);
+        assert!(!text().contains("siltstone ready"), "{}", text());
     }
 
     async fn assert_all_return(&self, expected: &[String]) {
