@@ -24,24 +24,30 @@ const NAMESPACES: [&str; 3] = ["shop", "bank", "mail"];
 /// Packs per namespace: one fewer than would trigger a merge.
 const PACKS: i64 = 7;
 
-/// Counts dependent round trips without a clock: a read is one deeper than the deepest read that had finished when it started. Needs a
-/// single-threaded runtime.
+/// Query threads start their reads one after another, so a response waits until no read has started for this long.
+const QUIET_TIME: Duration = Duration::from_millis(250);
+
+/// Counts dependent round trips: a read is one deeper than the deepest read that had finished when it started.
 struct RoundTrips {
     store: Arc<MemoryStore>,
     depth: AtomicU64,
     reads: AtomicU64,
+    quiet_time: Duration,
 }
 
 #[async_trait]
 impl ObjectStore for RoundTrips {
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let depth = self.depth.load(Ordering::SeqCst) + 1;
-        // Let every task run that can start a read without this response.
-        for _ in 0..100 {
-            tokio::task::yield_now().await;
+        let (mut reads, mut quiet_since) = (self.reads.fetch_add(1, Ordering::SeqCst) + 1, Instant::now());
+        // All reads of one depth finish together.
+        while self.depth.load(Ordering::SeqCst) < depth && quiet_since.elapsed() < self.quiet_time {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            if std::mem::replace(&mut reads, self.reads.load(Ordering::SeqCst)) != reads {
+                quiet_since = Instant::now();
+            }
         }
         self.depth.fetch_max(depth, Ordering::SeqCst);
-        self.reads.fetch_add(1, Ordering::SeqCst);
         self.store.get_range(key, range).await
     }
 
@@ -119,7 +125,9 @@ impl Bed {
         // Packs and segments have several blocks, and rows and segments are never found in memory.
         (config.cache.block_bytes, config.view.cache_bytes_max) = (1 << 10, 1);
         tune(&mut config);
-        let store = Arc::new(RoundTrips { store: self.store.clone(), depth: AtomicU64::new(0), reads: AtomicU64::new(0) });
+        // Without a disk cache there are many round trips, and only a lower bound matters.
+        let quiet_time = if config.cache.bytes_max == 0 { Duration::from_millis(1) } else { QUIET_TIME };
+        let store = Arc::new(RoundTrips { store: self.store.clone(), depth: AtomicU64::new(0), reads: AtomicU64::new(0), quiet_time });
         let directory = tempfile::tempdir().unwrap();
         let cache = Some(CacheDirectory { disk: Arc::new(RealDisk), path: directory.path().to_owned() });
         let indexer =
@@ -175,13 +183,13 @@ async fn a_cold_answer_takes_two_round_trips_at_most_and_a_warm_one_none() {
 }
 
 #[tokio::test]
-async fn an_id_is_ranked_in_six_round_trips_that_read_few_packs() {
+async fn an_id_is_found_in_four_round_trips_that_read_few_packs() {
     let bed = Bed::start().await;
     let query = format!("{:x}", 3_100_i64.wrapping_mul(0x1e37_79b9_7f4a_7c15));
     let searcher = bed.searcher(|config| config.view.cache_bytes_max = 16 << 20).await;
     let found = bed.search(&searcher.indexer, &query).await;
     assert_eq!((found.len(), &found), (NAMESPACES.len(), &bed.search(&bed.writer, &query).await));
-    assert!(searcher.round_trips() <= 6, "{}", searcher.round_trips());
+    assert!(searcher.round_trips() <= 4, "{}", searcher.round_trips());
     let totals = bed.group.manifest().totals;
     assert!(searcher.cached_bytes() < (totals.pack_bytes + totals.segment_bytes) / 2, "{} bytes of {totals:?}", searcher.cached_bytes());
 }
@@ -196,7 +204,7 @@ async fn rows_of_hits_that_were_found_elsewhere_are_fetched_side_by_side() {
     let view = searcher.indexer.views().open(&names, None).await.unwrap();
     let (reads, round_trips) = (searcher.reads(), searcher.round_trips());
     query::prefetch(&view.namespaces, &hits);
-    until("each pack is read", || searcher.reads() == reads + bed.group.manifest().totals.packs).await;
+    until("each pack is read", || searcher.reads() == reads + bed.group.manifest().totals.packs && searcher.round_trips() > round_trips).await;
     assert_eq!(searcher.round_trips(), round_trips + 1);
 }
 
