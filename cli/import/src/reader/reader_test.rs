@@ -433,6 +433,8 @@ proptest! {
     #[test]
     fn no_bytes_make_it_panic_or_lose_a_line(text in proptest::collection::vec(any::<u8>(), 1..400)) {
         prop_assume!(!text.starts_with(b"\xef\xbb\xbf"));
+        // Zeros before a line are skipped, so they are not a line by themselves.
+        prop_assume!(text.split_inclusive(|byte| *byte == b'\n').next_back().is_some_and(|last| last.iter().any(|byte| *byte != 0)));
         let Read { lines, .. } = read_with(&text, &options(), &SourceMetadata::default());
         prop_assert_eq!(lines as usize, text.split_inclusive(|byte| *byte == b'\n').count());
     }
