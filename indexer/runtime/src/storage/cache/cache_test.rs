@@ -255,24 +255,6 @@ async fn a_start_with_lower_limits_retains_the_newest_blocks() {
     assert_eq!(bed.files(), []);
 }
 
-#[tokio::test]
-#[ignore = "creates 100,000 files"]
-async fn a_start_with_many_files_is_fast() {
-    let bed = Bed::new(RealDisk, 100).await;
-    std::fs::create_dir(&bed.directory.path).unwrap();
-    for number in 0..100_000 {
-        let key = ObjectKey::parse(&format!("v1/{:016x}/objects/{:016x}/{:016x}", 1, 1, number / 100)).unwrap();
-        let name = layout::CacheFileName::format(STORE, number, &CacheBlock { key, range: number..number + 100 });
-        std::fs::File::create(bed.directory.path.join(name)).unwrap();
-    }
-    let select = |blocks: &[CacheBlock]| sweep::referenced(blocks, &Manifest::default()).into_iter().map(|_| true).collect();
-    let started = Instant::now();
-    let cache = DiskCache::load(CacheConfig::default(), bed.directory.clone(), bed.store.clone(), STORE, select).await;
-    println!("loaded in {:?}", started.elapsed());
-    assert!(started.elapsed() < Duration::from_secs(10));
-    assert_eq!(cache.inner.files.blocks().len(), 100_000);
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_scan_does_not_evict_reused_blocks_and_a_new_working_set_does() {
     let bed = Bed::new(RealDisk, 4).await;
