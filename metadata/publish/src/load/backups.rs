@@ -1,7 +1,7 @@
 //! Lists the backups in a store from its newest roots. A backup's root contains the backup request in its own settings.
 
 use super::roots::{read_root, roots, shard_path};
-use super::{LoadError, RootKey, read_checked};
+use super::{LoadError, NEWEST_TRIES, RootKey, read_checked};
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
 use siltstone_format::manifest::{BackupRoot, Manifest};
 use siltstone_format::snapshot::ShardContent;
@@ -55,7 +55,23 @@ impl BackupInfo {
 /// # Errors
 /// [`LoadError`]. A damaged root is not an error if an older root of the same incarnation is readable.
 pub async fn list_backups(store: &dyn ObjectStore) -> Result<Vec<BackupInfo>, LoadError> {
-    let roots = roots(store).await?;
+    let (mut listed, mut tries) = (roots(store).await?, 1);
+    loop {
+        match backups_in_roots(store, &listed).await {
+            // A publisher may have replaced and deleted all of these roots since they were listed.
+            Err(error) if error.is_gone() && tries < NEWEST_TRIES => {
+                let now = roots(store).await?;
+                if now == listed {
+                    return Err(error);
+                }
+                (listed, tries) = (now, tries + 1);
+            }
+            outcome => return outcome,
+        }
+    }
+}
+
+async fn backups_in_roots(store: &dyn ObjectStore, roots: &[RootKey]) -> Result<Vec<BackupInfo>, LoadError> {
     let lives: BTreeSet<Incarnation> = roots.iter().map(|root| root.incarnation).collect();
     let mut backups = Vec::<BackupInfo>::new();
     for life in lives {

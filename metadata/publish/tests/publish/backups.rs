@@ -224,3 +224,23 @@ async fn nothing_is_collected_while_a_backup_is_not_understood() {
     publisher.round().await.expect("a root");
     assert_eq!(group.keys(PathKind::SnapshotRoot).await.len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn backups_are_listed_although_the_listed_roots_are_deleted_meanwhile() {
+    let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
+    let group = Group::new(store.clone());
+    let (mut publisher, _) = group.publisher(eager());
+    publisher.round().await.expect("a root");
+    let listed = group.keys(PathKind::SnapshotRoot).await;
+    store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(5))).on(StoreOperation::Get).on_keys_with("/snapshots/").times(1));
+    let lister = tokio::spawn(async move { list_backups(store.as_ref()).await });
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    request_backup(group.metadata.as_ref(), "monday").await.expect("requested");
+    for _ in 0..3 {
+        group.tick_ms(1_000).await;
+        publisher.round().await.expect("a root");
+    }
+    assert!(!lister.is_finished() && group.keys(PathKind::SnapshotRoot).await.iter().all(|root| !listed.contains(root)));
+    let backups = lister.await.expect("a task").expect("a list");
+    assert_eq!(backups.iter().map(|backup| backup.name.as_str()).collect::<Vec<_>>(), ["monday"]);
+}
