@@ -34,7 +34,7 @@ use state::{CheckBudget, EmbedState, StateSize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Notify};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -56,6 +56,10 @@ const READS_MAX: usize = 8;
 const CHECK_TIME_PER_ROUND: Duration = Duration::from_millis(10);
 const CHECK_PAUSE_FACTOR: u32 = 15;
 const CHECK_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// How long a request for the progress waits for that check, and how often it polls.
+const CHECK_WAIT_MAX: Duration = Duration::from_secs(5);
+const CHECK_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Embedding configuration.
 #[derive(Clone, Copy, Debug)]
@@ -132,6 +136,8 @@ pub struct EmbedJob {
     known: Mutex<EmbedStates>,
     /// The number of patterns without a vector, for each namespace and model scanned so far.
     waiting: parking_lot::Mutex<BTreeMap<(NamespaceId, ModelId), u64>>,
+    /// Ends a pause, because a request waits for the progress.
+    progress_wanted: Notify,
 }
 
 type EmbedStates = BTreeMap<(NamespaceId, ModelId), EmbedState>;
@@ -176,7 +182,8 @@ impl EmbedJob {
     ) -> Result<Arc<Self>, ClientError> {
         let job = JobSession::begin(runtime, metrics, Role::Embed, "embed").await?;
         let (committer, sources) = (Committer::new(job.clone(), runtime.store.clone()), runtime.readers.clone());
-        let embedder = Arc::new(Self { config, job, committer, sources, models, known: Mutex::default(), waiting: parking_lot::Mutex::default() });
+        let (known, waiting, progress_wanted) = Default::default();
+        let embedder = Arc::new(Self { config, job, committer, sources, models, known, waiting, progress_wanted });
         tasks.spawn(runtime.usage.background(WorkKind::Embed).scope(embedder.clone().run(runtime.problems.clone())));
         EmbedProgress::serve(&runtime.cluster, &embedder);
         Ok(embedder)
@@ -203,9 +210,21 @@ impl EmbedJob {
         }
     }
 
-    /// Returns a model's progress in the given namespaces, as of the last scan of each.
-    #[must_use]
-    pub fn progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
+    /// Returns a model's progress in the given namespaces. If nothing is known to be pending but some are unchecked, as after a start or a merge,
+    /// this waits briefly for the check. A complete model would otherwise be reported as incomplete.
+    pub async fn progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
+        let deadline = Instant::now() + CHECK_WAIT_MAX;
+        loop {
+            let progress = self.known_progress(model, namespaces);
+            if progress.is_complete || progress.patterns_waiting > 0 || Instant::now() >= deadline {
+                return progress;
+            }
+            self.progress_wanted.notify_one();
+            tokio::time::sleep(CHECK_POLL_INTERVAL).await;
+        }
+    }
+
+    fn known_progress(&self, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
         let waiting = self.waiting.lock();
         let of_namespaces: Vec<_> = namespaces.iter().map(|namespace| waiting.get(&(*namespace, model.clone())).copied()).collect();
         EmbedProgress { patterns_waiting: of_namespaces.iter().flatten().sum(), is_complete: of_namespaces.iter().all(|waiting| *waiting == Some(0)) }
@@ -230,7 +249,8 @@ impl EmbedJob {
         while let Some(work) = self.round(self.job.assignment(), CHECK_TIME_PER_ROUND).await? {
             if !work.has_backlog {
                 let pause = Duration::from_millis(self.config.commit_ms_max.min(work.patterns as u64));
-                tokio::time::sleep(pause.max(CHECK_PAUSE_MAX.min(work.check_time * CHECK_PAUSE_FACTOR))).await;
+                let pause = pause.max(CHECK_PAUSE_MAX.min(work.check_time * CHECK_PAUSE_FACTOR));
+                let _ = tokio::time::timeout(pause, self.progress_wanted.notified()).await;
             }
         }
         Ok(())

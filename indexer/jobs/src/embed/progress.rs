@@ -30,26 +30,32 @@ impl EmbedProgress {
     pub fn serve(cluster: &Cluster, job: &Arc<EmbedJob>) {
         serve_with(cluster, PeerMethod::EmbedProgress, job, |job, request| async move {
             let ProgressRequest { model, namespaces } = cluster::decode(&request)?;
-            cluster::encode(&job.progress(&model, &namespaces))
+            cluster::encode(&job.progress(&model, &namespaces).await)
         });
     }
 
     /// Queries the members that embed these namespaces. The result is incomplete if one of them does not respond.
     pub async fn gather(cluster: &Cluster, local: Option<&EmbedJob>, model: &ModelId, namespaces: &[NamespaceId]) -> Self {
-        let here = |namespaces: &[NamespaceId]| local.map_or_else(Self::default, |job| job.progress(model, namespaces));
         let owners = by_owner(cluster, Role::Embed, namespaces);
         if owners.is_empty() {
-            return here(namespaces);
+            return here(local, model, namespaces).await;
         }
         let parts = join_all(owners.into_iter().map(|(owner, namespaces)| async move {
             match cluster.is_me(&owner) {
-                true => here(&namespaces),
+                true => here(local, model, &namespaces).await,
                 false => ask(cluster, &owner, &ProgressRequest { model: model.clone(), namespaces }).await.unwrap_or_default(),
             }
         }));
         let parts = parts.await;
         let patterns_waiting = parts.iter().map(|part| part.patterns_waiting).fold(0, u64::saturating_add);
         Self { patterns_waiting, is_complete: parts.iter().all(|part| part.is_complete) }
+    }
+}
+
+async fn here(job: Option<&EmbedJob>, model: &ModelId, namespaces: &[NamespaceId]) -> EmbedProgress {
+    match job {
+        Some(job) => job.progress(model, namespaces).await,
+        None => EmbedProgress::default(),
     }
 }
 
