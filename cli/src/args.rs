@@ -268,6 +268,12 @@ pub(crate) struct VectorArgs {
     /// Match only entries whose distance is less than this.
     #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true)]
     pub within: Option<f32>,
+    /// Match only entries whose distance is greater than this.
+    #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true)]
+    pub beyond: Option<f32>,
+    /// Fraction of the true nearest entries to aim for; 1 is exact. Default: 0.98 for cosine, exact for the other metrics.
+    #[arg(long, value_name = "FRACTION")]
+    pub recall: Option<f32>,
     /// Distance metric for vector search. Default: cosine.
     #[arg(long, value_enum)]
     pub metric: Option<MetricArg>,
@@ -281,7 +287,7 @@ pub(crate) struct VectorArgs {
 pub(crate) enum VectorSearchArg {
     /// Compare every vector that passes the filter.
     Exact,
-    /// Use the graph index, if there is one.
+    /// Use the graph of an index over rows, even if a scan would be faster.
     Graph,
 }
 

@@ -10,6 +10,7 @@ use std::path::Path;
 
 const DIMENSION: usize = 12;
 const ROWS: usize = 5_000;
+const GRAPH: [&str; 2] = ["--vector-layout", "graph"];
 
 /// A row as it is imported.
 struct Entry {
@@ -92,8 +93,17 @@ fn check(server: &Server, entries: &[Entry], vector: &Path, query: &[f32]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_nearest_entries_are_found_live_and_sealed_with_every_filter() {
+    check_live_and_sealed(&[], &["5000 vectors, ", " matching lists are scanned", "the filter leaves 1250 rows"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_graph_layout_finds_the_nearest_entries_live_and_sealed_with_every_filter() {
+    check_live_and_sealed(&GRAPH, &["5000 vectors, no graph", "exact on the filtered rows: there is no graph: 1250 of 5000 rows"]).await;
+}
+
+async fn check_live_and_sealed(flags: &[&str], plan_parts: &[&str]) {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let server = Server::start(data.path(), &[]);
+    let server = Server::start(data.path(), flags);
     let entries = entries();
     let query: Vec<f32> = numbers(77).take(DIMENSION).collect();
     let vector = folder.path().join("query.npy");
@@ -108,7 +118,7 @@ async fn the_nearest_entries_are_found_live_and_sealed_with_every_filter() {
     check(&server, &entries, &vector, &query);
     let after = search(&server, &["--vector", vector.to_str().unwrap(), "--limit", "200", "--with-vectors"]);
     let plan = server.ok(&["explain", "-n", "shop", "deployment:db", "--vector", vector.to_str().unwrap()]);
-    assert!(plan.contains("5000 vectors, no graph") && plan.contains("exact on the filtered rows: there is no graph: 1250 of 5000 rows"), "{plan}");
+    assert!(plan_parts.iter().all(|part| plan.contains(part)), "{plan}");
     let exact = ["--vector", vector.to_str().unwrap(), "--limit", "200", "--with-vectors", "--vector-search", "exact"];
     assert_eq!(search(&server, &exact), after, "by the index or by a scan of the columns");
     assert_eq!(before, after, "RK-1: the same rows in the same order, to the last digit");
@@ -127,7 +137,7 @@ async fn the_nearest_entries_are_found_live_and_sealed_with_every_filter() {
     assert!(like[..2].iter().any(|found| found["address"] == address["address"]));
     let restarted = {
         drop(server);
-        Server::start(data.path(), &[])
+        Server::start(data.path(), flags)
     };
     assert_eq!(search(&restarted, &["--vector", vector.to_str().unwrap(), "--limit", "200", "--with-vectors"]), after);
 }
@@ -222,8 +232,15 @@ fn objects(folder: &Path, found: &mut Vec<std::path::PathBuf>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_index_costs_no_answer_and_whoever_asks_is_told() {
+    // Codes of 1 and 4 bits for 64 padded dimensions.
+    check_damaged_index(&[], 8 + 32).await;
+    // Codes of 8 bits, their parameters, and full vectors.
+    check_damaged_index(&GRAPH, 64 + 12 + 4 * DIMENSION as u64).await;
+}
+
+async fn check_damaged_index(flags: &[&str], row_bytes_min: u64) {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let server = Server::start(data.path(), &[]);
+    let server = Server::start(data.path(), flags);
     import(&server, folder.path(), &entries()[..500], 0);
     settle(&server).await;
     let vector = folder.path().join("query.npy");
@@ -233,7 +250,7 @@ async fn a_damaged_index_costs_no_answer_and_whoever_asks_is_told() {
     let status: Value = serde_json::from_str(&server.ok(&["status", "-o", "json"])).unwrap();
     let of_shop = &status["namespaces"][0];
     assert_eq!((of_shop["vector_indexes"].as_u64(), of_shop["vectors_indexed"].as_u64()), (Some(1), Some(500)), "{status}");
-    assert!(of_shop["vector_index_bytes"].as_u64().unwrap() > 500 * (64 + 12 + 4 * DIMENSION as u64), "codes and full vectors: {status}");
+    assert!(of_shop["vector_index_bytes"].as_u64().unwrap() > 500 * row_bytes_min, "{status}");
     server.kill();
 
     let mut found = Vec::new();
@@ -249,7 +266,7 @@ async fn a_damaged_index_costs_no_answer_and_whoever_asks_is_told() {
         }
     }
     assert_eq!(damaged, 1, "the index lies in an object of its own");
-    let server = Server::start(data.path(), &[]);
+    let server = Server::start(data.path(), flags);
     let output = server.cli(&args);
     let said = String::from_utf8(output.stderr).unwrap();
     assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), (true, sound.clone()), "{said}");

@@ -238,10 +238,17 @@ async fn recall_of_real_lines_holds_with_filters_and_when_the_data_comes_in_smal
     check(&Corpus::new(real.lines, shortened(&vectors, 1), shortened(&queries, 2)), None).await;
 }
 
-/// Imports everything in one go and searches with every filter. If `parts` is given, repeats this by namespace and in that many imports.
 async fn check(corpus: &Corpus, parts: Option<usize>) {
+    for layout in ["--vector-layout=clustered", "--vector-layout=graph"] {
+        println!("{layout}");
+        check_layout(corpus, parts, layout).await;
+    }
+}
+
+/// Imports everything in one go and searches with every filter. If `parts` is given, repeats this by namespace and in that many imports.
+async fn check_layout(corpus: &Corpus, parts: Option<usize>, layout: &str) {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let server = Server::start(data.path(), &[]);
+    let server = Server::start(data.path(), &[layout]);
     let started = Instant::now();
     corpus.import(&server, folder.path(), 0..corpus.lines.len(), &|_| "all");
     println!("imported in {:.1} s", started.elapsed().as_secs_f64());
@@ -269,7 +276,7 @@ async fn check(corpus: &Corpus, parts: Option<usize>) {
     drop((search, server));
 
     let data = tempfile::tempdir().unwrap();
-    let server = Server::start(data.path(), &["--chunk-age-ms-max", "200", "--seal-wait-ms-max", "200", "--seal-body-bytes-min", "1"]);
+    let server = Server::start(data.path(), &[layout, "--chunk-age-ms-max", "200", "--seal-wait-ms-max", "200", "--seal-body-bytes-min", "1"]);
     for part in 0..parts {
         let at = |part: usize| part * corpus.lines.len() / parts;
         corpus.import(&server, folder.path(), at(part)..at(part + 1), &|_| "all");

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 256;
-/// Enough rows that the cost model estimates over a millisecond for an exact search, but too few for a graph.
+/// Enough rows that the cost model estimates over a millisecond for an exact search, but so few that every layout scans them all.
 const INDEXED: usize = 7_000;
 const LIVE: usize = 300;
 /// Later rows repeat these vectors, so that there are ties.
@@ -37,10 +37,10 @@ struct Bed {
 }
 
 impl Bed {
-    async fn start() -> Self {
+    async fn start(layout: &str) -> Self {
         let vectors = (0..INDEXED + LIVE).map(|row| numbers((row % DISTINCT) as u64 + 1).take(DIMENSION).collect()).collect();
         let zone = format!("Etc/GMT{:+}", SystemClock.now_ms() / 3_600_000 % 24 - 12);
-        let bed = Self { indexers: Indexers::start(2, &[]), vectors, zone };
+        let bed = Self { indexers: Indexers::start(2, &["--vector-layout", layout]), vectors, zone };
         bed.import(0..INDEXED);
         settle(&bed.indexers[0]).await;
         bed.import(INDEXED..INDEXED + LIVE);
@@ -114,7 +114,16 @@ impl Bed {
 
 #[tokio::test]
 async fn hard_searches_go_to_the_pool_at_a_peak_and_come_back_at_the_cap() {
-    let mut bed = Bed::start().await;
+    check_day("clustered").await;
+}
+
+#[tokio::test]
+async fn hard_searches_of_the_graph_layout_go_to_the_pool_and_come_back() {
+    check_day("graph").await;
+}
+
+async fn check_day(layout: &str) {
+    let mut bed = Bed::start(layout).await;
     let (hard, easy) = (bed.question(0, SearchWay::Exact).await, bed.question(6_990, SearchWay::Exact).await);
     let (planned, filtered) = (bed.question(0, SearchWay::default()).await, bed.question(3_333, SearchWay::default()).await);
 

@@ -25,8 +25,17 @@ const INDEX_BYTES_MIN: u64 = 900_000;
 /// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
 /// Seal immediately and never merge, so that any object written while everything is sealed is an index.
-const TUNING: [&str; 10] =
-    ["--flush-interval-ms", "5", "--chunk-age-ms-max", "50", "--seal-wait-ms-max", "5", "--merge-fan-in", "1000", "--gc-keep-ms-min", "86400000"];
+/// The graph layout has the longest builds, and only its indexes can be distinguished from packs by their size.
+const TUNING: [&str; 6] = [
+    "--flush-interval-ms=5",
+    "--chunk-age-ms-max=50",
+    "--seal-wait-ms-max=5",
+    "--merge-fan-in=1000",
+    "--gc-keep-ms-min=86400000",
+    "--vector-layout=graph",
+];
+/// A build starts this long after the last seal (`IndexConfig::pause_ms`).
+const PAUSE: Duration = Duration::from_secs(1);
 
 /// When a process is killed.
 #[derive(Clone, Copy, Debug)]
@@ -156,7 +165,7 @@ fn wait_for(moment: Moment, data: &Path, before: &BTreeSet<PathBuf>, build: Dura
     let begun = Instant::now();
     loop {
         let has_come = match moment {
-            Moment::Building(part) => begun.elapsed() >= build.mul_f64(part),
+            Moment::Building(part) => begun.elapsed() >= PAUSE + build.mul_f64(part),
             Moment::Putting => large_files(data).iter().any(|path| !before.contains(path)),
             Moment::Put => large_files(data).iter().any(|path| !before.contains(path) && !is_temporary(path)),
             Moment::Importing(_) => unreachable!("handled before"),
@@ -255,7 +264,7 @@ async fn kills_while_an_index_is_built_lose_nothing_and_it_is_completed_in_the_e
         corpus = asked.corpus;
         assert!(asked.hits as f64 >= 0.98 * (asked.rounds * corpus.queries.len() * K) as f64, "{} hits in {} rounds", asked.hits, asked.rounds);
         if matches!(moment, Moment::Put) && has_come {
-            build = lasted;
+            build = lasted.saturating_sub(PAUSE);
         }
         all_rounds += asked.rounds;
         in_build += usize::from(new.is_empty() && !is_indexed.load(Ordering::SeqCst));

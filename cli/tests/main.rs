@@ -6,6 +6,7 @@ mod aggregations;
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
 mod authority;
+mod bulk_import;
 mod changes;
 mod costs;
 mod entry_vectors;
@@ -45,4 +46,5 @@ mod session;
 mod small;
 mod support;
 mod tls;
+mod vector_queries;
 mod writers;

@@ -11,7 +11,7 @@ use siltstone_node::{Node, NodeConfig, NodeParts};
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{CountRequest, HistogramRequest, PatternsRequest, QuerySpec, Row, SearchRequest, VectorQuery};
 use siltstone_search::native::{HistogramParams, PatternsParams, QueryRequest, RowsRequest, SearchEngine};
-use siltstone_search::query::{EntryVectorQuery, FoundRow, Metric, Order, VectorSearchMode, VectorSource};
+use siltstone_search::query::{EntryVectorQuery, FoundRow, Order, VectorSource};
 use std::fmt::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -196,13 +196,7 @@ async fn same_rows(asked: &Asked, folder: &Path) {
         ("vectors of entries", "row>=20", true),
     ] {
         for namespaces in [&["shop"][..], &["shop", "bank"]] {
-            let vectors = has_vector.then(|| EntryVectorQuery {
-                like: VectorSource::Vector(query.clone()),
-                field: None,
-                metric: Metric::Cosine,
-                within: None,
-                way: VectorSearchMode::Planned,
-            });
+            let vectors = has_vector.then(|| EntryVectorQuery::nearest(VectorSource::Vector(query.clone())));
             let request = RowsRequest { limit: 50, ..RowsRequest::from(QueryRequest { entry_vectors: vectors, ..ask(namespaces, text) }) };
             let found = asked.answers.search(&asked.scope(WRITER).await, request).await.unwrap().found;
             let here: Vec<Shown> = found.into_iter().map(Shown::from).collect();

@@ -132,6 +132,9 @@ impl Indexer {
         }
         let gpu_pool =
             if roles.has(Role::Search) && runtime.cluster.id().is_some() { GpuPool::start(&runtime, &mut tasks) } else { GpuPool::default() };
+        if roles.has(Role::Search) {
+            siltstone_search::query::serve_vector_searches(&views, &runtime.cluster, &gpu_pool);
+        }
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             let retired_kept = Duration::from_millis(u64::try_from(config.gc.keep_ms).unwrap_or(0));

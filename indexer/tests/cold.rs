@@ -1,6 +1,7 @@
 //! The object store requests of a process with an empty disk cache, and what the cache retains.
 
 use crate::answers::{MONDAY_NS, SECOND_NS, reader};
+use crate::vector_search::{entry_of, vector_of};
 use async_trait::async_trait;
 use bytes::Bytes;
 use siltstone_core::{Entry, Incarnation, ManualClock};
@@ -11,9 +12,9 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::LocalMetadata;
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_search::native::{QueryRequest, SearchEngine};
-use siltstone_search::query::{self, FoundRow, Order, RowFilter};
-use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, StoreError};
+use siltstone_search::native::{QueryRequest, RowsRequest, SearchEngine};
+use siltstone_search::query::{self, EntryVectorQuery, FoundRow, Order, RowFilter, VectorSource};
+use siltstone_store::{ListPage, MemoryStore, ObjectKey, ObjectStore, S3Store, SeaweedServer, StoreError};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,11 +28,16 @@ const PACKS: i64 = 7;
 /// Query threads start their reads one after another, so a response waits until no read has started for this long.
 const QUIET_TIME: Duration = Duration::from_millis(250);
 
+/// On a busy machine, the S3 server may exceed the default and be considered unavailable.
+const PROBE_TIMEOUT_MS: u64 = 60_000;
+
 /// Counts dependent round trips: a read is one deeper than the deepest read that had finished when it started.
 struct RoundTrips {
-    store: Arc<MemoryStore>,
+    store: Arc<dyn ObjectStore>,
     depth: AtomicU64,
     reads: AtomicU64,
+    /// The reads that the inner store has finished.
+    finished: Arc<AtomicU64>,
     quiet_time: Duration,
 }
 
@@ -40,15 +46,20 @@ impl ObjectStore for RoundTrips {
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         let depth = self.depth.load(Ordering::SeqCst) + 1;
         let (mut reads, mut quiet_since) = (self.reads.fetch_add(1, Ordering::SeqCst) + 1, Instant::now());
-        // All reads of one depth finish together.
-        while self.depth.load(Ordering::SeqCst) < depth && quiet_since.elapsed() < self.quiet_time {
+        // In a task, so that a cancelled read also counts as finished.
+        let (store, key, finished) = (self.store.clone(), key.clone(), self.finished.clone());
+        let read = tokio::spawn(async move { (store.get_range(&key, range).await, finished.fetch_add(1, Ordering::SeqCst)).0 });
+        let result = read.await.unwrap();
+        // All reads of one depth finish together, however long the inner store takes.
+        let is_reading = || self.finished.load(Ordering::SeqCst) < self.reads.load(Ordering::SeqCst);
+        while self.depth.load(Ordering::SeqCst) < depth && (is_reading() || quiet_since.elapsed() < self.quiet_time) {
             tokio::time::sleep(Duration::from_millis(1)).await;
             if std::mem::replace(&mut reads, self.reads.load(Ordering::SeqCst)) != reads {
                 quiet_since = Instant::now();
             }
         }
         self.depth.fetch_max(depth, Ordering::SeqCst);
-        self.store.get_range(key, range).await
+        result
     }
 
     async fn get(&self, key: &ObjectKey) -> Result<Bytes, StoreError> {
@@ -83,7 +94,7 @@ impl ObjectStore for RoundTrips {
 struct Bed {
     clock: Arc<ManualClock>,
     group: Arc<LocalMetadata>,
-    store: Arc<MemoryStore>,
+    store: Arc<dyn ObjectStore>,
     /// Has no disk cache.
     writer: Indexer,
 }
@@ -98,11 +109,16 @@ struct Searcher {
 impl Bed {
     /// Namespaces whose packs share objects, with a rare line in each pack.
     async fn start() -> Self {
+        Self::start_on(Arc::new(MemoryStore::new())).await
+    }
+
+    async fn start_on(store: Arc<dyn ObjectStore>) -> Self {
         let clock = Arc::new(ManualClock::at_ns(MONDAY_NS + 86_400 * SECOND_NS));
-        let (group, store) = (Arc::new(LocalMetadata::new(Incarnation(7), clock.clone())), Arc::new(MemoryStore::new()));
+        let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
+        config.storage.answer_ms_max = PROBE_TIMEOUT_MS;
         let writer = Indexer::start(Roles::ALL, config, store.clone(), group.clone(), clock.clone()).await.unwrap();
         for pack in 0..PACKS {
             let entry = |namespace: &str, row: i64| {
@@ -124,10 +140,17 @@ impl Bed {
         let mut config = IndexerConfig::default();
         // Packs and segments have several blocks, and rows and segments are never found in memory.
         (config.cache.block_bytes, config.view.cache_bytes_max) = (1 << 10, 1);
+        config.storage.answer_ms_max = PROBE_TIMEOUT_MS;
         tune(&mut config);
         // Without a disk cache there are many round trips, and only a lower bound matters.
         let quiet_time = if config.cache.bytes_max == 0 { Duration::from_millis(1) } else { QUIET_TIME };
-        let store = Arc::new(RoundTrips { store: self.store.clone(), depth: AtomicU64::new(0), reads: AtomicU64::new(0), quiet_time });
+        let store = Arc::new(RoundTrips {
+            store: self.store.clone(),
+            depth: AtomicU64::new(0),
+            reads: AtomicU64::new(0),
+            finished: Arc::default(),
+            quiet_time,
+        });
         let directory = tempfile::tempdir().unwrap();
         let cache = Some(CacheDirectory { disk: Arc::new(RealDisk), path: directory.path().to_owned() });
         let indexer =
@@ -157,7 +180,7 @@ impl Searcher {
     }
 }
 
-async fn until(what: &str, is_so: impl Fn() -> bool) {
+pub(crate) async fn until(what: &str, is_so: impl Fn() -> bool) {
     let begun = Instant::now();
     while !is_so() {
         assert!(begun.elapsed() < Duration::from_secs(60), "in vain: {what}");
@@ -192,6 +215,39 @@ async fn an_id_is_found_in_four_round_trips_that_read_few_packs() {
     assert!(searcher.round_trips() <= 4, "{}", searcher.round_trips());
     let totals = bed.group.manifest().totals;
     assert!(searcher.cached_bytes() < (totals.pack_bytes + totals.segment_bytes) / 2, "{} bytes of {totals:?}", searcher.cached_bytes());
+}
+
+#[tokio::test]
+async fn the_nearest_vectors_and_their_rows_are_read_in_five_round_trips() {
+    const DIMENSION: usize = 128;
+    const PACK_ROWS: usize = 1_200;
+    let seaweed = SeaweedServer::start().await.unwrap();
+    seaweed.create_bucket("logs").await;
+    let bed = Bed::start_on(Arc::new(S3Store::open(&seaweed.config("logs")).await.unwrap())).await;
+    for pack in 0..3 {
+        let entries = (pack * PACK_ROWS..(pack + 1) * PACK_ROWS).map(|row| entry_of("shards", row, DIMENSION));
+        bed.writer.ingest().unwrap().write(&reader(None), None, entries).await.unwrap();
+        bed.writer.settle().await.unwrap();
+    }
+    let search = async |indexer: &Indexer| {
+        let entry_vectors = Some(EntryVectorQuery::nearest(VectorSource::Vector(vector_of(usize::MAX, DIMENSION))));
+        let ask = QueryRequest { namespaces: vec!["shards".to_owned()], entry_vectors, ..QueryRequest::default() };
+        let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), bed.clock.clone());
+        answers.search(&reader(None), RowsRequest { limit: 10, ..ask.into() }).await.unwrap().found
+    };
+    let expected = search(&bed.writer).await;
+    assert_eq!(expected.len(), 10);
+    // Small blocks keep one read from fetching what a later step needs. If the data exceeds the disk cache, exact ranges are read instead.
+    for disk_bytes in [1 << 30, 256 << 10] {
+        let tune = |config: &mut IndexerConfig| {
+            (config.view.cache_bytes_max, config.cache.bytes_max, config.cache.block_bytes) = (16 << 20, disk_bytes, 8 << 10);
+        };
+        let searcher = bed.searcher(tune).await;
+        assert_eq!(search(&searcher.indexer).await, expected);
+        let round_trips = searcher.round_trips();
+        println!("disk cache of {disk_bytes} bytes: {round_trips} round trips, {} reads", searcher.reads());
+        assert!((1..=5).contains(&round_trips), "{round_trips} round trips with a disk cache of {disk_bytes} bytes");
+    }
 }
 
 #[tokio::test]

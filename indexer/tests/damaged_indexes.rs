@@ -17,13 +17,15 @@ use siltstone_search::query::{EntryVectorQuery, RowFilter, VectorSearchMode, Vec
 use siltstone_search::view::{ViewConfig, Views};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{MemoryStore, ObjectKey, ObjectStore};
-use siltstone_vector::{GRAPH_ROWS_MIN, Metric};
+use siltstone_vector::clustered::{ClusteredIndex, Section};
+use siltstone_vector::{GRAPH_ROWS_MIN, IndexLayout};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 4;
 const LIMIT: usize = 12;
+const LAYOUTS: [IndexLayout; 2] = [IndexLayout::Clustered, IndexLayout::Graph];
 /// The timeout for anything that the tests wait for.
 const BOUND: Duration = Duration::from_secs(60);
 
@@ -66,6 +68,15 @@ impl Stored {
         [self.record.addresses.range(), self.record.range].map(|range| range.offset as usize..range.end() as usize)
     }
 
+    /// The addresses, header, lists and refinements of a clustered index.
+    fn clustered_parts(&self) -> [Range<usize>; 4] {
+        let [addresses, index] = self.ranges();
+        let opened = ClusteredIndex::open(&self.bytes[index.clone()], index.len() as u64).unwrap();
+        let sections = [Section::Lists, Section::Refinements].map(|section| opened.section_range(section));
+        let [lists, refinements] = sections.map(|range| index.start + range.start as usize..index.start + range.end as usize);
+        [addresses, index.start..lists.start, lists, refinements]
+    }
+
     fn flipped(&self, at: usize) -> Bytes {
         let mut bytes = self.bytes.to_vec();
         bytes[at] ^= 1 << (at % 8);
@@ -74,17 +85,18 @@ impl Stored {
 }
 
 impl Bed {
-    /// A group with namespaces of the given row counts, sealed and indexed.
-    async fn new(namespaces: &[(&str, usize)]) -> Self {
+    /// A group with namespaces of the given row counts, sealed and indexed. All have the same vectors.
+    async fn new(layout: IndexLayout, namespaces: &[(&str, usize)]) -> Self {
         let clock = Arc::new(ManualClock::at_ns(1_700_000_000_000_000_000));
         let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
         let store = Arc::new(MemoryStore::new());
         let mut config = IndexerConfig::default();
+        config.view.vector_layout = layout;
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
         let indexer = Indexer::start(Roles::ALL.without(Role::Embed), config, store.clone(), group.clone(), clock).await.unwrap();
-        for (seed, (name, rows)) in namespaces.iter().enumerate() {
-            let mut random = Random(seed as u64);
+        for (name, rows) in namespaces {
+            let mut random = Random(0);
             let entries: Vec<Entry> = (0..*rows)
                 .map(|row| Entry {
                     namespace: (*name).to_owned(),
@@ -122,7 +134,7 @@ impl Bed {
 
 fn ask(way: VectorSearchMode) -> (RowFilter, EntryVectorQuery) {
     let like = VectorSource::Vector(Random(99).vector());
-    (RowFilter { expr: Expr::All, range: TimeRange::ALL }, EntryVectorQuery { like, field: None, metric: Metric::Cosine, within: None, way })
+    (RowFilter { expr: Expr::All, range: TimeRange::ALL }, EntryVectorQuery { way, ..EntryVectorQuery::nearest(like) })
 }
 
 async fn search(views: &Views, name: &str, way: VectorSearchMode) -> Answer {
@@ -159,8 +171,8 @@ const WHOLE: u64 = 1 << 30;
 const LITTLE: u64 = 1;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
-    let bed = Bed::new(&[("shop", 60)]).await;
+async fn every_byte_and_every_cut_of_an_index_over_rows_is_found_or_without_effect() {
+    let bed = Bed::new(IndexLayout::Graph, &[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
     let (sound, exact) =
         (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
@@ -184,7 +196,7 @@ async fn every_byte_and_every_cut_of_an_index_is_found_or_without_effect() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_of_a_graph_is_found_or_without_effect() {
-    let bed = Bed::new(&[("shop", GRAPH_ROWS_MIN + 100)]).await;
+    let bed = Bed::new(IndexLayout::Graph, &[("shop", GRAPH_ROWS_MIN + 100)]).await;
     let stored = bed.index_of("shop").await;
     let (sound, exact) =
         (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
@@ -213,46 +225,87 @@ async fn damage_of_a_graph_is_found_or_without_effect() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn another_index_or_none_in_its_place_is_no_answer_ns_1() {
-    let bed = Bed::new(&[("shop", 60), ("bank", 60)]).await;
-    let (stored, other) = (bed.index_of("shop").await, bed.index_of("bank").await);
-    let (sound, exact) =
-        (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
-    assert!(is_noticed(&bed, &stored, other.bytes.clone(), WHOLE, &sound, &exact, "the other namespace's object").await);
-    // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header differs.
-    let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
-    assert_eq!(own.len(), foreign.len());
-    let mut mixed = stored.bytes.to_vec();
-    mixed[own].copy_from_slice(&other.bytes[foreign]);
-    assert!(is_noticed(&bed, &stored, mixed.into(), WHOLE, &sound, &exact, "the other namespace's index").await);
-    bed.store.delete(&stored.key).await.unwrap();
-    let (rows, degraded) = search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await;
-    assert!(rows == exact.0 && degraded[0].contains(stored.key.as_str()), "an object that is gone: {degraded:?}");
-    let plan = explain(&bed.views(WHOLE), "shop").await;
-    assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn damage_that_comes_while_an_index_is_open_is_found_when_it_is_read() {
-    let bed = Bed::new(&[("shop", 60)]).await;
-    let stored = bed.index_of("shop").await;
-    let views = bed.views(LITTLE);
-    let exact = search(&views, "shop", VectorSearchMode::Exact).await;
-    assert_eq!(search(&views, "shop", VectorSearchMode::Planned).await, exact);
-    // The last bytes belong to full vectors, which are fetched for each query.
-    bed.store.put(&stored.key, stored.flipped(stored.ranges()[1].end - 1)).await.unwrap();
-    for _ in 0..2 {
-        let (rows, degraded) = search(&views, "shop", VectorSearchMode::Planned).await;
-        assert!(rows == exact.0 && degraded.len() == 1 && degraded[0].contains(stored.key.as_str()), "{degraded:?}");
+    for layout in LAYOUTS {
+        let bed = Bed::new(layout, &[("shop", 60), ("bank", 60)]).await;
+        let (stored, other) = (bed.index_of("shop").await, bed.index_of("bank").await);
+        let (sound, exact) =
+            (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
+        assert!(is_noticed(&bed, &stored, other.bytes.clone(), WHOLE, &sound, &exact, "the other namespace's object").await);
+        // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header differs.
+        let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
+        assert_eq!(own.len(), foreign.len());
+        let mut mixed = stored.bytes.to_vec();
+        mixed[own].copy_from_slice(&other.bytes[foreign]);
+        assert!(is_noticed(&bed, &stored, mixed.into(), WHOLE, &sound, &exact, "the other namespace's index").await);
+        bed.store.delete(&stored.key).await.unwrap();
+        let (rows, degraded) = search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await;
+        assert!(rows == exact.0 && degraded[0].contains(stored.key.as_str()), "an object that is gone: {degraded:?}");
+        let plan = explain(&bed.views(WHOLE), "shop").await;
+        assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_index_is_told_of_and_built_anew_by_itself() {
-    let bed = Bed::new(&[("shop", 60)]).await;
+async fn damage_that_comes_while_an_index_is_open_is_found_when_it_is_read() {
+    for layout in LAYOUTS {
+        let bed = Bed::new(layout, &[("shop", 60)]).await;
+        let stored = bed.index_of("shop").await;
+        let views = bed.views(LITTLE);
+        let exact = search(&views, "shop", VectorSearchMode::Exact).await;
+        assert_eq!(search(&views, "shop", VectorSearchMode::Planned).await, exact);
+        // Lists are fetched for each query, and so are the full vectors at the end of an index over rows.
+        let at = if layout == IndexLayout::Clustered { stored.clustered_parts()[2].start } else { stored.ranges()[1].end - 1 };
+        bed.store.put(&stored.key, stored.flipped(at)).await.unwrap();
+        for _ in 0..2 {
+            let (rows, degraded) = search(&views, "shop", VectorSearchMode::Planned).await;
+            assert!(rows == exact.0 && degraded.len() == 1 && degraded[0].contains(stored.key.as_str()), "{degraded:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damage_in_any_part_of_a_clustered_index_is_found_or_without_effect() {
+    let bed = Bed::new(IndexLayout::Clustered, &[("shop", 60)]).await;
     let stored = bed.index_of("shop").await;
+    let (sound, exact) =
+        (search(&bed.views(WHOLE), "shop", VectorSearchMode::Planned).await, search(&bed.views(WHOLE), "shop", VectorSearchMode::Exact).await);
+    assert_eq!((sound.0.len(), &sound), (LIMIT, &exact), "all lists of a small index are scanned");
+    for (name, part) in ["addresses", "header", "lists", "refinements"].into_iter().zip(stored.clustered_parts()) {
+        let mut noticed = 0;
+        // The fixed fields of the header byte by byte, and then a step that reaches every bit position.
+        for (turn, at) in part.clone().take(64).chain(part.clone().step_by(29)).chain([part.end - 1]).enumerate() {
+            let (memory, what) = (if turn % 2 == 0 { LITTLE } else { WHOLE }, format!("byte {at}, in the {name}"));
+            let is = is_noticed(&bed, &stored, stored.flipped(at), memory, &sound, &exact, &what).await;
+            assert!(is || name == "refinements", "{what}: only pages of refinements may be left unread");
+            noticed += usize::from(is);
+        }
+        assert!(noticed > 0, "{name}");
+        assert!(is_noticed(&bed, &stored, stored.bytes.slice(..part.start), WHOLE, &sound, &exact, &format!("cut before the {name}")).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_index_over_rows_is_reported_and_rebuilt() {
+    let bed = Bed::new(IndexLayout::Graph, &[("shop", 60)]).await;
+    let stored = bed.index_of("shop").await;
+    check_rebuild(&bed, &stored, stored.flipped(stored.ranges()[1].start + 40)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clustered_index_with_any_part_damaged_is_reported_and_rebuilt() {
+    for part in 0..4 {
+        let bed = Bed::new(IndexLayout::Clustered, &[("shop", 60)]).await;
+        let stored = bed.index_of("shop").await;
+        let mut damaged = stored.bytes.to_vec();
+        damaged[stored.clustered_parts()[part].clone()].iter_mut().for_each(|byte| *byte ^= 0x55);
+        check_rebuild(&bed, &stored, damaged.into()).await;
+    }
+}
+
+async fn check_rebuild(bed: &Bed, stored: &Stored, damaged: Bytes) {
     let views = bed.indexer.views();
     let exact = search(views, "shop", VectorSearchMode::Exact).await;
-    bed.store.put(&stored.key, stored.flipped(stored.ranges()[1].start + 40)).await.unwrap();
+    bed.store.put(&stored.key, damaged).await.unwrap();
     let (rows, degraded) = search(views, "shop", VectorSearchMode::Planned).await;
     assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
     let begun = Instant::now();
@@ -262,7 +315,7 @@ async fn a_damaged_index_is_told_of_and_built_anew_by_itself() {
     }
     let rebuilt = bed.index_of("shop").await;
     let content = |stored: &Stored| stored.ranges().map(|range| stored.bytes.slice(range));
-    assert_eq!(content(&rebuilt), content(&stored), "the same entries give the same index");
+    assert_eq!(content(&rebuilt), content(stored), "the same entries give the same index");
     assert_eq!(search(views, "shop", VectorSearchMode::Planned).await, exact, "and nothing more is said of answers");
     while !bed.indexer.problems().latest().iter().any(|problem| problem.contains(stored.key.as_str())) {
         assert!(begun.elapsed() < BOUND, "the status does not tell of it");
@@ -272,19 +325,21 @@ async fn a_damaged_index_is_told_of_and_built_anew_by_itself() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_index_of_a_later_version_is_passed_over_and_left_alone() {
-    let bed = Bed::new(&[("shop", 60)]).await;
-    let stored = bed.index_of("shop").await;
-    let views = bed.indexer.views();
-    let exact = search(views, "shop", VectorSearchMode::Exact).await;
-    // The version follows the magic number.
-    let mut later = stored.bytes.to_vec();
-    later[stored.ranges()[1].start + 8] = 2;
-    bed.store.put(&stored.key, later.into()).await.unwrap();
-    for _ in 0..2 {
-        let (rows, degraded) = search(views, "shop", VectorSearchMode::Planned).await;
-        assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
-        assert!(degraded[0].contains("version 2: this binary supports versions up to 1") && !degraded[0].contains("rebuilt"), "{degraded:?}");
-        bed.indexer.settle().await.unwrap();
+    for layout in LAYOUTS {
+        let bed = Bed::new(layout, &[("shop", 60)]).await;
+        let stored = bed.index_of("shop").await;
+        let views = bed.indexer.views();
+        let exact = search(views, "shop", VectorSearchMode::Exact).await;
+        // The version follows the magic number.
+        let mut later = stored.bytes.to_vec();
+        later[stored.ranges()[1].start + 8] = 3;
+        bed.store.put(&stored.key, later.into()).await.unwrap();
+        for _ in 0..2 {
+            let (rows, degraded) = search(views, "shop", VectorSearchMode::Planned).await;
+            assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
+            assert!(degraded[0].contains("version 3: this binary supports versions up to 2") && !degraded[0].contains("rebuilt"), "{degraded:?}");
+            bed.indexer.settle().await.unwrap();
+        }
+        assert_eq!(bed.index_of("shop").await.record.id, stored.record.id);
     }
-    assert_eq!(bed.index_of("shop").await.record.id, stored.record.id);
 }

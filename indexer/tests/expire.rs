@@ -9,9 +9,7 @@ use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::gpu::GpuPool;
-use siltstone_search::query::{
-    EntryVectorQuery, Metric, Order, RowFilter, VectorSearchMode, VectorSource, count, patterns, search, search_entry_vectors,
-};
+use siltstone_search::query::{EntryVectorQuery, Order, RowFilter, VectorSource, count, patterns, search, search_entry_vectors};
 use siltstone_store::paths::{PathKind, kind_prefix};
 use siltstone_store::{MemoryStore, ObjectStore, list_all};
 use std::sync::Arc;
@@ -85,13 +83,7 @@ async fn answers(indexer: &Indexer, namespace: &str) -> [u64; 4] {
     let view = indexer.views().open(&[namespace.to_owned()], None).await.unwrap();
     let filter = |text: &str| RowFilter { expr: parse(text, &ParseOptions { now_ns: 0 }).unwrap().expr, range: TimeRange::ALL };
     let (words, all) = (filter("order"), filter("*"));
-    let near = EntryVectorQuery {
-        like: VectorSource::Vector(vec![1.0, 1.0]),
-        field: None,
-        metric: Metric::Cosine,
-        within: None,
-        way: VectorSearchMode::Planned,
-    };
+    let near = EntryVectorQuery::nearest(VectorSource::Vector(vec![1.0, 1.0]));
     let ask = move || {
         let found = search(&view.namespaces, &all, Order::Newest, 1_000).unwrap();
         let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();

@@ -20,4 +20,5 @@ mod plans;
 mod prepared;
 mod scatter;
 mod store_outage;
+mod vector_search;
 mod writer_panic;

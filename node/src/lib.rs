@@ -31,3 +31,4 @@ pub use siltstone_api::Authenticator;
 pub use siltstone_indexer::{Role, RoleError, Roles};
 pub use siltstone_metadata_client::remote::RemoteConfig;
 pub use siltstone_search::gpu::BackendKind;
+pub use siltstone_search::query::IndexLayout;

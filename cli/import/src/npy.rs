@@ -5,6 +5,8 @@
 
 use crate::error::ImportError;
 use crate::input::{HashProgress, fault_to_error, hash_content};
+use half::f16;
+use half::slice::HalfFloatSliceExt;
 use siltstone_core::VECTOR_DIMENSION_MAX;
 use std::fs::File;
 use std::io::{BufReader, Read, Seek, SeekFrom};
@@ -14,6 +16,8 @@ const MAGIC: &[u8] = b"\x93NUMPY";
 
 /// The maximum header size. Headers of plain arrays have about a hundred bytes.
 const HEADER_BYTES_MAX: u64 = 64 << 10;
+
+const BUFFER_BYTES: usize = 256 << 10;
 
 /// A file with the vectors for the records of a source.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -43,7 +47,10 @@ impl NpyFloatType {
     /// Converts to `f32`, rounding 64-bit values to nearest.
     fn floats(self, data: &[u8]) -> Vec<f32> {
         match self {
-            Self::F16 => data.chunks_exact(2).map(|bytes| half(u16::from_le_bytes([bytes[0], bytes[1]]))).collect(),
+            Self::F16 => {
+                let halves: Vec<f16> = data.as_chunks().0.iter().copied().map(f16::from_le_bytes).collect();
+                halves.to_f32_vec()
+            }
             Self::F32 => data.chunks_exact(4).map(|bytes| f32::from_le_bytes([bytes[0], bytes[1], bytes[2], bytes[3]])).collect(),
             Self::F64 => data.chunks_exact(8).map(|bytes| bytes.try_into().map_or(f64::NAN, f64::from_le_bytes) as f32).collect(),
         }
@@ -92,7 +99,7 @@ impl NpyRows {
         file.seek(SeekFrom::Start(header.end)).map_err(seek_error)?;
         let row = vec![0; header.dimension * header.number.bytes()];
         let Header { number, rows, dimension, .. } = header;
-        Ok(Self { name, file: BufReader::new(file), number, rows, dimension, rows_read: 0, row, hash: content.hash })
+        Ok(Self { name, file: BufReader::with_capacity(BUFFER_BYTES, file), number, rows, dimension, rows_read: 0, row, hash: content.hash })
     }
 
     /// Returns the number of rows.
@@ -208,18 +215,6 @@ fn after<'a>(text: &'a str, key: &str) -> Result<&'a str, String> {
 fn quoted(text: &str) -> Result<&str, String> {
     let text = text.strip_prefix('\'').and_then(|text| text.split_once('\''));
     text.map(|(text, _)| text).ok_or_else(|| "structured data types are not supported; expected plain floats".to_owned())
-}
-
-/// Converts a 16-bit float to a 32-bit float, exactly. Source: IEEE 754-2019, section 3.6.
-fn half(bits: u16) -> f32 {
-    let (sign, exponent, fraction) = (u32::from(bits >> 15) << 31, u32::from(bits >> 10 & 0x1f), u32::from(bits & 0x3ff));
-    let magnitude = match exponent {
-        // Subnormal: the fraction counts units of 2^-24.
-        0 => (fraction as f32 * 2_f32.powi(-24)).to_bits(),
-        0x1f => 0x7f80_0000 | fraction << 13,
-        _ => (exponent + 112) << 23 | fraction << 13,
-    };
-    f32::from_bits(sign | magnitude)
 }
 
 #[cfg(test)]

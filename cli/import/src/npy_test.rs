@@ -40,6 +40,7 @@ fn rows_of_all_three_widths_are_read() {
     assert_eq!(rows(&file("<f8", "False", "(2, 2)", &wide)), Ok(expected.clone()));
     let halves: Vec<u8> = [0x3c00_u16, 0xc000, 0x3800, 0x7bff].iter().flat_map(|value| value.to_le_bytes()).collect();
     assert_eq!(rows(&file("<f2", "False", "(2, 2)", &halves)), Ok(expected));
+    let half = |bits: u16| NpyFloatType::F16.floats(&bits.to_le_bytes())[0];
     assert_eq!((half(1), half(0x83ff)), (2_f32.powi(-24), -1023.0 * 2_f32.powi(-24)));
     assert!(half(0x7c00).is_infinite() && half(0x7e00).is_nan());
 }

@@ -3,7 +3,7 @@
 use super::LimitArgs;
 use crate::metadata::TlsArgs;
 use clap::{Args, ValueEnum};
-use siltstone_node::{BackendKind, Role, Roles};
+use siltstone_node::{BackendKind, IndexLayout, Role, Roles};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
@@ -100,6 +100,10 @@ pub(crate) struct PortArgs {
     /// Size of the disk cache in DIR/cache, such as 20GiB; 0 disables it. Used only with an S3 store. Default: 1GiB.
     #[arg(long, env = "SILTSTONE_CACHE_BYTES", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub cache_bytes: Option<u64>,
+    /// Layout of vector indexes: clustered, graph (HNSW over all rows) or usearch (HNSW built in memory by usearch). Existing indexes are rebuilt.
+    /// Must be the same on all indexers.
+    #[arg(long, env = "SILTSTONE_VECTOR_LAYOUT", value_name = "NAME", default_value = "clustered")]
+    pub vector_layout: IndexLayout,
     /// JSON file that configures authentication tokens and their permissions. A non-loopback listen address requires this or --access.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
     pub tokens: Option<PathBuf>,
@@ -128,6 +132,7 @@ impl Default for PortArgs {
             peer_name: None,
             memory: None,
             cache_bytes: None,
+            vector_layout: IndexLayout::default(),
             tokens: None,
             access: None,
             serve_cert: None,

@@ -56,6 +56,7 @@ fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
 /// Adjusts a configuration to the available memory and disk cache size.
 pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
     node.indexer.cache.bytes_max = ports.cache_bytes.unwrap_or(node.indexer.cache.bytes_max);
+    node.indexer.view.vector_layout = ports.vector_layout;
     match ports.memory.or_else(siltstone_node::memory_limit) {
         Some(bytes) => node.within(bytes),
         None => node,

@@ -13,6 +13,8 @@ pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Fai
             let flags = [
                 ("--vector-field", args.vector_field.is_some()),
                 ("--within", args.within.is_some()),
+                ("--beyond", args.beyond.is_some()),
+                ("--recall", args.recall.is_some()),
                 ("--metric", args.metric.is_some()),
                 ("--vector-search", args.vector_search.is_some()),
             ];
@@ -40,7 +42,16 @@ pub(super) fn vector_query(args: &VectorArgs) -> Result<Option<VectorQuery>, Fai
         Some(VectorSearchArg::Graph) => SearchWay::Graph,
     };
     let field = args.vector_field.clone().unwrap_or_default();
-    Ok(Some(VectorQuery { field, values, like, metric: metric.into(), within: args.within, way: way.into() }))
+    Ok(Some(VectorQuery {
+        field,
+        values,
+        like,
+        metric: metric.into(),
+        within: args.within,
+        beyond: args.beyond,
+        recall: args.recall,
+        way: way.into(),
+    }))
 }
 
 fn numbers_of(path: &Path) -> Result<Vec<f32>, Failure> {

@@ -3,6 +3,7 @@
 use crate::manifest::CheckedRange;
 use crate::wire::{DecodeError, WireReader, check_range, put_varint};
 use siltstone_core::RowAddress;
+use std::ops::Range;
 
 const BLOCK: &str = "a vector index's addresses";
 
@@ -40,6 +41,47 @@ pub fn decode_addresses(bytes: &[u8], range: &CheckedRange) -> Result<Vec<RowAdd
     Ok(addresses)
 }
 
+/// The addresses of an index's rows in memory, as runs of consecutive rows of one chunk.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AddressRuns {
+    /// The first row and the first address of each run.
+    starts: Vec<(u32, RowAddress)>,
+    rows: u32,
+}
+
+impl AddressRuns {
+    /// Compresses ascending addresses.
+    #[must_use]
+    pub fn new(addresses: &[RowAddress]) -> Self {
+        let (mut starts, mut rows) = (Vec::new(), 0);
+        for run in addresses.chunk_by(|left, right| left.chunk() == right.chunk() && left.offset() + 1 == right.offset()) {
+            starts.push((rows, run[0]));
+            rows += run.len() as u32;
+        }
+        starts.shrink_to_fit();
+        Self { starts, rows }
+    }
+
+    /// Returns the address of a row, if the index has it.
+    #[must_use]
+    pub fn get(&self, row: u32) -> Option<RowAddress> {
+        let (first, address) = self.starts.get(self.starts.partition_point(|(first, _)| *first <= row).checked_sub(1)?)?;
+        (row < self.rows).then(|| RowAddress::from_u64(address.as_u64() + u64::from(row - first)))
+    }
+
+    /// The rows of each run and its first address, in ascending order.
+    pub fn runs(&self) -> impl Iterator<Item = (Range<u32>, RowAddress)> {
+        let ends = self.starts.iter().skip(1).map(|(first, _)| *first).chain([self.rows]);
+        self.starts.iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
+    }
+
+    /// Returns the memory usage in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        size_of_val(self.starts.as_slice())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -58,6 +100,20 @@ mod tests {
             if let Ok(addresses) = decode(&bytes) {
                 prop_assert!(addresses.is_sorted_by(|left, right| left < right));
             }
+        }
+
+        /// The numbers surround the end of a chunk.
+        #[test]
+        fn runs_are_maximal_and_return_every_address(numbers in prop::collection::btree_set(0_u64..24, 0..24), chunk in 1_u64..1 << 40) {
+            let start = RowAddress::new(siltstone_core::ChunkId(chunk), 0).as_u64() - 12;
+            let addresses: Vec<_> = numbers.iter().map(|number| RowAddress::from_u64(start + number)).collect();
+            let runs = AddressRuns::new(&addresses);
+            for row in (0..30).chain([u32::MAX]) {
+                prop_assert_eq!(runs.get(row), addresses.get(row as usize).copied());
+            }
+            let starts = numbers.iter().filter(|number| [0, 12].contains(*number) || !numbers.contains(&(**number - 1)));
+            prop_assert!(runs.runs().map(|(_, first)| first.as_u64()).eq(starts.map(|number| start + number)));
+            prop_assert!(runs.runs().flat_map(|(rows, _)| rows).eq(0..addresses.len() as u32));
         }
     }
 

@@ -86,6 +86,13 @@ pub struct VectorQuery {
     pub within: ::core::option::Option<f32>,
     #[prost(enumeration = "SearchWay", tag = "6")]
     pub way: i32,
+    /// Matches only entries whose distance is above this.
+    #[prost(float, optional, tag = "7")]
+    pub beyond: ::core::option::Option<f32>,
+    /// The fraction of the true nearest entries that the search aims for: above 0, and at most 1, which is exact. Default: 0.98 for the cosine,
+    /// and exact for the other metrics.
+    #[prost(float, optional, tag = "8")]
+    pub recall: ::core::option::Option<f32>,
 }
 /// Information about how a result was produced.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -184,7 +191,7 @@ pub enum SearchWay {
     Unspecified = 0,
     /// Compares every vector that passes the filter.
     Exact = 1,
-    /// Uses the graph index, if there is one.
+    /// Uses the graph of an index over rows even if a scan would be faster. A clustered index is searched as usual.
     Graph = 2,
 }
 impl SearchWay {

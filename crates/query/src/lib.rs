@@ -31,9 +31,10 @@ mod words;
 pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
 pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
-pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse};
+pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse, parse_vector_query};
 pub use pipeline::{
-    Aggregation, Comparison, Condition, EntryField, EntryStages, Function, GroupKey, LIMIT_MAX, NamedField, Pipeline, SortKey, Stats, TableStage,
+    Aggregation, Comparison, Condition, DistanceRange, EntryField, EntryStages, Function, GroupKey, LIMIT_MAX, NamedField, Pipeline, SortKey, Stats,
+    TableStage,
 };
 pub use question::question_words;
 pub use semantic::{is_semantic_query, near_query};

@@ -72,6 +72,36 @@ pub enum EntryField {
     Body,
     /// The attribute of this name or, if the entry has none, the field of its JSON or logfmt body. A quoted name is always one of these.
     Named(String),
+    /// `distance`, in a vector search only.
+    Distance,
+    /// `address`, in a vector search only.
+    Address,
+}
+
+/// The distances that a vector search may return. Both bounds are exclusive.
+#[derive(Clone, Copy, PartialEq, Debug, Default, Serialize, Deserialize)]
+pub struct DistanceRange {
+    /// The lower bound.
+    pub beyond: Option<f32>,
+    /// The upper bound.
+    pub within: Option<f32>,
+}
+
+impl DistanceRange {
+    /// Whether a distance is in the range.
+    #[must_use]
+    pub fn contains(&self, distance: f32) -> bool {
+        self.beyond.is_none_or(|beyond| distance > beyond) && self.within.is_none_or(|within| distance < within)
+    }
+
+    /// Returns the distances that are in both ranges. A bound that is NaN stays so, for the caller to reject.
+    #[must_use]
+    pub fn intersect(self, other: Self) -> Self {
+        let tighter = |bounds: [Option<f32>; 2], pick: fn(f32, f32) -> f32| {
+            bounds.into_iter().flatten().reduce(|left, right| if left.is_nan() || right.is_nan() { f32::NAN } else { pick(left, right) })
+        };
+        Self { beyond: tighter([self.beyond, other.beyond], f32::max), within: tighter([self.within, other.within], f32::min) }
+    }
 }
 
 /// A field and the name of its result column.

@@ -19,6 +19,11 @@ const BUILT_IN: [(&str, EntryField); 9] = [
     ("body", EntryField::Body),
 ];
 
+/// The fields that are built in only in a vector search. Elsewhere these names are attributes.
+const OF_VECTOR_SEARCH: [(&str, EntryField); 2] = [(DISTANCE_COLUMN, EntryField::Distance), ("address", EntryField::Address)];
+
+pub(crate) const DISTANCE_COLUMN: &str = "distance";
+
 /// Words that have a meaning inside a stage, and are quoted when they are names.
 const KEYWORDS: [&str; 7] = ["and", "as", "asc", "by", "desc", "not", "or"];
 
@@ -33,11 +38,16 @@ impl EntryField {
         built_in.map_or_else(|| Self::Named(unquote(name).unwrap_or_else(|| name.to_owned())), |(_, field)| field)
     }
 
+    /// Like [`of_name`](Self::of_name), in a vector search.
+    pub(crate) fn of_name_in_vector_search(name: &str) -> Self {
+        OF_VECTOR_SEARCH.into_iter().find(|(other, _)| *other == name).map_or_else(|| Self::of_name(name), |(_, field)| field)
+    }
+
     /// Returns the name without quotes.
     fn name(&self) -> &str {
         match self {
             Self::Named(name) => name,
-            _ => BUILT_IN.into_iter().find(|(_, field)| field == self).map_or("", |(name, _)| name),
+            _ => BUILT_IN.into_iter().chain(OF_VECTOR_SEARCH).find(|(_, field)| field == self).map_or("", |(name, _)| name),
         }
     }
 }
@@ -45,7 +55,7 @@ impl EntryField {
 impl Display for EntryField {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Named(name) if BUILT_IN.iter().any(|(other, _)| other == name) => quoted(f, name),
+            Self::Named(name) if BUILT_IN.iter().chain(&OF_VECTOR_SEARCH).any(|(other, _)| other == name) => quoted(f, name),
             _ => ColumnName(self.name()).fmt(f),
         }
     }

@@ -2,6 +2,7 @@
 
 use super::convert::row_bytes;
 use siltstone_proto::v1::{Metric as WireMetric, Order as WireOrder, QuerySpec, SearchRequest, SearchWay, VectorQuery};
+use siltstone_query::DistanceRange;
 use siltstone_search::native::{PageParams, PartSize, QueryRequest, RowsRequest, SearchError, commit_token_of, like_of, model_id_of};
 use siltstone_search::query::{EntryVectorQuery, Order, VectorSearchMode};
 use siltstone_vector::Metric;
@@ -56,6 +57,7 @@ fn entry_vector_query_of(query: VectorQuery) -> Result<EntryVectorQuery, SearchE
         SearchWay::Exact => VectorSearchMode::Exact,
         SearchWay::Graph => VectorSearchMode::Graph,
     };
-    let VectorQuery { field, values, like, within, .. } = query;
-    Ok(EntryVectorQuery { like: like_of(values, like)?, field: (!field.is_empty()).then_some(field), metric, within, way })
+    let VectorQuery { field, values, like, within, beyond, recall, .. } = query;
+    let (field, distances) = ((!field.is_empty()).then_some(field), DistanceRange { beyond, within });
+    Ok(EntryVectorQuery { like: like_of(values, like)?, field, metric, distances, recall, is_farthest_first: false, way })
 }

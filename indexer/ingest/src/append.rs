@@ -37,6 +37,8 @@ pub(crate) struct PendingSlice {
 pub(crate) struct Flush {
     /// Sorted by chunk and offset.
     pub slices: Vec<PendingSlice>,
+    /// The slices of bulk imports, in the same order. They make up whole chunks, which are closed.
+    pub bulk: Vec<PendingSlice>,
     /// Chunks that are closed by this flush.
     pub close: Vec<ChunkId>,
 }
@@ -45,7 +47,7 @@ impl Flush {
     /// Whether there is nothing to upload or commit.
     #[must_use]
     pub(crate) fn is_empty(&self) -> bool {
-        self.slices.is_empty() && self.close.is_empty()
+        self.slices.is_empty() && self.bulk.is_empty() && self.close.is_empty()
     }
 }
 
@@ -76,8 +78,16 @@ struct GrowingSlice {
     body_bytes: u64,
 }
 
-/// Entries with future timestamps get separate chunks, so that they do not widen the time range of the others.
-type ChunkKey = (NamespaceId, bool);
+/// Entries with future timestamps get separate chunks, so that they do not widen the time range of the others. So do bulk imports.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct ChunkKey {
+    namespace: NamespaceId,
+    is_future: bool,
+    is_bulk: bool,
+}
+
+/// The bytes of bulk imports count this many times less toward a flush, so that their packs are large.
+const BULK_DISCOUNT: usize = 8;
 
 /// The open chunks of one writer.
 #[derive(Default)]
@@ -86,6 +96,7 @@ pub(crate) struct Appender {
     ids: VecDeque<ChunkId>,
     pending: Vec<PendingSlice>,
     closed: Vec<ChunkId>,
+    bulk_chunks: Vec<ChunkId>,
     idle_builders: Vec<RowsBuilder>,
     pending_bytes: usize,
     pending_command_bytes: usize,
@@ -145,11 +156,11 @@ impl Appender {
     ///
     /// # Panics
     /// If fewer chunk ids are left than [`chunk_ids_needed`](Self::chunk_ids_needed) returned, which is a bug in the caller.
-    pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64) {
+    pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64, is_bulk: bool) {
         for admitted in &batch.entries {
             let row = row_of(admitted);
             let is_future = admitted.timestamp_ns > now_ns.saturating_add(FUTURE_NS_MAX);
-            let key = (batch.namespace, is_future);
+            let key = ChunkKey { namespace: batch.namespace, is_future, is_bulk };
             if self.open.get(&key).is_some_and(|chunk| chunk.is_full_for(row.block_bytes())) {
                 self.close(key);
             }
@@ -165,7 +176,8 @@ impl Appender {
                 self.pending_command_bytes += command_bytes(&batch.key);
             }
             chunk.push(&row, &batch.key, batch.namespace, builders);
-            self.pending_bytes += row.body.len() + row.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum::<usize>();
+            let bytes = row.body.len() + row.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum::<usize>();
+            self.pending_bytes += if is_bulk { bytes / BULK_DISCOUNT } else { bytes };
         }
     }
 
@@ -173,6 +185,7 @@ impl Appender {
         if let Some(mut chunk) = self.open.remove(&key) {
             self.pending.extend(chunk.cut(&mut self.idle_builders));
             self.closed.push(chunk.id);
+            self.bulk_chunks.extend(key.is_bulk.then_some(chunk.id));
         }
     }
 
@@ -185,13 +198,17 @@ impl Appender {
     /// Takes the contents of the next flush, which may be empty.
     #[must_use]
     pub(crate) fn take_flush(&mut self) -> Flush {
+        let bulk: Vec<_> = self.open.keys().filter(|key| key.is_bulk).copied().collect();
+        bulk.into_iter().for_each(|key| self.close(key));
         for chunk in self.open.values_mut() {
             self.pending.extend(chunk.cut(&mut self.idle_builders));
         }
         let mut slices = std::mem::take(&mut self.pending);
         slices.sort_by_key(|slice| (slice.rows.namespace, slice.chunk, slice.first_offset));
         (self.pending_bytes, self.pending_command_bytes) = (0, 0);
-        Flush { slices, close: std::mem::take(&mut self.closed) }
+        let bulk_chunks = std::mem::take(&mut self.bulk_chunks);
+        let (bulk, slices) = slices.into_iter().partition(|slice| bulk_chunks.contains(&slice.chunk));
+        Flush { slices, bulk, close: std::mem::take(&mut self.closed) }
     }
 }
 

@@ -35,10 +35,10 @@ fn assert_contiguous(flushes: &[Flush]) {
 #[test]
 fn entries_of_one_key_and_chunk_are_one_slice() {
     let mut appender = appender();
-    appender.append(&batch(1, key(1), 10), 0);
-    appender.append(&batch(1, key(2), 5), 0);
-    appender.append(&batch(1, None, 2), 0);
-    appender.append(&batch(1, None, 2), 0);
+    appender.append(&batch(1, key(1), 10), 0, false);
+    appender.append(&batch(1, key(2), 5), 0, false);
+    appender.append(&batch(1, None, 2), 0, false);
+    appender.append(&batch(1, None, 2), 0, false);
     let flush = appender.take_flush();
     let shapes: Vec<_> = flush.slices.iter().map(|slice| (slice.first_offset, slice.rows.len())).collect();
     assert_eq!(shapes, [(0, 10), (10, 5), (15, 4)]);
@@ -48,10 +48,10 @@ fn entries_of_one_key_and_chunk_are_one_slice() {
 #[test]
 fn a_chunk_holds_one_namespace_and_is_closed_when_full() {
     let mut appender = appender();
-    appender.append(&batch(1, key(1), CHUNK_ROWS_MAX + 7), 0);
-    appender.append(&batch(2, key(1), 3), 0);
+    appender.append(&batch(1, key(1), CHUNK_ROWS_MAX + 7), 0, false);
+    appender.append(&batch(2, key(1), 3), 0, false);
     let first = appender.take_flush();
-    appender.append(&batch(1, key(2), 9), 0);
+    appender.append(&batch(1, key(2), 9), 0, false);
     let second = appender.take_flush();
     assert_eq!(first.close.len(), 1);
     let mut namespaces: FxHashMap<ChunkId, NamespaceId> = FxHashMap::default();
@@ -68,7 +68,7 @@ fn future_entries_have_chunks_of_their_own() {
     let mut appender = appender();
     let mut mixed = batch(1, None, 4);
     mixed.entries[2].timestamp_ns = FUTURE_NS_MAX + 5;
-    appender.append(&mixed, 1);
+    appender.append(&mixed, 1, false);
     let flush = appender.take_flush();
     assert_eq!(flush.slices.iter().map(|slice| slice.rows.len()).collect::<Vec<_>>().len(), 2);
     assert_ne!(flush.slices[0].chunk, flush.slices[1].chunk);
@@ -77,7 +77,7 @@ fn future_entries_have_chunks_of_their_own() {
 #[test]
 fn chunks_are_closed_by_age_and_by_bytes() {
     let mut appender = appender();
-    appender.append(&batch(1, None, 4), 10);
+    appender.append(&batch(1, None, 4), 10, false);
     let _ = appender.take_flush();
     appender.close_opened_before(10);
     assert!(!appender.has_pending());
@@ -88,7 +88,7 @@ fn chunks_are_closed_by_age_and_by_bytes() {
     let mut large = batch(2, None, 40);
     large.entries.iter_mut().for_each(|admitted| admitted.entry.body = vec![b'x'; 1 << 20]);
     assert!(Appender::chunk_ids_needed(&large) <= appender.chunk_ids_left());
-    appender.append(&large, 0);
+    appender.append(&large, 0, false);
     let flush = appender.take_flush();
     assert!(flush.slices.len() > 1, "40 MiB of bodies, which count twice, do not lie in one chunk");
     assert_contiguous(&[flush]);
@@ -102,7 +102,7 @@ fn attributes_count_against_the_bytes_of_a_chunk() {
     let attributes: Vec<_> = (0..32).map(|number| (format!("a{number}"), siltstone_core::Value::Str("x".repeat(32 << 10)))).collect();
     large.entries.iter_mut().for_each(|admitted| admitted.entry.attributes.clone_from(&attributes));
     assert!(Appender::chunk_ids_needed(&large) <= appender.chunk_ids_left());
-    appender.append(&large, 0);
+    appender.append(&large, 0, false);
     let flush = appender.take_flush();
     assert!(flush.slices.len() >= 4, "200 MiB of attributes in {} slices", flush.slices.len());
     assert_contiguous(&[flush]);
@@ -115,7 +115,7 @@ fn a_batch_never_needs_more_chunk_ids_than_said() {
         let batch = batch(1, key(1), bodies);
         let needed = Appender::chunk_ids_needed(&batch);
         appender.add_chunk_ids(ChunkId(0), needed as u32);
-        appender.append(&batch, 0);
+        appender.append(&batch, 0, false);
         assert!(appender.open_chunks() == 1);
     }
 }

@@ -3,7 +3,8 @@
 //! Entries exist only once committed. A slow upload can therefore be abandoned and its requests failed: their entries never appear, even if the
 //! upload completes. Senders get the error before their own timeout, which is 5 s for the OpenTelemetry collector.
 
-use super::append::Flush;
+use super::append::{Flush, PendingSlice};
+use super::bulk::BulkChunks;
 use super::error::IngestError;
 use super::group::GroupHealth;
 use super::push::SlicePusher;
@@ -11,8 +12,8 @@ use bytes::Bytes;
 use siltstone_core::{BatchId, CommitToken, Epoch, ErrorKind, NamespaceId};
 use siltstone_format::Rows;
 use siltstone_format::batch::BatchWriter;
-use siltstone_format::command::{ClientKey, CommitBatch, Rejection, SliceCommit, SliceOutcome};
-use siltstone_format::manifest::{BatchRecord, CheckedRange};
+use siltstone_format::command::{ClientKey, CommitBatch, CommitSeal, Rejection, SliceCommit, SliceOutcome};
+use siltstone_format::manifest::{BatchRecord, CheckedRange, Manifest};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::keys;
 use siltstone_runtime::read::LiveRows;
@@ -90,30 +91,40 @@ struct EncodedBatch {
     bytes: Bytes,
     commit: CommitBatch,
     rows: Vec<Arc<Rows>>,
+    /// The slices of bulk imports, which are not in the batch.
+    bulk_slices: Vec<SliceCommit>,
+    bulk_chunks: BulkChunks,
 }
 
 impl Flusher {
     /// Uploads a flush's rows and then commits them. Nothing is acknowledged before this returns (AK-1).
     pub(super) async fn flush(&self, flush: Flush, epoch: Epoch, batch: BatchId, turn: CommitTurn) -> Result<FlushResult, IngestError> {
-        if flush.slices.is_empty() {
+        if flush.slices.is_empty() && flush.bulk.is_empty() {
             turn.come().await?;
             let token = self.metadata.close_chunks(epoch, flush.close).await?;
             turn.pass_on();
             return Ok(FlushResult { token, duplicates: Vec::new(), dropped: Vec::new() });
         }
         let encoded = usage::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|error| IngestError::Task(error.into()))?;
-        let EncodedBatch { bytes, mut commit, rows } = encoded;
-        WorkContext::current().share_by_id(&self.metadata.manifest(), commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into())));
+        let EncodedBatch { bytes, mut commit, rows, bulk_slices, bulk_chunks } = encoded;
+        let shares = commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into()));
+        WorkContext::current()
+            .share_by_id(&self.metadata.manifest(), shares.chain(bulk_slices.iter().map(|slice| (slice.namespace, slice.body_bytes))));
         self.pusher.push(&commit, &bytes);
         // Held until the outcome is known, so that a repeated commit still finds the batch's record even if it has been retired (MF-1).
         let manifest = self.metadata.manifest();
-        self.put(&keys::of_batch(&manifest, epoch, batch), bytes).await?;
+        let seal = async { if bulk_slices.is_empty() { Ok(None) } else { self.upload_sealed(&manifest, epoch, bulk_chunks).await.map(Some) } };
+        let key = keys::of_batch(&manifest, epoch, batch);
+        // A batch without slices of its own is retired by its commit and never read.
+        let put = async { if commit.slices.is_empty() { Ok(()) } else { self.put(&key, bytes).await } };
+        let ((), mut seal) = tokio::try_join!(put, seal)?;
         // Insert before the commit, so that no view has to read back rows that are in memory here.
         for (slice, rows) in commit.slices.iter().zip(rows) {
             self.live.insert(batch, slice.range.offset, rows);
         }
+        commit.slices.extend(bulk_slices);
         let committed = match turn.come().await {
-            Ok(()) => self.commit_without_dropped(&mut commit).await.map_err(IngestError::from),
+            Ok(()) => self.commit_without_dropped(&mut commit, &mut seal).await.map_err(IngestError::from),
             Err(error) => Err(error),
         };
         let (token, outcomes, dropped) = committed.inspect_err(|_| self.live.remove_batch(batch))?;
@@ -128,7 +139,16 @@ impl Flusher {
         Ok(FlushResult { token, duplicates, dropped })
     }
 
-    /// Uploads a batch, or times out while its senders are still waiting.
+    /// Builds and uploads the packs and segments of whole chunks.
+    async fn upload_sealed(&self, manifest: &Manifest, epoch: Epoch, chunks: BulkChunks) -> Result<CommitSeal, IngestError> {
+        let first_id = self.patience.repeat(|| self.metadata.allocate_ids(epoch, chunks.ids_needed())).await?;
+        let version = manifest.storage_version();
+        let built = usage::spawn_blocking(move || chunks.build(epoch, first_id, version)).await.map_err(|error| IngestError::Task(error.into()))?;
+        let (bytes, seal) = built.map_err(|error| IngestError::Restarted { cause: error.to_string(), kind: error.kind() })?;
+        self.put(&keys::of_object(manifest, epoch, seal.object.id), bytes.into()).await.map(|()| seal)
+    }
+
+    /// Uploads an object, or times out while its senders are still waiting.
     async fn put(&self, key: &ObjectKey, bytes: Bytes) -> Result<(), IngestError> {
         let (begun, len) = (self.storage.put_begins(), bytes.len());
         let small = self.storage.put_max();
@@ -157,20 +177,25 @@ impl Flusher {
     }
 
     /// Commits a flush. Removes the slices of namespaces that were dropped since their entries arrived, and returns those namespaces.
-    async fn commit_without_dropped(&self, commit: &mut CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
+    async fn commit_without_dropped(
+        &self,
+        commit: &mut CommitBatch,
+        seal: &mut Option<CommitSeal>,
+    ) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
         let mut dropped = Vec::new();
         loop {
             if commit.slices.is_empty() {
                 let token = self.metadata.close_chunks(commit.epoch, std::mem::take(&mut commit.close)).await?;
                 return Ok((token, Vec::new(), dropped));
             }
-            match self.commit(commit).await {
+            match self.commit(commit, seal.as_ref().filter(|seal| !seal.parts.is_empty())).await {
                 Ok((token, outcomes)) => return Ok((token, outcomes, dropped)),
                 // The command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused.
                 Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
                     tracing::info!(batch = commit.batch.id.0, %namespace, "namespace was dropped concurrently; committing the others without it");
                     let (gone, left) = std::mem::take(&mut commit.slices).into_iter().partition(|slice| slice.namespace == namespace);
                     commit.slices = left;
+                    seal.iter_mut().for_each(|seal| seal.parts.retain(|part| part.namespace != namespace));
                     let gone: Vec<SliceCommit> = gone;
                     gone.iter().for_each(|slice| self.live.remove(commit.batch.id, slice.range.offset));
                     dropped.push(namespace);
@@ -181,11 +206,14 @@ impl Flusher {
     }
 
     /// Commits with retries. Fails as unavailable only if no attempt can have been accepted, so that the batch will never exist.
-    async fn commit(&self, commit: &CommitBatch) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
+    async fn commit(&self, commit: &CommitBatch, seal: Option<&CommitSeal>) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
         let started = tokio::time::Instant::now();
         let mut may_be_taken_in = false;
         loop {
-            let outcome = self.metadata.commit_batch(commit.clone()).await;
+            let outcome = match seal {
+                None => self.metadata.commit_batch(commit.clone()).await,
+                Some(seal) => self.metadata.commit_sealed_batch(commit.clone(), seal.clone()).await,
+            };
             self.group.learn(&outcome);
             may_be_taken_in |= matches!(outcome, Err(ClientError::UnknownOutcome { .. }));
             // If no attempt can have been accepted, fail definitively before the senders time out.
@@ -204,25 +232,27 @@ impl Flusher {
 
 fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> EncodedBatch {
     let mut writer = BatchWriter::new();
-    let mut slices = Vec::with_capacity(flush.slices.len());
-    let mut rows = Vec::with_capacity(flush.slices.len());
-    for slice in flush.slices {
-        let range = writer.add_slice(&slice.rows);
-        let (timestamp_min_ns, timestamp_max_ns) = slice.rows.time_range_ns().expect("a slice has rows");
-        slices.push(SliceCommit {
-            namespace: slice.rows.namespace,
-            chunk: slice.chunk,
-            first_offset: slice.first_offset,
-            rows: u16::try_from(slice.rows.len()).expect("a slice fits within a chunk"),
-            range: CheckedRange { offset: range.offset, len: range.len, crc32c: range.crc32c },
-            timestamp_min_ns,
-            timestamp_max_ns,
-            body_bytes: slice.body_bytes,
-            key: slice.key,
-        });
-        rows.push(Arc::new(slice.rows));
-    }
+    let slices = flush.slices.iter().map(|slice| commit_of(slice, writer.add_slice(&slice.rows))).collect();
+    let rows = flush.slices.into_iter().map(|slice| Arc::new(slice.rows)).collect();
     let finished = writer.finish();
+    // A slice needs a valid range even if it is sealed by the same command.
+    let bulk_slices = flush.bulk.iter().map(|slice| commit_of(slice, finished.footer)).collect();
     let record = BatchRecord { id: batch, epoch, len_bytes: finished.bytes.len() as u64, footer: finished.footer };
-    EncodedBatch { bytes: finished.bytes.into(), commit: CommitBatch { epoch, batch: record, slices, close: flush.close }, rows }
+    let commit = CommitBatch { epoch, batch: record, slices, close: flush.close };
+    EncodedBatch { bytes: finished.bytes.into(), commit, rows, bulk_slices, bulk_chunks: BulkChunks::new(flush.bulk) }
+}
+
+fn commit_of(slice: &PendingSlice, range: CheckedRange) -> SliceCommit {
+    let (timestamp_min_ns, timestamp_max_ns) = slice.rows.time_range_ns().expect("a slice has rows");
+    SliceCommit {
+        namespace: slice.rows.namespace,
+        chunk: slice.chunk,
+        first_offset: slice.first_offset,
+        rows: u16::try_from(slice.rows.len()).expect("a slice fits within a chunk"),
+        range,
+        timestamp_min_ns,
+        timestamp_max_ns,
+        body_bytes: slice.body_bytes,
+        key: slice.key.clone(),
+    }
 }

@@ -5,6 +5,7 @@
 
 mod admit;
 mod append;
+mod bulk;
 mod deadline;
 mod error;
 mod flush;

@@ -7,6 +7,7 @@
 mod restart;
 
 use super::append::{Appender, ClientBatch};
+use super::bulk::BulkDetector;
 use super::deadline::passed;
 use super::error::IngestError;
 use super::flush::{CommitTurn, FlushProgress, FlushResult, Flusher};
@@ -161,6 +162,7 @@ pub(super) struct Writer {
     held: HeldEpoch,
     rivals: DuplicateWriterDetector,
     appender: Appender,
+    bulk: BulkDetector,
     batch_ids: std::ops::Range<u64>,
     waiting: Vec<AppendedRequest>,
     closers: Vec<oneshot::Sender<Result<CommitToken, IngestError>>>,
@@ -207,6 +209,7 @@ impl Writer {
             held,
             rivals,
             appender: Appender::default(),
+            bulk: BulkDetector::default(),
             batch_ids: 0..0,
             waiting: Vec::new(),
             closers: Vec::new(),
@@ -320,7 +323,8 @@ impl Writer {
         let now_ns = self.clock.now_ns();
         let manifest = self.flusher.metadata.manifest();
         for batch in &job.batches {
-            usage::shared_step(&manifest, [(batch.namespace, 1)]).enter(|| self.appender.append(batch, now_ns));
+            let is_bulk = self.bulk.is_bulk(&manifest, batch);
+            usage::shared_step(&manifest, [(batch.namespace, 1)]).enter(|| self.appender.append(batch, now_ns, is_bulk));
         }
         if let Some(tracking) = job.tracking {
             let _ = tracking.appended.send(BatchId(self.batch_ids.start));

@@ -16,6 +16,7 @@ pub mod read;
 pub mod retry_policy;
 pub mod roles;
 mod runtime;
+pub mod sealing;
 pub mod storage;
 pub mod task;
 pub mod usage;

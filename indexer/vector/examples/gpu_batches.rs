@@ -40,7 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn search(backend: &mut dyn Backend, key: u64, set: &Vectors, mut queries: Vec<Shortlist>) -> Result<Vec<Vec<u32>>, GpuError> {
+fn search(backend: &mut dyn Backend, key: u64, set: &Vectors, mut queries: Vec<Shortlist>) -> Result<Vec<Vec<(u32, f32)>>, GpuError> {
     backend.search(key, set.code_table(), &mut queries)?;
     Ok(queries.into_iter().map(Shortlist::finish).collect())
 }

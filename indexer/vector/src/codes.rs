@@ -151,6 +151,12 @@ impl Codes {
         self.terms.push(term);
     }
 
+    /// Appends all rows of another table.
+    pub(crate) fn extend(&mut self, other: &Self) {
+        self.codes.extend_from_slice(&other.codes);
+        self.terms.extend_from_slice(&other.terms);
+    }
+
     pub(crate) fn clear(&mut self) {
         self.codes.clear();
         self.terms.clear();

@@ -69,6 +69,18 @@ pub enum VectorError {
         /// The reason.
         reason: &'static str,
     },
+    /// The layout setting is invalid.
+    #[error("invalid vector layout: {reason}")]
+    Layout {
+        /// Why it is invalid.
+        reason: &'static str,
+    },
+    /// The usearch library reported an error.
+    #[error("usearch failed: {message}")]
+    Usearch {
+        /// Its message.
+        message: String,
+    },
     /// The CPU does not support the kernel level.
     #[error("cannot use the {level} kernels: this CPU lacks the required instructions")]
     LevelMissing {
@@ -107,8 +119,8 @@ impl VectorError {
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::Input { .. } | Self::Query { .. } | Self::Space { .. } | Self::Request { .. } => ErrorKind::InvalidInput,
-            Self::Spaces { .. } | Self::Fetched { .. } => ErrorKind::Internal,
+            Self::Input { .. } | Self::Query { .. } | Self::Space { .. } | Self::Request { .. } | Self::Layout { .. } => ErrorKind::InvalidInput,
+            Self::Spaces { .. } | Self::Fetched { .. } | Self::Usearch { .. } => ErrorKind::Internal,
             Self::TooMany { .. } => ErrorKind::Exhausted,
             Self::Corrupt { .. } => ErrorKind::Corrupt,
             Self::Version { .. } | Self::LevelMissing { .. } => ErrorKind::Unsupported,

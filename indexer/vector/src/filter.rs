@@ -16,6 +16,8 @@ pub enum Filter<'a> {
     Set(&'a RowSet),
     /// These rows, in ascending order. Duplicates count once.
     Rows(&'a [u32]),
+    /// The rows whose bit is set, where row `r` is bit `r % 64` of word `r / 64`.
+    Bits(&'a [u64]),
 }
 
 /// A filter in the form that an index uses: owned, counted, and limited to the index's rows.
@@ -52,15 +54,21 @@ impl ResolvedFilter {
                         *word = bits;
                     }
                 }
-                if !rows.is_multiple_of(64)
-                    && let Some(last) = words.last_mut()
-                {
-                    *last &= (1 << (rows % 64)) - 1;
-                }
-                let count = words.iter().map(|word| u64::from(word.count_ones())).sum();
-                Self::Bits { words, count }.best(rows)
+                Self::of_words(words, rows)
             }
+            Filter::Bits(words) => Self::of_words(words.to_vec(), rows),
         }
+    }
+
+    fn of_words(mut words: Vec<u64>, rows: u32) -> Self {
+        words.resize((rows as usize).div_ceil(64), 0);
+        if !rows.is_multiple_of(64)
+            && let Some(last) = words.last_mut()
+        {
+            *last &= (1 << (rows % 64)) - 1;
+        }
+        let count = words.iter().map(|word| u64::from(word.count_ones())).sum();
+        Self::Bits { words, count }.best(rows)
     }
 
     fn best(self, rows: u32) -> Self {

@@ -117,6 +117,22 @@ impl VectorSpace {
         self.metric
     }
 
+    /// Like [`check`](Self::check) for the cosine, but with a vectorized sum, which may differ in the last bit.
+    #[inline(always)]
+    pub(crate) fn norm(&self, vector: &[f32]) -> Result<f32, InvalidVectorReason> {
+        let ((parts, rest), mut sums) = (vector.as_chunks::<16>(), [0.0_f64; 16]);
+        for part in parts {
+            for lane in 0..16 {
+                sums[lane] += f64::from(part[lane]) * f64::from(part[lane]);
+            }
+        }
+        let squared = sums.iter().sum::<f64>() + rest.iter().map(|element| f64::from(*element) * f64::from(*element)).sum::<f64>();
+        if vector.len() == self.dimension && (1e-30..1e30).contains(&squared) {
+            return Ok(squared.sqrt() as f32);
+        }
+        Self { metric: Metric::Cosine, ..self.clone() }.check(vector)
+    }
+
     /// Validates a vector and returns its length.
     pub(crate) fn check(&self, vector: &[f32]) -> Result<f32, InvalidVectorReason> {
         if vector.len() != self.dimension {

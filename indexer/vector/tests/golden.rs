@@ -1,9 +1,10 @@
 //! Golden indexes of each kind and format version. Later binaries must read them and return the same results.
 
-use crate::common::{Random, ask, set};
+use crate::common::clustered::{Access, Corpus, Stored, request, write};
+use crate::common::{Random, ask, set, space};
 use bytes::Bytes;
 use siltstone_vector::{
-    BuildOptions, IndexKind, Metric, Precision, Residency, Strategy, VectorIndexRequest, Vectors, open_bytes, write_exact, write_hnsw,
+    BuildOptions, IndexKind, Metric, Precision, Residency, Strategy, Threads, VectorIndexRequest, Vectors, open_bytes, write_exact, write_hnsw,
 };
 use std::path::PathBuf;
 
@@ -51,4 +52,21 @@ fn indexes_of_version_1_are_read_and_written_alike() {
     let golden = read("hnsw-v1.bin", &hnsw);
     check(&golden, &set, IndexKind::Hnsw);
     assert_eq!(golden, hnsw, "a builder gives the same graph on every machine");
+}
+
+#[test]
+fn indexes_of_version_2_are_read_and_written_alike() {
+    let vectors = vectors();
+    let written = write(&vectors, Threads::new(1));
+    let golden = Stored::open(read("clustered-v2.bin", &written)).expect("an index");
+    assert_eq!((golden.index.space(), golden.index.rows()), (&space(DIMENSION, Metric::Cosine), 150));
+    let corpus = Corpus { vectors, parts: vec![golden], router: None };
+    for metric in [Metric::Cosine, Metric::L2, Metric::InnerProduct] {
+        for row in [0, 77, 149] {
+            let request = request(&corpus.vectors[row], metric);
+            let (found, _) = corpus.search(&request, |_| true, Access::Local).expect("candidates");
+            assert!(corpus.recall(&request, |_| true, &found) >= 1.0 && found.len() < 75, "{metric:?}, row {row}: {found:?}");
+        }
+    }
+    assert_eq!(corpus.parts[0].bytes, written, "a builder gives the same bytes on every machine");
 }

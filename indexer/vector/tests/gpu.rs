@@ -43,7 +43,7 @@ fn search(cuda: &mut CudaBackend, key: u64, set: &Vectors, queries: &[Shortlist]
         queries.into_iter().map(Shortlist::finish).collect::<Vec<_>>()
     });
     assert!(on_cuda == on_cpu, "the backends differ on table {key}");
-    on_cuda
+    on_cuda.iter().map(|found| found.iter().map(|(row, _)| *row).collect()).collect()
 }
 
 #[test]

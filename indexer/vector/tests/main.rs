@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
+mod clustered;
+mod clustered_damage;
 mod common;
 mod damage;
 mod exact;
@@ -9,3 +11,4 @@ mod golden;
 mod gpu;
 mod merge;
 mod recall;
+mod row_filters;

@@ -5,7 +5,7 @@ use crate::common::{Random, ask, filter, set};
 use bytes::Bytes;
 use siltstone_embedder::{Embedder, StaticModel};
 use siltstone_testkit::{Line, halves, own_lines, real_lines, singles};
-use siltstone_vector::{BuildOptions, Metric, Residency, Strategy, VectorIndexRequest, open_bytes, write_hnsw};
+use siltstone_vector::{BuildOptions, Metric, Residency, Strategy, Threads, VectorIndexRequest, open_bytes, write_hnsw};
 
 const LIMIT: usize = 10;
 /// The required recall.
@@ -60,7 +60,7 @@ fn check(corpus: &Corpus) {
     let Corpus { lines, vectors, queries, worst: known } = corpus;
     assert_eq!(lines.len(), vectors.len());
     let set = set(vectors[0].len(), Metric::Cosine, vectors);
-    let bytes = Bytes::from(write_hnsw(&set, &BuildOptions { threads: 2, ..BuildOptions::default() }));
+    let bytes = Bytes::from(write_hnsw(&set, &BuildOptions { threads: Threads::new(2), ..BuildOptions::default() }));
     let index = open_bytes(&bytes, Residency::ALL).expect("an index");
     println!("{} bytes a vector stored, {} in memory", bytes.len() / vectors.len(), index.memory_bytes() / vectors.len());
 

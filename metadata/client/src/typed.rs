@@ -67,6 +67,14 @@ pub trait MetadataClientExt: MetadataClient {
         }
     }
 
+    /// Like [`commit_batch`](Self::commit_batch), but also seals some of the flush's chunks.
+    async fn commit_sealed_batch(&self, batch: CommitBatch, seal: CommitSeal) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
+        match self.apply(CommandBody::CommitSealedBatch { batch, seal }).await? {
+            (token, Reply::BatchCommitted { outcomes }) => Ok((token, outcomes)),
+            _ => Err(ClientError::UnexpectedReply { command: "commit_sealed_batch" }),
+        }
+    }
+
     /// Closes chunks of this epoch.
     async fn close_chunks(&self, epoch: Epoch, chunks: Vec<ChunkId>) -> Result<CommitToken, ClientError> {
         Ok(self.apply(CommandBody::CloseChunks { epoch, chunks }).await?.0)

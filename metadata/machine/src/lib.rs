@@ -128,6 +128,7 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::CommitBatch(commit) => batch::commit(draft, commit),
         CommandBody::CloseChunks { epoch, chunks } => batch::close(draft, *epoch, chunks),
         CommandBody::CommitSeal(commit) => seal::commit(draft, commit),
+        CommandBody::CommitSealedBatch { batch, seal } => seal::commit_with_batch(draft, batch, seal),
         CommandBody::CommitMerge(commit) => merge::commit(draft, commit),
         CommandBody::CommitVectors(commit) => vectors::commit(draft, commit),
         CommandBody::AddModel { model, dimension, source } => models::add(draft, model, *dimension, source),

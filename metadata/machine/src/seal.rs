@@ -4,7 +4,7 @@ use super::draft::invalid;
 use super::parts;
 use siltstone_core::ChunkId;
 use siltstone_format::{
-    command::{CommitSeal, NamespaceSeal, Rejection, Reply},
+    command::{CommitBatch, CommitSeal, NamespaceSeal, Rejection, Reply},
     manifest::{ChunkState, Manifest, ManifestTotals, NamespaceManifest, PackChunk},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,6 +35,15 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitSeal) -> Result<Reply,
             Ok(part.packs.len() + part.segments.len())
         },
     )
+}
+
+/// The seal checks the row counts, so it fails if the batch had a duplicate in one of its chunks.
+pub(super) fn commit_with_batch(draft: &mut Manifest, batch: &CommitBatch, seal: &CommitSeal) -> Result<Reply, Rejection> {
+    if batch.epoch != seal.epoch {
+        return Err(invalid("a batch and its seal have different epochs"));
+    }
+    let reply = super::batch::commit(draft, batch)?;
+    commit(draft, seal).map(|_| reply)
 }
 
 fn put_parts(namespace: &mut NamespaceManifest, part: &NamespaceSeal) {

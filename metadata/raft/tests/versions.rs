@@ -1,10 +1,10 @@
 //! Mixed-version groups: which command version they use, which members they wait for, and which they reject.
 
 use crate::support::{Group, create, names, parts, single_config};
-use siltstone_core::ErrorKind;
+use siltstone_core::{BatchId, Epoch, ErrorKind, ObjectId};
 use siltstone_disk::LossyDisk;
-use siltstone_format::command::{COMMAND_VERSION, COMMAND_VERSION_BASE, CommandBody, Reply};
-use siltstone_format::manifest::StorageVersion;
+use siltstone_format::command::{COMMAND_VERSION, COMMAND_VERSION_BASE, CommandBody, CommitBatch, CommitSeal, Reply};
+use siltstone_format::manifest::{BatchRecord, CheckedRange, ObjectRecord, StorageVersion};
 use siltstone_metadata_client::{ClientError, MetadataClient};
 use siltstone_raft::{
     InProcessNetwork, MemberTransport, MembershipError, NoPeers, Peer, PeerRequest, PeerResponse, StartError, Transport, TransportError,
@@ -333,4 +333,16 @@ async fn a_group_of_one_takes_newer_commands_at_once_and_reads_what_its_older_pr
     assert!(again.manifest().settings.contains_key("x"));
     assert!(again.status().await.last_index <= end.map(|end| end + 1), "the version is raised once: a start logs the new leader's blank entry alone");
     again.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_sealed_batch_is_rejected_before_storage_version_2() {
+    let group = group([COMMAND_VERSION; 3]).await;
+    let (epoch, len_bytes, footer) = (Epoch(1), 1, CheckedRange::default());
+    let batch = CommitBatch { epoch, batch: BatchRecord { id: BatchId(1), epoch, len_bytes, footer }, slices: Vec::new(), close: Vec::new() };
+    let seal = CommitSeal { epoch, object: ObjectRecord { id: ObjectId(2), epoch, len_bytes, footer }, parts: Vec::new() };
+    let reason = propose(&group, &CommandBody::CommitSealedBatch { batch, seal }).await.unwrap_err();
+    assert!(reason.contains("commit_sealed_batch requires command version 4"), "{reason}");
+    assert!(group.nodes.values().all(|node| node.manifest().storage_version() == StorageVersion::V1));
+    end(group).await;
 }

@@ -99,17 +99,21 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
         lower(&mut merge.pack_bytes_max, joined / 3);
         lower(&mut merge.segment_bytes_max, joined / 4);
         lower(&mut merge.rebuild_chunks_max, building / CHUNK_BUILDING_BYTES);
-        lower(&mut index.vectors_max, building / VECTOR_BYTES);
         lower(&mut embed.commit_patterns_max, building / VECTOR_BYTES);
     }
 
-    let taken =
-        live.bytes_max + cache_bytes(cache) + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + 3 * building.min(BUILDING_BYTES_MAX);
+    // Indexing gets what the other two do not need.
+    let building = 2 * building.min(BUILDING_BYTES_MAX);
+    lower(&mut index.bytes_max, shares.of(MemoryConsumer::Building) - building);
+    let building = building + index.bytes_max;
+
+    let taken = live.bytes_max + cache_bytes(cache) + requests.bytes_max as u64 + 2 * ingest.memory_bytes_max as u64 + building;
     let (mut cached, mut queries) = (shares.of(MemoryConsumer::Cache), shares.of(MemoryConsumer::Queries));
     if roles.has(Role::Search) {
         // The cache and the queries share what the others leave unused.
         let spare = shares.bytes.saturating_sub(taken + cached + queries);
-        (cached, queries) = (cached + spare / 3 * 2, queries + spare / 3);
+        let more = (spare / 3).min(QUERY_BYTES_AMPLE.saturating_sub(queries));
+        (cached, queries) = (cached + spare - more, queries + more);
     } else if roles.has(Role::Gpu) {
         // The remainder is for indexes that are being loaded.
         cached = cached / 5 * 4;
@@ -140,6 +144,9 @@ const CHUNK_BUILDING_BYTES: u64 = 1 << 20;
 /// A 768-dimensional vector and its graph node.
 const VECTOR_BYTES: u64 = 4 << 10;
 
+/// Queries that have this much memory get none of what other components leave unused.
+const QUERY_BYTES_AMPLE: u64 = 3 << 30;
+
 /// With this much memory, a job's default limits need no lowering.
 const BUILDING_BYTES_MAX: u64 = 512 << 20;
 
@@ -166,13 +173,14 @@ mod tests {
 
     /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
-        let IndexerConfig { requests, ingest, seal, view, live, .. } = config;
+        let IndexerConfig { requests, ingest, seal, index, view, live, .. } = config;
         let kept = view.cache_bytes_max + live.bytes_max;
         kept + cache_bytes(&config.cache)
             + view.query_bytes_max
             + requests.bytes_max as u64
             + 2 * ingest.memory_bytes_max as u64
             + 3 * seal.body_bytes_max
+            + index.bytes_max
     }
 
     #[test]
@@ -187,12 +195,12 @@ mod tests {
 
     #[test]
     fn on_a_large_machine_only_the_cache_and_the_memory_for_queries_grow() {
-        let (config, default) = (fitted("ingest,build,search,embed", 16 << 30), IndexerConfig::default());
+        let (config, default) = (fitted("ingest,build,search,embed", 24 << 30), IndexerConfig::default());
         let ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, .. } = default.view;
         assert!(config.view.cache_bytes_max > 2 * cache_bytes_max, "{}", config.view.cache_bytes_max);
         let view = ViewConfig { query_bytes_max, answer_bytes_max, cache_bytes_max, ..config.view };
         assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
-        assert!(config.view.query_bytes_max > 3 << 30, "queries get a part of the unused memory");
+        assert!(config.view.query_bytes_max >= QUERY_BYTES_AMPLE);
     }
 
     #[test]

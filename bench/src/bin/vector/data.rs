@@ -1,86 +1,79 @@
-//! The benchmark vectors: the real ones, plus synthetic ones with the same distribution.
-//!
-//! A synthetic vector is a real one moved up to 30 % of the way towards another (a line that shares some words), plus noise of about 3 % of its
-//! length (different variables), normalized and rounded to half precision like the real ones. This makes each real line's neighbourhood denser,
-//! as more of the same logs would.
+//! The vectors, queries and exact results that `bench/peers/vector.py` writes.
 
-use siltstone_bench::shared_data;
-use siltstone_core::NamespaceId;
-use siltstone_testkit::halves;
-use siltstone_vector::{Metric, VectorSpace, Vectors};
+use anyhow::Context;
+use half::f16;
+use half::slice::HalfFloatSliceExt;
+use std::path::Path;
 
+// These must match `bench/peers/vector.py`.
 pub(crate) const DIMENSION: usize = 384;
+pub(crate) const LIMIT: usize = 10;
+pub(crate) const RECALL: f64 = 0.98;
+pub(crate) const ROUNDS: usize = 3;
+pub(crate) const KINDS: [&str; 3] = ["shards", "lines", "questions"];
+/// The fraction of the rows that each filter keeps.
+pub(crate) const SHARES: [f32; 5] = [1.0, 0.5, 0.1, 0.01, 0.001];
 
-/// The maximum fraction by which a synthetic vector moves towards another vector.
-const BLEND_MAX: f32 = 0.3;
+/// A vector as little-endian half-precision numbers.
+pub(crate) type HalfVector = [u8; 2 * DIMENSION];
 
-/// The maximum noise per element.
-const NOISE: f32 = 0.003;
+/// The queries of one kind.
+pub(crate) struct Workload {
+    pub(crate) kind: &'static str,
+    /// Concatenated unit vectors.
+    queries: Vec<f32>,
+    /// For each filter and query, the largest cosine distance that counts as a true neighbour.
+    bounds: Vec<f32>,
+}
 
-/// The indexed vectors and the queries.
+impl Workload {
+    pub(crate) fn query_count(&self) -> usize {
+        self.queries.len() / DIMENSION
+    }
+
+    /// Returns each query with its distance bound under a filter, which is a position in [`SHARES`].
+    pub(crate) fn queries(&self, filter: usize) -> impl Iterator<Item = (&[f32; DIMENSION], &f32)> {
+        self.queries.as_chunks().0.iter().zip(&self.bounds[filter * self.query_count()..])
+    }
+}
+
+/// The input of the benchmark.
 pub(crate) struct Data {
-    pub(crate) vectors: Vec<Vec<f32>>,
-    pub(crate) queries: Vec<Vec<f32>>,
-    pub(crate) set: Vectors,
+    vectors: Vec<u8>,
+    pub(crate) inverse_norms: Vec<f32>,
+    /// A random number from 0 to 1 for each row.
+    draws: Vec<f32>,
+    pub(crate) workloads: Vec<Workload>,
 }
 
 impl Data {
-    /// Loads the real vectors and adds synthetic ones, up to `times` the real count in total.
-    pub(crate) fn new(times: usize) -> anyhow::Result<Self> {
-        let folder = shared_data()?;
-        let mut vectors = halves(&folder.join("vectors.npy"), DIMENSION);
-        let queries = halves(&folder.join("queries.npy"), DIMENSION);
-        let real = vectors.len();
-        let mut random = Random(1);
-        for _ in 1..times {
-            for row in 0..real {
-                let other = random.next() as usize % real;
-                let blend = BLEND_MAX * random.unit();
-                let parts = vectors[row].iter().zip(&vectors[other]);
-                let made: Vec<f32> = parts.map(|(own, other)| own * (1.0 - blend) + other * blend + NOISE * (2.0 * random.unit() - 1.0)).collect();
-                vectors.push(unit(&made).into_iter().map(to_half).collect());
-            }
-        }
-        let set = set(&vectors)?;
-        Ok(Self { vectors, queries, set })
+    pub(crate) fn read(directory: &Path) -> anyhow::Result<Self> {
+        let read = |name: &str| std::fs::read(directory.join(name)).with_context(|| format!("failed to read {name}"));
+        let floats = |name: &str| anyhow::Ok(read(name)?.as_chunks().0.iter().copied().map(f32::from_le_bytes).collect::<Vec<_>>());
+        let workload = |kind| anyhow::Ok(Workload { kind, queries: floats(&format!("{kind}.f32"))?, bounds: floats(&format!("{kind}-bounds.f32"))? });
+        let vectors = read("vectors.f16")?;
+        let inverse_norm =
+            |vector: &HalfVector| siltstone_vector::kernels::active().dot_f16(&to_floats(std::slice::from_ref(vector)), vector).sqrt().recip();
+        Ok(Self {
+            inverse_norms: vectors.as_chunks().0.iter().map(inverse_norm).collect(),
+            vectors,
+            draws: floats("draws.f32")?,
+            workloads: KINDS.into_iter().map(workload).collect::<Result<_, _>>()?,
+        })
+    }
+
+    pub(crate) fn vectors(&self) -> &[HalfVector] {
+        self.vectors.as_chunks().0
+    }
+
+    /// Returns the bitmap of a filter, or `None` if it keeps all rows.
+    pub(crate) fn bitmap(&self, filter: usize) -> Option<Vec<u64>> {
+        let word = |draws: &[f32]| draws.iter().rev().fold(0, |word, draw| word << 1 | u64::from(*draw < SHARES[filter]));
+        (SHARES[filter] < 1.0).then(|| self.draws.chunks(64).map(word).collect())
     }
 }
 
-/// A set of vectors.
-pub(crate) fn set(vectors: &[Vec<f32>]) -> anyhow::Result<Vectors> {
-    let mut set = Vectors::new(VectorSpace::new(NamespaceId(1), "all-minilm-l6-v2", DIMENSION, Metric::Cosine)?);
-    for vector in vectors {
-        set.push(vector)?;
-    }
-    Ok(set)
-}
-
-/// The vector at unit length.
-pub(crate) fn unit(vector: &[f32]) -> Vec<f32> {
-    let length = vector.iter().map(|element| element * element).sum::<f32>().sqrt();
-    vector.iter().map(|element| element / length).collect()
-}
-
-/// Rounds a value of magnitude below 1 to half precision: 11 significant bits for normal values, multiples of 2^-24 for subnormals.
-fn to_half(element: f32) -> f32 {
-    let exponent = ((element.to_bits() >> 23 & 0xff) as i32 - 127).max(-14);
-    let step = 2.0_f32.powi(exponent - 10);
-    (element / step).round() * step
-}
-
-/// A seeded pseudorandom generator (SplitMix64).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
-        let mut z = self.0;
-        z = (z ^ z >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-        z = (z ^ z >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-        z ^ z >> 31
-    }
-
-    fn unit(&mut self) -> f32 {
-        (self.next() >> 40) as f32 / (1_u64 << 24) as f32
-    }
+/// Converts vectors to concatenated single-precision numbers.
+pub(crate) fn to_floats(vectors: &[HalfVector]) -> Vec<f32> {
+    vectors.as_flattened().as_chunks().0.iter().copied().map(f16::from_le_bytes).collect::<Vec<_>>().to_f32_vec()
 }

@@ -1,43 +1,47 @@
-//! Compares vector search with usearch, faiss and Intel SVS on one thread: queries per second at a given recall, build time, and bytes per
-//! vector. Also compares the exact scan with memory bandwidth, and finds the row count above which a graph is faster.
+//! Compares the clustered vector index with faiss (IVF with RaBitQ FastScan) and usearch (HNSW): queries per CPU second at a recall@10 of 0.98,
+//! build time and size. Also measures recall with filters, and each kernel level.
 //!
-//! The data set is the 44,268 real vectors plus synthetic ones derived from them (`data.rs`), 221,340 in total. The queries are real. All engines
-//! search the same vectors, and each result is the best of three runs over all queries. Graph search is forced. `bench/peers/bench-peers.sh`
-//! installs the Python engines. With `--features usearch`, usearch is also called from Rust; its C and C++ take minutes to build. The argument
-//! `threshold` runs only the last part. `SILTSTONE_VECTOR_TIMES` is the data set size as a multiple of the real vectors (default: 5), and
+//! All engines search the same generated log shards (`bench/capacity/shard_vectors.py`) in process, on one thread, and rescore their candidates
+//! from full vectors in memory. Each result is the best of three runs. `bench/peers/bench-peers.sh` installs the Python libraries, and
 //! `SILTSTONE_SHARED` names the test data directory.
+//!
+//! The argument is the number of vectors (default: 1,000,000), or `threshold` to compare the row-level graph with an exact scan instead.
 
 mod data;
 mod ours;
 mod peers;
-mod scan;
 mod table;
+mod threshold;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use data::Data;
-use siltstone_vector::BuildOptions;
-use table::Engine;
+use ours::MemoryIndex;
+use peers::Python;
+use siltstone_vector::kernels;
+use std::time::Instant;
+
+/// The most selective filter must leave more rows than a query returns.
+const ROWS_MIN: usize = 20_000;
 
 fn main() -> anyhow::Result<()> {
-    let times = std::env::var("SILTSTONE_VECTOR_TIMES").map_or(Ok(5), |times| times.parse().context("invalid SILTSTONE_VECTOR_TIMES"))?;
-    let data = Data::new(times)?;
-    if std::env::args().nth(1).is_some_and(|part| part == "threshold") {
-        return ours::threshold(&data);
-    }
-    println!("{} vectors of {} elements, {} queries, one thread", data.vectors.len(), data::DIMENSION, data.queries.len());
-    let scanned = scan::measure(&data)?;
-    let bars = scanned.bars;
+    let rows = match std::env::args().nth(1).as_deref() {
+        Some("threshold") => return threshold::measure(),
+        Some(rows) => rows.parse().context("expected a number of vectors, or `threshold`")?,
+        None => 1_000_000,
+    };
+    ensure!(rows >= ROWS_MIN, "the benchmark needs at least {ROWS_MIN} vectors");
+    let (started, python) = (Instant::now(), Python::install()?);
+    let directory = tempfile::tempdir().context("failed to create a directory for the vectors")?;
+    python.prepare(directory.path(), rows)?;
+    let data = Data::read(directory.path())?;
+    let counts: Vec<String> = data.workloads.iter().map(|workload| format!("{} {}", workload.query_count(), workload.kind)).collect();
+    println!("{rows} vectors of {} elements; queries: {}; kernels: {}", data::DIMENSION, counts.join(", "), kernels::active().level().as_str());
 
-    let mut engines: Vec<Engine> = Vec::new();
-    let same = BuildOptions { degree: peers::DEGREE, effort: peers::EFFORT_BUILD, ..BuildOptions::default() };
-    for options in [BuildOptions::default(), same] {
-        engines.push(ours::measure(&data, &bars, &options)?);
-    }
-    #[cfg(feature = "usearch")]
-    for quantization in [usearch::ScalarKind::F32, usearch::ScalarKind::I8] {
-        engines.push(peers::plain_usearch(&data, &bars, quantization)?);
-    }
-    engines.extend(peers::python(&data, &bars)?);
-    table::print(&engines);
-    ours::threshold(&data)
+    let index = MemoryIndex::build(&data)?;
+    let ours = index.sweep()?;
+    index.print_filters()?;
+    index.print_levels()?;
+    table::print(&ours, &python.measure(directory.path())?, rows);
+    println!("\nfinished in {:.0} s", started.elapsed().as_secs_f64());
+    Ok(())
 }

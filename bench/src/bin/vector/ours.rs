@@ -1,113 +1,140 @@
-//! Measures Siltstone's vector index.
+//! Measures Siltstone's clustered index.
 
-use crate::data::{self, Data};
-use crate::scan::LIMIT;
-use crate::table::Engine;
-use anyhow::bail;
+use crate::data::{DIMENSION, Data, HalfVector, LIMIT, RECALL, ROUNDS, SHARES, Workload, to_floats};
+use crate::table::{Engine, Point};
 use bytes::Bytes;
-use siltstone_vector::{
-    BuildOptions, GRAPH_ROWS_MIN, Residency, Strategy, VectorError, VectorIndex, VectorIndexRequest, Vectors, kernels, open_bytes, plan, run,
-    write_hnsw,
+use cpu_time::ThreadTime;
+use siltstone_core::NamespaceId;
+use siltstone_vector::clustered::{
+    ClusteredBuilder, ClusteredIndex, ClusteredRequest, ClusteredSearch, RECALL_DEFAULT, SearchedIndex, Section, SectionSource,
 };
-use std::time::Instant;
+use siltstone_vector::kernels::{self, KernelLevel};
+use siltstone_vector::{ByteRange, Metric, Threads, VectorError, VectorSpace};
 
-const ROUNDS: usize = 3;
-/// The search efforts to try, the same as for the other engines.
-pub(crate) const EFFORTS: [usize; 15] = [16, 24, 32, 48, 64, 96, 128, 192, 256, 384, 512, 768, 1_024, 1_536, 2_048];
-/// Stop increasing the effort once recall reaches this value.
-pub(crate) const ENOUGH: f64 = 0.992;
-/// The rounding error allowed in a distance.
-const TOLERANCE: f32 = 2e-6;
+/// Kernel levels are compared on a build of at most this many vectors, because the scalar one is slow.
+const LEVEL_BUILD_ROWS: usize = 100_000;
 
-/// Builds an index and measures searches on it.
-pub(crate) fn measure(data: &Data, bars: &[f32], options: &BuildOptions) -> anyhow::Result<Engine> {
-    let started = Instant::now();
-    let bytes = Bytes::from(write_hnsw(&data.set, options));
-    let build_s = started.elapsed().as_secs_f64();
-    let index = open_bytes(&bytes, Residency::ALL)?;
-    let mut points = Vec::new();
-    for effort in EFFORTS {
-        let (recall, qps, visited) = search(index.as_ref(), data, bars, effort)?;
-        points.push((effort, recall, qps));
-        if effort == 256 {
-            println!("siltstone, degree {}: effort {effort} visits {visited:.0} rows, {:.0} ns each", options.degree, 1e9 / qps / visited);
-        }
-        if recall >= ENOUGH {
-            break;
-        }
-    }
-    let name = format!("siltstone HNSW i8, {}/{} ({})", options.degree, options.effort, kernels::active().level().as_str());
-    println!("{name}: {} bytes per vector stored, {} in memory", bytes.len() / data.vectors.len(), index.memory_bytes() / data.vectors.len());
-    Ok(Engine { name, build_s, bytes: index.memory_bytes() as f64 / data.vectors.len() as f64, points })
+/// An index with all its sections in memory.
+pub(crate) struct MemoryIndex<'a> {
+    data: &'a Data,
+    index: ClusteredIndex,
+    bytes: Bytes,
+    build_seconds: f64,
 }
 
-/// Returns recall, queries per second, and rows visited per query.
-fn search(index: &dyn VectorIndex, data: &Data, bars: &[f32], effort: usize) -> anyhow::Result<(f64, f64, f64)> {
-    let (mut best, mut hits, mut visited) = (f64::INFINITY, 0, 0);
-    for _ in 0..ROUNDS {
-        (hits, visited) = (0, 0);
-        let started = Instant::now();
-        for (query, bar) in data.queries.iter().zip(bars) {
-            let request =
-                VectorIndexRequest { effort: Some(effort), strategy: Some(Strategy::GraphUnderBitmap), ..VectorIndexRequest::nearest(query, LIMIT) };
-            let answer = run::<VectorError, _>(index.search(&request)?.as_mut(), |_| Err(VectorError::Fetched { reason: "unexpected fetch" }))?;
-            hits += answer.hits.iter().filter(|hit| 1.0 - hit.distance >= bar - TOLERANCE).count();
-            visited += answer.work.rows_visited;
-        }
-        best = best.min(started.elapsed().as_secs_f64());
+/// Returns a serialized index and the CPU seconds of its build.
+fn build(vectors: &[HalfVector]) -> anyhow::Result<(Vec<u8>, f64)> {
+    let started = ThreadTime::now();
+    let mut builder = ClusteredBuilder::new(VectorSpace::new(NamespaceId(1), "shards", DIMENSION, Metric::Cosine)?, vectors.len());
+    for vectors in vectors.chunks(64) {
+        builder.extend(&to_floats(vectors))?;
     }
-    let queries = data.queries.len() as f64;
-    Ok((hits as f64 / (queries * LIMIT as f64), queries / best, visited as f64 / queries))
+    Ok((builder.finish(Threads::new(1))?, started.elapsed().as_secs_f64()))
 }
 
-/// Finds the row count above which a graph is faster than a scan, at a recall of 0.98.
-pub(crate) fn threshold(data: &Data) -> anyhow::Result<()> {
-    println!(
-        "\ngraph versus exact scan (at the lowest effort for a recall@10 of 0.98, and at the default effort; current threshold {GRAPH_ROWS_MIN}):"
-    );
-    let mut rows = 1_000;
-    while rows <= data.vectors.len().min(64_000) {
-        // Take every n-th vector, so that the sample is as diverse as the full set.
-        let step = data.vectors.len() / rows;
-        let part: Vec<Vec<f32>> = data.vectors.iter().step_by(step).take(rows).cloned().collect();
-        let set = data::set(&part)?;
-        let (exact_us, bars) = exact(&set, data)?;
-        let started = Instant::now();
-        let bytes = Bytes::from(write_hnsw(&set, &BuildOptions::default()));
-        let build_s = started.elapsed().as_secs_f64();
-        let index = open_bytes(&bytes, Residency::ALL)?;
-        let mut reached = None;
-        for effort in EFFORTS {
-            let (recall, qps, _) = search(index.as_ref(), data, &bars, effort)?;
-            if recall >= 0.98 {
-                reached = Some((effort, recall, 1e6 / qps));
-                break;
+impl<'a> MemoryIndex<'a> {
+    pub(crate) fn build(data: &'a Data) -> anyhow::Result<Self> {
+        let (bytes, build_seconds) = build(data.vectors())?;
+        Ok(Self { data, index: ClusteredIndex::open(&bytes, bytes.len() as u64)?, bytes: bytes.into(), build_seconds })
+    }
+
+    /// Returns the cosine distances of the nearest rows.
+    fn search(&self, vector: &[f32], filter: Option<&[u64]>, recall: f32) -> Result<Vec<f32>, VectorError> {
+        let indexes = [SearchedIndex { id: 0, index: &self.index, filter }];
+        let request = ClusteredRequest { vector, metric: Metric::Cosine, limit: LIMIT, within: None, recall };
+        let (candidates, _) = ClusteredSearch::new(&indexes, None, &request)?.run(&mut &*self)?;
+        let (kernels, vectors) = (kernels::active(), self.data.vectors());
+        let distance = |row: usize| 1.0 - kernels.dot_f16(vector, &vectors[row]) * self.data.inverse_norms[row];
+        let mut distances: Vec<f32> = candidates.iter().map(|candidate| distance(candidate.row as usize)).collect();
+        distances.sort_unstable_by(f32::total_cmp);
+        distances.truncate(LIMIT);
+        Ok(distances)
+    }
+
+    /// Runs all queries `rounds` times and returns the fastest round.
+    fn measure(&self, workload: &Workload, filter: usize, target: f32, rounds: usize) -> Result<Point, VectorError> {
+        let (bitmap, mut seconds, mut hits) = (self.data.bitmap(filter), f64::INFINITY, 0);
+        for _ in 0..rounds {
+            let started = ThreadTime::now();
+            hits = 0;
+            for (query, bound) in workload.queries(filter) {
+                hits += self.search(query, bitmap.as_deref(), target)?.partition_point(|distance| distance <= bound);
             }
+            seconds = seconds.min(started.elapsed().as_secs_f64());
         }
-        let Some((effort, recall, graph_us)) = reached else { bail!("no effort reaches a recall of 0.98 at {rows} rows") };
-        let usual = plan::effort(LIMIT, rows as u64);
-        let (usual_recall, qps, _) = search(index.as_ref(), data, &bars, usual)?;
-        println!(
-            "{rows:>8} rows: exact {exact_us:>6.0} µs, graph {graph_us:>6.0} µs (effort {effort}, recall {recall:.4}), {:>6.0} µs (effort {usual}, recall {usual_recall:.4}); \
-             built in {build_s:.1} s",
-            1e6 / qps
-        );
-        rows *= 2;
+        let queries = workload.query_count() as f64;
+        Ok(Point { setting: format!("target {target:.3}"), recall: hits as f64 / (queries * LIMIT as f64), queries_per_second: queries / seconds })
     }
-    Ok(())
+
+    /// Finds the lowest recall target that reaches [`RECALL`] for each kind of query.
+    pub(crate) fn sweep(&self) -> anyhow::Result<Engine> {
+        let mut points = Vec::new();
+        for workload in &self.data.workloads {
+            // Each step adds about 10 % of effort.
+            let mut missed = 0.9;
+            while missed > 0.001 && self.measure(workload, 0, 1.0 - missed, 1)?.recall < RECALL {
+                missed *= 0.9;
+            }
+            points.push(self.measure(workload, 0, 1.0 - missed, ROUNDS)?);
+        }
+        let name = format!("Siltstone, {} lists", self.index.list_count());
+        Ok(Engine { name, build_seconds: self.build_seconds, index_bytes: self.bytes.len(), points })
+    }
+
+    pub(crate) fn print_filters(&self) -> anyhow::Result<()> {
+        println!("\nrandom filters, at the default target of {RECALL_DEFAULT}: recall@10 and queries/s");
+        for (filter, share) in SHARES.iter().enumerate() {
+            print!("{:>6.1} % of the rows", 100.0 * share);
+            for workload in &self.data.workloads {
+                let point = self.measure(workload, filter, RECALL_DEFAULT, ROUNDS)?;
+                print!(" | {} {:.4} {:>6.0}", workload.kind, point.recall, point.queries_per_second);
+            }
+            println!();
+        }
+        Ok(())
+    }
+
+    /// All levels search the same index, because its bytes do not depend on the level.
+    pub(crate) fn print_levels(&self) -> anyhow::Result<()> {
+        let vectors = &self.data.vectors()[..self.data.vectors().len().min(LEVEL_BUILD_ROWS)];
+        println!("\nkernel levels: CPU µs per vector to build an index of {}, and queries/s at the default target", vectors.len());
+        for level in KernelLevel::available() {
+            kernels::force_level(Some(level))?;
+            let (rounds, mut seconds) = (if level == KernelLevel::Scalar { 1 } else { ROUNDS }, f64::INFINITY);
+            for _ in 0..rounds {
+                seconds = seconds.min(build(vectors)?.1);
+            }
+            print!("{:>12} | build {:>6.2}", level.as_str(), 1e6 * seconds / vectors.len() as f64);
+            for workload in &self.data.workloads {
+                print!(" | {} {:>6.0}", workload.kind, self.measure(workload, 0, RECALL_DEFAULT, rounds)?.queries_per_second);
+            }
+            println!();
+        }
+        Ok(kernels::force_level(None)?)
+    }
 }
 
-/// Returns the time of an exact query in microseconds, and each query's tenth-best cosine.
-fn exact(set: &Vectors, data: &Data) -> anyhow::Result<(f64, Vec<f32>)> {
-    let mut best = f64::INFINITY;
-    let mut bars = Vec::new();
-    for _ in 0..ROUNDS {
-        bars.clear();
-        let started = Instant::now();
-        for query in &data.queries {
-            bars.push(set.search(&VectorIndexRequest::nearest(query, LIMIT))?.hits.last().map_or(-1.0, |hit| 1.0 - hit.distance));
-        }
-        best = best.min(started.elapsed().as_secs_f64());
+impl SectionSource for &MemoryIndex<'_> {
+    type Error = VectorError;
+
+    fn resident(&mut self, _: usize, section: Section) -> Option<Bytes> {
+        let range = self.index.section_range(section);
+        Some(self.bytes.slice(range.start as usize..range.end as usize))
     }
-    Ok((best * 1e6 / data.queries.len() as f64, bars))
+
+    fn fetch(&mut self, _: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
+        Err(VectorError::Fetched { reason: "unexpected fetch" })
+    }
+
+    fn is_remote(&self) -> bool {
+        false
+    }
+
+    fn check(&self) -> Result<(), VectorError> {
+        Ok(())
+    }
+
+    fn corrupt(&self, _: usize, error: VectorError) -> VectorError {
+        error
+    }
 }

@@ -33,7 +33,7 @@ const RATE_MAX: f64 = 1e6;
 #[command(group(ArgGroup::new("requests").required(true).multiple(true).args(["reads", "writes"])))]
 pub(crate) struct LoadArgs {
     /// File with one query per line: plain text, or JSON with the keys query, call (search, count, histogram, patterns), namespaces, since,
-    /// limit, order and weight.
+    /// until, vector, recall, limit, order and weight.
     #[arg(long, value_name = "FILE")]
     reads: Option<PathBuf>,
     /// Log file in any format that `siltstone import` supports. Its first 64 MiB are written repeatedly with current timestamps. The entries

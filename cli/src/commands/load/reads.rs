@@ -23,7 +23,9 @@ struct Read {
     call: Call,
     namespaces: Vec<String>,
     since: Option<String>,
+    until: Option<String>,
     vector: Option<Vec<f32>>,
+    recall: Option<f32>,
     /// 0 uses the server's default.
     limit: u32,
     order: Option<RowOrder>,
@@ -102,10 +104,10 @@ impl ReadLoad {
     }
 
     pub(super) fn next_call(&mut self, client: &Client, now_ns: i64) -> impl Future<Output = Result<(), Status>> + use<> {
-        let Read { query, call, namespaces, since, vector, limit, order, .. } = self.next_read();
-        let vector = vector.map(|values| VectorQuery { values, ..VectorQuery::default() });
-        let start_ns = since.and_then(|since| parse_time(&since, now_ns).ok());
-        let (mut search, spec) = (client.search(), Some(QuerySpec { namespaces, query, start_ns, vector, ..QuerySpec::default() }));
+        let Read { query, call, namespaces, since, until, vector, recall, limit, order, .. } = self.next_read();
+        let vector = vector.map(|values| VectorQuery { values, recall, ..VectorQuery::default() });
+        let [start_ns, end_ns] = [since, until].map(|time| parse_time(&time?, now_ns).ok());
+        let (mut search, spec) = (client.search(), Some(QuerySpec { namespaces, query, start_ns, end_ns, vector, ..QuerySpec::default() }));
         let order = match order {
             None => Order::Unspecified,
             Some(RowOrder::Best) => Order::Best,
@@ -133,8 +135,8 @@ impl Read {
             true => serde_json::from_str(line).map_err(|error| error.to_string())?,
             false => Self { query: line.to_owned(), ..Self::default() },
         };
-        if let Some(since) = &read.since {
-            parse_time(since, now_ns).map_err(|error| format!("since: {error}"))?;
+        for (key, time) in [("since", &read.since), ("until", &read.until)] {
+            time.as_ref().map(|time| parse_time(time, now_ns)).transpose().map_err(|error| format!("{key}: {error}"))?;
         }
         if !read.query.trim().is_empty() && question_words(&read.query).is_none() {
             parse(&read.query, &ParseOptions { now_ns }).map_err(|error| error.render())?;

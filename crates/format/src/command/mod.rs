@@ -175,6 +175,14 @@ pub enum CommandBody {
     },
     /// Removes data older than its namespace's retention: a compare-and-swap. → [`Reply::Done`]
     CommitExpiry(CommitExpiry),
+    /// Commits a flush and seals some of its chunks in one step, so that their rows never need to be stored in the batch. Has no effect if one of
+    /// their slices is a duplicate. Replies like [`CommitBatch`].
+    CommitSealedBatch {
+        /// The flush. The ranges of the sealed chunks' slices are never read.
+        batch: CommitBatch,
+        /// The seal, with the same epoch.
+        seal: CommitSeal,
+    },
 }
 
 impl CommandBody {
@@ -187,6 +195,7 @@ impl CommandBody {
             | Self::CloseChunks { epoch, .. }
             | Self::ForgetRetired { epoch, .. }
             | Self::CommitBatch(CommitBatch { epoch, .. })
+            | Self::CommitSealedBatch { batch: CommitBatch { epoch, .. }, .. }
             | Self::CommitSeal(CommitSeal { epoch, .. })
             | Self::CommitMerge(CommitMerge { epoch, .. })
             | Self::CommitVectors(CommitVectors { epoch, .. })
@@ -233,6 +242,7 @@ impl CommandBody {
             | Self::CommitIndexes(_) => 1,
             Self::PutSetting { .. } => 2,
             Self::CommitExpiry(_) => 3,
+            Self::CommitSealedBatch { .. } => 4,
             Self::RaiseVersion { version } => match *version {
                 // The command itself was introduced in version 2.
                 0..2 => 2,
@@ -267,6 +277,7 @@ impl CommandBody {
             Self::PutSetting { .. } => "put_setting",
             Self::RaiseVersion { .. } => "raise_version",
             Self::CommitExpiry(_) => "commit_expiry",
+            Self::CommitSealedBatch { .. } => "commit_sealed_batch",
         }
     }
 }

@@ -5,7 +5,7 @@ use super::footer::{ChunkEntry, PackColumn};
 use super::meta::{ChunkMeta, get_meta};
 use super::patterns::PackPatterns;
 use super::texts::{BLOCK, corrupt};
-use super::vectors::get_vector_fields;
+use super::vectors::get_vector_directory;
 use crate::columns::get_attributes;
 use crate::compress::decompress;
 use crate::rows::{AttributeColumn, BodySplitter, ROWS_BYTES_MAX, Rows};
@@ -46,7 +46,10 @@ impl StoredChunk {
     pub fn memory_bytes(&self) -> usize {
         /// Timestamps, tags, and the codes and positions in a dozen columns.
         const ROW_BYTES: usize = 96;
-        let raw_bytes = if self.entry.has_vectors() { self.entry.body_bytes } else { self.entry.raw_bytes.saturating_mul(2) };
+        let raw_bytes = match self.entry.has_field_columns || !self.entry.has_vectors() {
+            true => self.entry.raw_bytes.saturating_sub(self.entry.range(PackColumn::Vectors).len.into()).saturating_mul(2),
+            false => self.entry.body_bytes,
+        };
         // The footer is not trusted, and no real chunk is near this limit.
         4096 + self.bytes.len() + raw_bytes.min(u64::from(u32::MAX)) as usize + self.entry.rows as usize * ROW_BYTES
     }
@@ -83,7 +86,7 @@ impl StoredChunk {
     fn decode_columns(&self) -> Result<Rows, DecodeError> {
         let meta = get_meta(&self.block(PackColumn::Meta, META)?, self.entry.rows as usize)?;
         let ChunkMeta { timestamps_ns, severities, flags, deployment, pod, container } = meta;
-        let vectors = get_vector_fields(&self.entry, &self.block(PackColumn::VectorFields, super::vectors::FIELDS)?)?;
+        let (vectors, _) = get_vector_directory(&self.entry, &self.block(PackColumn::VectorFields, super::vectors::FIELDS)?)?;
         let (namespace, attributes) = (self.namespace, self.attributes()?);
         Ok(Rows { namespace, timestamps_ns, severities, flags, deployment, pod, container, attributes, vectors, ..Rows::default() })
     }

@@ -16,11 +16,13 @@ mod layout;
 mod meta;
 mod patterns;
 mod reader;
+mod row_pages;
 mod shape;
 mod slots;
 mod streams;
 mod text_writer;
 mod texts;
+mod vector_layout;
 mod vectors;
 mod writer;
 
@@ -32,6 +34,7 @@ pub use layout::{NumberBounds, VALUE_MARKER, ValuePlace};
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
 pub use texts::VariableSearch;
+pub use vector_layout::VectorLayout;
 pub use writer::{PackBytes, PackWriter};
 
 /// The version written for storage version 1 if no row has vectors.

@@ -4,7 +4,7 @@ use super::chunk::StoredChunk;
 use super::footer::{BLOCK, ChunkEntry, PackColumn, PackFooter};
 use super::meta::get_meta_timestamps;
 use super::patterns::PackPatterns;
-use super::vectors::{FIELDS, VALUES, get_vector_fields, get_vectors};
+use super::vectors::{FIELDS, VALUES, get_vector_directory, get_vectors};
 use crate::manifest::{ByteRange, CheckedRange};
 use crate::rows::{Rows, VectorColumn};
 use crate::wire::{DecodeError, check_range};
@@ -68,7 +68,8 @@ impl PackReader {
         let (fields, values) = split(bytes, entry.range(PackColumn::VectorFields).len)?;
         check_range(FIELDS, fields, &entry.range(PackColumn::VectorFields))?;
         check_range(VALUES, values, &entry.range(PackColumn::Vectors))?;
-        let mut columns = get_vector_fields(entry, fields)?;
+        let (mut columns, pages) = get_vector_directory(entry, fields)?;
+        let values = &values[..values.len() - pages.iter().map(|page| page.len as usize).sum::<usize>()];
         get_vectors(entry, values, &mut columns).map(|()| columns)
     }
 

@@ -5,6 +5,7 @@ use super::body_writer::BodyWriter;
 use super::footer::{ChunkEntry, PackFooter, runs_of};
 use super::meta::put_meta;
 use super::patterns::PatternCollector;
+use super::row_pages::put_row_pages;
 use super::streams::BodyStreams;
 use super::text_writer::TextWriter;
 use super::vectors::put_vectors;
@@ -18,6 +19,9 @@ use siltstone_core::{ChunkId, NamespaceId};
 /// The zstd level for packs. Keeping up with ingest takes priority: on 37.6 MB of real bodies, level 6 compresses to 5.9 % at 250 MB/s and level
 /// 3 to 6.3 % at 315 MB/s.
 const ZSTD_LEVEL: i32 = 3;
+
+/// The room reserved for the footer, so that appending it does not copy the pack.
+const FOOTER_BYTES_PER_CHUNK: usize = 96;
 
 /// Builds one pack, buffering its compressed chunks and distinct patterns.
 pub struct PackWriter {
@@ -111,13 +115,14 @@ impl PackWriter {
         if !rows.vectors.is_empty() {
             let (mut heads, mut values) = (Vec::new(), Vec::new());
             put_vector_heads(&mut heads, &rows.vectors, rows.len());
-            self.compressor.block(&heads, &mut vector_fields);
             if self.has_field_columns {
                 put_vectors(&rows.vectors, &mut vectors);
+                put_row_pages(rows, &mut self.compressor, &mut heads, &mut vectors);
             } else {
                 put_vector_values(&mut values, &rows.vectors);
                 self.compressor.block(&values, &mut vectors);
             }
+            self.compressor.block(&heads, &mut vector_fields);
             raw_bytes += heads.len() + if self.has_field_columns { vectors.len() } else { values.len() };
         }
         let (timestamp_min_ns, timestamp_max_ns) = rows.time_range_ns().unwrap_or((0, 0));
@@ -175,7 +180,7 @@ impl PackWriter {
     pub fn finish(mut self) -> PackBytes {
         let mut patterns = Vec::new();
         let shared = (!self.has_field_columns).then(|| self.patterns.finish(&mut self.compressor, &mut patterns));
-        let mut bytes = Vec::with_capacity(self.bytes);
+        let mut bytes = Vec::with_capacity(self.bytes + FOOTER_BYTES_PER_CHUNK * (self.chunks.len() + 1));
         let mut footer = PackFooter { namespace: self.namespace, chunks: Vec::new(), patterns: CheckedRange::default() };
         let (mut body, mut own) = (Vec::new(), Vec::new());
         for PendingPackChunk { mut entry, patterns, streams, meta, attributes, vector_fields, vectors } in self.chunks {

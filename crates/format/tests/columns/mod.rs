@@ -1,6 +1,7 @@
 //! Black-box tests of batches, packs and objects: golden files, every flipped byte, and realistic log lines.
 
 mod lines;
+mod row_pages;
 mod sample;
 
 use sample::{NAMESPACE, chunks, chunks_with_fields, chunks_with_vectors, offsets};

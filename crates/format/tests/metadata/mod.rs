@@ -10,6 +10,7 @@ mod read_positions;
 mod retention;
 mod sample;
 mod sample_vectors;
+mod sealed_batches;
 mod settings;
 mod vectors;
 mod versions;

@@ -25,7 +25,7 @@ pub(crate) use split::{StageKind, StageText, split, unquote, unquoted};
 
 use crate::expr::Expr;
 use crate::names::NameUse;
-use crate::pipeline::Pipeline;
+use crate::pipeline::{DistanceRange, Pipeline};
 use lower::Lowered;
 
 /// Maximum query length in bytes. A longer, generated list should be split into several queries.
@@ -73,6 +73,20 @@ pub struct Hint {
 /// # Errors
 /// Returns a [`ParseError`] with the position and a suggested fix. Never panics on any input.
 pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
+    parse_query(text, &mut None, options)
+}
+
+/// Parses the query of a vector search, whose stages also have the columns `distance` and `address`. Also returns the distances that its `where`
+/// stages leave.
+///
+/// # Errors
+/// As [`parse`].
+pub fn parse_vector_query(text: &str, options: &ParseOptions) -> Result<(Query, DistanceRange), ParseError> {
+    let mut distances = Some(DistanceRange::default());
+    Ok((parse_query(text, &mut distances, options)?, distances.unwrap_or_default()))
+}
+
+fn parse_query(text: &str, distances: &mut Option<DistanceRange>, options: &ParseOptions) -> Result<Query, ParseError> {
     let failed = |(problem, span): (ParseProblem, Span)| ParseError::new(text, problem, span);
     if text.len() > TEXT_BYTES_MAX {
         return Err(failed((ParseProblem::TooLong { bytes: text.len() }, Span { start: 0, end: 0 })));
@@ -83,7 +97,7 @@ pub fn parse(text: &str, options: &ParseOptions) -> Result<Query, ParseError> {
     } else {
         parse_filter(filter, options).map_err(failed)?
     };
-    let pipeline = stages::parse_stages(text, &stages, &mut lowered, options).map_err(failed)?;
+    let pipeline = stages::parse_stages(text, &stages, &mut lowered, distances, options).map_err(failed)?;
     let Lowered { expr, near, names, hints } = lowered;
     Ok(Query { expr: expr.simplify(), near, pipeline, text: text.to_owned(), names, hints })
 }

@@ -16,7 +16,7 @@ use crate::job::JobSession;
 use siltstone_core::{Epoch, ErrorKind, NamespaceId, ObjectId};
 use siltstone_format::command::Rejection;
 use siltstone_format::container::{ObjectKind, ObjectWriter, SectionKind};
-use siltstone_format::manifest::{ByteRange, CheckedRange, Manifest, ObjectRecord};
+use siltstone_format::manifest::{CheckedRange, Manifest, ObjectRecord};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_runtime::keys;
 use siltstone_runtime::retry_policy::RetryPolicy;
@@ -68,10 +68,8 @@ impl NewObject {
         self.writer.add(kind, bytes)
     }
 
-    /// Adds a segment whose footer starts at `footer_at`, and returns the ranges of both.
-    pub(crate) fn add_segment(&mut self, bytes: &[u8], footer_at: usize) -> (ByteRange, CheckedRange) {
-        let (at, footer) = (self.add(SectionKind::Segment, bytes), bytes.get(footer_at..).unwrap_or_default());
-        (at.range(), CheckedRange { offset: at.offset + footer_at as u64, len: footer.len() as u32, crc32c: crc32c::crc32c(footer) })
+    pub(crate) const fn writer(&mut self) -> &mut ObjectWriter {
+        &mut self.writer
     }
 }
 

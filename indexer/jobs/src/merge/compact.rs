@@ -4,10 +4,10 @@
 //! garbage, the remaining parts of the emptiest objects are moved, and those of one namespace are merged on the way.
 
 use super::{MergeConfig, MergePlan};
-use crate::seal::definition_version;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{NamespaceId, ObjectId};
 use siltstone_format::manifest::Manifest;
+use siltstone_runtime::sealing::definition_version;
 use std::collections::BTreeMap;
 
 /// Compaction starts when more than 1/N of the stored bytes are garbage, and considers objects in which more than that share is.

@@ -17,13 +17,14 @@ pub(crate) use segment::{chunks_of, write_segment};
 
 use crate::commit::Committer;
 use crate::job::JobSession;
-use crate::seal::{SealError, definition_version};
+use crate::seal::SealError;
 use siltstone_core::NamespaceId;
 use siltstone_format::command::NamespaceMerge;
 use siltstone_format::manifest::Manifest;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, SegmentCache};
+use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeMap;

@@ -1,12 +1,13 @@
 //! Writes chunks of existing packs as a new pack. Shared by merging and expiry.
 
 use crate::commit::NewObject;
-use crate::seal::{SealError, UnplacedPack};
+use crate::seal::SealError;
 use siltstone_core::{NamespaceId, ObjectId, PackId};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, Manifest, PackChunk, PackChunks, PackRecord};
 use siltstone_format::pack::PackWriter;
 use siltstone_runtime::read::{CopiedChunk, PackCache, PackedChunk, ReadError};
+use siltstone_runtime::sealing::{SealingError, UnplacedPack};
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
@@ -27,10 +28,10 @@ pub(crate) async fn write_pack(
     for (chunk, pack) in &chunks {
         let id = chunk.chunk;
         match packs.chunk_to_copy(manifest, PackedChunk { namespace, pack, chunk: id }).await? {
-            CopiedChunk::Encoded(entry, bytes) => writer.copy_chunk(&entry, &bytes)?,
+            CopiedChunk::Encoded(entry, bytes) => writer.copy_chunk(&entry, &bytes).map_err(SealingError::from)?,
             CopiedChunk::Decoded(rows) => {
                 let added = usage::spawn_blocking(move || writer.add_chunk(id, &rows.rows, &rows.offsets).map(|()| writer));
-                writer = added.await.map_err(ReadError::from)??;
+                writer = added.await.map_err(ReadError::from)?.map_err(SealingError::from)?;
             }
         }
     }
@@ -41,7 +42,7 @@ pub(crate) async fn write_pack(
         object,
         range: ByteRange::default(),
         footer: finished.footer,
-        chunks: PackChunks::new(&sealed).map_err(|error| SealError::Record(error.to_string()))?,
+        chunks: PackChunks::new(&sealed).map_err(|error| SealingError::Record(error.to_string()))?,
     };
     Ok((finished.bytes, UnplacedPack(record)))
 }

@@ -8,7 +8,7 @@ use super::pack::join_packs;
 use super::segment::{chunks_of, write_segment};
 use crate::commit::Committer;
 use crate::job::JobSession;
-use crate::seal::{SealError, definition_version};
+use crate::seal::SealError;
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
@@ -16,6 +16,7 @@ use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, Segmen
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, PackedChunk, SegmentCache};
+use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
 use std::cmp::Reverse;

@@ -2,11 +2,12 @@
 
 use super::PlacedChunk;
 use crate::commit::NewObject;
-use crate::seal::{SealError, definition_version};
+use crate::seal::SealError;
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::{PackCache, PackedChunk, ReadError, SegmentCache};
+use siltstone_runtime::sealing::{SealingError, add_segment, definition_version};
 use siltstone_runtime::usage;
 use siltstone_segment::SegmentBuilder;
 use std::sync::Arc;
@@ -33,10 +34,10 @@ pub(crate) async fn write_segment(
         let id = chunk.chunk;
         let rows = packs.chunk_texts_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
         let added = usage::spawn_blocking(move || builder.add(id, &rows.rows, &rows.offsets).map(|()| builder));
-        builder = added.await.map_err(ReadError::from)??;
+        builder = added.await.map_err(ReadError::from)?.map_err(SealingError::from)?;
     }
-    let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(ReadError::from)??;
-    let (range, footer) = object.add_segment(&bytes.bytes, bytes.footer_at);
+    let bytes = usage::spawn_blocking(move || builder.finish()).await.map_err(ReadError::from)?.map_err(SealingError::from)?;
+    let (range, footer) = add_segment(object.writer(), &bytes.bytes, bytes.footer_at);
     let ids: Vec<ChunkId> = chunks.iter().map(|(chunk, _)| chunk.chunk).collect();
     Ok(SegmentRecord {
         id: SegmentId(object.next_id()),
@@ -45,7 +46,7 @@ pub(crate) async fn write_segment(
         footer,
         definition_version: definition_version(manifest.storage_version()),
         rows: chunks.iter().map(|(chunk, _)| u64::from(chunk.rows)).sum(),
-        chunks: ChunkList::new(&ids).map_err(|error| SealError::Record(error.to_string()))?,
+        chunks: ChunkList::new(&ids).map_err(|error| SealingError::Record(error.to_string()))?,
     })
 }
 
@@ -59,14 +60,17 @@ pub(super) async fn join_segments(
 ) -> Result<SegmentRecord, SealError> {
     let (range, footer) = if let [only] = inputs {
         let (_, bytes) = segments.read_whole(manifest, namespace, only).await?;
-        object.add_segment(&bytes, only.footer.offset.saturating_sub(only.range.offset) as usize)
+        add_segment(object.writer(), &bytes, only.footer.offset.saturating_sub(only.range.offset) as usize)
     } else {
         let mut readers = Vec::with_capacity(inputs.len());
         for input in inputs {
             readers.push(segments.read_whole(manifest, namespace, input).await?.0);
         }
-        let merged = usage::spawn_blocking(move || siltstone_segment::merge(&Vec::from_iter(&readers))).await.map_err(ReadError::from)??;
-        object.add_segment(&merged.bytes, merged.footer_at)
+        let merged = usage::spawn_blocking(move || siltstone_segment::merge(&Vec::from_iter(&readers)))
+            .await
+            .map_err(ReadError::from)?
+            .map_err(SealingError::from)?;
+        add_segment(object.writer(), &merged.bytes, merged.footer_at)
     };
     let mut chunks: Vec<_> = inputs.iter().flat_map(|input| input.chunks.iter()).collect();
     chunks.sort_unstable();
@@ -77,6 +81,6 @@ pub(super) async fn join_segments(
         footer,
         definition_version: inputs.first().map_or(0, |input| input.definition_version),
         rows: inputs.iter().map(|input| input.rows).sum(),
-        chunks: ChunkList::new(&chunks).map_err(|error| SealError::Record(error.to_string()))?,
+        chunks: ChunkList::new(&chunks).map_err(|error| SealingError::Record(error.to_string()))?,
     })
 }

@@ -2,25 +2,21 @@
 //!
 //! Not handled here: closing chunks (the writer and the metadata group) and merging.
 
-mod build;
 mod plan;
 
 pub use plan::{SealConfig, SealPlan, SealUnit};
 
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobSession;
-use build::{BuiltUnit, build_unit};
-pub(crate) use build::{UnplacedPack, definition_version};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, NamespaceSeal};
-use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{LiveRows, PackCache, ReadError};
+use siltstone_runtime::sealing::{BuiltUnit, SealingError, build_unit};
 use siltstone_runtime::usage;
-use siltstone_segment::SegmentError;
 use siltstone_store::ObjectStore;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,18 +33,9 @@ pub enum SealError {
     /// Rows can't be read.
     #[error("failed to build packs and segments: {0}")]
     View(#[from] ReadError),
-    /// A segment can't be built.
-    #[error("failed to build packs and segments: {0}")]
-    Segment(#[from] SegmentError),
-    /// The slices of a chunk are inconsistent. This is a bug.
-    #[error("failed to join the slices of a chunk: {0}")]
-    Rows(#[from] siltstone_format::RowsError),
-    /// A pack can't be built. This is a bug.
-    #[error("failed to build packs and segments: {0}")]
-    Pack(#[from] siltstone_format::pack::PackError),
-    /// The new records are inconsistent. This is a bug.
-    #[error("failed to build packs and segments: {0}")]
-    Record(String),
+    /// A pack or a segment can't be built.
+    #[error(transparent)]
+    Sealing(#[from] SealingError),
     /// The commit failed.
     #[error("failed to commit packs and segments: {0}")]
     Commit(#[from] CommitError),
@@ -60,8 +47,7 @@ impl SealError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::View(error) => error.kind(),
-            Self::Segment(error) => error.kind(),
-            Self::Rows(_) | Self::Pack(_) | Self::Record(_) => ErrorKind::Internal,
+            Self::Sealing(error) => error.kind(),
             Self::Commit(error) => error.kind(),
         }
     }
@@ -155,10 +141,10 @@ impl Sealer {
             };
             let reads: Vec<_> = record.slices.iter().copied().map(read).collect();
             let slices: Vec<_> = stream::iter(reads).buffered(SLICES_AT_ONCE).try_collect().await?;
-            chunks.push((*id, record.clone(), slices));
+            chunks.push((record.sealed(*id), slices));
         }
         let target = (unit.namespace, manifest.storage_version());
-        usage::spawn_blocking(move || build_unit(target, chunks, object, pack, segment)).await.map_err(ReadError::from)?
+        Ok(usage::spawn_blocking(move || build_unit(target, chunks, object, pack, segment)).await.map_err(ReadError::from)??)
     }
 
     fn forget_live(&self, plan: &SealPlan) {
@@ -172,14 +158,12 @@ impl Sealer {
 fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<BuiltUnit>) -> Vec<NamespaceSeal> {
     let mut parts: BTreeMap<_, NamespaceSeal> = BTreeMap::new();
     let part_of = |namespace| NamespaceSeal { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
-    for (unit, mut built) in plan.units.iter().zip(built) {
+    for (unit, built) in plan.units.iter().zip(built) {
         let part = parts.entry(unit.namespace).or_insert_with(|| part_of(unit.namespace));
         part.inputs.extend(unit.chunks.iter().map(|(chunk, record)| ChunkEnd { chunk: *chunk, end_offset: record.next_offset }));
-        let at = object.add(SectionKind::Pack, &built.pack_bytes);
-        built.pack.place(at);
-        part.packs.push(built.pack.0);
-        (built.segment.range, built.segment.footer) = object.add_segment(&built.segment_bytes.bytes, built.segment_bytes.footer_at);
-        part.segments.push(built.segment);
+        let (pack, segment) = built.place(object.writer());
+        part.packs.push(pack);
+        part.segments.push(segment);
     }
     parts.into_values().collect()
 }

@@ -4,6 +4,8 @@
 //! packs and segments can be merged independently of it (RA-1). It is always built from the stored vectors in chunk id order, so the same entries
 //! produce the same index regardless of earlier merges. Not handled here: the index format (`siltstone-vector`) and search (`siltstone-search`).
 
+mod build;
+mod pause;
 mod plan;
 
 pub use plan::{IndexConfig, IndexPlan};
@@ -11,20 +13,23 @@ pub use plan::{IndexConfig, IndexPlan};
 use crate::commit::{CommitError, Committer};
 use crate::job::JobSession;
 use parking_lot::Mutex as SyncMutex;
-use rustc_hash::FxHashSet;
-use siltstone_core::{ChunkId, ErrorKind, NamespaceId, RowAddress, VectorIndexId};
+use pause::PauseTracker;
+use rustc_hash::{FxHashMap, FxHashSet};
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, ErrorKind, NamespaceId, VectorIndexId};
 use siltstone_format::addresses::encode_addresses;
 use siltstone_format::command::NamespaceIndexChange;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, StorageVersion, VectorIndexRecord};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, PackedChunk, ReadError, VectorIndexCache};
+use siltstone_runtime::read::{PackCache, ReadError, VectorIndexCache};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
-use siltstone_vector::{BuildOptions, Metric, VectorError, VectorSpace, Vectors};
+use siltstone_vector::{IndexLayout, VectorError};
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 /// A failed indexing round.
 #[derive(Debug, thiserror::Error)]
@@ -63,10 +68,23 @@ pub struct VectorIndexer {
     committer: Committer,
     packs: Arc<PackCache>,
     indexes: Arc<VectorIndexCache>,
-    threads: usize,
     /// Chunks known to have no vectors for a field, so that they are read only once.
     barren: SyncMutex<FxHashSet<(NamespaceId, String, ChunkId)>>,
-    round: Mutex<()>,
+    round: Mutex<RoundState>,
+}
+
+#[derive(Default)]
+struct RoundState {
+    pauses: PauseTracker,
+    /// The layout of each index, or `None` if its version is unreadable. The manifest does not record it.
+    layouts: FxHashMap<VectorIndexId, Option<IndexLayout>>,
+}
+
+/// The outcome of a round.
+enum IndexProgress {
+    Built,
+    /// Nothing is due, possibly until this time.
+    Idle(Option<Instant>),
 }
 
 impl VectorIndexer {
@@ -79,9 +97,8 @@ impl VectorIndexer {
         packs: Arc<PackCache>,
         indexes: Arc<VectorIndexCache>,
     ) -> Self {
-        let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let committer = Committer::new(job.clone(), store);
-        Self { config, job, committer, packs, indexes, threads, barren: SyncMutex::default(), round: Mutex::new(()) }
+        Self { config, job, committer, packs, indexes, barren: SyncMutex::default(), round: Mutex::default() }
     }
 
     /// Indexes chunks as they are sealed, until the metadata client shuts down.
@@ -90,9 +107,9 @@ impl VectorIndexer {
         loop {
             manifests.mark_unchanged();
             self.indexes.damaged().news().into_iter().for_each(|text| problems.note(&text));
-            match self.index_one(self.job.assignment(), false).await {
-                Ok(true) => continue,
-                Ok(false) => {}
+            let due = match self.index_one(self.job.assignment(), false).await {
+                Ok(IndexProgress::Built) => continue,
+                Ok(IndexProgress::Idle(due)) => due,
                 Err(error) => {
                     problems.note(&error);
                     tokio::time::sleep(self.job.patience().failure()).await;
@@ -101,8 +118,9 @@ impl VectorIndexer {
                     }
                     continue;
                 }
-            }
+            };
             tokio::select! {
+                () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
                 () = self.indexes.damaged().noticed() => {}
@@ -112,48 +130,86 @@ impl VectorIndexer {
 
     /// Indexes all sealed vectors and merges the indexes of each field.
     pub(crate) async fn index_all(&self, assignment: &Assignment) -> Result<(), IndexError> {
-        while self.index_one(assignment, true).await? {}
+        while matches!(self.index_one(assignment, true).await?, IndexProgress::Built) {}
         Ok(())
     }
 
-    /// Executes the first plan for the newest manifest that succeeds, and returns whether there was one. Only one build runs at a time, because
-    /// it holds all its vectors in memory.
-    async fn index_one(&self, assignment: &Assignment, all: bool) -> Result<bool, IndexError> {
-        let _round = self.round.lock().await;
+    /// Executes the first plan for the newest manifest that is due and succeeds. Only one build runs at a time, on all cores, because it holds all
+    /// its vectors in memory.
+    async fn index_one(&self, assignment: &Assignment, all: bool) -> Result<IndexProgress, IndexError> {
+        let mut state = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
         let damaged = self.indexes.damaged();
         damaged.retain_existing(&manifest);
-        let mut failed = Ok(false);
+        let layout = match self.indexes.layout() {
+            IndexLayout::Clustered if manifest.storage_version() < StorageVersion::V2 => IndexLayout::Graph,
+            layout => layout,
+        };
+        let (is_clustered, mut failed, mut next_due) = (layout == IndexLayout::Clustered, Ok(()), None::<Instant>);
         for namespace in manifest.namespaces.values() {
+            let is_assigned = !namespace.vector_fields.is_empty() && assignment.contains(namespace.id);
+            if is_assigned {
+                failed = failed.and(self.read_layouts(&manifest, namespace, &mut state).await);
+            }
+            let mut is_waiting = false;
             for field in namespace.vector_fields.values() {
                 let is_barren = |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
+                // An index keeps its layout if the other one needs more memory than a build has.
+                let vectors_max = self.config.vectors_in_memory(field.dimension, is_clustered) + CHUNK_ROWS_MAX as u64;
+                let fits = |index| namespace.vector_indexes.get(&index).is_some_and(|record| u64::from(record.vectors) <= vectors_max);
+                let has_other_layout =
+                    |index| state.layouts.get(&index).copied().flatten().is_some_and(|built| !layout.accepts(built)) && fits(index);
                 // The member that found a corrupt index rebuilds it, because the namespace's owner may never read that index.
-                let plan = IndexPlan::rebuilt(namespace, field, &|index| damaged.must_be_rebuilt(index));
-                if plan.is_none() && !assignment.contains(namespace.id) {
+                let plan = IndexPlan::rebuilt(namespace, field, &|index| damaged.must_be_rebuilt(index) || (is_assigned && has_other_layout(index)));
+                let plan = plan.or_else(|| is_assigned.then(|| IndexPlan::of(namespace, field, &is_barren, &self.config, (is_clustered, all)))?);
+                let Some(plan) = plan else { continue };
+                let due = state.pauses.due_at(namespace.id, namespace.totals.chunks_sealed, &self.config, Instant::now());
+                if !all && !plan.is_full && Instant::now() < due {
+                    (is_waiting, next_due) = (true, Some(next_due.map_or(due, |next| next.min(due))));
                     continue;
                 }
-                let Some(plan) = plan.or_else(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all)) else { continue };
-                match usage::charge(&namespace.name, self.index(&manifest, namespace, plan)).await {
-                    Ok(()) => return Ok(true),
+                plan.replaced.iter().for_each(|index| _ = state.layouts.remove(&index.id));
+                match usage::charge(&namespace.name, self.index(&manifest, namespace, plan, layout)).await {
+                    Ok(()) => {
+                        // Other fields of the namespace stay due.
+                        if namespace.vector_fields.last().is_some_and(|(_, last)| last == field) {
+                            state.pauses.forget(namespace.id);
+                        }
+                        return Ok(IndexProgress::Built);
+                    }
                     // Unreadable vectors must not block other fields.
                     Err(error) => failed = failed.and(Err(error)),
                 }
             }
+            if !is_waiting {
+                state.pauses.forget(namespace.id);
+            }
         }
-        failed
+        failed.map(|()| IndexProgress::Idle(next_due))
+    }
+
+    async fn read_layouts(&self, manifest: &Manifest, namespace: &NamespaceManifest, state: &mut RoundState) -> Result<(), IndexError> {
+        for record in namespace.vector_indexes.values() {
+            if let Entry::Vacant(unknown) = state.layouts.entry(record.id) {
+                unknown.insert(match self.indexes.layout_of(manifest, record).await {
+                    Ok(layout) => Some(layout),
+                    // A query reports such an index.
+                    Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Unsupported) => None,
+                    Err(error) => return Err(error.into()),
+                });
+            }
+        }
+        Ok(())
     }
 
     /// Losing the compare-and-swap to a concurrent commit is not an error.
-    async fn index(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: IndexPlan) -> Result<(), IndexError> {
-        let (addresses, set) = self.gather(manifest, namespace, &plan).await?;
-        if set.is_empty() {
+    async fn index(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: IndexPlan, layout: IndexLayout) -> Result<(), IndexError> {
+        let Some((addresses, bytes)) = build::build(&self.packs, manifest, namespace.id, &plan, layout).await? else {
             let chunks = plan.chunks.keys().map(|chunk| (namespace.id, plan.field.name.clone(), *chunk));
             self.barren.lock().extend(chunks);
             return Ok(());
-        }
-        let options = BuildOptions { threads: self.threads, ..BuildOptions::default() };
-        let (bytes, vectors) =
-            usage::spawn_blocking(move || (siltstone_vector::write(&set, &options), set.len() as u32)).await.map_err(ReadError::from)?;
+        };
+        let vectors = addresses.len() as u32;
         let mut object = self.committer.begin(1).await?;
         let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
         let stored_index = object.add(SectionKind::VectorIndex, &bytes);
@@ -175,27 +231,5 @@ impl VectorIndexer {
             self.indexes.forget(&replaced);
         }
         Ok(())
-    }
-
-    /// Reads the vectors of a plan's chunks and the addresses of their rows.
-    async fn gather(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: &IndexPlan) -> Result<(Vec<RowAddress>, Vectors), IndexError> {
-        let dimension = usize::from(plan.field.dimension);
-        let mut set = Vectors::new(VectorSpace::new(namespace.id, &plan.field.name, dimension, Metric::Cosine)?);
-        let mut addresses = Vec::new();
-        for (chunk, pack) in &plan.chunks {
-            let at = PackedChunk { namespace: namespace.id, pack, chunk: *chunk };
-            let columns = self.packs.chunk_vectors_once(manifest, at).await?;
-            let Some(column) = columns.iter().find(|column| column.field == plan.field.name) else { continue };
-            if column.dimension as usize != dimension {
-                return Err(ReadError::VectorDimension { chunk: *chunk, field: column.field.clone() }.into());
-            }
-            let offsets = self.packs.chunk_offsets(manifest, at).await?;
-            for (index, row) in column.rows.iter().enumerate() {
-                let offset = offsets.get(*row as usize).ok_or(ReadError::NoChunk { chunk: *chunk })?;
-                addresses.push(RowAddress::new(*chunk, usize::from(*offset)));
-                set.push(column.vector(index))?;
-            }
-        }
-        Ok((addresses, set))
     }
 }

@@ -1,29 +1,51 @@
 //! Plans which sealed chunks are indexed for a vector field, and which existing indexes are merged in. Pure functions.
 //!
 //! A new index absorbs those that are at most a few times its size. Each vector is therefore reindexed a logarithmic number of times, and a
-//! namespace has few indexes. Fewer, larger graphs have better recall.
+//! namespace has few indexes. Fewer, larger indexes need less effort for the same recall.
 
 use siltstone_core::{ChunkId, VectorIndexId};
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, VectorFieldRecord, VectorIndexRecord};
+use siltstone_vector::clustered::ClusteredBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Vector indexing configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexConfig {
-    /// The minimum number of unindexed rows for an index. Below this, a scan is as fast as a graph.
+    /// The minimum number of unindexed rows for an index over rows. Below this, a scan is as fast as a graph.
     pub rows_min: u64,
     /// The maximum number of vectors per index.
     pub vectors_max: u64,
-    /// The maximum bytes of vectors per index. This bounds the builder's memory and is well below the object size limit.
+    /// The memory of a build. It also keeps an index well below the object size limit.
     pub bytes_max: u64,
     /// An existing index is merged with new vectors if it is at most this many times their number.
     pub growth: u64,
+    /// New chunks are indexed once their namespace has sealed none for this long, so that a bulk import is not indexed many times over.
+    pub pause_ms: u64,
+    /// They do not wait longer than this.
+    pub wait_ms_max: u64,
+}
+
+impl IndexConfig {
+    /// The number of vectors that a build has memory for.
+    pub(super) fn vectors_in_memory(&self, dimension: u16, is_clustered: bool) -> u64 {
+        let dimension = usize::from(dimension);
+        // An index over rows holds codes and full vectors, and a serialized copy of both.
+        let row_bytes = if is_clustered { ClusteredBuilder::row_bytes(dimension) } else { 10 * dimension + 1_024 };
+        (self.bytes_max / row_bytes as u64).max(1)
+    }
 }
 
 impl Default for IndexConfig {
     fn default() -> Self {
-        Self { rows_min: siltstone_vector::GRAPH_ROWS_MIN as u64, vectors_max: 1 << 20, bytes_max: 2 << 30, growth: 2 }
+        Self {
+            rows_min: siltstone_vector::GRAPH_ROWS_MIN as u64,
+            vectors_max: 1 << 20,
+            bytes_max: 1_600 << 20,
+            growth: 2,
+            pause_ms: 1_000,
+            wait_ms_max: 15_000,
+        }
     }
 }
 
@@ -36,17 +58,21 @@ pub struct IndexPlan {
     pub chunks: BTreeMap<ChunkId, Arc<PackRecord>>,
     /// Indexes that it replaces.
     pub replaced: Vec<Arc<VectorIndexRecord>>,
+    /// An upper bound on the number of vectors.
+    pub vectors: u64,
+    /// Whether the new chunks alone fill an index.
+    pub is_full: bool,
 }
 
 impl IndexPlan {
-    /// Plans to rebuild a corrupt index from the same chunks, which reproduces its original bytes.
+    /// Plans to rebuild an index that is corrupt or has another layout, from the same chunks.
     #[must_use]
     pub fn rebuilt(namespace: &NamespaceManifest, field: &Arc<VectorFieldRecord>, is_damaged: &dyn Fn(VectorIndexId) -> bool) -> Option<Self> {
         let index = namespace.vector_indexes.values().find(|index| index.field == field.name && is_damaged(index.id))?;
         let chunks: BTreeSet<ChunkId> = index.chunks.iter().collect();
         let places = namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone())));
         let chunks = places.filter(|(chunk, _)| chunks.contains(chunk)).collect();
-        Some(Self { field: field.clone(), chunks, replaced: vec![index.clone()] })
+        Some(Self { field: field.clone(), chunks, replaced: vec![index.clone()], vectors: index.vectors.into(), is_full: true })
     }
 
     /// Plans the next index for a field. `is_barren` identifies chunks known to have no vectors for it. With `all`, everything is merged into one
@@ -57,10 +83,13 @@ impl IndexPlan {
         field: &Arc<VectorFieldRecord>,
         is_barren: &dyn Fn(ChunkId) -> bool,
         config: &IndexConfig,
-        all: bool,
+        (is_clustered, all): (bool, bool),
     ) -> Option<Self> {
-        let vectors_max = config.vectors_max.min(config.bytes_max / (u64::from(field.dimension).max(1) * size_of::<f32>() as u64));
+        let vectors_max = config.vectors_max.min(config.vectors_in_memory(field.dimension, is_clustered));
         let mut indexes: Vec<_> = namespace.vector_indexes.values().filter(|index| index.field == field.name).collect();
+        if !all && indexes.iter().map(|index| index.chunks.len() as u64).sum::<u64>() == namespace.totals.chunks_sealed {
+            return None;
+        }
         let covered: BTreeSet<ChunkId> = indexes.iter().flat_map(|index| index.chunks.iter()).collect();
         let mut places = BTreeMap::new();
         let mut chunks = BTreeMap::new();
@@ -75,7 +104,8 @@ impl IndexPlan {
                 }
             }
         }
-        if rows < config.rows_min && !(all && rows > 0) && !(all && indexes.len() > 1) {
+        let (rows_min, is_full) = (if is_clustered || all { 1 } else { config.rows_min.min(vectors_max) }, rows >= vectors_max);
+        if rows < rows_min && !(all && indexes.len() > 1) {
             return None;
         }
         indexes.sort_by_key(|index| (index.vectors, index.id));
@@ -92,7 +122,7 @@ impl IndexPlan {
         }
         // Replacing one index with itself gains nothing.
         let is_gain = replaced.len() > 1 || chunks.keys().any(|chunk| !covered.contains(chunk));
-        is_gain.then(|| Self { field: field.clone(), chunks, replaced })
+        is_gain.then(|| Self { field: field.clone(), chunks, replaced, vectors: rows, is_full })
     }
 }
 

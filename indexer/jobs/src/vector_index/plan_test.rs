@@ -2,7 +2,7 @@ use super::*;
 use siltstone_core::{NamespaceId, ObjectId, PackId, VectorIndexId};
 use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, PackChunk, PackChunks};
 
-const CONFIG: IndexConfig = IndexConfig { rows_min: 100, vectors_max: 1_000, bytes_max: 1 << 20, growth: 2 };
+const CONFIG: IndexConfig = IndexConfig { rows_min: 100, vectors_max: 1_000, bytes_max: 1 << 30, growth: 2, pause_ms: 0, wait_ms_max: 0 };
 
 fn field() -> Arc<VectorFieldRecord> {
     Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 })
@@ -36,21 +36,21 @@ fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
         };
         namespace.vector_indexes.insert_mut(index.id, Arc::new(index));
     }
+    namespace.totals = namespace.count_totals();
     namespace
 }
 
 /// The chunks of a plan and the ids of the indexes that it replaces.
 fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec<u64>, Vec<u64>)> {
-    let plan = IndexPlan::of(namespace, &field(), &|chunk| barren.contains(&chunk.0), &CONFIG, all)?;
+    let plan = IndexPlan::of(namespace, &field(), &|chunk| barren.contains(&chunk.0), &CONFIG, (false, all))?;
     Some((plan.chunks.keys().map(|chunk| chunk.0).collect(), plan.replaced.iter().map(|index| index.id.0).collect()))
 }
 
 #[test]
-fn an_index_has_no_more_bytes_than_an_object_can_have() {
+fn a_build_stays_within_its_memory() {
     let namespace = namespace(&[100, 100, 100, 100], &[]);
-    // An 8-dimensional vector has 32 bytes.
-    let config = IndexConfig { bytes_max: 32 * 150, ..CONFIG };
-    let plan = IndexPlan::of(&namespace, &field(), &|_| false, &config, true).unwrap();
+    let config = IndexConfig { bytes_max: ClusteredBuilder::row_bytes(8) as u64 * 150, ..CONFIG };
+    let plan = IndexPlan::of(&namespace, &field(), &|_| false, &config, (true, true)).unwrap();
     assert_eq!(plan.chunks.keys().map(|chunk| chunk.0).collect::<Vec<_>>(), [1, 2], "the chunk that reaches the bound is the last one");
 }
 

@@ -43,7 +43,17 @@ pub(super) fn members_of(manifest: &Manifest) -> impl Iterator<Item = Member> {
 
 /// Rendezvous hashing by address, so that a restarted container gets its work back.
 pub(super) fn rank(members: &mut [Member], key: u64) {
-    members.sort_by_cached_key(|member| Reverse((xxh3_64_with_seed(member.address.as_bytes(), key), member.id)));
+    members.sort_by_cached_key(|member| Reverse(preference(member, key)));
+}
+
+/// Returns the member that ranks first for a key.
+#[must_use]
+pub fn first_for(members: &[Member], key: u64) -> Option<&Member> {
+    members.iter().max_by_key(|member| preference(member, key))
+}
+
+fn preference(member: &Member, key: u64) -> (u64, Epoch) {
+    (xxh3_64_with_seed(member.address.as_bytes(), key), member.id)
 }
 
 #[cfg(test)]

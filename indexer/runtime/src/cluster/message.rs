@@ -35,6 +35,8 @@ pub enum PeerMethod {
     Plan,
     /// Searches a vector index as a worker of the GPU pool.
     Scan,
+    /// Searches the vector indexes that are placed on the peer.
+    VectorSearch,
 }
 
 impl PeerMethod {
@@ -49,7 +51,8 @@ impl PeerMethod {
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Plan => "plan",
-            Self::Scan => "scan",
+            Self::Scan => "scan_with_bounds",
+            Self::VectorSearch => "vector_search",
         }
     }
 }

@@ -8,6 +8,7 @@ use quick_cache::sync::{Cache, GuardResult};
 use quick_cache::{OptionsBuilder, Weighter};
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
 use siltstone_segment::{CachedValue, SegmentKey};
+use siltstone_vector::clustered::Section;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -27,6 +28,9 @@ pub(super) enum CacheKey {
     Chunk(NamespaceId, PackId, ChunkId, ChunkForm),
     VectorSet(VectorSetId),
     VectorIndex(VectorIndexId),
+    VectorSection(VectorIndexId, Section),
+    /// The 8-bit codes that a GPU worker searches.
+    VectorCodes(VectorIndexId),
 }
 
 /// The ways in which a chunk is cached.
@@ -36,6 +40,7 @@ pub(super) enum ChunkForm {
     Rows,
     Timestamps,
     Vectors,
+    VectorLayout,
 }
 
 /// The kinds whose memory use is reported.
@@ -53,7 +58,7 @@ impl CacheKey {
             Self::Footer(_) | Self::OfSegment(..) => CacheKind::Segments,
             Self::Pack(_) | Self::Chunk(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
-            Self::VectorIndex(_) => CacheKind::VectorIndexes,
+            Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) => CacheKind::VectorIndexes,
         }
     }
 }
@@ -83,6 +88,7 @@ impl Weighter<CacheKey, Arc<CacheItem>> for ItemWeight {
 /// The memory cache of a process.
 pub struct MemoryCache {
     items: Cache<CacheKey, Arc<CacheItem>, ItemWeight>,
+    bytes_max: u64,
     /// By [`CacheKind`].
     usage: [Arc<AtomicU64>; 4],
 }
@@ -95,12 +101,19 @@ impl MemoryCache {
         // One shard, because an item that is larger than its shard would never be cached.
         let options = OptionsBuilder::new().shards(1).estimated_items_capacity(items).weight_capacity(bytes_max).build();
         let items = Cache::with_options(options.expect("both capacities are set"), ItemWeight, Default::default(), Default::default());
-        Self { items, usage: Default::default() }
+        Self { items, bytes_max, usage: Default::default() }
     }
 
     /// Returns the usage of one kind. Its limit is the whole budget.
     pub(super) fn held(&self, kind: CacheKind) -> MemoryUsage {
-        MemoryUsage::of(self.usage[kind as usize].load(Ordering::Relaxed), self.items.capacity())
+        MemoryUsage::of(self.usage[kind as usize].load(Ordering::Relaxed), self.bytes_max)
+    }
+
+    /// Changes the part of the budget that a kind holds outside the cache, for data that is too expensive to rebuild after an eviction. Callers
+    /// must not run concurrently.
+    pub(super) fn set_aside(&self, kind: CacheKind, before: u64, after: u64) {
+        self.usage[kind as usize].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
+        self.items.set_capacity((self.items.capacity() + before).saturating_sub(after));
     }
 
     pub(super) fn contains(&self, key: &CacheKey) -> bool {

@@ -4,22 +4,26 @@ mod damage;
 mod error;
 mod live;
 mod memory;
+mod pack_vectors;
 mod packs;
 mod parts;
 mod pattern_vectors;
 mod read_ahead;
 mod segments;
 mod vector_indexes;
+mod vector_routers;
+mod vector_sections;
 
 pub use damage::DamagedIndexes;
 pub use error::ReadError;
 pub use live::LiveRows;
 pub use memory::MemoryCache;
+pub use pack_vectors::FieldVectors;
 pub use packs::{ChunkVectors, CopiedChunk, PackCache, PackedChunk};
 pub use parts::{PartReader, ReadSize};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
-pub use vector_indexes::{OpenedIndex, VectorIndexCache};
+pub use vector_indexes::{IndexData, OpenedIndex, VectorIndexCache};
 
 use crate::usage::WorkContext;
 use std::sync::Arc;

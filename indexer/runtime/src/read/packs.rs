@@ -22,8 +22,8 @@ use std::sync::Arc;
 const SCAN_AHEAD_BYTES: u64 = 4 << 20;
 
 /// A pack whose footer was read, with the patterns that its chunks share.
-struct OpenedPack {
-    key: ObjectKey,
+pub(super) struct OpenedPack {
+    pub(super) key: ObjectKey,
     reader: PackReader,
     patterns: PackPatterns,
 }
@@ -37,7 +37,7 @@ pub struct PackedChunk<'a> {
 }
 
 impl PackedChunk<'_> {
-    const fn key(&self, form: ChunkForm) -> CacheKey {
+    pub(super) const fn key(&self, form: ChunkForm) -> CacheKey {
         CacheKey::Chunk(self.namespace, self.pack.id, self.chunk, form)
     }
 }
@@ -55,8 +55,8 @@ pub enum CopiedChunk {
 
 /// Reads packs and batches.
 pub struct PackCache {
-    reader: PartReader,
-    memory: Arc<MemoryCache>,
+    pub(super) reader: PartReader,
+    pub(super) memory: Arc<MemoryCache>,
     read_ahead: ReadAhead,
 }
 
@@ -249,7 +249,7 @@ impl PackCache {
         Ok(rows)
     }
 
-    async fn open(&self, manifest: &Manifest, at: PackedChunk<'_>, size: ReadSize) -> Result<Arc<OpenedPack>, ReadError> {
+    pub(super) async fn open(&self, manifest: &Manifest, at: PackedChunk<'_>, size: ReadSize) -> Result<Arc<OpenedPack>, ReadError> {
         let opened = self.memory.get_or_read(CacheKey::Pack(at.pack.id), self.read_pack(manifest, at.pack, size)).await?;
         match opened.reader.namespace() {
             found if found == at.namespace => Ok(opened),
@@ -271,7 +271,7 @@ impl PackCache {
     }
 
     /// Reads a range of `part`, which is a pack or a slice.
-    async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: ByteRange, size: ReadSize) -> Result<Bytes, ReadError>
+    pub(super) async fn read<F>(&self, key: &ObjectKey, part: ByteRange, what: F, range: ByteRange, size: ReadSize) -> Result<Bytes, ReadError>
     where
         F: FnOnce() -> String,
     {
@@ -281,7 +281,7 @@ impl PackCache {
         self.reader.read(key, part, range.offset..range.end(), size).await.map_err(|source| ReadError::Store { what: what(), source })
     }
 
-    fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ReadError
+    pub(super) fn corrupt<F>(&self, key: &ObjectKey, what: F) -> impl FnOnce(DecodeError) -> ReadError
     where
         F: FnOnce() -> String,
     {
@@ -298,7 +298,7 @@ pub(crate) fn other_namespace(key: &ObjectKey, what: String, namespace: Namespac
     ReadError::OtherNamespace { what, key: key.to_string(), namespace, found }
 }
 
-fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ReadError> {
+pub(super) fn entry_of(opened: &OpenedPack, chunk: ChunkId) -> Result<&ChunkEntry, ReadError> {
     opened.reader.chunk(chunk).ok_or(ReadError::NoChunk { chunk })
 }
 

@@ -34,6 +34,19 @@ impl PartReader {
         }
     }
 
+    /// How to read small scattered ranges of this much data. Whole blocks fill the disk cache with few requests, but only help if they stay there.
+    pub(super) fn size_for_scattered(&self, total_bytes: u64) -> ReadSize {
+        if self.disk_cache.as_ref().is_some_and(|cache| total_bytes <= cache.bytes_max()) { ReadSize::Blocks } else { ReadSize::Exact }
+    }
+
+    /// Starts reading a range into the disk cache, if there is one.
+    pub(super) fn prefetch(&self, key: &ObjectKey, part: ByteRange, range: ByteRange, size: ReadSize) {
+        let part = if size == ReadSize::Blocks { part } else { range };
+        if let Some(cache) = &self.disk_cache {
+            cache.prefetch(key, &(part.offset..part.end()), &(range.offset..range.end()));
+        }
+    }
+
     /// Evicts an object that was found to be corrupt from the disk cache.
     pub(super) fn forget(&self, key: &str) {
         if let Some(cache) = &self.disk_cache {

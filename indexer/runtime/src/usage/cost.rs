@@ -92,7 +92,7 @@ impl WorkCost {
         let up_to = move |amount: u64, weight: u128| ((u128::from(amount) * weight + offset) / total) as u64;
         weights.scan(0, move |sum, weight| {
             let before = std::mem::replace(sum, *sum + weight);
-            Some(Self(self.0.map(|amount| up_to(amount, *sum) - up_to(amount, before))))
+            Some(Self(self.0.map(|amount| if amount == 0 { 0 } else { up_to(amount, *sum) - up_to(amount, before) })))
         })
     }
 }

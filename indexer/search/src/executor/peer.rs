@@ -9,7 +9,7 @@ use crate::plan::patterns::{PatternDetails, PatternTexts, PatternTotals, Pattern
 use crate::plan::rank::{ByTime, Statistics, TopK};
 use crate::plan::schema::{Explain, Names, Warm};
 use crate::plan::sort::Sort;
-use crate::plan::{Addresses, Collector, Fetch, Plan};
+use crate::plan::{Bitmaps, Collector, Fetch, Plan};
 use crate::view::{NamespaceSegments, NamespaceView, Views};
 use bytes::Bytes;
 use siltstone_core::{ErrorKind, with_causes};
@@ -28,9 +28,9 @@ type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
 const HANDLERS: [(&str, Handler); 17] = [
-    handler::<Addresses>(),
     handler::<Aggregate<FieldInput>>(),
     handler::<Aggregate<SampleProgram>>(),
+    handler::<Bitmaps>(),
     handler::<ByTime>(),
     handler::<Count>(),
     handler::<Explain>(),

@@ -3,9 +3,8 @@
 
 use super::message::ScanResponse;
 use siltstone_core::VectorIndexId;
-use siltstone_runtime::read::OpenedIndex;
-use siltstone_vector::Shortlist;
 use siltstone_vector::gpu::{Backend, BackendKind, GpuError};
+use siltstone_vector::{CodeSet, Shortlist};
 use std::collections::BTreeMap;
 use std::sync::{Arc, mpsc};
 use std::time::Instant;
@@ -18,7 +17,8 @@ const ENDED: GpuError = GpuError::Batch("the backend's thread has ended");
 pub struct GpuBatcher(mpsc::Sender<Job>);
 
 struct Job {
-    index: Arc<OpenedIndex>,
+    index: VectorIndexId,
+    codes: Arc<CodeSet>,
     /// `None` only loads the index into the backend.
     search: Option<(Shortlist, oneshot::Sender<Result<ScanResponse, GpuError>>)>,
 }
@@ -36,14 +36,14 @@ impl GpuBatcher {
         opened.await.unwrap_or(Err(ENDED))
     }
 
-    pub(super) fn load(&self, index: Arc<OpenedIndex>) {
+    pub(super) fn load(&self, index: VectorIndexId, codes: Arc<CodeSet>) {
         // If the thread has exited, searches report the error.
-        let _ = self.0.send(Job { index, search: None });
+        let _ = self.0.send(Job { index, codes, search: None });
     }
 
-    pub(super) async fn search(&self, index: Arc<OpenedIndex>, query: Shortlist) -> Result<ScanResponse, GpuError> {
+    pub(super) async fn search(&self, index: VectorIndexId, codes: Arc<CodeSet>, query: Shortlist) -> Result<ScanResponse, GpuError> {
         let (reply, answer) = oneshot::channel();
-        self.0.send(Job { index, search: Some((query, reply)) }).map_err(|_| ENDED)?;
+        self.0.send(Job { index, codes, search: Some((query, reply)) }).map_err(|_| ENDED)?;
         answer.await.unwrap_or(Err(ENDED))
     }
 }
@@ -52,18 +52,17 @@ fn serve(backend: &mut dyn Backend, queue: &mpsc::Receiver<Job>) {
     while let Ok(first) = queue.recv() {
         let mut batches: BTreeMap<VectorIndexId, Vec<Job>> = BTreeMap::new();
         for job in std::iter::once(first).chain(queue.try_iter()) {
-            batches.entry(job.index.record.id).or_default().push(job);
+            batches.entry(job.index).or_default().push(job);
         }
         batches.into_values().for_each(|jobs| search(backend, jobs));
     }
 }
 
 fn search(backend: &mut dyn Backend, jobs: Vec<Job>) {
-    let Some(opened) = jobs.first().map(|job| job.index.clone()) else { return };
+    let Some((index, codes)) = jobs.first().map(|job| (job.index, job.codes.clone())) else { return };
     let (mut queries, replies): (Vec<_>, Vec<_>) = jobs.into_iter().filter_map(|job| job.search).filter(|(_, reply)| !reply.is_closed()).unzip();
     let begun = Instant::now();
-    let table = opened.index.code_table().ok_or(GpuError::Batch("the codes of the index are not in memory"));
-    let outcome = table.and_then(|table| backend.search(opened.record.id.0, table, &mut queries));
+    let outcome = backend.search(index.0, codes.table(), &mut queries);
     let busy = begun.elapsed() / queries.len().max(1) as u32;
     for (query, reply) in queries.into_iter().zip(replies) {
         // The caller may have given up meanwhile.

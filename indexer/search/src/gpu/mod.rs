@@ -1,6 +1,6 @@
 //! The GPU pool: members with the `gpu` role (`worker`), and the client that offloads expensive searches to them within the budget (`pool`).
 //!
-//! Using a worker never changes a result, and any search falls back to the CPU. Not handled here: deciding which searches are expensive
+//! A worker finds the true nearest rows, and any search falls back to the CPU. Not handled here: deciding which searches are expensive
 //! (`query::entry_vectors`), the budget rules (`siltstone_cost::budget`) and starting workers (the operator).
 
 mod batcher;
@@ -11,6 +11,7 @@ mod worker;
 
 pub use batcher::GpuBatcher;
 pub(crate) use message::VectorScan;
+pub(crate) use pool::GpuPermit;
 pub use pool::GpuPool;
 pub use siltstone_vector::gpu::{BackendKind, GpuError};
 pub use worker::GpuWorker;

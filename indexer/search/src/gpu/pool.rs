@@ -46,6 +46,7 @@ pub(crate) struct GpuPermit<'a> {
     pool: &'a Pool,
     hold: Option<Hold>,
     used: Duration,
+    namespaces: u64,
 }
 
 impl GpuPool {
@@ -77,11 +78,11 @@ impl GpuPool {
         self.0.as_ref().map_or(0.0, |pool| pool.usage.queries_in_flight() as f64 / pool.cores as f64)
     }
 
-    /// Admits a search that is charged at most `time_max` of worker time, or returns the reason why it must run on the CPU.
-    pub(crate) fn admit(&self, time_max: Duration) -> Result<GpuPermit<'_>, String> {
+    /// Admits a search of some namespaces that is charged at most `time_max` of worker time, or returns the reason why it must run on the CPU.
+    pub(crate) fn admit(&self, time_max: Duration, namespaces: u64) -> Result<GpuPermit<'_>, String> {
         let pool = self.0.as_deref().ok_or("there is no GPU pool")?;
-        let hold = pool.hold(time_max).inspect_err(|_| pool.count(false))?;
-        Ok(GpuPermit { pool, hold: Some(hold), used: Duration::ZERO })
+        let hold = pool.hold(time_max).inspect_err(|_| pool.count(false, namespaces))?;
+        Ok(GpuPermit { pool, hold: Some(hold), used: Duration::ZERO, namespaces })
     }
 
     /// Returns all blocks, so that a restart does not consume budget.
@@ -119,9 +120,9 @@ impl Pool {
         !self.cluster.members(Role::Gpu).is_empty()
     }
 
-    fn count(&self, is_on_gpu: bool) {
+    fn count(&self, is_on_gpu: bool, namespaces: u64) {
         let counter = if is_on_gpu { &self.hard_on_gpu } else { &self.hard_on_cpu };
-        counter.fetch_add(1, Relaxed);
+        counter.fetch_add(namespaces, Relaxed);
     }
 
     async fn keep_funded(self: Arc<Self>) {
@@ -164,15 +165,18 @@ impl Pool {
 }
 
 impl GpuPermit<'_> {
-    /// Sends all scans concurrently and blocks. Returns, for each, the rows to score or the reason to fall back to the CPU.
-    pub(crate) fn search(mut self, namespace: &str, scans: Vec<VectorScan>) -> Vec<Result<Vec<u32>, PeerError>> {
+    /// Sends all scans, each with its namespace, and blocks. Returns, for each, the rows to score or the reason to fall back to the CPU.
+    pub(crate) fn search(mut self, scans: Vec<(&str, VectorScan)>) -> Vec<Result<Vec<(u32, f32)>, PeerError>> {
+        let (names, scans): (Vec<_>, Vec<_>) = scans.into_iter().unzip();
         let (pool, work) = (self.pool, WorkContext::current());
         let answers = pool.runtime.block_on(join_all(scans.into_iter().map(|scan| pool.scan(scan, &work))));
         let busy = answers.iter().flatten().map(|answer| answer.busy).fold(Duration::ZERO, Duration::saturating_add);
         // A worker that did not respond may still have done the work.
         self.used = if answers.iter().any(|answer| matches!(answer, Err(PeerError::NoAnswer { .. }))) { Duration::MAX } else { busy };
-        pool.usage.book_gpu(namespace, u64::try_from(busy.as_nanos()).unwrap_or(u64::MAX));
-        pool.count(answers.iter().any(Result::is_ok));
+        for (name, answer) in names.into_iter().zip(&answers) {
+            answer.iter().for_each(|answer| pool.usage.book_gpu(name, u64::try_from(answer.busy.as_nanos()).unwrap_or(u64::MAX)));
+        }
+        pool.count(answers.iter().any(Result::is_ok), self.namespaces);
         answers.into_iter().map(|answer| Ok(answer?.rows)).collect()
     }
 }

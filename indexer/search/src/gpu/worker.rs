@@ -1,4 +1,4 @@
-//! The `gpu` role. Loads the codes of vector indexes from the object store and searches them for other members.
+//! The `gpu` role. Computes the 8-bit codes of indexed vectors from their packs, and searches them for other members.
 
 use super::GpuBatcher;
 use super::message::ScanRequest;
@@ -8,7 +8,7 @@ use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::peer_handler::{refused, serve_with};
-use siltstone_runtime::read::VectorIndexCache;
+use siltstone_runtime::read::{PackCache, VectorIndexCache};
 use siltstone_runtime::roles::Role;
 use siltstone_vector::Shortlist;
 use std::sync::Arc;
@@ -18,12 +18,14 @@ use tokio::task::JoinSet;
 pub struct GpuWorker {
     metadata: Arc<dyn MetadataClient>,
     indexes: Arc<VectorIndexCache>,
+    packs: Arc<PackCache>,
     batcher: GpuBatcher,
 }
 
 impl GpuWorker {
     pub fn start(batcher: GpuBatcher, runtime: &Runtime, tasks: &mut JoinSet<()>) {
-        let worker = Self { metadata: runtime.metadata.clone(), indexes: runtime.readers.indexes.clone(), batcher };
+        let worker =
+            Self { metadata: runtime.metadata.clone(), indexes: runtime.readers.indexes.clone(), packs: runtime.readers.packs.clone(), batcher };
         serve_with(&runtime.cluster, PeerMethod::Scan, &worker, Self::scan);
         tasks.spawn(worker.warm_up(runtime.cluster.clone()));
     }
@@ -31,27 +33,28 @@ impl GpuWorker {
     async fn scan(self, request: Bytes) -> Result<Bytes, PeerError> {
         let ScanRequest { version, scan } = decode(&request)?;
         let manifest = self.metadata.wait_for(version).await.map_err(|error| refused(error.kind(), &error))?;
-        let record = manifest.namespaces.get(&scan.namespace).and_then(|namespace| namespace.vector_indexes.get(&scan.index)).cloned();
-        let record = record.ok_or_else(|| refused(ErrorKind::NotFound, &format!("vector index {} has been replaced", scan.index)))?;
+        let namespace = manifest.namespaces.get(&scan.namespace).cloned();
+        let found = namespace.and_then(|namespace| Some((namespace.vector_indexes.get(&scan.index)?.clone(), namespace)));
+        let (record, namespace) = found.ok_or_else(|| refused(ErrorKind::NotFound, &format!("vector index {} has been replaced", scan.index)))?;
         // Spawned, so that a load that outlasts this query still completes for later ones.
-        let indexes = self.indexes;
-        let reading = tokio::spawn(async move { indexes.open_codes(&manifest, &record).await });
-        let opened = reading.await.map_err(|error| refused(ErrorKind::Internal, &error))?.map_err(|error| refused(error.kind(), &error))?;
-        let query = Shortlist::new(opened.index.space(), &scan.vector, scan.limit, scan.within, scan.filter);
+        let (indexes, packs) = (self.indexes, self.packs);
+        let reading = tokio::spawn(async move { indexes.codes(&packs, &manifest, &namespace, &record).await });
+        let codes = reading.await.map_err(|error| refused(ErrorKind::Internal, &error))?.map_err(|error| refused(error.kind(), &error))?;
+        let query = Shortlist::new(codes.space(), &scan.vector, scan.limit, scan.within, scan.filter);
         let query = query.map_err(|error| refused(ErrorKind::InvalidInput, &error))?;
-        encode(&self.batcher.search(opened, query).await.map_err(|error| refused(error.kind(), &error))?)
+        encode(&self.batcher.search(scan.index, codes, query).await.map_err(|error| refused(error.kind(), &error))?)
     }
 
     /// Preloads the indexes placed on this worker, largest first, until half of the memory is used. Others are loaded on demand.
     async fn warm_up(self, cluster: Cluster) {
         let manifest = self.metadata.manifest();
-        let mut records: Vec<_> = manifest.namespaces.values().flat_map(|namespace| namespace.vector_indexes.values()).collect();
-        records.sort_by_key(|record| std::cmp::Reverse(record.range.len));
-        for record in records {
+        let mut records: Vec<_> = manifest.namespaces.values().flat_map(|of| of.vector_indexes.values().map(move |record| (of, record))).collect();
+        records.sort_by_key(|(_, record)| std::cmp::Reverse(record.vectors));
+        for (namespace, record) in records {
             let held = self.indexes.held();
             if held.bytes < held.bytes_max / 2 && cluster.is_first(Role::Gpu, record.id.0) {
-                match self.indexes.open_codes(&manifest, record).await {
-                    Ok(opened) => self.batcher.load(opened),
+                match self.indexes.codes(&self.packs, &manifest, namespace, record).await {
+                    Ok(codes) => self.batcher.load(record.id, codes),
                     Err(error) => tracing::warn!(%error, "failed to preload a vector index"),
                 }
             }

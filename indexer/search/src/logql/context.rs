@@ -21,7 +21,7 @@ const PAGE_ROWS_MIN: usize = 128;
 pub(super) const PAGE_ROWS_MAX: usize = 8_192;
 
 /// The number of rows that are in memory together.
-const PART_ROWS: usize = 64;
+pub(super) const PART_ROWS: usize = 64;
 
 /// The state of one LogQL query on a query thread.
 pub(super) struct LogQlContext {

@@ -24,11 +24,23 @@ pub enum LogQlError {
         /// The limit.
         max: usize,
     },
-    /// `shard_like` refers to a log shard that does not exist.
+    /// `shard_like` or `__shard_neighbors__` refers to a log shard that does not exist.
     #[error("failed to find log shards like {uri:?}: no log shard in these namespaces has this URI")]
     NoShard {
         /// The requested URI.
         uri: String,
+    },
+    /// The value of `__shard_overlaps__` is not a time.
+    #[error("invalid time {text:?}: expected a timestamp such as 2026-03-02T04:00:00Z, or an empty value for the query's time range")]
+    ShardTime {
+        /// The value.
+        text: String,
+    },
+    /// A shard filter is used where it cannot be applied.
+    #[error("{name} can be used only once, with = and without or, in a log query; metric queries and explain do not support it")]
+    ShardFilter {
+        /// The label name of the filter.
+        name: String,
     },
 }
 
@@ -51,7 +63,9 @@ impl LogQlError {
         match self {
             Self::Answer(error) => error.kind(),
             Self::Evaluate(error) => error.kind(),
-            Self::LinesAtOneTime | Self::NoShard { .. } | Self::TooManyStreams { .. } => ErrorKind::InvalidInput,
+            Self::LinesAtOneTime | Self::NoShard { .. } | Self::ShardTime { .. } | Self::ShardFilter { .. } | Self::TooManyStreams { .. } => {
+                ErrorKind::InvalidInput
+            }
         }
     }
 }

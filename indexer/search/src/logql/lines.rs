@@ -1,7 +1,10 @@
 //! Log queries and field detection.
 
 use super::context::LogQlContext;
+use super::shard_filters::ShardQuery;
 use super::{DetectedField, LogQlError};
+use crate::plan::logql::LineProgram;
+use crate::query::RowFilter;
 use siltstone_logql::{
     Direction, ERROR_LABEL, Entry, Labels, LogLine, LogQuery, LogfmtOptions, Parser, Pipeline, Selector, Stage, parse_bytes, parse_duration_ns,
 };
@@ -14,11 +17,27 @@ const VALUES_MAX: usize = 1_000;
 
 impl LogQlContext {
     pub(super) fn lines(&self, query: &LogQuery, range: TimeRange, limit: usize, direction: Direction) -> Result<Vec<LogLine>, LogQlError> {
+        if let Some(shards) = ShardQuery::of(query, range)? {
+            return self.shard_lines(&shards, range, limit, direction);
+        }
         let narrowed = self.narrow(&query.needs())?;
+        let (filter, stages) = (self.filter_of(&query.selector, &narrowed, range), self.line_program(query, &narrowed));
+        self.first_lines(query, &filter, stages.as_ref(), limit, direction)
+    }
+
+    /// Returns the first `limit` lines that a query produces from the entries that pass `filter`.
+    pub(super) fn first_lines(
+        &self,
+        query: &LogQuery,
+        filter: &RowFilter,
+        stages: Option<&LineProgram>,
+        limit: usize,
+        direction: Direction,
+    ) -> Result<Vec<LogLine>, LogQlError> {
         let order = if direction == Direction::Forward { TimeOrder::Oldest } else { TimeOrder::Newest };
-        let (filter, stages, mut lines) = (self.filter_of(&query.selector, &narrowed, range), self.line_program(query, &narrowed), Vec::new());
+        let mut lines = Vec::new();
         if limit > 0 {
-            self.for_each_entry(&filter, stages.as_ref(), order, limit, |entry| {
+            self.for_each_entry(filter, stages, order, limit, |entry| {
                 lines.extend(query.line(&entry));
                 Ok(lines.len() < limit)
             })?;

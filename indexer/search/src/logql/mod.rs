@@ -14,6 +14,7 @@ mod lines;
 mod metric;
 mod narrow;
 mod series;
+mod shard_filters;
 mod shards;
 mod streams;
 mod windows;
@@ -25,6 +26,7 @@ use crate::native::{SearchEngine, SearchError};
 use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::query;
 use context::{LogQlContext, may_mean, range_of};
+use shard_filters::with_shard_lookback;
 use siltstone_core::CallerScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
 use siltstone_query::TimeRange;
@@ -209,6 +211,7 @@ impl LogQlEngine {
     ) -> Result<BTreeSet<String>, LogQlError> {
         let (range, selector, name) = (range_of(start_ns, end_ns)?, selector.cloned().unwrap_or_default(), name.to_owned());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
+        let range = with_shard_lookback(&selector, range);
         asked.work(range, move |asked| asked.label_values(&name, &selector, range)).await
     }
 
@@ -223,7 +226,8 @@ impl LogQlEngine {
     ) -> Result<Vec<Labels>, LogQlError> {
         let (range, selectors) = (range_of(start_ns, end_ns)?, selectors.to_vec());
         let asked = self.open(scope, tenants, &selectors.iter().collect::<Vec<_>>(), Vec::new()).await?;
-        asked.work(range, move |asked| asked.series(&selectors, range)).await
+        let longest = selectors.iter().map(|selector| with_shard_lookback(selector, range)).min_by_key(|range| range.start_ns);
+        asked.work(longest.unwrap_or(range), move |asked| asked.series(&selectors, range)).await
     }
 
     /// Returns statistics of the data that a selector matches.

@@ -5,6 +5,7 @@
 
 use super::LogQlError;
 use super::context::LogQlContext;
+use super::shard_filters::reject_shard_filters;
 use crate::plan::logql::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
 use siltstone_core::Severity;
 use siltstone_logql::{
@@ -27,6 +28,7 @@ const UNSURE: IndexCondition = (Expr::All, false);
 impl LogQlContext {
     /// Returns the index expression for the necessary conditions of a query.
     pub(super) fn narrow(&self, needs: &PushdownFilters<'_>) -> Result<IndexFilter, LogQlError> {
+        reject_shard_filters(needs)?;
         // The evaluator does not check these stages, so they always apply.
         let mut parts: Vec<Expr> = needs.near.iter().map(|text| self.of_near(text)).collect();
         for uri in &needs.shards_like {

@@ -2,6 +2,8 @@
 
 use super::context::LogQlContext;
 use super::groups::{GroupBy, GroupCountRequest, LabelGroup, LabelGroupCounts};
+use super::shard_filters::{with_shard_lookback, without_shards_matcher};
+use super::shards::is_shard;
 use super::{LogPattern, LogQlError, LogStats};
 use crate::plan::logql::labels::LEVEL;
 use crate::query;
@@ -24,7 +26,10 @@ const PLACE: &str = "<_>";
 impl LogQlContext {
     /// Counts the streams that match a selector, grouped by `names`.
     fn streams(&self, selector: &Selector, range: TimeRange, names: GroupBy) -> Result<LabelGroupCounts, LogQlError> {
+        let of_shards = without_shards_matcher(selector);
+        let selector = of_shards.as_ref().unwrap_or(selector);
         let expr = self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr;
+        let expr = if of_shards.is_some() { Expr::And(vec![expr, is_shard()]) } else { expr };
         let ask = GroupCountRequest { selector, expr, names, by_pattern: false, cuts_ns: vec![range.start_ns, range.end_ns] };
         let groups = self.groups(&ask)?.filter(|groups| groups.len() <= STREAMS_MAX);
         let mut groups = groups.ok_or(LogQlError::TooManyStreams { max: STREAMS_MAX })?;
@@ -35,7 +40,7 @@ impl LogQlContext {
     pub(super) fn series(&self, selectors: &[Selector], range: TimeRange) -> Result<Vec<Labels>, LogQlError> {
         let mut series = BTreeSet::new();
         for selector in selectors {
-            series.extend(self.streams(selector, range, GroupBy::Stream)?.into_keys().map(|group| group.labels));
+            series.extend(self.streams(selector, with_shard_lookback(selector, range), GroupBy::Stream)?.into_keys().map(|group| group.labels));
         }
         Ok(series.into_iter().collect())
     }

@@ -142,8 +142,10 @@ impl SearchEngine {
         (asked.may_rank, asked.at_view) = (true, page.map(|page| page.view));
         let mut stages = if let Some(Pipeline::Entries(stages)) = asked.use_pipeline() { stages } else { EntryStages::default() };
         let limit = limit_of(if limit == 0 { stages.limit.unwrap_or(0) } else { limit })?;
-        if !stages.sort.is_empty() {
-            asked.reject_entry_vectors("sort by fields")?;
+        if let (Some(vectors), [SortKey { by: EntryField::Distance, is_descending }]) = (&mut asked.entry_vectors, stages.sort.as_slice()) {
+            vectors.is_farthest_first = *is_descending;
+        } else if !stages.sort.is_empty() {
+            asked.reject_entry_vectors("sort by anything but the distance")?;
         }
         // A time order reads only the chunks at one end of the range.
         if let [SortKey { by: EntryField::Timestamp, is_descending }] = stages.sort.as_slice() {
@@ -163,7 +165,7 @@ impl SearchEngine {
     }
 
     pub(super) async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
-        let ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, with_entry_vectors, page } = rows;
+        let ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, page, .. } = rows;
         let stage_limit = stages.limit.map_or(usize::MAX, |limit| limit as usize);
         let (limit, order, given) = (stage_limit.min(*limit), *order, page.map(|page| page.given));
         let (mut hits, view, info) = if let Some(meaning) = &asked.meaning {
@@ -187,11 +189,11 @@ impl SearchEngine {
             let (QueryResponse { mut found, info }, view) = self.ask(asked, ask, move |found| found.is_empty() && given.is_none()).await?;
             let is_truncated = found.len() > limit.saturating_sub(skipped);
             found.truncate(limit.saturating_sub(skipped));
-            return Ok((RowReader::new(view, found, *with_entry_vectors), ResponseInfo { is_truncated, ..info }));
+            return Ok((RowReader::new(view, found, rows), ResponseInfo { is_truncated, ..info }));
         };
         // These orders have no cursor, so skip the rows already returned.
         hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
-        Ok((RowReader::new(view, hits, *with_entry_vectors), info))
+        Ok((RowReader::new(view, hits, rows), info))
     }
 }
 
@@ -205,8 +207,12 @@ pub(super) struct RowReader {
 }
 
 impl RowReader {
-    fn new(view: View, hits: Vec<Hit>, with_entry_vectors: bool) -> Self {
-        query::prefetch(&view.namespaces, &hits);
+    fn new(view: View, hits: Vec<Hit>, request: &ValidatedRowsRequest) -> Self {
+        let (fields, with_entry_vectors) = (&request.stages.fields, request.with_entry_vectors);
+        // The columns of a vector search's table are not read from row pages, and may not be stored at all.
+        if fields.is_empty() || request.asked.entry_vectors.is_none() {
+            query::prefetch(&view.namespaces, &hits);
+        }
         Self { view, hits: hits.into_iter(), held: None, with_entry_vectors }
     }
 

@@ -6,10 +6,10 @@ use super::semantic::SemanticTarget;
 use super::{QueryRequest, ResponseInfo, SearchError};
 use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
+use rustc_hash::FxHashSet;
 use siltstone_core::{CallerScope, CommitToken, ModelId};
 use siltstone_cost::Micros;
-use siltstone_query::{Expr, Hint, ParseOptions, Pipeline, Query, Span, TimeRange, parse, question_words};
-use std::collections::BTreeSet;
+use siltstone_query::{Expr, Hint, ParseOptions, Pipeline, Query, Span, TimeRange, parse, parse_vector_query, question_words};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,7 +39,7 @@ impl ValidatedRequest {
     /// Validates a request. A text is treated as a question only if the result can be ranked.
     pub(super) fn new(scope: &CallerScope, ask: QueryRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
         let started = Instant::now();
-        let QueryRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, entry_vectors, max_cost } = ask;
+        let QueryRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, mut entry_vectors, max_cost } = ask;
         if namespaces.len() > NAMESPACES_MAX {
             return Err(SearchError::TooManyNamespaces);
         }
@@ -48,7 +48,14 @@ impl ValidatedRequest {
         let (query, meaning) = match question_words(text).filter(|_| may_be_question && entry_vectors.is_none()) {
             Some(words) => (query_of_question(text), Some(SemanticTarget::of_question(text, words))),
             None => {
-                let query = parse(text, &ParseOptions { now_ns })?;
+                let options = ParseOptions { now_ns };
+                let query = if let Some(vectors) = &mut entry_vectors {
+                    let (query, distances) = parse_vector_query(text, &options)?;
+                    vectors.distances = vectors.distances.intersect(distances);
+                    query
+                } else {
+                    parse(text, &options)?
+                };
                 let meaning = query.near.clone().map(|text| SemanticTarget { text, words: None });
                 (query, meaning)
             }
@@ -129,7 +136,7 @@ impl ValidatedRequest {
 
     /// Like [`authorize_rows`](Self::authorize_rows), for one row at a time.
     pub(super) fn authorizer(&self) -> impl Fn(&mut FoundRow, bool) -> Result<(), SearchError> {
-        let requested: BTreeSet<&str> = self.names.iter().map(String::as_str).collect();
+        let requested: FxHashSet<&str> = self.names.iter().map(String::as_str).collect();
         move |row, with_entry_vectors| authorize_row(&self.scope, requested.contains(row.entry.namespace.as_str()), row, with_entry_vectors)
     }
 }

@@ -1,26 +1,37 @@
-//! Collectors of row addresses, and of the columns at some addresses.
+//! Collectors of all matching rows, and of the columns at some addresses.
 
 use super::cell::Cell;
 use super::fields::{cell_in, column_of};
 use super::{Collector, LeafInput, StateMemory};
 use serde::{Deserialize, Serialize};
-use siltstone_core::RowAddress;
-use siltstone_core::bitmap::Block;
+use siltstone_core::bitmap::{BLOCK_WORDS, Block};
+use siltstone_core::{ChunkId, RowAddress};
 use siltstone_query::{EntryField, Expr};
 use siltstone_segment::SegmentError;
 use std::collections::BTreeMap;
 
-/// Collects the addresses of all matches, in unspecified order.
+/// Collects all matches as one bitmap for each chunk.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Addresses;
+pub(crate) struct Bitmaps;
 
-impl Collector for Addresses {
-    const NAME: &'static str = "filter";
-    type State = Vec<RowAddress>;
+/// Matches by their offsets in one chunk.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct ChunkBitmap {
+    pub(crate) chunk: ChunkId,
+    pub(crate) words: [u64; BLOCK_WORDS],
+}
+
+impl Collector for Bitmaps {
+    const NAME: &'static str = "filter bitmaps";
+    /// In unspecified order. A live chunk has one bitmap for each of its slices.
+    type State = Vec<ChunkBitmap>;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
         input.scan(|batch| {
-            state.extend(batch.matches().iter().map(|row| batch.address(row)));
+            let (last, offset_of) = (batch.row_count().saturating_sub(1) as u16, |row| batch.address(row).offset() as u16);
+            // Offsets ascend, so they equal the row numbers if the last one does.
+            let offsets: Block = if offset_of(last) == last { *batch.matches() } else { batch.matches().iter().map(offset_of).collect() };
+            state.push(ChunkBitmap { chunk: batch.chunk(), words: offsets.0 });
             Ok(true)
         })
     }

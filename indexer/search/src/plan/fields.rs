@@ -13,6 +13,8 @@ pub(crate) fn column_of(batch: &dyn Batch, namespace: &str, field: &EntryField, 
     let mut builder = ColumnBuilder::new(0);
     match field {
         EntryField::Namespace => return Ok(Arc::new(Column::constant(Some(namespace)))),
+        // The hits of a vector search supply these.
+        EntryField::Distance | EntryField::Address => return Ok(Arc::new(Column::constant(None))),
         EntryField::Deployment => return batch.column(&StoredColumn::Deployment),
         EntryField::Pod => return batch.column(&StoredColumn::Pod),
         EntryField::Container => return batch.column(&StoredColumn::Container),
@@ -85,6 +87,7 @@ pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
     let tag = |tag: &String| if tag.is_empty() { Cell::Null } else { Cell::Text(tag.clone()) };
     match field {
         EntryField::Timestamp => entry.timestamp_ns.map_or(Cell::Null, Cell::Time),
+        EntryField::Distance | EntryField::Address => Cell::Null,
         EntryField::Namespace => tag(&entry.namespace),
         EntryField::Deployment => tag(&entry.deployment),
         EntryField::Pod => tag(&entry.pod),

@@ -14,7 +14,7 @@ pub(crate) mod rank;
 pub(crate) mod schema;
 pub(crate) mod sort;
 
-pub(crate) use fetch::{Addresses, Fetch};
+pub(crate) use fetch::{Bitmaps, ChunkBitmap, Fetch};
 
 use crate::view::{PackReads, Reservation};
 use serde::de::DeserializeOwned;

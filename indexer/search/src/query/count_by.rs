@@ -66,7 +66,9 @@ pub fn count_by(views: &[NamespaceView], filter: &RowFilter, field: &str, step_n
 
     let key = match EntryField::of_name(field) {
         // In this request, these two have always been ordinary names.
-        EntryField::Timestamp | EntryField::Body | EntryField::Named(_) => EntryField::Named(field.trim_matches('"').to_owned()),
+        EntryField::Timestamp | EntryField::Body | EntryField::Distance | EntryField::Address | EntryField::Named(_) => {
+            EntryField::Named(field.trim_matches('"').to_owned())
+        }
         key => key,
     };
     let buckets = cuts_ns.len().saturating_sub(3);

@@ -26,6 +26,7 @@ pub use count::{Counts, count};
 pub use count_by::{ValueCount, ValueCounts, count_by};
 pub use entry_vectors::{
     EntryVectorQuery, EntryVectorRows, VectorSearchMode, VectorSource, count_entry_vectors, explain_entry_vectors, search_entry_vectors,
+    serve_vector_searches,
 };
 pub use explain::explain;
 pub use fields::{attribute_names, field_names};
@@ -45,7 +46,7 @@ pub use step::choose_step_ns;
 pub(crate) use table::fetch_fields;
 pub use table::{ColumnKind, Table, TableColumn};
 
-pub use siltstone_vector::Metric;
+pub use siltstone_vector::{IndexLayout, Metric};
 
 pub use crate::executor::QueryError;
 pub use crate::plan::RowFilter;

@@ -14,8 +14,9 @@ const CHUNKS_MAX: usize = 256;
 /// Starts fetching the chunks of the first hits into the disk cache, without waiting.
 pub fn prefetch(views: &[NamespaceView], hits: &[Hit]) {
     let mut seen: BTreeSet<ChunkId> = BTreeSet::new();
-    for hit in hits.iter().filter(|hit| seen.insert(hit.address.chunk())).take(CHUNKS_MAX) {
-        views[hit.namespace].prefetch(hit.address.chunk());
+    for hit in hits.iter().filter(|hit| hit.distance.is_some() || seen.insert(hit.address.chunk())).take(CHUNKS_MAX) {
+        let view = &views[hit.namespace];
+        if hit.distance.is_some() { view.prefetch_row(hit.address) } else { view.prefetch(hit.address.chunk()) }
     }
 }
 

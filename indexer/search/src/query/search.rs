@@ -78,7 +78,9 @@ impl Hit {
     /// [`QueryError::View`] when they can't be.
     pub fn read(&self, views: &[NamespaceView]) -> Result<FoundRow, QueryError> {
         let Self { namespace, address, score, ranks, distance } = *self;
-        Ok(FoundRow { ranks, distance, ..found_row(&views[namespace], address, score)? })
+        // The hits of a vector search are nearly all in different chunks.
+        let (entry, flags) = if distance.is_some() { views[namespace].isolated_entry(address)? } else { views[namespace].entry(address)? };
+        Ok(FoundRow { address, entry, flags, score, ranks, distance })
     }
 }
 

@@ -6,7 +6,10 @@ use crate::plan::cell::Cell;
 use crate::plan::{Fetch, Plan};
 use crate::view::{LeafRef, NamespaceView};
 use rustc_hash::FxHashSet;
-use siltstone_query::{Expr, NamedField};
+use siltstone_core::RowAddress;
+use siltstone_query::{EntryField, Expr, NamedField};
+use siltstone_runtime::read::ReadError;
+use std::collections::BTreeMap;
 
 /// The role of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -57,19 +60,31 @@ impl Table {
 pub(crate) fn fetch_fields(views: &[NamespaceView], hits: &[Hit], fields: &[NamedField]) -> Result<Table, QueryError> {
     let columns = fields.iter().map(|field| TableColumn { name: field.name.clone(), kind: ColumnKind::Field, is_approximate: false });
     let mut table = Table { columns: columns.collect(), rows: Vec::with_capacity(hits.len()) };
+    let stored = fields.iter().map(|field| field.field.clone()).filter(|field| !matches!(field, EntryField::Distance | EntryField::Address));
+    let stored: Vec<_> = stored.collect();
     for hits in hits.chunks(FETCH_ROWS) {
-        let mut addresses: Vec<_> = hits.iter().map(|hit| hit.address).collect();
-        addresses.sort_unstable();
-        let chunks: FxHashSet<_> = addresses.iter().map(|address| address.chunk()).collect();
-        let namespaces: FxHashSet<_> = hits.iter().map(|hit| views[hit.namespace].id()).collect();
-        let has_hits = |view: &NamespaceView, leaf: &LeafRef| {
-            namespaces.contains(&view.id()) && leaf.segment().is_none_or(|segment| segment.chunks.iter().any(|chunk| chunks.contains(&chunk)))
-        };
-        let collector = Fetch { addresses, fields: fields.iter().map(|field| field.field.clone()).collect() };
-        let mut cells = execute_on(views, Plan { filter: Expr::All.into(), collector }, &has_hits)?;
-        for Hit { address, .. } in hits {
-            table.push(views, cells.remove(address).ok_or(siltstone_runtime::read::ReadError::NoRow { address: *address })?)?;
+        let mut fetched = if stored.is_empty() { hits.iter().map(|hit| (hit.address, Vec::new())).collect() } else { fetch(views, hits, &stored)? };
+        for hit in hits {
+            let mut cells = fetched.remove(&hit.address).ok_or(ReadError::NoRow { address: hit.address })?.into_iter();
+            let cell = |field: &NamedField| match field.field {
+                // Through text, because widening would add meaningless digits.
+                EntryField::Distance => hit.distance.and_then(|distance| distance.to_string().parse().ok()).map_or(Cell::Null, Cell::of_float),
+                EntryField::Address => Cell::Text(hit.address.to_string()),
+                _ => cells.next().unwrap_or_default(),
+            };
+            table.push(views, fields.iter().map(cell).collect())?;
         }
     }
     Ok(table)
+}
+
+fn fetch(views: &[NamespaceView], hits: &[Hit], fields: &[EntryField]) -> Result<BTreeMap<RowAddress, Vec<Cell>>, QueryError> {
+    let mut addresses: Vec<_> = hits.iter().map(|hit| hit.address).collect();
+    addresses.sort_unstable();
+    let chunks: FxHashSet<_> = addresses.iter().map(|address| address.chunk()).collect();
+    let namespaces: FxHashSet<_> = hits.iter().map(|hit| views[hit.namespace].id()).collect();
+    let has_hits = |view: &NamespaceView, leaf: &LeafRef| {
+        namespaces.contains(&view.id()) && leaf.segment().is_none_or(|segment| segment.chunks.iter().any(|chunk| chunks.contains(&chunk)))
+    };
+    execute_on(views, Plan { filter: Expr::All.into(), collector: Fetch { addresses, fields: fields.to_vec() } }, &has_hits)
 }

@@ -1,35 +1,30 @@
 //! The sealed chunks of one namespace, from which segments fetch the columns that they do not hold.
 
 use super::NamespaceView;
-use bytes::Bytes;
-use rustc_hash::FxHashMap;
-use siltstone_core::{ChunkId, NamespaceId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
+use super::chunk_places::ChunkPlaces;
+use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
+use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_format::pack::StoredChunk;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk, ReadSize, wait};
-use siltstone_runtime::read::{OpenedIndex, VectorIndexCache};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkAccess, ChunkFetcher, ChunkRows, FetchError, ScanSlice};
-use siltstone_vector::ByteRange;
 use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// The sealed chunks of a namespace at one version. Reads block and must run on query threads.
 pub(super) struct SealedChunks {
     packs: Arc<PackCache>,
-    indexes: Arc<VectorIndexCache>,
-    manifest: Manifest,
+    manifest: Arc<Manifest>,
     namespace: Arc<NamespaceManifest>,
     runtime: tokio::runtime::Handle,
-    /// Built on first use, because many queries need only segments.
-    places: OnceLock<FxHashMap<ChunkId, Arc<PackRecord>>>,
+    places: ChunkPlaces,
 }
 
 impl SealedChunks {
-    pub(super) fn new(packs: Arc<PackCache>, indexes: Arc<VectorIndexCache>, manifest: Manifest, namespace: Arc<NamespaceManifest>) -> Self {
-        Self { packs, indexes, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: OnceLock::new() }
+    pub(super) fn new(packs: Arc<PackCache>, manifest: Arc<Manifest>, namespace: Arc<NamespaceManifest>) -> Self {
+        Self { packs, manifest, namespace, runtime: tokio::runtime::Handle::current(), places: ChunkPlaces::default() }
     }
 
     pub(super) fn namespace(&self) -> NamespaceId {
@@ -37,10 +32,7 @@ impl SealedChunks {
     }
 
     fn place_of(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
-        let places = self.places.get_or_init(|| {
-            self.namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone()))).collect()
-        });
-        let pack = places.get(&chunk).ok_or(ReadError::NoChunk { chunk })?;
+        let pack = self.places.pack_of(&self.namespace, chunk).ok_or(ReadError::NoChunk { chunk })?;
         Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
     }
 
@@ -101,20 +93,14 @@ impl SealedChunks {
         })
     }
 
-    /// Opens a vector index.
-    pub(super) fn vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
-        self.runtime.block_on(self.indexes.open(&self.manifest, record))
+    /// Reads the vectors of a row, or only that of one field.
+    pub(super) async fn row_vectors(&self, address: RowAddress, field: Option<&str>) -> Result<Vec<EntryVector>, ReadError> {
+        self.packs.row_vectors(&self.manifest, self.place_of(address.chunk())?, address.offset(), field).await
     }
 
-    /// Returns the degradation message if the error means that the index is damaged, and the error otherwise.
-    pub(super) fn give_up_index(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
-        self.indexes.give_up(record, error)
-    }
-
-    /// Fetches a range of an opened index.
-    pub(super) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ReadError> {
-        usage::check()?;
-        self.runtime.block_on(self.indexes.fetch(opened, range))
+    /// Reads an entry without its namespace from its row page. Returns `None` if its chunk has no pages.
+    pub(super) fn paged_entry(&self, address: RowAddress) -> Result<Option<(Entry, EntryFlags)>, ReadError> {
+        wait(&self.runtime, self.packs.paged_entry(&self.manifest, self.place_of(address.chunk())?, address.offset()))
     }
 
     /// Returns a chunk's rows as scannable slices, one per contiguous run of offsets.
@@ -146,6 +132,29 @@ impl NamespaceView {
         let chunks = self.chunks().clone();
         if chunks.place_of(chunk).is_ok_and(|at| chunks.packs.is_worth_prefetching(at)) {
             let prefetch = async move { chunks.prefetch(chunk).await };
+            self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
+        }
+    }
+
+    /// Like [`prefetch`](Self::prefetch), for a row that [`isolated_entry`](Self::isolated_entry) will read.
+    pub(crate) fn prefetch_row(&self, address: RowAddress) {
+        let chunks = self.chunks().clone();
+        if chunks.packs.disk_cache().is_some() {
+            let prefetch = async move { chunks.packs.prefetch_row(&chunks.manifest, chunks.place_of(address.chunk())?, address.offset()).await };
+            self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
+        }
+    }
+
+    /// Starts reading the footers of the newest packs from a remote store, which saves round trips when their rows are read.
+    pub(crate) fn prefetch_pack_footers(&self, packs_max: usize) {
+        let chunks = self.chunks().clone();
+        if chunks.packs.disk_cache().is_some() {
+            let prefetch = async move {
+                let packs = chunks.namespace.packs.values().rev().take(packs_max);
+                let firsts =
+                    packs.filter_map(|pack| Some(PackedChunk { namespace: chunks.namespace.id, pack, chunk: pack.chunks.iter().next()?.chunk }));
+                futures::future::join_all(firsts.map(|at| chunks.packs.warm(&chunks.manifest, at)).collect::<Vec<_>>()).await;
+            };
             self.chunks().runtime.spawn(WorkContext::current().detached().scope(prefetch));
         }
     }

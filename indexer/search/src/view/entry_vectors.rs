@@ -1,15 +1,12 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
 use super::NamespaceView;
-use bytes::Bytes;
 use rustc_hash::FxHashSet;
+use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
 use siltstone_format::VectorColumn;
 use siltstone_format::manifest::VectorIndexRecord;
-use siltstone_runtime::read::OpenedIndex;
 use siltstone_runtime::read::ReadError;
-use siltstone_vector::ByteRange;
-use std::sync::Arc;
 
 impl NamespaceView {
     /// The names of the vector fields.
@@ -34,91 +31,39 @@ impl NamespaceView {
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);
         }
-        let (vectors, offsets) = self.chunks().vectors(address.chunk())?;
-        let row = u16::try_from(address.offset()).ok().and_then(|offset| offsets.binary_search(&offset).ok());
-        let row = row.ok_or(ReadError::NoRow { address })? as u32;
-        let of_row = |column: &VectorColumn| Some(EntryVector { field: column.field.clone(), values: column.of_row(row)?.to_vec() });
-        Ok(vectors.iter().filter_map(of_row).collect())
+        self.context.wait(self.chunks().row_vectors(address, None))
+    }
+
+    /// Reads the vector of a sealed row that an index has.
+    pub(crate) async fn indexed_vector(&self, address: RowAddress, field: &str) -> Result<Option<Vec<f32>>, ReadError> {
+        Ok(self.chunks().row_vectors(address, Some(field)).await?.pop().map(|vector| vector.values))
     }
 
     /// The manifest records of a field's indexes.
-    pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
-        self.manifest().vector_indexes.values().filter(move |record| record.field == field)
+    pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &VectorIndexRecord> {
+        self.manifest().vector_indexes.values().filter(move |record| record.field == field).map(AsRef::as_ref)
     }
 
-    /// Opens the indexes of a field, and returns a message for each damaged one. Blocks if they are not in memory.
-    pub(crate) fn open_vector_indexes(&self, field: &str) -> Result<(Vec<Arc<OpenedIndex>>, Vec<String>), ReadError> {
-        let (mut opened, mut degraded) = (Vec::new(), Vec::new());
-        for record in self.vector_index_records(field) {
-            match self.open_vector_index(record) {
-                Ok(index) => opened.push(index),
-                Err(error) => degraded.push(self.give_up_index(record, error)?),
-            }
+    /// Returns the chunks that no used index of a field covers, each with its number of rows.
+    pub(crate) fn chunks_outside(&self, field: &str, is_used: impl Fn(&VectorIndexRecord) -> bool) -> Vec<(ChunkId, u64)> {
+        let rows_of = |chunk| self.live_slices_of(chunk).iter().map(|slice| slice.rows.len() as u64).sum();
+        let mut chunks: Vec<_> = self.live_chunks().map(|chunk| (chunk, rows_of(chunk))).collect();
+        // An index covers only sealed chunks, and a chunk is in at most one index of a field.
+        let indexes = || self.vector_index_records(field).filter(|record| is_used(record));
+        if indexes().map(|record| record.chunks.len() as u64).sum::<u64>() != self.manifest().totals.chunks_sealed {
+            let covered: FxHashSet<ChunkId> = indexes().flat_map(|record| record.chunks.iter()).collect();
+            let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| chunk.rows > 0 && !covered.contains(&chunk.chunk));
+            chunks.extend(sealed.map(|(_, chunk)| (chunk.chunk, u64::from(chunk.rows))));
         }
-        Ok((opened, degraded))
+        chunks
     }
 
-    fn open_vector_index(&self, record: &VectorIndexRecord) -> Result<Arc<OpenedIndex>, ReadError> {
-        let opened = self.chunks().vector_index(record)?;
-        if opened.index.space().namespace() == self.id() {
-            return Ok(opened);
-        }
-        // NS-1: the stored index belongs to another namespace.
-        Err(ReadError::OtherIndex { index: record.id, key: opened.key.to_string() })
-    }
-
-    /// Skips a damaged index and returns the degradation message. Other errors are passed through.
-    pub(crate) fn give_up_index(&self, record: &VectorIndexRecord, error: ReadError) -> Result<String, ReadError> {
-        self.chunks().give_up_index(record, error)
-    }
-
-    /// Fetches a range of an opened index. Blocks.
-    pub(crate) fn fetch_of_index(&self, opened: &OpenedIndex, range: &ByteRange) -> Result<Bytes, ReadError> {
-        self.chunks().fetch_of_index(opened, range)
-    }
-
-    /// The number of rows outside these chunks.
-    pub(crate) fn row_count_outside(&self, chunks: &FxHashSet<ChunkId>) -> u64 {
-        let live = self.manifest().chunks.values().map(|chunk| u64::from(chunk.rows)).sum::<u64>();
-        let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| !chunks.contains(&chunk.chunk));
-        live + sealed.map(|(_, chunk)| u64::from(chunk.rows)).sum::<u64>()
-    }
-
-    /// Visits a field's vectors in `rows`, which must be sorted, or in all rows. Skips `covered` chunks. Blocks if the vectors are not in memory.
-    pub(crate) fn scan_entry_vectors<F>(
-        &self,
-        field: &str,
-        dimension: usize,
-        rows: Option<&[RowAddress]>,
-        covered: &dyn Fn(ChunkId) -> bool,
-        mut visit: F,
-    ) -> Result<(), ReadError>
+    /// Visits a field's vectors at some offsets of a chunk. Blocks if they are not in memory.
+    pub(crate) fn scan_vectors<F>(&self, chunk: ChunkId, (field, dimension): (&str, usize), offsets: &Block, mut visit: F) -> Result<(), ReadError>
     where
         F: FnMut(RowAddress, &[f32]),
     {
-        match rows {
-            None => {
-                let live = self.live_chunks();
-                let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| chunk.rows > 0).map(|(_, chunk)| chunk.chunk);
-                for chunk in live.chain(sealed).filter(|chunk| !covered(*chunk)) {
-                    self.scan_chunk(chunk, field, dimension, None, &mut visit)?;
-                }
-            }
-            Some(rows) => {
-                for rows in rows.chunk_by(|left, right| left.chunk() == right.chunk()).filter(|rows| !covered(rows[0].chunk())) {
-                    self.scan_chunk(rows[0].chunk(), field, dimension, Some(rows), &mut visit)?;
-                }
-            }
-        }
-        Ok(())
-    }
-
-    /// Visits the vectors of one chunk in `rows`, which must be sorted, or in all rows.
-    fn scan_chunk<F>(&self, chunk: ChunkId, field: &str, dimension: usize, rows: Option<&[RowAddress]>, visit: &mut F) -> Result<(), ReadError>
-    where
-        F: FnMut(RowAddress, &[f32]),
-    {
-        let is_wanted = |address: &RowAddress| rows.is_none_or(|rows| rows.binary_search(address).is_ok());
+        let is_wanted = |address: &RowAddress| offsets.contains(address.offset() as u16);
         let mut column_of = |columns: &[VectorColumn], address_of: &dyn Fn(u32) -> Option<RowAddress>| {
             let Some(column) = columns.iter().find(|column| column.field == field) else { return Ok(()) };
             if column.dimension as usize != dimension || !column.is_loaded() {

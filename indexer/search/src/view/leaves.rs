@@ -9,7 +9,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
-use siltstone_runtime::read::{self, ReadError, SegmentCache};
+use siltstone_runtime::read::{self, ReadError, SegmentCache, VectorIndexCache};
 use siltstone_runtime::usage::WorkContext;
 use siltstone_segment::{Leaf, OutdatedSegment, SegmentLeaf};
 use std::cell::LazyCell;
@@ -64,7 +64,7 @@ pub(crate) struct PeerStats {
 /// The state that the namespaces of one view share.
 pub(crate) struct ViewContext {
     pub(crate) views: Views,
-    pub(crate) manifest: Manifest,
+    pub(crate) manifest: Arc<Manifest>,
     pub(crate) size: ViewSize,
     pub(crate) runtime: Handle,
     pub(crate) peer_stats: Mutex<PeerStats>,
@@ -74,13 +74,17 @@ pub(crate) struct ViewContext {
 
 impl ViewContext {
     pub(super) fn new(views: &Views, manifest: &Manifest, size: ViewSize, pinned: PinnedMemory) -> Arc<Self> {
-        let (views, manifest, pinned) = (views.clone(), manifest.clone(), Arc::new(pinned));
+        let (views, manifest, pinned) = (views.clone(), Arc::new(manifest.clone()), Arc::new(pinned));
         Arc::new(Self { views, manifest, size, runtime: Handle::current(), peer_stats: Mutex::default(), pinned })
     }
 
     /// Returns the cluster's placement, or `None` in a standalone process.
     pub(crate) fn placement(&self) -> Option<&Arc<Placement>> {
-        self.views.inner.placement.get()
+        self.views.placement()
+    }
+
+    pub(crate) fn vector_indexes(&self) -> &Arc<VectorIndexCache> {
+        &self.views.inner.indexes
     }
 
     /// Whether a leaf can be searched without reading its segment's footer.

@@ -3,6 +3,7 @@
 //! Opening a view loads the live slices of the requested namespaces. Segments are opened when a plan needs them, and rows are fetched when a result
 //! does. Not handled here: query execution (`executor`) and authorization (`native` and `logql`).
 
+mod chunk_places;
 mod chunks;
 mod entry_vectors;
 mod follow;
@@ -13,6 +14,7 @@ mod pins;
 mod placement;
 mod prefetch;
 mod reservation;
+mod segment_totals;
 mod slices;
 
 pub use follow::TailCursor;
@@ -28,6 +30,8 @@ use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use pins::{PinId, QueryMemoryPool};
 use quick_cache::sync::Cache;
+use rustc_hash::{FxBuildHasher, FxHashSet};
+use segment_totals::SegmentTotalsCache;
 use siltstone_core::{CommitToken, ModelId, SegmentId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
@@ -37,6 +41,7 @@ use siltstone_runtime::read::{
 use siltstone_runtime::storage::DiskCache;
 use siltstone_runtime::usage::StageTimer;
 use siltstone_store::ObjectStore;
+use siltstone_vector::IndexLayout;
 use std::num::NonZero;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -70,6 +75,8 @@ pub struct ViewConfig {
     pub split_rows: u64,
     /// Bytes of one thread's aggregation state. A larger aggregation uses sketches, and then several passes.
     pub state_bytes_max: u64,
+    /// How vector indexes are built and opened.
+    pub vector_layout: IndexLayout,
 }
 
 impl Default for ViewConfig {
@@ -83,6 +90,7 @@ impl Default for ViewConfig {
             threads: std::thread::available_parallelism().map_or(1, NonZero::get),
             split_rows: 1 << 17,
             state_bytes_max: 256 << 20,
+            vector_layout: IndexLayout::default(),
         }
     }
 }
@@ -107,6 +115,7 @@ struct Inner {
     pins: Arc<QueryMemoryPool>,
     /// The first and last timestamp of segments. Computing them walks all chunks of a namespace.
     bounds_ns: Cache<SegmentId, (i64, i64)>,
+    segment_totals: SegmentTotalsCache,
     helpers: Semaphore,
     /// Unset in a standalone process.
     placement: OnceLock<Arc<Placement>>,
@@ -179,12 +188,28 @@ impl Views {
     ) -> Self {
         let (memory, reader) = (Arc::new(MemoryCache::new(config.cache_bytes_max)), PartReader { store: store.clone(), disk_cache: cache.clone() });
         let store = cache.map_or(store, |cache| Arc::new(cache));
-        let vector_sets = Arc::new(VectorSetCache::new(store.clone(), memory.clone()));
-        let indexes = Arc::new(VectorIndexCache::new(store, memory.clone()));
+        let vector_sets = Arc::new(VectorSetCache::new(store, memory.clone()));
+        let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone(), config.vector_layout));
         let (segments, packs) = (Arc::new(SegmentCache::new(reader.clone(), memory.clone())), Arc::new(PackCache::new(reader, memory)));
         let pins = Arc::new(QueryMemoryPool::new(config.query_bytes_max, config.answer_bytes_max));
         let (bounds_ns, helpers, placement) = (Cache::new(BOUNDS_MAX), Semaphore::new(HELPERS_MIN.max(2 * config.threads)), OnceLock::new());
-        Self { inner: Arc::new(Inner { config, metadata, segments, packs, vector_sets, indexes, live, pins, bounds_ns, helpers, placement }) }
+        let segment_totals = SegmentTotalsCache::default();
+        Self {
+            inner: Arc::new(Inner {
+                config,
+                metadata,
+                segments,
+                packs,
+                vector_sets,
+                indexes,
+                live,
+                pins,
+                bounds_ns,
+                segment_totals,
+                helpers,
+                placement,
+            }),
+        }
     }
 
     /// Opens the newest view of these namespaces that covers `min_commit`.
@@ -195,21 +220,23 @@ impl Views {
 
     /// Opens a view of these namespaces at the given manifest version.
     pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ReadError> {
-        let (mut known, mut unknown) = (Vec::new(), Vec::new());
-        for (at, name) in names.iter().enumerate() {
-            if names[..at].contains(name) {
-                continue;
-            }
+        let (mut known, mut unknown) = (Vec::with_capacity(names.len()), Vec::new());
+        let mut seen = FxHashSet::with_capacity_and_hasher(names.len(), FxBuildHasher);
+        for name in names.iter().filter(|name| seen.insert(name.as_str())) {
             match manifest.namespace_by_name(name) {
                 Some(namespace) => known.push(namespace),
                 None => unknown.push(name.clone()),
             }
         }
         let (timer, age) = (StageTimer::start("open"), self.inner.metadata.manifest_age());
-        let live = known.iter().map(|namespace| (PinId::Live(namespace.id), live_bytes(namespace))).collect();
+        let with_live_rows = known.iter().filter(|namespace| !namespace.chunks.is_empty());
+        let live = with_live_rows.map(|namespace| (PinId::Live(namespace.id), live_bytes(namespace))).collect();
         let pinned = self.inner.pins.pin(live, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?;
-        let context = ViewContext::new(self, manifest, self.size_of(&known), pinned);
-        let namespaces = self.side_by_side(known.into_iter().map(|namespace| self.open_namespace(&context, namespace)).collect()).await?;
+        let totals = self.inner.segment_totals.of(&known);
+        let context = ViewContext::new(self, manifest, self.size_of(totals.iter().map(|totals| totals.memory_bytes).sum()), pinned);
+        let mut namespaces: Vec<_> = known.iter().map(|namespace| self.sealed_view(&context, namespace, None)).collect();
+        let incomplete = namespaces.iter_mut().zip(totals).filter(|(view, totals)| totals.rows != view.manifest().totals.rows);
+        self.side_by_side(incomplete.map(|(view, _)| self.add_scanned_rows(view)).collect()).await?;
         timer.finish(namespaces.iter().map(|namespace| namespace.live_rows).sum());
         Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context })
     }
@@ -217,13 +244,18 @@ impl Views {
     /// Opens a view of only some segments, for a part of a peer's query.
     pub(crate) async fn open_segments(&self, manifest: &Manifest, segments: &[NamespaceSegments]) -> Result<Vec<NamespaceView>, ReadError> {
         let context = ViewContext::new(self, manifest, ViewSize::Large, self.inner.pins.pin(Vec::new(), Duration::ZERO).await?);
-        Ok(segments.iter().map(|(namespace, records)| self.sealed_view(&context, namespace, records.iter())).collect())
+        Ok(segments.iter().map(|(namespace, records)| self.sealed_view(&context, namespace, Some(records))).collect())
     }
 
     /// Reserves up to `wanted` additional threads for a query. When many queries run, they already use all cores and get none.
     pub(crate) fn helper_threads(&self, wanted: usize) -> Option<SemaphorePermit<'_>> {
         let helpers = &self.inner.helpers;
         helpers.try_acquire_many(wanted.min(helpers.available_permits()) as u32).ok()
+    }
+
+    /// Returns the cluster's placement, or `None` in a standalone process.
+    pub(crate) fn placement(&self) -> Option<&Arc<Placement>> {
+        self.inner.placement.get()
     }
 
     pub(crate) fn config(&self) -> &ViewConfig {

@@ -11,7 +11,7 @@ use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
 use siltstone_segment::{Leaf, ScanLeaf, ScanSlice};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The number of slices read concurrently. Slices are small and numerous: one per flush over the last minutes or hours.
 const SLICES_AT_ONCE: usize = 64;
@@ -19,7 +19,8 @@ const SLICES_AT_ONCE: usize = 64;
 /// One namespace at one version.
 pub struct NamespaceView {
     manifest: Arc<NamespaceManifest>,
-    leaves: Vec<LeafRef>,
+    /// Built on first use, because a vector search in hundreds of namespaces may need none.
+    leaves: OnceLock<Vec<LeafRef>>,
     live: BTreeMap<ChunkId, Vec<ScanSlice>>,
     chunks: Arc<SealedChunks>,
     /// The number of rows that are not sealed yet.
@@ -53,7 +54,7 @@ impl NamespaceView {
 
     /// The segments and the live rows. Their rows are disjoint.
     pub(crate) fn leaves(&self) -> &[LeafRef] {
-        &self.leaves
+        self.leaves.get_or_init(|| self.context.views.segment_leaves(&self.manifest, &self.chunks, self.manifest.segments.values()))
     }
 
     pub(crate) fn manifest(&self) -> &Arc<NamespaceManifest> {
@@ -77,6 +78,15 @@ impl NamespaceView {
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
         let mut entry = Entry::default();
         let flags = self.read_entry(address, &mut LastChunk::default(), &mut entry)?;
+        self.context.pinned.read(&entry)?;
+        Ok((entry, flags))
+    }
+
+    /// Like [`entry`](Self::entry), for a row whose neighbours are not read. It uses the row's page if its chunk has pages.
+    pub(crate) fn isolated_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
+        let paged = if self.live.contains_key(&address.chunk()) { None } else { self.chunks.paged_entry(address)? };
+        let Some((mut entry, flags)) = paged else { return self.entry(address) };
+        self.name().clone_into(&mut entry.namespace);
         self.context.pinned.read(&entry)?;
         Ok((entry, flags))
     }
@@ -118,31 +128,34 @@ impl NamespaceView {
 }
 
 impl Views {
-    /// Creates a view of some segments of a namespace, without its live rows.
-    pub(super) fn sealed_view<'r>(
+    /// Creates a view of a namespace without its live rows, and optionally of only some segments.
+    pub(super) fn sealed_view(
         &self,
         context: &Arc<ViewContext>,
         namespace: &Arc<NamespaceManifest>,
-        records: impl Iterator<Item = &'r Arc<SegmentRecord>>,
+        only: Option<&[Arc<SegmentRecord>]>,
     ) -> NamespaceView {
-        let chunks = Arc::new(SealedChunks::new(self.inner.packs.clone(), self.inner.indexes.clone(), context.manifest.clone(), namespace.clone()));
-        let leaves = self.segment_leaves(namespace, &chunks, records);
+        let chunks = Arc::new(SealedChunks::new(self.inner.packs.clone(), context.manifest.clone(), namespace.clone()));
+        let leaves = only.map_or_else(OnceLock::new, |records| self.segment_leaves(namespace, &chunks, records.iter()).into());
         NamespaceView { manifest: namespace.clone(), leaves, live: BTreeMap::new(), chunks, live_rows: 0, context: context.clone() }
     }
 
-    pub(super) async fn open_namespace(&self, context: &Arc<ViewContext>, namespace: &Arc<NamespaceManifest>) -> Result<NamespaceView, ReadError> {
-        let mut view = self.sealed_view(context, namespace, namespace.segments.values());
-        view.live = self.inner.live_slices(&context.manifest, namespace).await?;
+    /// Adds the rows that no segment has.
+    pub(super) async fn add_scanned_rows(&self, view: &mut NamespaceView) -> Result<(), ReadError> {
+        let namespace = &view.manifest;
+        view.live = self.inner.live_slices(&view.context.manifest, namespace).await?;
         let mut scanned: Vec<ScanSlice> = view.live.values().flatten().cloned().collect();
         view.live_rows = scanned.iter().map(|slice| slice.rows.len() as u64).sum();
-        if view.leaves.iter().map(|leaf| leaf.rows).sum::<u64>() + view.live_rows != namespace.totals.rows {
+        let mut leaves = self.segment_leaves(namespace, &view.chunks, namespace.segments.values());
+        if leaves.iter().map(|leaf| leaf.rows).sum::<u64>() + view.live_rows != namespace.totals.rows {
             scanned.extend(self.uncovered(namespace, &view.chunks).await?);
         }
         let live = ScanLeaf::new(namespace.id, scanned);
         if let Some(bounds_ns) = live.time_bounds_ns() {
-            view.leaves.push(LeafRef { rows: live.row_count(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
+            leaves.push(LeafRef { rows: live.row_count(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
         }
-        Ok(view)
+        view.leaves = leaves.into();
+        Ok(())
     }
 
     /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.

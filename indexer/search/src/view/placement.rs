@@ -8,9 +8,7 @@ use super::hedge::Hedges;
 use super::{Views, slices};
 use quick_cache::sync::Cache;
 use siltstone_core::{Epoch, NamespaceId, SegmentId};
-use siltstone_format::manifest::NamespaceManifest;
 use siltstone_runtime::cluster::{Cluster, Member, PeerMethod};
-use siltstone_runtime::read::SegmentCache;
 use siltstone_runtime::usage::UsageTracker;
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,9 +57,9 @@ impl Views {
         cluster.serve(PeerMethod::FetchSlices, move |request| Box::pin(slices::serve(live.clone(), request)));
     }
 
-    pub(super) fn size_of(&self, namespaces: &[&Arc<NamespaceManifest>]) -> ViewSize {
+    pub(super) fn size_of(&self, segment_bytes: u64) -> ViewSize {
         let config = &self.inner.config;
-        match namespaces.iter().flat_map(|namespace| namespace.segments.values()).map(|record| SegmentCache::memory_bytes(record)).sum::<u64>() {
+        match segment_bytes {
             bytes if bytes <= config.small_view_bytes_max.min(config.cache_bytes_max / SMALL_SHARE) => ViewSize::Small,
             bytes if bytes <= config.cache_bytes_max => ViewSize::Medium,
             _ => ViewSize::Large,

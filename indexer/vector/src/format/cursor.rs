@@ -4,31 +4,31 @@ use crate::error::VectorError;
 use siltstone_core::varint;
 
 /// A position in the bytes of a block.
-pub(super) struct Cursor<'a> {
+pub(crate) struct Cursor<'a> {
     rest: &'a [u8],
     block: &'a str,
 }
 
 impl<'a> Cursor<'a> {
-    pub(super) const fn new(block: &'a str, bytes: &'a [u8]) -> Self {
+    pub(crate) const fn new(block: &'a str, bytes: &'a [u8]) -> Self {
         Self { rest: bytes, block }
     }
 
-    pub(super) fn corrupt(&self, reason: &'static str) -> VectorError {
+    pub(crate) fn corrupt(&self, reason: &'static str) -> VectorError {
         VectorError::corrupt(self.block, reason)
     }
 
-    pub(super) fn take(&mut self, length: usize) -> Result<&'a [u8], VectorError> {
+    pub(crate) fn take(&mut self, length: usize) -> Result<&'a [u8], VectorError> {
         let (taken, rest) = self.rest.split_at_checked(length).ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
         Ok(taken)
     }
 
-    pub(super) fn u8(&mut self) -> Result<u8, VectorError> {
+    pub(crate) fn u8(&mut self) -> Result<u8, VectorError> {
         Ok(self.take(1)?[0])
     }
 
-    pub(super) fn u32(&mut self) -> Result<u32, VectorError> {
+    pub(crate) fn u32(&mut self) -> Result<u32, VectorError> {
         let mut word = [0; 4];
         word.copy_from_slice(self.take(4)?);
         Ok(u32::from_le_bytes(word))
@@ -36,12 +36,12 @@ impl<'a> Cursor<'a> {
 
     /// Reads a varint of up to 32 bits, accepting padded encodings as format version 1 does.
     #[inline]
-    pub(super) fn varint(&mut self) -> Result<u32, VectorError> {
+    pub(crate) fn varint(&mut self) -> Result<u32, VectorError> {
         let value = varint::take_padded(&mut self.rest).map_err(|error| self.corrupt(error.what()))?;
         u32::try_from(value).map_err(|_| self.corrupt("integer overflow"))
     }
 
-    pub(super) fn finish(&self) -> Result<(), VectorError> {
+    pub(crate) fn finish(&self) -> Result<(), VectorError> {
         if self.rest.is_empty() { Ok(()) } else { Err(self.corrupt("trailing bytes")) }
     }
 }

@@ -7,7 +7,7 @@ use siltstone_core::varint;
 use std::ops::Range;
 
 /// Encodes the neighbor lists of `slots`.
-pub(super) fn encode_lists(layer: &Layer, slots: Range<u32>, bytes: &mut Vec<u8>) {
+pub(crate) fn encode_lists(layer: &Layer, slots: Range<u32>, bytes: &mut Vec<u8>) {
     for slot in slots {
         let links = layer.links(slot);
         varint::put(bytes, links.len() as u64);
@@ -16,7 +16,7 @@ pub(super) fn encode_lists(layer: &Layer, slots: Range<u32>, bytes: &mut Vec<u8>
 }
 
 /// Encodes a level above 0: its rows, then its neighbor lists.
-pub(super) fn encode_level(layer: &Layer) -> Vec<u8> {
+pub(crate) fn encode_level(layer: &Layer) -> Vec<u8> {
     let mut bytes = Vec::new();
     varint::put(&mut bytes, layer.rows.len() as u64);
     push_ascending(&layer.rows, &mut bytes);

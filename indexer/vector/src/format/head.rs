@@ -1,7 +1,7 @@
 //! The index header: its properties, and the length and checksum of each block.
 
 use super::cursor::Cursor;
-use super::{MAGIC, VERSION};
+use super::{MAGIC, VERSION, VERSION_CLUSTERED};
 use crate::error::VectorError;
 use crate::full::Precision;
 use crate::graph::{DEGREE_MAX, LEVELS_MAX};
@@ -67,22 +67,54 @@ fn corrupt(reason: &'static str) -> VectorError {
     VectorError::corrupt(BLOCK, reason)
 }
 
-/// Returns the length of the header that starts with `bytes`, which must hold at least 16 bytes.
+/// The kind follows the namespace, the metric and the precision.
+const KIND_AT: usize = PREFIX_BYTES + 6;
+
+/// The first bytes of an index of any version.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct IndexPrefix {
+    /// Whether it is a [`ClusteredIndex`](crate::clustered::ClusteredIndex). Otherwise it is an index over rows.
+    pub is_clustered: bool,
+    /// The length of its header.
+    pub head_bytes: u64,
+}
+
+impl IndexPrefix {
+    /// Its length.
+    pub const BYTES: u64 = PREFIX_BYTES as u64;
+
+    /// The length that [`has_row_graph`](Self::has_row_graph) needs.
+    pub const BYTES_WITH_KIND: u64 = KIND_AT as u64 + 1;
+
+    /// Whether the start of an index over rows announces a graph.
+    #[must_use]
+    pub fn has_row_graph(bytes: &[u8]) -> bool {
+        bytes.get(KIND_AT) == Some(&(IndexKind::Hnsw as u8))
+    }
+
+    /// Decodes the start of an index.
+    pub fn parse(bytes: &[u8]) -> Result<Self, VectorError> {
+        let mut cursor = Cursor::new(BLOCK, bytes);
+        if cursor.take(8)? != MAGIC {
+            return Err(corrupt("not a vector index"));
+        }
+        let version = cursor.u32()?;
+        if !(VERSION..=VERSION_CLUSTERED).contains(&version) {
+            // A flipped bit in the version of a valid index also ends up here; it is not read either way.
+            return Err(VectorError::Version { version, known: VERSION_CLUSTERED });
+        }
+        let length = cursor.u32()?;
+        if (length as usize) < PREFIX_BYTES + FIXED_BYTES + 4 {
+            return Err(corrupt("header too short"));
+        }
+        Ok(Self { is_clustered: version == VERSION_CLUSTERED, head_bytes: length.into() })
+    }
+}
+
+/// Returns the length of the header of an index over rows.
 pub(crate) fn head_length(bytes: &[u8]) -> Result<u64, VectorError> {
-    let mut cursor = Cursor::new(BLOCK, bytes);
-    if cursor.take(8)? != MAGIC {
-        return Err(corrupt("not a vector index"));
-    }
-    let version = cursor.u32()?;
-    if version != VERSION {
-        // A flipped bit in the version of a valid index also ends up here; it is not read either way.
-        return Err(VectorError::Version { version, known: VERSION });
-    }
-    let length = cursor.u32()?;
-    if (length as usize) < PREFIX_BYTES + FIXED_BYTES + 4 {
-        return Err(corrupt("header too short"));
-    }
-    Ok(u64::from(length))
+    let prefix = IndexPrefix::parse(bytes)?;
+    if prefix.is_clustered { Err(corrupt("not an index over rows")) } else { Ok(prefix.head_bytes) }
 }
 
 impl VectorIndexHeader {

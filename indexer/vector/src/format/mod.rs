@@ -6,19 +6,23 @@ mod head;
 mod layout;
 mod write;
 
-pub(crate) use graph::{decode_base, decode_level};
-pub use head::IndexKind;
+pub(crate) use cursor::Cursor;
+pub(crate) use graph::{decode_base, decode_level, encode_level, encode_lists};
 pub(crate) use head::{HEAD_GUESS, VectorIndexHeader, head_length};
+pub use head::{IndexKind, IndexPrefix};
 pub(crate) use layout::Layout;
 pub(crate) use write::write;
 
 /// A byte range relative to the start of the index's object.
 pub type ByteRange = std::ops::Range<u64>;
 
-/// The format version that this binary writes, and the newest that it reads.
+/// The format version of indexes over rows.
 pub(crate) const VERSION: u32 = 1;
 
-const MAGIC: [u8; 8] = *b"SLTVECTR";
+/// The format version of clustered indexes, which is the newest that this binary reads.
+pub(crate) const VERSION_CLUSTERED: u32 = 2;
+
+pub(crate) const MAGIC: [u8; 8] = *b"SLTVECTR";
 
 /// The approximate size of a code block, large enough that a full scan needs few ranges.
 const CODE_BLOCK_BYTES: usize = 256 << 10;

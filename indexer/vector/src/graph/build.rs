@@ -8,11 +8,13 @@ use super::scratch::Scratch;
 use super::{Graph, LEVELS_MAX, Layer, beam, reach};
 use crate::codes::Codes;
 use crate::kernels;
+use crate::random::split_mix;
 use crate::space::Metric;
+use crate::threads::Threads;
 use crate::top::Scored;
 
 /// Options for building a graph.
-#[derive(Clone, Copy, PartialEq, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct BuildOptions {
     /// The number of neighbors per row above level 0; level 0 has twice as many. From 4 to [`super::DEGREE_MAX`].
     pub degree: usize,
@@ -20,15 +22,15 @@ pub struct BuildOptions {
     pub effort: usize,
     /// The neighbor diversity factor; see `Pruner::spread`.
     pub spread: f32,
-    /// The number of threads.
-    pub threads: usize,
+    /// The threads to use.
+    pub threads: Threads,
 }
 
 impl Default for BuildOptions {
     /// The smallest settings that reach a recall@10 of 0.98 on real lines with [`crate::plan::effort`]. Logs form clusters of hundreds of nearly
     /// identical lines, and with fewer candidates or neighbors all of a cluster's links stay inside it.
     fn default() -> Self {
-        Self { degree: 32, effort: 400, spread: 1.4, threads: 1 }
+        Self { degree: 32, effort: 400, spread: 1.4, threads: Threads::new(1) }
     }
 }
 
@@ -41,12 +43,8 @@ const BATCH_MAX: usize = 8_192;
 /// The seed for hashing row numbers.
 const SEED: u64 = 0x5115_7057_0E00_0001;
 
-/// SplitMix64's output function.
 fn hash(row: u32) -> u64 {
-    let mut z = SEED.wrapping_add(u64::from(row).wrapping_mul(0x9E37_79B9_7F4A_7C15));
-    z = (z ^ z >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    z = (z ^ z >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
-    z ^ z >> 31
+    split_mix(SEED, row.into())
 }
 
 /// Returns a row's highest level. Each level has one in `degree` of the rows of the level below.
@@ -82,12 +80,11 @@ pub(crate) fn build(codes: &Codes, metric: Metric, options: &BuildOptions) -> Gr
         .collect();
     let entry = order.first().map_or(0, |(.., row)| *row);
     let pruner = Pruner { codes, kernels: kernels::active(), metric, spread: options.spread };
-    let mut builder = Builder { graph: Graph { layers, entry }, pruner, effort: options.effort.max(degree), threads: options.threads.max(1) };
-    let mut scratches = vec![Scratch::default(); builder.threads];
+    let mut builder = Builder { graph: Graph { layers, entry }, pruner, effort: options.effort.max(degree), threads: options.threads };
     let mut done = 1;
     while done < order.len() {
         let batch = (done / BATCH_PART).clamp(1, BATCH_MAX).min(order.len() - done);
-        builder.insert(&order[done..done + batch], &mut scratches);
+        builder.insert(&order[done..done + batch]);
         done += batch;
     }
     let mut graph = builder.graph;
@@ -123,13 +120,13 @@ struct Builder<'a> {
     graph: Graph,
     pruner: Pruner<'a>,
     effort: usize,
-    threads: usize,
+    threads: Threads,
 }
 
 impl Builder<'_> {
-    fn insert(&mut self, batch: &[(Reversed, u64, u32)], scratches: &mut [Scratch]) {
+    fn insert(&mut self, batch: &[(Reversed, u64, u32)]) {
         let this = &*self;
-        let forward: Vec<NewLinks> = in_parallel(batch, scratches, |(level, _, row), scratch, made| this.find(*row, level.0, scratch, made));
+        let forward: Vec<NewLinks> = in_parallel(batch, self.threads, |(level, _, row), scratch, made| this.find(*row, level.0, scratch, made));
         // Back links: (level, owner of the list, new neighbor).
         let mut back: Vec<(usize, u32, u32)> = forward.iter().flat_map(|new| new.links.iter().map(|link| (new.level, *link, new.slot))).collect();
         back.sort_unstable();
@@ -138,7 +135,7 @@ impl Builder<'_> {
         }
         let groups: Vec<&[(usize, u32, u32)]> = back.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)).collect();
         let this = &*self;
-        let changed = in_parallel(&groups, scratches, |group, _, made| made.extend(this.link_back(group)));
+        let changed = in_parallel(&groups, self.threads, |group, _, made| made.extend(this.link_back(group)));
         for new in changed {
             self.graph.layers[new.level].set_links(new.slot, &new.links);
         }
@@ -182,30 +179,19 @@ impl Builder<'_> {
     }
 }
 
-/// Applies `step` to all items, with one thread per scratch buffer. Results are in item order.
-fn in_parallel<T, R, F>(items: &[T], scratches: &mut [Scratch], step: F) -> Vec<R>
+/// Applies `step` to all items. Results are in item order.
+fn in_parallel<T, R, F>(items: &[T], threads: Threads, step: F) -> Vec<R>
 where
     T: Sync,
     R: Send,
     F: Fn(&T, &mut Scratch, &mut Vec<R>) + Sync,
 {
     /// With fewer items, a thread costs more than it saves.
-    const ITEMS_MIN: usize = 16;
-    let run = |items: &[T], scratch: &mut Scratch| {
+    const ITEMS_MIN: usize = 32;
+    let parts = threads.map(items.chunks(ITEMS_MIN), |items, scratch| {
         let mut made = Vec::new();
-        for item in items {
-            step(item, scratch, &mut made);
-        }
+        items.iter().for_each(|item| step(item, scratch, &mut made));
         made
-    };
-    let threads = scratches.len().min(items.len() / ITEMS_MIN).max(1);
-    if threads == 1 {
-        return run(items, &mut scratches[0]);
-    }
-    std::thread::scope(|scope| {
-        let run = &run;
-        let parts = items.chunks(items.len().div_ceil(threads)).zip(scratches.iter_mut());
-        let running: Vec<_> = parts.map(|(items, scratch)| scope.spawn(move || run(items, scratch))).collect();
-        running.into_iter().flat_map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
-    })
+    });
+    parts.into_iter().flatten().collect()
 }

@@ -114,7 +114,7 @@ impl Graph {
     }
 
     /// Descends greedily from the entry point to `level` and returns the slot there.
-    fn descend<K>(&self, codes: &Codes, key: &K, level: usize) -> u32
+    pub(crate) fn descend<K>(&self, codes: &Codes, key: &K, level: usize) -> u32
     where
         K: Fn(u32) -> f32,
     {
@@ -125,6 +125,11 @@ impl Graph {
             row = layer.row(beam::greedy(layer, codes, key, slot));
         }
         self.layers.get(level).and_then(|layer| layer.slot(row)).unwrap_or_default()
+    }
+
+    /// Returns the memory of a slot's neighbor list on level 0, for prefetching.
+    pub(crate) fn base_links(&self, slot: u32) -> &[u32] {
+        &self.layers[0].links[slot as usize * self.layers[0].degree..][..self.layers[0].degree]
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {

@@ -98,7 +98,13 @@ mod tests {
     #[test]
     fn the_number_of_threads_does_not_show_in_the_graph() {
         let set = groups();
-        let of = |threads| build(set.codes(), Metric::Cosine, &BuildOptions { degree: 8, effort: 40, threads, ..BuildOptions::default() });
+        let of = |threads| {
+            build(
+                set.codes(),
+                Metric::Cosine,
+                &BuildOptions { degree: 8, effort: 40, threads: crate::Threads::new(threads), ..BuildOptions::default() },
+            )
+        };
         assert_eq!(of(1), of(3));
     }
 }

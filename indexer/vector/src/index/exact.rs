@@ -52,4 +52,8 @@ impl VectorIndex for ExactIndex {
     fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError> {
         self.parts.vector(row, fetched)
     }
+
+    fn into_storage(self: Box<Self>) -> VectorStorage {
+        self.parts
+    }
 }

@@ -7,7 +7,7 @@ use crate::format::{ByteRange, IndexKind};
 use crate::full::Precision;
 use crate::graph::Graph;
 use crate::request::VectorIndexRequest;
-use crate::search::{self, CodeTable, GraphView, ScratchPool, Search};
+use crate::search::{self, CodeTable, GraphSearch, GraphView, ScratchPool, Search};
 use crate::space::VectorSpace;
 use bytes::Bytes;
 
@@ -46,7 +46,7 @@ impl VectorIndex for HnswIndex {
 
     fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
         let graph = self.parts.codes.as_ref().map(|codes| GraphView { graph: &self.graph, codes, scratches: &self.scratches });
-        search::begin(self.parts.view(), graph, request)
+        search::begin(self.parts.view(), graph.as_ref().map(|graph| graph as &dyn GraphSearch), request)
     }
 
     fn vector_range(&self, row: u32) -> Option<ByteRange> {
@@ -55,5 +55,9 @@ impl VectorIndex for HnswIndex {
 
     fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError> {
         self.parts.vector(row, fetched)
+    }
+
+    fn into_storage(self: Box<Self>) -> VectorStorage {
+        self.parts
     }
 }

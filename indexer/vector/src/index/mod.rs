@@ -1,15 +1,23 @@
-//! Opened indexes: the trait and its two implementations.
+//! Opened indexes over rows: the trait and its implementations.
 
 mod exact;
 mod hnsw;
+mod layout;
 mod merge;
 mod open;
 mod parts;
+#[cfg(feature = "usearch")]
+mod usearch;
+#[cfg(not(feature = "usearch"))]
+#[path = "usearch_disabled.rs"]
+mod usearch;
 
 pub use exact::ExactIndex;
 pub use hnsw::HnswIndex;
+pub use layout::IndexLayout;
 pub use merge::{MergeInput, merge};
 pub use open::{IndexOpener, OpenStep, Residency, open_bytes};
+pub use usearch::with_usearch;
 
 use crate::error::VectorError;
 use crate::format::{self, ByteRange, IndexKind};
@@ -21,6 +29,7 @@ use crate::space::VectorSpace;
 use crate::vectors::Vectors;
 use crate::view::VectorsView;
 use bytes::Bytes;
+use parts::VectorStorage;
 
 /// An opened vector index that is searched in steps: a search requests the byte ranges it needs and continues once it has them. Data in memory is
 /// never requested, so a fully resident index finishes in one step.
@@ -65,6 +74,9 @@ pub trait VectorIndex: Send + Sync {
     /// # Errors
     /// [`VectorError::Request`] if the row does not exist; [`VectorError::Corrupt`] or [`VectorError::Fetched`] for wrong bytes.
     fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError>;
+
+    /// Returns the vectors without any graph.
+    fn into_storage(self: Box<Self>) -> VectorStorage;
 }
 
 /// The minimum number of rows for building a graph. Below it, a scan is as fast as a default graph search, and exact.

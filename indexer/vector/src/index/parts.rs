@@ -1,4 +1,4 @@
-//! The vector storage shared by both kinds of index, either in memory or fetched on demand.
+//! The vector storage shared by all indexes over rows, either in memory or fetched on demand.
 
 use crate::codes::Codes;
 use crate::error::VectorError;
@@ -8,8 +8,9 @@ use crate::space::VectorSpace;
 use crate::view::{FullView, VectorsView, check_fetched};
 use bytes::Bytes;
 
+/// The codes and full vectors of an index.
 #[derive(Debug)]
-pub(super) struct VectorStorage {
+pub struct VectorStorage {
     pub(super) space: VectorSpace,
     pub(super) rows: u32,
     pub(super) precision: Precision,

@@ -1,11 +1,14 @@
 //! Kernels for AVX-512. The lanes of a sum span four registers; with VNNI, a register holds 64 codes.
 
+use super::avx2::{interleave_sums, panel_dots};
+use super::blocks::{BLOCK_ROWS, GROUP_BYTES, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms, SignTable, scan_with};
 use super::{KernelLevel, Kernels, LANES, Lanes, reduce};
 use std::arch::x86_64::*;
 
-pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Avx512, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16 };
+pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Avx512, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16, scan_block, panel_dots };
 
-pub(super) static KERNELS_VNNI: Kernels = Kernels { level: KernelLevel::Avx512Vnni, dot_codes: dot_codes_vnni, dot_f32, dot_f16, l2_f32, l2_f16 };
+pub(super) static KERNELS_VNNI: Kernels =
+    Kernels { level: KernelLevel::Avx512Vnni, dot_codes: dot_codes_vnni, dot_f32, dot_f16, l2_f32, l2_f16, scan_block, panel_dots: panel_dots_vnni };
 
 /// Elements per register.
 const WIDTH: usize = 16;
@@ -116,3 +119,54 @@ sum!(dot_f32, 4, load_f32, |a, b, sum| _mm512_fmadd_ps(a, b, *sum));
 sum!(dot_f16, 2, load_f16, |a, b, sum| _mm512_fmadd_ps(a, b, *sum));
 sum!(l2_f32, 4, load_f32, |a, b, sum| difference!(a, b, sum));
 sum!(l2_f16, 2, load_f16, |a, b, sum| difference!(a, b, sum));
+
+/// Runs inlined code with these instructions enabled.
+#[target_feature(enable = "avx512f,avx512bw")]
+pub(super) fn vectorized<T>(work: impl FnOnce() -> T) -> T {
+    work()
+}
+
+#[target_feature(enable = "avx512f")]
+fn load_bytes(bytes: &[u8; 64]) -> __m512i {
+    // SAFETY: the array has 64 bytes; the load needs no alignment.
+    unsafe { _mm512_loadu_si512(bytes.as_ptr().cast()) }
+}
+
+#[target_feature(enable = "avx512f,avx512bw")]
+#[inline]
+fn sign_sums(groups: &[[u8; GROUP_BYTES]], tables: &[SignTable]) -> [u16; BLOCK_ROWS] {
+    let (mask, mut pairs, mut odd) = (_mm512_set1_epi8(15), _mm512_setzero_si512(), _mm512_setzero_si512());
+    for (group, SignTable([low, high])) in groups.iter().zip(tables) {
+        let bits = load_bytes(group);
+        let low = _mm512_shuffle_epi8(load_bytes(low), _mm512_and_si512(bits, mask));
+        let high = _mm512_shuffle_epi8(load_bytes(high), _mm512_and_si512(_mm512_srli_epi16::<4>(bits), mask));
+        pairs = _mm512_add_epi16(pairs, _mm512_add_epi16(low, high));
+        odd = _mm512_add_epi16(odd, _mm512_add_epi16(_mm512_srli_epi16::<8>(low), _mm512_srli_epi16::<8>(high)));
+    }
+    let fold = |sums: __m512i| _mm256_add_epi16(_mm512_castsi512_si256(sums), _mm512_extracti64x4_epi64::<1>(sums));
+    interleave_sums(fold(pairs), fold(odd))
+}
+
+#[target_feature(enable = "avx512f,avx512bw")]
+fn scan_block(block: &[u8], tables: &[SignTable], terms: &ScanTerms, bounds: &mut [f32; BLOCK_ROWS]) -> u16 {
+    scan_with(block, tables, terms, bounds, |groups, tables| sign_sums(groups, tables))
+}
+
+#[target_feature(enable = "avx512f,avx512bw,avx512vnni")]
+fn panel_dots_vnni(rows: [&[[u8; 4]]; PANEL_ROWS], panel: &[PanelStep]) -> PanelDots {
+    let (rows, mut sums) = (rows.map(|row| &row[..panel.len()]), [[_mm512_setzero_si512(); 2]; PANEL_ROWS]);
+    for (at, step) in panel.iter().enumerate() {
+        // SAFETY: a step has 128 bytes; the loads need no alignment.
+        let (first, second) = unsafe { (_mm512_loadu_si512(step.as_ptr().cast()), _mm512_loadu_si512(step[64..].as_ptr().cast())) };
+        for row in 0..PANEL_ROWS {
+            let elements = _mm512_set1_epi32(i32::from_le_bytes(rows[row][at]));
+            sums[row] = [_mm512_dpbusd_epi32(sums[row][0], elements, first), _mm512_dpbusd_epi32(sums[row][1], elements, second)];
+        }
+    }
+    let mut dots = [[0; PANEL_CENTRES]; PANEL_ROWS];
+    for (sum, dots) in sums.as_flattened().iter().zip(dots.as_flattened_mut().as_chunks_mut::<WIDTH>().0) {
+        // SAFETY: sixteen sums are 64 bytes; the store needs no alignment.
+        unsafe { _mm512_storeu_si512(dots.as_mut_ptr().cast(), *sum) };
+    }
+    dots
+}

@@ -10,13 +10,17 @@
 mod avx2;
 #[cfg(target_arch = "x86_64")]
 mod avx512;
+mod blocks;
 mod half;
+#[cfg(target_arch = "aarch64")]
+mod neon;
 mod scalar;
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 mod kernels_test;
 
+pub use blocks::{BLOCK_ROWS, BLOCK_TAIL_BYTES, GROUP_BYTES, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms, SignTable};
 pub(crate) use half::{half_of, single_of};
 
 use crate::error::VectorError;
@@ -50,11 +54,13 @@ pub enum KernelLevel {
     Avx512 = 3,
     /// AVX-512 F and BW with VNNI.
     Avx512Vnni = 4,
+    /// NEON, on 64-bit Arm.
+    Neon = 5,
 }
 
 impl KernelLevel {
     /// All levels, the most basic first.
-    pub const ALL: [Self; 4] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Vnni];
+    pub const ALL: [Self; 5] = [Self::Scalar, Self::Avx2, Self::Avx512, Self::Avx512Vnni, Self::Neon];
 
     /// A short name for logs and test output.
     #[must_use]
@@ -64,6 +70,7 @@ impl KernelLevel {
             Self::Avx2 => "avx2",
             Self::Avx512 => "avx512",
             Self::Avx512Vnni => "avx512-vnni",
+            Self::Neon => "neon",
         }
     }
 
@@ -81,6 +88,7 @@ impl KernelLevel {
             Self::Scalar => true,
             Self::Avx2 => is_x86_feature_detected!("avx2") && is_x86_feature_detected!("fma") && is_x86_feature_detected!("f16c"),
             Self::Avx512 => avx512(),
+            Self::Neon => false,
             Self::Avx512Vnni => avx512() && is_x86_feature_detected!("avx512vnni"),
         }
     }
@@ -89,20 +97,20 @@ impl KernelLevel {
     #[cfg(not(target_arch = "x86_64"))]
     #[must_use]
     pub fn is_available(self) -> bool {
-        self == Self::Scalar
+        self == Self::Scalar || (self == Self::Neon && cfg!(all(target_arch = "aarch64", target_feature = "neon")))
     }
 
     /// Must only be called for a level that this CPU has.
     fn kernels(self) -> &'static Kernels {
         match self {
-            Self::Scalar => &scalar::KERNELS,
             #[cfg(target_arch = "x86_64")]
             Self::Avx2 => &avx2::KERNELS,
             #[cfg(target_arch = "x86_64")]
             Self::Avx512 => &avx512::KERNELS,
             #[cfg(target_arch = "x86_64")]
             Self::Avx512Vnni => &avx512::KERNELS_VNNI,
-            #[cfg(not(target_arch = "x86_64"))]
+            #[cfg(target_arch = "aarch64")]
+            Self::Neon => &neon::KERNELS,
             _ => &scalar::KERNELS,
         }
     }
@@ -116,7 +124,11 @@ pub struct Kernels {
     dot_f16: unsafe fn(&[f32], &[u8]) -> f32,
     l2_f32: unsafe fn(&[f32], &[u8]) -> f32,
     l2_f16: unsafe fn(&[f32], &[u8]) -> f32,
+    scan_block: unsafe fn(&[u8], &[SignTable], &ScanTerms, &mut [f32; BLOCK_ROWS]) -> u16,
+    panel_dots: PanelKernel,
 }
+
+type PanelKernel = unsafe fn([&[[u8; 4]]; PANEL_ROWS], &[PanelStep]) -> PanelDots;
 
 /// The level in use, 0 until the first use.
 static ACTIVE: AtomicU8 = AtomicU8::new(0);
@@ -221,6 +233,36 @@ impl Kernels {
         // SAFETY: as in `dot_codes`.
         unsafe { (self.l2_f16)(query, row) }
     }
+
+    /// Computes a bound for each row of a block from its sign bits. Returns one bit for each row whose bound reaches the threshold.
+    #[inline]
+    pub fn scan_block(&self, block: &[u8], tables: &[SignTable], terms: &ScanTerms, bounds: &mut [f32; BLOCK_ROWS]) -> u16 {
+        // SAFETY: as in `dot_codes`.
+        unsafe { (self.scan_block)(block, tables, terms, bounds) }
+    }
+
+    /// The dot products of rows of unsigned bytes with the centres of a panel. Each row has four elements for each step.
+    #[inline]
+    #[must_use]
+    pub fn panel_dots(&self, rows: [&[[u8; 4]]; PANEL_ROWS], panel: &[PanelStep]) -> PanelDots {
+        // SAFETY: as in `dot_codes`.
+        unsafe { (self.panel_dots)(rows, panel) }
+    }
+
+    /// Runs portable code that the compiler vectorizes for this instruction set. The closure and its callees must be `#[inline(always)]`.
+    /// Rust neither reorders nor fuses floating-point operations, so the result is the same at every level.
+    #[inline(always)]
+    pub fn vectorized<T>(&self, work: impl FnOnce() -> T) -> T {
+        match self.level {
+            // SAFETY: as in `dot_codes`.
+            #[cfg(target_arch = "x86_64")]
+            KernelLevel::Avx2 => unsafe { avx2::vectorized(work) },
+            // SAFETY: as in `dot_codes`.
+            #[cfg(target_arch = "x86_64")]
+            KernelLevel::Avx512 | KernelLevel::Avx512Vnni => unsafe { avx512::vectorized(work) },
+            _ => work(),
+        }
+    }
 }
 
 /// Sums all lanes by repeatedly adding the upper half to the lower half.
@@ -236,14 +278,14 @@ fn reduce(mut lanes: [f32; LANES]) -> f32 {
     lanes[0]
 }
 
-/// Prefetches a row into the CPU cache. Does not affect results.
+/// Prefetches items into the CPU cache. Does not affect results.
 #[inline]
-pub(crate) fn prefetch(row: &[Lanes]) {
+pub(crate) fn prefetch<T>(items: &[T]) {
     #[cfg(target_arch = "x86_64")]
-    for line in row {
-        // SAFETY: a prefetch reads nothing, and the address is that of a reference.
-        unsafe { std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(line.0.as_ptr()) };
+    for offset in (0..size_of_val(items)).step_by(CODE_LANES) {
+        // SAFETY: a prefetch reads nothing, and the address is within the slice.
+        unsafe { std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(items.as_ptr().cast::<i8>().wrapping_add(offset)) };
     }
     #[cfg(not(target_arch = "x86_64"))]
-    let _ = row;
+    let _ = items;
 }

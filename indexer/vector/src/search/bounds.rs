@@ -9,12 +9,12 @@ use crate::top::{Scored, TopScoredRows};
 
 /// A row whose full vector must be scored.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub(super) struct Candidate {
-    pub(super) row: u32,
+pub(crate) struct Candidate {
+    pub(crate) row: u32,
     /// A lower bound on the true key.
-    pub(super) low: f32,
+    pub(crate) low: f32,
     /// Whether counting this row depends on its exact distance being below the requested one.
-    pub(super) is_open: bool,
+    pub(crate) is_open: bool,
 }
 
 /// The requested distance threshold, as a key with a margin.

@@ -43,7 +43,13 @@ pub(crate) struct HnswSearch<'a> {
     has_begun: bool,
 }
 
-/// The graph-related parts of an index.
+/// Finds candidates in a graph over the rows of an index.
+pub(crate) trait GraphSearch {
+    /// Returns the best `effort` rows that it finds, restricted to `selection` if given, and the number of rows that it visited.
+    fn search(&self, query: &CodedQuery, effort: usize, selection: Option<&ResolvedFilter>) -> Result<(Vec<Candidate>, u64), VectorError>;
+}
+
+/// The parts of an index that its own graph needs.
 #[derive(Clone, Copy)]
 pub(crate) struct GraphView<'a> {
     pub(crate) graph: &'a Graph,
@@ -51,50 +57,41 @@ pub(crate) struct GraphView<'a> {
     pub(crate) scratches: &'a ScratchPool,
 }
 
+impl GraphSearch for GraphView<'_> {
+    fn search(&self, query: &CodedQuery, effort: usize, selection: Option<&ResolvedFilter>) -> Result<(Vec<Candidate>, u64), VectorError> {
+        self.scratches.with(|scratch| {
+            let found = self.graph.search(self.codes, kernels::active(), query, effort, selection, scratch);
+            let candidate = |Scored { key, row }| Candidate { row, low: key - query.slack(self.codes.term(row)), is_open: false };
+            Ok((found.into_iter().map(candidate).collect(), std::mem::take(&mut scratch.visited)))
+        })
+    }
+}
+
 impl<'a> HnswSearch<'a> {
     /// Traverses the graph immediately, since it is in memory. `effort_before_check` applies to [`Strategy::GraphThenCheck`].
-    pub(crate) fn new(
+    fn new(
         view: VectorsView<'a>,
-        graph: GraphView<'a>,
+        graph: &dyn GraphSearch,
         query: CodedQuery,
         selection: &ResolvedFilter,
         request: &VectorIndexRequest<'_>,
         plan: VectorPlan,
-        efforts: (usize, usize),
-    ) -> Self {
+        (effort, effort_before_check): (usize, usize),
+    ) -> Result<Self, VectorError> {
         let within = request.within.map(|distance| DistanceThreshold::new(query.metric, distance));
-        let (effort, effort_before_check) = efforts;
-        let kernels = kernels::active();
         let wanted = (request.limit as u64).min(selection.count()) as usize;
-        let (found, visited) = graph.scratches.with(|scratch| {
-            let mut walk = |effort, selection| graph.graph.search(graph.codes, kernels, &query, effort, selection, scratch);
-            let is_all = matches!(selection, ResolvedFilter::All { .. });
-            let mut found = Vec::new();
-            if is_all || plan.strategy == Strategy::GraphThenCheck {
-                found = walk(effort_before_check, None);
-                found.retain(|scored| selection.contains(scored.row));
-            }
-            // Post-filtering may have left too few rows.
-            if !is_all && found.len() < wanted {
-                found = walk(effort, Some(&selection.to_bits(view.rows)));
-            }
-            (found, std::mem::take(&mut scratch.visited))
-        });
-        let candidates = found
-            .into_iter()
-            .map(|Scored { key, row }| Candidate { row, low: key - query.slack(graph.codes.term(row)), is_open: false })
-            .filter(|candidate| within.is_none_or(|within| !within.excludes(candidate.low)))
-            .collect();
-        let rescore = Some(Rescore::new(candidates, within, request.limit));
-        Self {
-            view,
-            query,
-            within,
-            plan,
-            work: VectorSearchStats { rows_visited: visited, ..VectorSearchStats::default() },
-            rescore,
-            has_begun: false,
+        let (is_all, mut found, mut work) = (matches!(selection, ResolvedFilter::All { .. }), Vec::new(), VectorSearchStats::default());
+        if is_all || plan.strategy == Strategy::GraphThenCheck {
+            (found, work.rows_visited) = graph.search(&query, effort_before_check, None)?;
+            found.retain(|candidate| selection.contains(candidate.row));
         }
+        // Post-filtering may have left too few rows.
+        if !is_all && found.len() < wanted {
+            let (filtered, visited) = graph.search(&query, effort, Some(&selection.to_bits(view.rows)))?;
+            (found, work.rows_visited) = (filtered, work.rows_visited + visited);
+        }
+        found.retain(|candidate| within.is_none_or(|within| !within.excludes(candidate.low)));
+        Ok(Self { view, query, within, plan, work, rescore: Some(Rescore::new(found, within, request.limit)), has_begun: false })
     }
 }
 
@@ -120,7 +117,7 @@ impl Search for HnswSearch<'_> {
 /// Plans a request and starts the chosen search.
 pub(crate) fn begin<'a>(
     view: VectorsView<'a>,
-    graph: Option<GraphView<'a>>,
+    graph: Option<&dyn GraphSearch>,
     request: &VectorIndexRequest<'_>,
 ) -> Result<Box<dyn Search + 'a>, VectorError> {
     use crate::plan::{PlanInput, effort, effort_before_check, plan};
@@ -152,7 +149,7 @@ pub(crate) fn begin<'a>(
     match graph {
         Some(graph) if !plan.strategy.is_exact() => {
             let efforts = (input.effort, effort_before_check(&input));
-            Ok(Box::new(HnswSearch::new(view, graph, query, &selection, request, plan, efforts)))
+            Ok(Box::new(HnswSearch::new(view, graph, query, &selection, request, plan, efforts)?))
         }
         _ => Ok(Box::new(ExactSearch::new(view, query, selection, request, plan))),
     }

@@ -6,10 +6,12 @@ mod hnsw;
 mod rescore;
 mod shortlist;
 
+#[cfg(feature = "usearch")]
+pub(crate) use bounds::Candidate;
 use exact::ExactSearch;
 pub(crate) use exact::append_codes;
-pub(crate) use hnsw::{GraphView, ScratchPool, begin};
-pub use shortlist::{CodeTable, Cutoff, Shortlist};
+pub(crate) use hnsw::{GraphSearch, GraphView, ScratchPool, begin};
+pub use shortlist::{CodeSet, CodeTable, Cutoff, Shortlist};
 
 use crate::error::VectorError;
 use crate::format::ByteRange;

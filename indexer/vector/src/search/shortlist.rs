@@ -16,6 +16,50 @@ const DEVICE_ROUNDING: f32 = 1e-5;
 #[derive(Clone, Copy, Debug)]
 pub struct CodeTable<'a>(pub(crate) &'a Codes);
 
+/// The codes of vectors without their full values, for a worker that only compares codes.
+#[derive(Clone, Debug)]
+pub struct CodeSet {
+    space: VectorSpace,
+    codes: Codes,
+}
+
+impl CodeSet {
+    /// Creates an empty set with room for this many rows.
+    #[must_use]
+    pub fn new(space: VectorSpace, rows: usize) -> Self {
+        let mut codes = Codes::new(space.dimension());
+        codes.reserve(rows);
+        Self { space, codes }
+    }
+
+    /// Quantizes concatenated vectors and appends them.
+    pub fn extend(&mut self, vectors: &[f32]) -> Result<(), VectorError> {
+        for vector in vectors.chunks(self.space.dimension()) {
+            let length = self.space.check(vector).map_err(|reason| VectorError::Input { row: self.codes.len() as u64, reason })?;
+            self.codes.push(self.space.metric(), vector, length);
+        }
+        Ok(())
+    }
+
+    /// Returns the vector space.
+    #[must_use]
+    pub const fn space(&self) -> &VectorSpace {
+        &self.space
+    }
+
+    /// Returns the codes of all rows.
+    #[must_use]
+    pub const fn table(&self) -> CodeTable<'_> {
+        CodeTable(&self.codes)
+    }
+
+    /// Returns the memory usage in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.codes.memory_bytes()
+    }
+}
+
 impl<'a> CodeTable<'a> {
     /// Returns the number of rows.
     #[must_use]
@@ -105,11 +149,11 @@ impl Shortlist {
         }
     }
 
-    /// Returns the candidates to score by their full vectors, in ascending order.
+    /// Returns the candidates to score by their full vectors in ascending order, each with a lower bound on its distance.
     #[must_use]
-    pub fn finish(self) -> Vec<u32> {
-        let mut rows: Vec<u32> = self.bounds.finish().0.iter().map(|candidate| candidate.row).collect();
-        rows.sort_unstable();
+    pub fn finish(self) -> Vec<(u32, f32)> {
+        let mut rows: Vec<_> = self.bounds.finish().0.iter().map(|candidate| (candidate.row, Metric::Cosine.distance(candidate.low))).collect();
+        rows.sort_unstable_by_key(|(row, _)| *row);
         rows
     }
 }

@@ -1,5 +1,7 @@
 //! Shared test helpers: synthetic vectors, and an oracle that compares every vector in f64.
 
+pub(crate) mod clustered;
+
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
 use siltstone_vector::{ByteRange, Filter, Metric, VectorError, VectorIndex, VectorIndexRequest, VectorSearchResult, VectorSpace, Vectors, run};

@@ -7,6 +7,7 @@ mod group_lives;
 mod indexes;
 mod lives;
 mod models;
+mod sealed_batches;
 mod seals;
 mod settings;
 mod vectors;

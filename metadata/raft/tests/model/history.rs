@@ -53,7 +53,7 @@ impl History {
     }
 
     pub(crate) fn step(&mut self) {
-        let body = match self.rng.random_range(0..154) {
+        let body = match self.rng.random_range(0..162) {
             0..3 => Some(CommandBody::RegisterWriter { writer: WriterId(self.rng.random_range(0..3)) }),
             3..5 => Some(CommandBody::RegisterJob {
                 name: ["seal", "merge", ""].choose(&mut self.rng).map(|name| (*name).to_owned()).expect("not empty"),
@@ -83,6 +83,7 @@ impl History {
             122..138 => self.commit_indexes(),
             138..142 => vector_indexer::declare_field(&mut self.rng, self.machine.manifest()),
             142..152 => self.commit_expiry(),
+            152..160 => self.commit_sealed_batch(),
             _ => return self.views.push(self.machine.manifest().clone()),
         };
         let Some(body) = body else { return };
@@ -152,6 +153,10 @@ impl History {
         let stored = match body {
             CommandBody::CommitBatch(commit) => (commit.epoch, commit.batch.id.0, true),
             CommandBody::CommitSeal(commit) => (commit.epoch, commit.object.id.0, false),
+            CommandBody::CommitSealedBatch { batch, seal } => {
+                self.note_stored(&CommandBody::CommitBatch(batch.clone()));
+                (seal.epoch, seal.object.id.0, false)
+            }
             CommandBody::CommitMerge(commit) => (commit.epoch, commit.object.id.0, false),
             CommandBody::CommitVectors(commit) => (commit.epoch, commit.object.id.0, false),
             CommandBody::CommitIndexes(commit) => (commit.epoch, commit.object.id.0, false),
@@ -245,6 +250,31 @@ impl History {
         let batch = BatchRecord { id, epoch, len_bytes: 1_000, footer: CheckedRange { crc32c: self.rng.next_u32(), ..FOOTER } };
         let is_possible = slices.iter().all(|slice| slice.first_offset + slice.rows <= 2_048) && !slices.is_empty();
         is_possible.then_some(CommandBody::CommitBatch(CommitBatch { epoch, batch, slices, close }))
+    }
+
+    /// Seals a new chunk of a batch, assuming that none of its slices is a duplicate.
+    fn commit_sealed_batch(&mut self) -> Option<CommandBody> {
+        let CommandBody::CommitBatch(mut batch) = self.commit_batch()? else { return None };
+        let (epoch, first) = (batch.epoch, batch.slices.iter().find(|slice| slice.first_offset == 0)?);
+        let (chunk, namespace) = (first.chunk, first.namespace);
+        let slices = || batch.slices.iter().filter(|slice| slice.chunk == chunk);
+        let rows = Some(slices().map(|slice| slice.rows).sum()).filter(|rows| *rows <= 2_048)?;
+        let packed = [PackChunk {
+            chunk,
+            rows,
+            end_offset: rows,
+            timestamp_min_ns: slices().map(|slice| slice.timestamp_min_ns).min()?,
+            timestamp_max_ns: slices().map(|slice| slice.timestamp_max_ns).max()?,
+            body_bytes: slices().map(|slice| slice.body_bytes).sum(),
+        }];
+        if self.rng.random_range(0..8) != 0 {
+            batch.close.push(chunk);
+        }
+        let ids = Self::ids(self.machine.manifest(), epoch, 4)?;
+        let object = ObjectRecord { id: ObjectId(ids[1]), epoch, len_bytes: 1_000, footer: batch.batch.footer };
+        let (packs, segments) = (vec![pack(PackId(ids[2]), object.id, &packed)], vec![segment(SegmentId(ids[3]), object.id, &packed)]);
+        let parts = vec![NamespaceSeal { namespace, inputs: vec![ChunkEnd { chunk, end_offset: rows }], packs, segments }];
+        Some(CommandBody::CommitSealedBatch { batch, seal: CommitSeal { epoch, object, parts } })
     }
 
     fn slice(&mut self, chunk: ChunkId, namespace: NamespaceId, first_offset: u16, rows: u16) -> SliceCommit {

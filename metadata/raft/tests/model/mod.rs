@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 /// The number of histories, and of commands in each. Set `SILTSTONE_MODEL_HISTORIES` to run more.
 const HISTORIES: u64 = 120;
-const STEPS: usize = 300;
+const STEPS: usize = 400;
 
 #[test]
 fn random_histories_end_as_the_naive_model_says() {
@@ -37,7 +37,7 @@ fn random_histories_end_as_the_naive_model_says() {
     // Histories without any seal or rejection would prove nothing.
     let kinds = ["commit_batch", "commit_seal", "commit_merge", "allocate_ids", "close_chunks", "forget_retired", "commit_expiry"];
     let of_vectors = ["commit_vectors", "join_vectors", "add_model", "use_model", "remove_model"];
-    let of_entries = ["declare_vector_field", "commit_indexes", "join_indexes"];
+    let of_entries = ["commit_sealed_batch", "declare_vector_field", "commit_indexes", "join_indexes"];
     for kind in kinds.into_iter().chain(of_vectors).chain(of_entries) {
         for is_refused in [false, true] {
             let count = counts.get(&(kind, is_refused)).copied().unwrap_or(0);

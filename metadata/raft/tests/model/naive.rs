@@ -5,7 +5,7 @@ use siltstone_core::{BatchId, ChunkId, Epoch, NamespaceId, ObjectId, PackId, Seg
 use siltstone_format::command::{
     ClientKey, CommandBody, CommitBatch, CommitExpiry, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, Reply, SliceOutcome,
 };
-use siltstone_format::manifest::{BatchRecord, ChunkState, Manifest, ObjectRecord, SEQUENCE_WINDOW, is_namespace_name};
+use siltstone_format::manifest::{BatchRecord, ChunkState, Manifest, ObjectRecord, PackChunk, SEQUENCE_WINDOW, is_namespace_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Default)]
@@ -121,6 +121,14 @@ impl Naive {
                 Some(Reply::Done)
             }
             CommandBody::CommitSeal(commit) => self.commit_seal(commit),
+            CommandBody::CommitSealedBatch { batch, seal } => {
+                let reply = self.commit_batch(batch)?;
+                // A duplicate leaves its chunk with fewer rows than the pack declares.
+                let has_rows = |packed: PackChunk| self.chunks.get(&packed.chunk).is_some_and(|chunk| chunk.rows.len() == usize::from(packed.rows));
+                let is_whole = seal.parts.iter().flat_map(|part| &part.packs).flat_map(|pack| pack.chunks.iter()).all(has_rows);
+                (is_whole || self.objects.contains_key(&seal.object.id)).then_some(())?;
+                self.commit_seal(seal).map(|_| reply)
+            }
             CommandBody::CommitMerge(commit) => self.commit_merge(commit),
             CommandBody::CommitVectors(commit) => self.commit_vectors(commit),
             CommandBody::AddModel { model, dimension, source } => self.vectors.add_model(model, *dimension, source),

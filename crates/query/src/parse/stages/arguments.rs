@@ -16,11 +16,16 @@ pub(super) struct WrittenName {
     pub(super) text: String,
     pub(super) is_quoted: bool,
     pub(super) span: Span,
+    is_in_vector_search: bool,
 }
 
 impl WrittenName {
     pub(super) fn field(&self) -> EntryField {
-        if self.is_quoted { EntryField::Named(self.text.clone()) } else { EntryField::of_name(&self.text) }
+        match (self.is_quoted, self.is_in_vector_search) {
+            (true, _) => EntryField::Named(self.text.clone()),
+            (false, true) => EntryField::of_name_in_vector_search(&self.text),
+            (false, false) => EntryField::of_name(&self.text),
+        }
     }
 }
 
@@ -28,13 +33,14 @@ impl WrittenName {
 pub(super) struct StageArguments<'a> {
     pub(super) cursor: Cursor<'a>,
     kind: StageKind,
+    is_in_vector_search: bool,
 }
 
 impl<'a> StageArguments<'a> {
-    pub(super) fn new(text: &'a str, stage: StageText) -> Self {
+    pub(super) fn new(text: &'a str, stage: StageText, is_in_vector_search: bool) -> Self {
         let mut cursor = Cursor::new(&text[..stage.end]);
         cursor.at = stage.keyword.end;
-        Self { cursor, kind: stage.kind }
+        Self { cursor, kind: stage.kind, is_in_vector_search }
     }
 
     /// Skips spaces and returns the position of what follows.
@@ -110,7 +116,7 @@ impl<'a> StageArguments<'a> {
             self.cursor.at = start;
             return Err(self.expected(what));
         }
-        Ok(WrittenName { text, is_quoted, span: self.cursor.span_from(start) })
+        Ok(WrittenName { text, is_quoted, span: self.cursor.span_from(start), is_in_vector_search: self.is_in_vector_search })
     }
 
     /// Reads an optional `as NAME`.

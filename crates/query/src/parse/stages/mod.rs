@@ -2,6 +2,7 @@
 
 mod arguments;
 mod condition;
+mod distance;
 mod problem;
 mod table;
 
@@ -12,7 +13,7 @@ use super::lower::{self, Lowered};
 use super::split::{StageKind, StageText};
 use super::{ParseOptions, lexer, parser};
 use crate::expr::Expr;
-use crate::pipeline::{EntryField, EntryStages, NamedField, Pipeline};
+use crate::pipeline::{DistanceRange, EntryField, EntryStages, NamedField, Pipeline};
 use arguments::{StageArguments, WrittenName};
 use table::TableBuilder;
 
@@ -25,21 +26,28 @@ const AGGREGATES_MAX: usize = 32;
 const SORT_KEYS_MAX: usize = 8;
 const FIELDS_MAX: usize = 64;
 
-/// Returns the pipeline, or `None` if the stages only filter entries. Such `where` stages are added to `filter`.
-pub(super) fn parse_stages(text: &str, stages: &[StageText], filter: &mut Lowered, options: &ParseOptions) -> Result<Option<Pipeline>, Failure> {
+/// Returns the pipeline, or `None` if the stages only filter entries. Such `where` stages are added to `filter`. `distances` is set in a
+/// vector search, and receives their conditions on the distance.
+pub(super) fn parse_stages(
+    text: &str,
+    stages: &[StageText],
+    filter: &mut Lowered,
+    distances: &mut Option<DistanceRange>,
+    options: &ParseOptions,
+) -> Result<Option<Pipeline>, Failure> {
     if let Some(stage) = stages.get(STAGES_MAX) {
         return Err(StageProblem::TooMany { what: "stages", max: STAGES_MAX }.at(stage.keyword));
     }
     let (mut entries, mut table) = (EntryStages::default(), None::<TableBuilder>);
     for &stage in stages {
-        let mut arguments = StageArguments::new(text, stage);
+        let mut arguments = StageArguments::new(text, stage, distances.is_some());
         if let Some(table) = &mut table {
             table.add(stage, &mut arguments, options.now_ns)?;
         } else {
             check_order(stage, &entries, filter)?;
             match stage.kind {
                 StageKind::Where => {
-                    add_filter(&mut arguments, &entries.fields, filter, options)?;
+                    add_filter(&mut arguments, &entries.fields, filter, distances, options)?;
                     continue;
                 }
                 StageKind::Stats => table = Some(TableBuilder::new(&mut arguments, std::mem::take(&mut entries.fields))?),
@@ -68,12 +76,22 @@ fn check_order(stage: StageText, entries: &EntryStages, filter: &Lowered) -> Res
     Err(problem.at(stage.keyword))
 }
 
-fn add_filter(arguments: &mut StageArguments<'_>, fields: &[NamedField], filter: &mut Lowered, options: &ParseOptions) -> Result<(), Failure> {
+fn add_filter(
+    arguments: &mut StageArguments<'_>,
+    fields: &[NamedField],
+    filter: &mut Lowered,
+    distances: &mut Option<DistanceRange>,
+    options: &ParseOptions,
+) -> Result<(), Failure> {
     let (text, start) = (arguments.cursor.text, arguments.start());
     if start == text.len() {
         return Err(arguments.expected("a condition"));
     }
-    let Lowered { expr, near, names, hints } = lower::lower(parser::parse_tokens(lexer::lex_where(text, start)?, text.len())?, options)?;
+    let mut condition = lower::lower(parser::parse_tokens(lexer::lex_where(text, start)?, text.len())?, options)?;
+    if let Some(distances) = distances {
+        *distances = distances.intersect(distance::take_range(&mut condition)?);
+    }
+    let Lowered { expr, near, names, hints } = condition;
     let is_alias = |name: &str| {
         fields.iter().any(|named| named.name == name && named.field != EntryField::of_name(name) && named.field != EntryField::Named(name.to_owned()))
     };

@@ -143,6 +143,11 @@ impl DiskCache {
         cache
     }
 
+    /// The size limit of the cache.
+    pub(crate) fn bytes_max(&self) -> u64 {
+        self.inner.config.bytes_max
+    }
+
     /// The maximum read-ahead per namespace, in bytes.
     pub(crate) fn read_ahead_bytes_max(&self) -> u64 {
         self.inner.config.read_ahead_bytes_max.min(self.inner.config.bytes_max / READ_SHARE)

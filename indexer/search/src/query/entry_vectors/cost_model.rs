@@ -1,4 +1,4 @@
-//! Estimates the time of a search's exact scans, locally and on a GPU worker. Pure functions.
+//! Estimates the time of a search on the CPU and on the GPU pool. Pure functions.
 
 use siltstone_vector::plan::scan_ns;
 use std::time::Duration;
@@ -10,35 +10,43 @@ const FULL_VECTORS_FACTOR: f64 = 8.0;
 const WORKER_INDEX_TIME: Duration = Duration::from_millis(1);
 const WORKER_BYTES_PER_NS: u64 = 5;
 
-/// The exact scans of one namespace's indexes. Graph searches are excluded, because they are fast and a scan would return different rows.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct ScanCost {
-    pub(super) indexes: u32,
-    /// Rows of these indexes.
-    pub(super) rows: u64,
-    /// The rows that pass the filter.
-    pub(super) selected: u64,
-    pub(super) dimension: usize,
-    /// An exact search was requested, so the CPU would compare full vectors.
-    pub(super) is_exact: bool,
-    /// The current load of this process.
-    pub(super) queries_per_core: f64,
+/// The part of a search that the pool could take over. Walks of a graph over rows are excluded, because they are fast.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct SearchCost {
+    indexes: u32,
+    /// The size of their codes.
+    bytes: u64,
+    cpu_ns: f64,
 }
 
-impl ScanCost {
-    /// The expected latency on the CPU.
-    pub(super) fn cpu_ms(&self) -> f64 {
-        let factor = if self.is_exact { FULL_VECTORS_FACTOR } else { 1.0 };
-        scan_ns(self.selected, self.dimension) * factor * self.queries_per_core.max(1.0) / 1e6
+impl SearchCost {
+    /// Adds an index whose time on the CPU is added separately.
+    pub(super) const fn add_index(&mut self, rows: u32, dimension: usize) {
+        self.indexes += 1;
+        self.bytes += rows as u64 * dimension as u64;
     }
 
-    pub(super) fn is_hard(&self, hard_query_ms: u32) -> bool {
-        self.selected > 0 && self.cpu_ms() >= f64::from(hard_query_ms)
+    /// Adds the comparison of some rows, by their full vectors or by their 8-bit codes.
+    pub(super) fn add_scan(&mut self, rows: u64, dimension: usize, is_of_full_vectors: bool) {
+        self.add_cpu_ns(scan_ns(rows, dimension) * if is_of_full_vectors { FULL_VECTORS_FACTOR } else { 1.0 });
+    }
+
+    pub(super) const fn add_cpu_ns(&mut self, ns: f64) {
+        self.cpu_ns += ns;
+    }
+
+    /// The expected latency on the CPU under the current load of this process.
+    pub(super) fn cpu_ms(&self, queries_per_core: f64) -> f64 {
+        self.cpu_ns * queries_per_core.max(1.0) / 1e6
+    }
+
+    pub(super) fn is_hard(&self, queries_per_core: f64, hard_query_ms: u32) -> bool {
+        self.cpu_ns > 0.0 && self.cpu_ms(queries_per_core) >= f64::from(hard_query_ms)
     }
 
     /// The maximum worker time charged. A GPU reads all rows regardless of the filter.
     pub(super) fn worker_time_max(&self) -> Duration {
-        WORKER_INDEX_TIME * self.indexes + Duration::from_nanos(self.rows.saturating_mul(self.dimension as u64) / WORKER_BYTES_PER_NS)
+        WORKER_INDEX_TIME * self.indexes + Duration::from_nanos(self.bytes / WORKER_BYTES_PER_NS)
     }
 }
 
@@ -47,16 +55,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_dimension_recall_and_queue_each_make_a_search_hard() {
-        let easy = ScanCost { indexes: 4, rows: 4_000_000, selected: 500_000, dimension: 384, is_exact: false, queries_per_core: 0.5 };
-        assert!(!easy.is_hard(50) && !ScanCost { selected: 0, ..easy }.is_hard(0));
-        for hard in [
-            ScanCost { selected: 4_000_000, ..easy },
-            ScanCost { dimension: 3_072, ..easy },
-            ScanCost { is_exact: true, ..easy },
-            ScanCost { queries_per_core: 4.0, ..easy },
-        ] {
-            assert!(hard.is_hard(50), "{hard:?}");
-        }
+    fn rows_dimension_exactness_and_queue_each_make_a_scan_hard() {
+        let is_hard = |rows, dimension, is_exact, queries_per_core| {
+            let mut cost = SearchCost::default();
+            cost.add_scan(rows, dimension, is_exact);
+            cost.is_hard(queries_per_core, 50)
+        };
+        assert!(!is_hard(500_000, 384, false, 0.5) && !SearchCost::default().is_hard(1.0, 0));
+        assert!(is_hard(4_000_000, 384, false, 0.5) && is_hard(500_000, 3_072, false, 0.5));
+        assert!(is_hard(500_000, 384, true, 0.5) && is_hard(500_000, 384, false, 4.0));
     }
 }

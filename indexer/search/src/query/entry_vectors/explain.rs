@@ -1,15 +1,15 @@
-//! Vector search plans by namespace.
+//! The plan of a vector search as text.
 
-use super::indexed::{explain_index, filtered, indexes_of};
-use super::{EntryVectorQuery, GpuRouting, ResolvedVectorQuery};
+use super::cost_model::SearchCost;
+use super::indexes::{FilteredIndex, SearchScope};
+use super::selection::{SelectedRows, Selection};
+use super::{EntryVectorQuery, clustered, local, routing, row_index};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::NamespaceView;
-use rustc_hash::FxHashSet;
-use siltstone_core::ChunkId;
-use siltstone_query::Expr;
+use siltstone_cost::budget::Money;
+use siltstone_runtime::read::IndexData;
 use siltstone_vector::IndexKind;
-use std::fmt::Write;
 
 /// Formats the plan with one line per step.
 pub fn explain_entry_vectors(
@@ -20,55 +20,67 @@ pub fn explain_entry_vectors(
     pool: &GpuPool,
 ) -> Result<String, QueryError> {
     let asked = ask.resolve(views)?;
-    let (metric, numbers) = (asked.target.metric().as_str(), asked.target.values().len());
-    let mut text = format!("nearest vectors of the field {:?} ({numbers} dimensions, {metric})", asked.field);
-    if let Some(within) = asked.within {
-        write!(text, ", nearer than {within}").expect("writing to a String cannot fail");
-    }
-    text.push('\n');
-    for view in views {
-        let expr = filter.for_namespace(view.name());
-        if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
-            writeln!(text, "  namespace {}: no such field, or ruled out by the query: no work", view.name())
-                .expect("writing to a String cannot fail");
-            continue;
+    let (metric, dimension) = (asked.target.metric().as_str(), asked.target.values().len());
+    let mut lines = vec![format!("nearest vectors of the field {:?} ({dimension} dimensions, {metric})", asked.field)];
+    lines[0].extend(asked.distances.beyond.map(|beyond| format!(", farther than {beyond}")));
+    lines[0].extend(asked.distances.within.map(|within| format!(", nearer than {within}")));
+    if let Some(context) = views.first().map(|view| &view.context) {
+        let scope = SearchScope { views, context, asked: &asked, selection: &Selection::of(views, filter, &asked.field)?, limit };
+        let (indexes, mut damaged) = (scope.indexes(), Vec::new());
+        let (clustered, over_rows) = local::by_layout(&scope, scope.open(if asked.recall.is_some() { &indexes } else { &[] }, &mut damaged)?);
+        if let Some(recall) = asked.recall.filter(|_| !clustered.is_empty()) {
+            let estimate = clustered::estimate(&scope, &clustered, recall)?;
+            lines.push(format!("  for a recall of {recall}, about {} of {} matching lists are scanned", estimate.lists_scanned, estimate.lists));
         }
-        explain_in(view, &asked, &expr, limit, pool, &mut text)?;
+        let cost = match asked.recall {
+            Some(_) => routing::approximate_cost(&scope, &clustered, &over_rows)?,
+            None => routing::exact_cost(&scope, &indexes),
+        };
+        lines.push(explain_cost(&scope, &cost, pool));
+        lines.extend(damaged.iter().map(|text| format!("  damaged: {text}")));
+        for at in 0..views.len() {
+            explain_namespace(&scope, at, &clustered.iter().chain(&over_rows).filter(|index| index.view == at).collect::<Vec<_>>(), &mut lines);
+        }
     }
-    Ok(text)
+    Ok(lines.join("\n") + "\n")
 }
 
-fn explain_in(
-    view: &NamespaceView,
-    asked: &ResolvedVectorQuery,
-    expr: &Expr,
-    limit: usize,
-    pool: &GpuPool,
-    text: &mut String,
-) -> Result<(), QueryError> {
-    let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");
-    let rows = filtered(view, expr)?;
-    let left = rows.as_ref().map_or("all rows".to_owned(), |rows| format!("{} rows", rows.len()));
-    line(format!("  namespace {}: the filter leaves {left}", view.name()));
-    if let Some(verdict) = (GpuRouting { pool, view, asked, rows: rows.as_deref(), limit }).explain()? {
-        line(format!("    {verdict}"));
-    }
-    let (indexes, damaged) = indexes_of(view, asked)?;
-    for index in &indexes {
-        let plan = explain_index(index, asked, rows.as_deref(), limit);
-        let kind = if index.index.kind() == IndexKind::Hnsw { "a graph" } else { "no graph" };
-        let (id, vectors, bytes) = (index.record.id, index.record.vectors, index.record.range.len);
-        line(format!("    index {id}: {vectors} vectors, {kind}, {} bytes per vector", bytes / vectors.max(1)));
-        line(format!("      {}: {} (about {} µs)", plan.strategy, plan.reason, plan.estimate_us));
-    }
-    for text in damaged {
-        line(format!("    damaged: {text}"));
-    }
-    let covered: FxHashSet<ChunkId> = indexes.iter().flat_map(|index| index.record.chunks.iter()).collect();
-    let scanned = match &rows {
-        None => view.row_count_outside(&covered),
-        Some(rows) => rows.iter().filter(|row| !covered.contains(&row.chunk())).count() as u64,
+fn explain_cost(scope: &SearchScope<'_>, cost: &SearchCost, pool: &GpuPool) -> String {
+    let load = pool.queries_per_core();
+    let verdict = pool.policy().filter(|_| scope.asked.is_nearest_by_cosine()).map(|policy| match cost.is_hard(load, policy.hard_query_ms) {
+        true => {
+            format!("; hard: at peak hours they run on the GPU pool, for {} at most", Money::for_time(cost.worker_time_max(), policy.price_per_hour))
+        }
+        false => format!("; not hard: the threshold for the GPU pool is {} ms", policy.hard_query_ms),
+    });
+    format!("  scans of indexed vectors take about {:.2} ms on the CPU{}", cost.cpu_ms(load), verdict.unwrap_or_default())
+}
+
+fn explain_namespace(scope: &SearchScope<'_>, at: usize, indexes: &[&FilteredIndex], lines: &mut Vec<String>) {
+    let (view, rows) = (&scope.views[at], scope.selection.namespaces[at]);
+    let matches = |chunks: Vec<_>| -> u64 {
+        let count = |(chunk, rows): (_, u64)| scope.selection.offsets(at, chunk).map_or(0, |offsets| rows.min(offsets.count().into()));
+        chunks.into_iter().map(count).sum()
     };
-    line(format!("    {scanned} rows without a usable index: those with a vector are compared one by one"));
-    Ok(())
+    let left = match rows {
+        SelectedRows::None => return lines.push(format!("  namespace {}: no such field, or ruled out by the query: no work", view.name())),
+        SelectedRows::Some => matches(view.chunks_outside(&scope.asked.field, |_| false)).to_string(),
+        SelectedRows::All => "all".to_owned(),
+    };
+    lines.push(format!("  namespace {}: the filter leaves {left} rows", view.name()));
+    for of in indexes {
+        let record = &of.opened.record;
+        let (layout, plan) = match &of.opened.data {
+            IndexData::Clustered(index) => (format!("{} lists", index.list_count()), None),
+            IndexData::Rows(index) => {
+                let layout = if index.kind() == IndexKind::Hnsw { "a graph" } else { "no graph" };
+                (layout.to_owned(), Some(row_index::explain(scope, of, index.as_ref())))
+            }
+        };
+        let bytes = record.range.len / record.vectors.max(1);
+        lines.push(format!("    index {}: {} vectors, {layout}, {bytes} bytes per vector", record.id, record.vectors));
+        lines.extend(plan.map(|plan| format!("      {}: {} (about {} µs)", plan.strategy, plan.reason, plan.estimate_us)));
+    }
+    let scanned = matches(view.chunks_outside(&scope.asked.field, |record| indexes.iter().any(|index| index.opened.record.id == record.id)));
+    lines.push(format!("    {scanned} rows without a usable index: those with a vector are compared one by one"));
 }

@@ -1,93 +1,42 @@
 //! Search and count by entry vectors.
 //!
-//! Every returned distance is computed from the full vector by [`VectorTarget`], so it does not depend on where a row is stored or how it was found
-//! (RK-1). A search uses the indexes and scans the rows that are not indexed or whose index is damaged. Ties go to the higher address. A count
-//! compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
+//! A search evaluates its filter to bitmaps (`selection`), searches the indexes of all its namespaces at once (`scatter`, `local`), and scans the
+//! rows that no usable index covers. Every returned distance is computed from the full vector by `target`, so it does not depend on where a row is
+//! stored or how it was found (RK-1). A count compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
 
+mod clustered;
 mod cost_model;
 mod explain;
-mod indexed;
+mod indexes;
+mod local;
+mod neighbours;
 mod request;
 mod routing;
+mod row_index;
+mod scatter;
+mod selection;
 mod target;
 
 pub use explain::explain_entry_vectors;
-use request::ResolvedVectorQuery;
 pub use request::{EntryVectorQuery, VectorSearchMode, VectorSource};
-use routing::GpuRouting;
-use target::VectorTarget;
+pub use scatter::serve_vector_searches;
 
-use super::prefetch::open_segments;
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter};
-use crate::executor::execute;
 use crate::gpu::GpuPool;
-use crate::plan::{Addresses, Plan};
 use crate::view::NamespaceView;
-use rustc_hash::FxHashSet;
-use siltstone_core::{ChunkId, RowAddress};
-use siltstone_query::Expr;
-use siltstone_runtime::read::OpenedIndex;
-use std::sync::Arc;
-
-/// A row and its distance.
-#[derive(Clone, Copy, PartialEq, Debug)]
-struct Neighbour {
-    distance: f32,
-    address: RowAddress,
-}
-
-impl Neighbour {
-    fn nearest_first(&self, other: &Self) -> std::cmp::Ordering {
-        self.distance.total_cmp(&other.distance).then(other.address.cmp(&self.address))
-    }
-}
-
-/// The rows that pass a filter in ascending order, or `None` for all rows.
-type FilteredRows = Option<Vec<RowAddress>>;
-
-/// Collects the nearest rows.
-struct NeighbourCollector {
-    limit: usize,
-    rows: Vec<Neighbour>,
-    /// Rows farther than this cannot be among the nearest.
-    bound: f32,
-}
-
-impl NeighbourCollector {
-    fn new(limit: usize) -> Self {
-        Self { limit, rows: Vec::new(), bound: f32::INFINITY }
-    }
-
-    fn offer(&mut self, neighbour: Neighbour) {
-        if self.limit == 0 || neighbour.distance > self.bound {
-            return;
-        }
-        self.rows.push(neighbour);
-        // Trim at twice the limit, which keeps the total cost linear.
-        if self.rows.len() >= 2 * self.limit.max(64) {
-            self.cut();
-        }
-    }
-
-    fn cut(&mut self) {
-        self.rows.sort_unstable_by(Neighbour::nearest_first);
-        self.rows.truncate(self.limit);
-        if self.rows.len() == self.limit {
-            self.bound = self.rows.last().map_or(self.bound, |last| last.distance);
-        }
-    }
-
-    fn finish(mut self) -> Vec<Neighbour> {
-        self.cut();
-        self.rows
-    }
-}
+use indexes::{SearchProgress, SearchScope};
+use neighbours::Neighbour;
+use request::ResolvedVectorQuery;
+use selection::{SelectedRows, Selection};
+use siltstone_core::ChunkId;
+use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage::StageTimer;
 
 /// The result of a vector search.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct EntryVectorRows {
-    /// The nearest first, each with its distance.
+    /// In order, each with its distance.
     pub rows: Vec<Hit>,
     /// Reasons why the search was slower than normal, such as damaged indexes or an unavailable GPU pool. The rows are still correct.
     pub degraded: Vec<String>,
@@ -95,7 +44,7 @@ pub struct EntryVectorRows {
     pub used_gpu: bool,
 }
 
-/// The `limit` nearest matching rows.
+/// The `limit` nearest or farthest matching rows.
 pub fn search_entry_vectors(
     views: &[NamespaceView],
     filter: &RowFilter,
@@ -104,107 +53,57 @@ pub fn search_entry_vectors(
     pool: &GpuPool,
 ) -> Result<EntryVectorRows, QueryError> {
     let asked = ask.resolve(views)?;
-    if filter.expr != Expr::All {
-        open_segments(views, filter)?;
-    }
-    let mut found: Vec<(usize, Neighbour)> = Vec::new();
-    let mut answer = EntryVectorRows::default();
-    for (at, view) in views.iter().enumerate() {
-        let mut nearest = NeighbourCollector::new(limit);
-        if let Some(rows) = rows_of(view, filter, &asked)? {
-            let used = search_indexes(&GpuRouting { pool, view, asked: &asked, rows: rows.as_deref(), limit }, &mut nearest, &mut answer)?;
-            scan_rows(view, &asked, rows.as_deref(), &used, |neighbour| nearest.offer(neighbour))?;
+    let Some(context) = views.first().map(|view| &view.context) else { return Ok(EntryVectorRows::default()) };
+    let selection = Selection::of(views, filter, &asked.field)?;
+    let scope = SearchScope { views, context, asked: &asked, selection: &selection, limit };
+    let (indexes, mut progress) = (scope.indexes(), scope.begin());
+    let wanted = indexes.len();
+    let mut unindexed: Vec<u64> = views.iter().map(|view| view.manifest().totals.rows).collect();
+    indexes.iter().for_each(|(view, record)| unindexed[*view] = unindexed[*view].saturating_sub(record.vectors.into()));
+    scatter::search(&scope, indexes, pool, &mut progress)?;
+    let SearchProgress { mut rows, searched, mut degraded, used_gpu } = progress;
+    for (at, view) in views.iter().enumerate().filter(|(at, _)| selection.namespaces[*at] != SelectedRows::None) {
+        if searched.len() == wanted && unindexed[at] == 0 {
+            continue;
         }
-        found.extend(nearest.finish().into_iter().map(|neighbour| (at, neighbour)));
+        // An index without a match was not searched, and leaves nothing to scan.
+        let chunks = view.chunks_outside(&asked.field, |record| searched.len() == wanted || searched.contains(&record.id));
+        scan(view, &asked, (&selection, at), chunks, |row| rows.offer(row))?;
     }
-    found.sort_unstable_by(|(_, left), (_, right)| left.nearest_first(right));
-    found.truncate(limit);
-    let rows = found.into_iter().map(|(at, neighbour)| Hit { distance: Some(neighbour.distance), ..Hit::new(at, neighbour.address, 0.0) }).collect();
-    answer.degraded.sort_unstable();
-    answer.degraded.dedup();
-    Ok(EntryVectorRows { rows, ..answer })
+    degraded.sort_unstable();
+    degraded.dedup();
+    let rows = rows.finish().into_iter().map(|row| Hit { distance: Some(row.distance), ..Hit::new(row.view, row.address, 0.0) }).collect();
+    Ok(EntryVectorRows { rows, degraded, used_gpu })
 }
 
-/// Counts the matching rows that have a vector, within the requested distance if any. Equals the result size of an unlimited
+/// Counts the matching rows that have a vector within the requested distances. Equals the result size of an unlimited exact
 /// [`search_entry_vectors`] (CT-1).
 pub fn count_entry_vectors(views: &[NamespaceView], filter: &RowFilter, ask: &EntryVectorQuery) -> Result<Counts, QueryError> {
     let asked = ask.resolve(views)?;
-    let mut counts = Counts::default();
-    for view in views {
+    let (selection, mut counts) = (Selection::of(views, filter, &asked.field)?, Counts::default());
+    for (at, view) in views.iter().enumerate() {
         let mut count = 0;
-        scan(view, filter, &asked, |_| count += 1)?;
+        scan(view, &asked, (&selection, at), view.chunks_outside(&asked.field, |_| false), |row| {
+            count += u64::from(asked.distances.contains(row.distance))
+        })?;
         counts.by_namespace.push((view.name().to_owned(), count));
     }
     Ok(counts)
 }
 
-/// Returns the rows that pass the filter, or `None` if the namespace cannot match.
-fn rows_of(view: &NamespaceView, filter: &RowFilter, asked: &ResolvedVectorQuery) -> Result<Option<FilteredRows>, QueryError> {
-    let expr = filter.for_namespace(view.name());
-    if expr == Expr::Nothing || view.vector_dimension(&asked.field).is_none() {
-        return Ok(None);
-    }
-    indexed::filtered(view, &expr).map(Some)
-}
-
-/// Searches the indexes on the GPU pool or locally. Returns those that succeeded, whose rows need no scan.
-fn search_indexes(
-    routing: &GpuRouting<'_>,
-    nearest: &mut NeighbourCollector,
-    answer: &mut EntryVectorRows,
-) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
-    let GpuRouting { view, asked, rows, limit, .. } = *routing;
-    let mut used = routing.search(nearest, answer)?;
-    let (mut indexes, damaged) = indexed::indexes_of(view, asked)?;
-    answer.degraded.extend(damaged);
-    indexes.retain(|index| used.iter().all(|done| done.record.id != index.record.id));
-    for index in indexes {
-        match indexed::search_index(view, &index, asked, rows, limit) {
-            Ok(found) => {
-                found.into_iter().for_each(|neighbour| nearest.offer(neighbour));
-                used.push(index);
-            }
-            Err(error) => answer.degraded.push(view.give_up_index(&index.record, error)?),
-        }
-    }
-    Ok(used)
-}
-
-/// Compares every vector of the field that passes the filter.
-fn scan<F>(view: &NamespaceView, filter: &RowFilter, asked: &ResolvedVectorQuery, visit: F) -> Result<(), QueryError>
-where
-    F: FnMut(Neighbour),
-{
-    match rows_of(view, filter, asked)? {
-        None => Ok(()),
-        Some(rows) => scan_rows(view, asked, rows.as_deref(), &[], visit),
-    }
-}
-
-/// Compares the vectors of `rows`, or of all rows, that these indexes do not cover.
-fn scan_rows<F>(
+/// Compares the matching vectors of some chunks of the namespace with this number.
+fn scan(
     view: &NamespaceView,
     asked: &ResolvedVectorQuery,
-    rows: Option<&[RowAddress]>,
-    indexes: &[Arc<OpenedIndex>],
-    mut visit: F,
-) -> Result<(), QueryError>
-where
-    F: FnMut(Neighbour),
-{
-    let covered: FxHashSet<ChunkId> = indexes.iter().flat_map(|index| index.record.chunks.iter()).collect();
-    view.scan_entry_vectors(&asked.field, asked.target.values().len(), rows, &|chunk| covered.contains(&chunk), |address, vector| {
-        let distance = asked.target.distance(vector);
-        if asked.within.is_none_or(|within| distance < within) {
-            visit(Neighbour { distance, address });
-        }
-    })?;
+    (selection, at): (&Selection, usize),
+    chunks: Vec<(ChunkId, u64)>,
+    mut visit: impl FnMut(Neighbour),
+) -> Result<(), ReadError> {
+    for (chunk, rows) in chunks {
+        let Some(offsets) = selection.offsets(at, chunk) else { continue };
+        let (timer, field) = (StageTimer::start("vector scan"), (asked.field.as_str(), asked.target.values().len()));
+        view.scan_vectors(chunk, field, &offsets, |address, vector| visit(Neighbour { distance: asked.target.distance(vector), view: at, address }))?;
+        timer.finish(rows);
+    }
     Ok(())
-}
-
-/// Returns the rows that pass the filter in ascending order.
-fn matching(view: &NamespaceView, expr: &Expr) -> Result<Vec<RowAddress>, QueryError> {
-    let mut rows = execute(std::slice::from_ref(view), Plan { filter: expr.clone().into(), collector: Addresses })?;
-    rows.sort_unstable();
-    Ok(rows)
 }

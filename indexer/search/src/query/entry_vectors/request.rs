@@ -1,10 +1,14 @@
 //! Vector search requests and the resolution of their field and query vector.
 
-use super::VectorTarget;
+use super::target::VectorTarget;
 use crate::query::QueryError;
 use crate::view::NamespaceView;
+use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, VectorFault};
+use siltstone_query::DistanceRange;
 use siltstone_vector::Metric;
+use siltstone_vector::clustered::RECALL_DEFAULT;
+use std::collections::BTreeSet;
 
 /// A search by entry vectors.
 #[derive(Clone, PartialEq, Debug)]
@@ -15,21 +19,25 @@ pub struct EntryVectorQuery {
     pub field: Option<String>,
     /// The distance metric.
     pub metric: Metric,
-    /// If set, only vectors closer than this match.
-    pub within: Option<f32>,
+    /// The distances that match.
+    pub distances: DistanceRange,
+    /// The fraction of the true nearest rows that an approximate search aims for. `None` is the default for the cosine, and exact otherwise.
+    pub recall: Option<f32>,
+    /// Whether the farthest rows are returned instead of the nearest.
+    pub is_farthest_first: bool,
     /// The search mode.
     pub way: VectorSearchMode,
 }
 
-/// Selects between exact and graph search.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+/// Selects between exact and approximate search.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub enum VectorSearchMode {
     /// The planner chooses.
     #[default]
     Planned,
     /// Compares every vector that passes the filter.
     Exact,
-    /// Uses the graph if the index has one.
+    /// Uses the graph of an index over rows, even if a scan would be faster.
     Graph,
 }
 
@@ -49,24 +57,50 @@ pub(super) struct ResolvedVectorQuery {
     pub(super) field: String,
     /// The query vector and metric.
     pub(super) target: VectorTarget,
-    /// If set, only vectors closer than this match.
-    pub(super) within: Option<f32>,
-    /// The search mode.
+    pub(super) distances: DistanceRange,
+    /// `None` if the search must be exact.
+    pub(super) recall: Option<f32>,
+    pub(super) is_farthest_first: bool,
     pub(super) way: VectorSearchMode,
 }
+
+impl ResolvedVectorQuery {
+    /// Whether the codes of single rows bound the result. They hold only directions, and select only the nearest.
+    pub(super) fn is_nearest_by_cosine(&self) -> bool {
+        self.target.metric() == Metric::Cosine && self.distances.beyond.is_none() && !self.is_farthest_first
+    }
+
+    /// The upper bound for an index, which rounds differently.
+    pub(super) fn index_within(&self) -> Option<f32> {
+        self.distances.within.map(|within| within + ROUNDING * within.abs().max(1.0))
+    }
+}
+
+/// The maximum difference between a cosine distance computed by an index and the exact one.
+pub(super) const ROUNDING: f32 = 1e-4;
 
 fn error(reason: String) -> QueryError {
     QueryError::EntryVectors { reason }
 }
 
 impl EntryVectorQuery {
+    /// Creates a search for the nearest rows by cosine in the only vector field.
+    #[must_use]
+    pub fn nearest(like: VectorSource) -> Self {
+        let (distances, way) = Default::default();
+        Self { like, field: None, metric: Metric::Cosine, distances, recall: None, is_farthest_first: false, way }
+    }
+
     /// Resolves the field and the query vector. Blocks if a row's vector must be read.
     ///
     /// # Errors
     /// [`QueryError::EntryVectors`] if the field or row does not exist, the field is ambiguous, or the dimension differs.
     pub(super) fn resolve(&self, views: &[NamespaceView]) -> Result<ResolvedVectorQuery, QueryError> {
-        if self.within.is_some_and(f32::is_nan) {
+        if [self.distances.beyond, self.distances.within].into_iter().flatten().any(f32::is_nan) {
             return Err(error("the distance must be a number".to_owned()));
+        }
+        if let Some(recall) = self.recall.filter(|recall| !(*recall > 0.0 && *recall <= 1.0)) {
+            return Err(error(format!("the recall target is {recall}; expected a number above 0 and at most 1")));
         }
         let (field, values) = match &self.like {
             VectorSource::Vector(values) => (self.field_of(known_fields(views)).map_err(error)?, values.clone()),
@@ -82,7 +116,10 @@ impl EntryVectorQuery {
                 return Err(error(format!("the query vector has {found} dimensions, but field {field:?} in {name:?} has {dimension}")));
             }
         }
-        Ok(ResolvedVectorQuery { field, target: VectorTarget::new(values, self.metric), within: self.within, way: self.way })
+        let Self { metric, distances, is_farthest_first, way, .. } = *self;
+        let is_exact = way == VectorSearchMode::Exact || is_farthest_first || VectorFault::of(&values).is_some();
+        let recall = self.recall.or((metric == Metric::Cosine).then_some(RECALL_DEFAULT)).filter(|recall| *recall < 1.0 && !is_exact);
+        Ok(ResolvedVectorQuery { field, target: VectorTarget::new(values, metric), distances, recall, is_farthest_first, way })
     }
 
     /// Returns the requested field, or the only one. The error is a bare reason, so that callers can add context.
@@ -116,8 +153,9 @@ impl EntryVectorQuery {
 }
 
 fn known_fields(views: &[NamespaceView]) -> Vec<String> {
-    let mut fields: Vec<String> = views.iter().flat_map(NamespaceView::vector_fields).map(str::to_owned).collect();
-    fields.sort_unstable();
-    fields.dedup();
-    fields
+    let fields: BTreeSet<&str> = views.iter().flat_map(NamespaceView::vector_fields).fold(BTreeSet::new(), |mut fields, field| {
+        fields.insert(field);
+        fields
+    });
+    fields.into_iter().map(str::to_owned).collect()
 }

@@ -1,118 +1,134 @@
-//! Offloads expensive searches to the GPU pool. Workers return candidates, which are rescored locally from the stored vectors.
+//! Offloads hard searches to the GPU pool. Workers compare the codes of all rows and return candidates, which are scored here.
 
-use super::cost_model::ScanCost;
-use super::indexed::{ROUNDING, explain_index, local_rows, score_rows};
-use super::request::{ResolvedVectorQuery, VectorSearchMode};
-use super::{EntryVectorRows, NeighbourCollector};
-use crate::gpu::{GpuPool, VectorScan};
-use crate::query::QueryError;
-use crate::view::NamespaceView;
-use siltstone_core::{RowAddress, VectorIndexId};
-use siltstone_cost::budget::Money;
-use siltstone_runtime::read::OpenedIndex;
-use siltstone_vector::{Metric, Strategy};
-use std::sync::Arc;
+use super::cost_model::SearchCost;
+use super::indexes::{FilteredIndex, IndexRef, SearchProgress, SearchScope};
+use super::neighbours::NeighbourCollector;
+use super::request::ROUNDING;
+use super::{clustered, row_index};
+use crate::gpu::{GpuPermit, GpuPool, VectorScan};
+use rustc_hash::FxHashSet;
+use siltstone_runtime::read::{IndexData, ReadError};
+use siltstone_runtime::usage;
 
-/// A search of one namespace.
-pub(super) struct GpuRouting<'a> {
-    pub(super) pool: &'a GpuPool,
-    pub(super) view: &'a NamespaceView,
-    pub(super) asked: &'a ResolvedVectorQuery,
-    pub(super) rows: Option<&'a [RowAddress]>,
-    pub(super) limit: usize,
+/// Candidates are scored in rounds of at least this many, until none of the rest can be among the nearest.
+const ROUND_ROWS_MIN: usize = 64;
+
+/// Returns the cost of an exact search. It opens no index on the CPU, so only the manifest is used.
+pub(super) fn exact_cost(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>]) -> SearchCost {
+    let (mut cost, dimension) = (SearchCost::default(), scope.asked.target.values().len());
+    for (view, record) in indexes {
+        cost.add_index(record.vectors, dimension);
+        cost.add_scan(scope.selection.count_in(*view, record), dimension, true);
+    }
+    cost
 }
 
-impl GpuRouting<'_> {
-    /// Runs the scans on the pool if they are expensive and the budget allows. Returns the completed indexes; the CPU searches the rest.
-    pub(super) fn search(&self, nearest: &mut NeighbourCollector, answer: &mut EntryVectorRows) -> Result<Vec<Arc<OpenedIndex>>, QueryError> {
-        let mut done = Vec::new();
-        let Some(policy) = self.pool.policy() else { return Ok(done) };
-        let (scanned, cost) = self.scans()?;
-        if !cost.is_hard(policy.hard_query_ms) {
-            return Ok(done);
-        }
-        let ticket = match self.pool.admit(cost.worker_time_max()) {
-            Ok(ticket) => ticket,
-            Err(reason) => {
-                answer.degraded.push(reason);
-                return Ok(done);
-            }
-        };
-        let (mut indexes, damaged) = self.view.open_vector_indexes(&self.asked.field)?;
-        answer.degraded.extend(damaged);
-        indexes.retain(|opened| scanned.contains(&opened.record.id));
-        let shortlists = ticket.search(self.view.name(), indexes.iter().map(|opened| self.scan_of(opened)).collect());
-        siltstone_runtime::usage::check()?;
-        for (opened, shortlist) in indexes.into_iter().zip(shortlists) {
-            // Validate the worker's response, so that its errors are not mistaken for index corruption.
-            let is_sound = |rows: &[u32]| rows.is_sorted_by(|a, b| a < b) && rows.last().is_none_or(|last| *last < opened.index.rows());
-            match shortlist {
-                Ok(rows) if is_sound(&rows) => match score_rows(self.view, &opened, self.asked, rows) {
-                    Ok(found) => {
-                        found.into_iter().for_each(|neighbour| nearest.offer(neighbour));
-                        done.push(opened);
-                    }
-                    Err(error) => answer.degraded.push(self.view.give_up_index(&opened.record, error)?),
-                },
-                Ok(_) => answer.degraded.push("a GPU worker returned rows that are not in the index".to_owned()),
-                Err(error) => answer.degraded.push(format!("the GPU pool request failed: {error}")),
-            }
-        }
-        answer.used_gpu |= !done.is_empty();
-        Ok(done)
+/// Returns the cost of searching the clustered indexes, and those over rows that the CPU would scan.
+pub(super) fn approximate_cost(scope: &SearchScope<'_>, clustered: &[FilteredIndex], over_rows: &[FilteredIndex]) -> Result<SearchCost, ReadError> {
+    let (mut cost, dimension) = (SearchCost::default(), scope.asked.target.values().len());
+    if let Some(recall) = scope.asked.recall.filter(|_| !clustered.is_empty()) {
+        cost.add_cpu_ns(clustered::estimate(scope, clustered, recall)?.cpu_ns);
+        clustered.iter().for_each(|index| cost.add_index(index.opened.record.vectors, dimension));
     }
-
-    /// Explains the cost model's decision, if there is a pool.
-    pub(super) fn explain(&self) -> Result<Option<String>, QueryError> {
-        let Some(policy) = self.pool.policy() else { return Ok(None) };
-        let (_, cost) = self.scans()?;
-        let price = Money::for_time(cost.worker_time_max(), policy.price_per_hour);
-        let verdict = match cost.is_hard(policy.hard_query_ms) {
-            true => format!("hard: at peak hours they run on the GPU pool, for {price} at most"),
-            false => format!("not hard: the threshold for the GPU pool is {} ms", policy.hard_query_ms),
-        };
-        Ok(Some(format!("exact scans of {} indexed vectors take about {:.1} ms on the CPU; {verdict}", cost.selected, cost.cpu_ms())))
+    for index in over_rows.iter().filter(|index| is_scanned(scope, index)) {
+        cost.add_index(index.opened.record.vectors, dimension);
+        cost.add_scan(scope.selection.count_in(index.view, &index.opened.record), dimension, false);
     }
+    Ok(cost)
+}
 
-    /// Returns the indexes whose rows the CPU would scan, and the cost of that.
-    fn scans(&self) -> Result<(Vec<VectorIndexId>, ScanCost), QueryError> {
-        let Self { pool, view, asked, rows, limit } = *self;
-        let (dimension, is_exact) = (asked.target.values().len(), asked.way == VectorSearchMode::Exact);
-        let mut cost = ScanCost { indexes: 0, rows: 0, selected: 0, dimension, is_exact, queries_per_core: pool.queries_per_core() };
-        let mut scanned = Vec::new();
-        if asked.target.metric() != Metric::Cosine {
-            return Ok((scanned, cost));
-        }
-        // An exact search on the CPU opens no index, so only the manifest is used.
-        let mut records: Vec<_> = view.vector_index_records(&asked.field).collect();
-        if !is_exact {
-            let (mut opened, _) = view.open_vector_indexes(&asked.field)?;
-            opened.retain(|opened| matches!(explain_index(opened, asked, rows, limit).strategy, Strategy::ExactAll | Strategy::ExactOnRows));
-            records.retain(|record| opened.iter().any(|opened| opened.record.id == record.id));
-        }
-        for record in records {
-            let in_chunks = |rows: &[RowAddress]| {
-                let in_chunk = |chunk| rows.partition_point(|row| row.chunk() <= chunk) - rows.partition_point(|row| row.chunk() < chunk);
-                record.chunks.iter().map(in_chunk).sum::<usize>() as u64
-            };
-            let selected = rows.map_or(u64::MAX, in_chunks).min(record.vectors.into());
-            if selected > 0 {
-                scanned.push(record.id);
-                cost.indexes += 1;
-                cost.rows += u64::from(record.vectors);
-                cost.selected += selected;
+fn is_scanned(scope: &SearchScope<'_>, of: &FilteredIndex) -> bool {
+    matches!(&of.opened.data, IndexData::Rows(index) if row_index::explain(scope, of, index.as_ref()).strategy.is_exact())
+}
+
+/// Runs an exact search on the pool if it is hard and the budget allows.
+pub(super) fn search_exactly(
+    scope: &SearchScope<'_>,
+    indexes: &[IndexRef<'_>],
+    pool: &GpuPool,
+    progress: &mut SearchProgress,
+) -> Result<(), ReadError> {
+    let Some(permit) = admit(scope, pool, indexes.iter().map(|(view, _)| *view), || Ok(exact_cost(scope, indexes)), progress)? else { return Ok(()) };
+    let indexes = scope.open(indexes, &mut progress.degraded)?;
+    search(scope, permit, &indexes.iter().collect::<Vec<_>>(), progress)
+}
+
+/// Like [`search_exactly`], for the clustered indexes and those over rows. Removes the indexes that the pool has searched.
+pub(super) fn search_approximately(
+    scope: &SearchScope<'_>,
+    [clustered, over_rows]: [&mut Vec<FilteredIndex>; 2],
+    pool: &GpuPool,
+    progress: &mut SearchProgress,
+) -> Result<(), ReadError> {
+    let views = clustered.iter().chain(&*over_rows).map(|index| index.view);
+    let Some(permit) = admit(scope, pool, views, || approximate_cost(scope, clustered, over_rows), progress)? else { return Ok(()) };
+    search(scope, permit, &clustered.iter().chain(over_rows.iter().filter(|index| is_scanned(scope, index))).collect::<Vec<_>>(), progress)?;
+    [clustered, over_rows].into_iter().for_each(|indexes| indexes.retain(|index| !progress.searched.contains(&index.opened.record.id)));
+    Ok(())
+}
+
+fn admit<'p>(
+    scope: &SearchScope<'_>,
+    pool: &'p GpuPool,
+    views: impl Iterator<Item = usize>,
+    cost: impl FnOnce() -> Result<SearchCost, ReadError>,
+    progress: &mut SearchProgress,
+) -> Result<Option<GpuPermit<'p>>, ReadError> {
+    let Some(policy) = pool.policy().filter(|_| scope.asked.is_nearest_by_cosine()) else { return Ok(None) };
+    let cost = cost()?;
+    if !cost.is_hard(pool.queries_per_core(), policy.hard_query_ms) {
+        return Ok(None);
+    }
+    let namespaces = views.collect::<FxHashSet<_>>().len() as u64;
+    Ok(pool.admit(cost.worker_time_max(), namespaces).map_err(|reason| progress.degraded.push(reason)).ok())
+}
+
+fn search(scope: &SearchScope<'_>, permit: GpuPermit<'_>, indexes: &[&FilteredIndex], progress: &mut SearchProgress) -> Result<(), ReadError> {
+    let shortlists = permit.search(indexes.iter().map(|index| (scope.views[index.view].name(), scan_of(scope, index))).collect());
+    usage::check()?;
+    let (mut candidates, mut searched) = (Vec::new(), Vec::new());
+    for (index, shortlist) in indexes.iter().zip(shortlists) {
+        // Validate the worker's response, so that its errors are not mistaken for index corruption.
+        let is_wanted = |row: u32| index.filter.as_ref().is_none_or(|words| words[row as usize / 64] >> (row % 64) & 1 == 1);
+        let is_valid = |(row, low): &(u32, f32)| *row < index.opened.record.vectors && is_wanted(*row) && !low.is_nan();
+        match shortlist {
+            Ok(rows) if rows.is_sorted_by(|left, right| left.0 < right.0) && rows.iter().all(is_valid) => {
+                candidates.extend(rows.into_iter().map(|(row, low)| (low, *index, row)));
+                searched.push(index.opened.record.id);
             }
+            Ok(_) => progress.degraded.push("a GPU worker returned rows that are not in the index".to_owned()),
+            Err(error) => progress.degraded.push(format!("the GPU pool request failed: {error}")),
         }
-        Ok((scanned, cost))
     }
+    candidates.sort_unstable_by(|left, right| left.0.total_cmp(&right.0));
+    let mut nearest = NeighbourCollector::new(scope.asked, scope.limit);
+    for round in candidates.chunks(ROUND_ROWS_MIN.max(2 * scope.limit)) {
+        let bound = nearest.bound() + ROUNDING;
+        let round = &round[..round.partition_point(|(low, ..)| *low <= bound)];
+        if round.is_empty() {
+            break;
+        }
+        match scope.score(round.iter().map(|(_, index, row)| (*index, *row))) {
+            Ok(rows) => rows.into_iter().for_each(|row| nearest.offer(row)),
+            // The CPU path handles a damaged index.
+            Err(ReadError::OtherIndex { .. }) => return Ok(()),
+            Err(error) => return Err(error),
+        }
+    }
+    nearest.finish().into_iter().for_each(|row| progress.rows.offer(row));
+    progress.used_gpu |= !searched.is_empty();
+    progress.searched.extend(searched);
+    Ok(())
+}
 
-    fn scan_of(&self, opened: &OpenedIndex) -> VectorScan {
-        let filter = self.rows.map(|rows| {
-            let mut bits = vec![0; opened.addresses.len().div_ceil(8)];
-            local_rows(&opened.addresses, rows).into_iter().for_each(|row| bits[row as usize / 8] |= 1 << (row % 8));
-            bits
-        });
-        let (vector, within) = (self.asked.target.values().to_vec(), self.asked.within.map(|within| within + ROUNDING));
-        VectorScan { namespace: self.view.id(), index: opened.record.id, vector, limit: self.limit, within, filter }
+fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex) -> VectorScan {
+    let bytes = (index.opened.record.vectors as usize).div_ceil(8);
+    VectorScan {
+        namespace: scope.views[index.view].id(),
+        index: index.opened.record.id,
+        vector: scope.asked.target.values().to_vec(),
+        limit: scope.limit,
+        within: scope.asked.index_within(),
+        filter: index.filter.as_ref().map(|words| words.iter().flat_map(|word| word.to_le_bytes()).take(bytes).collect()),
     }
 }

@@ -1,6 +1,6 @@
 //! The query vector and its distance function.
 
-use siltstone_vector::Metric;
+use siltstone_vector::{Metric, kernels};
 
 /// A query vector and a metric. This is the only definition of distance, wherever a row is stored (RK-1).
 #[derive(Clone, PartialEq, Debug)]
@@ -36,6 +36,14 @@ impl VectorTarget {
     /// Returns the distance to a vector, where smaller is more similar: 1 − cosine, the Euclidean distance, or the negated inner product.
     #[must_use]
     pub(super) fn distance(&self, vector: &[f32]) -> f32 {
+        kernels::active().vectorized(
+            #[inline(always)]
+            || self.portable_distance(vector),
+        )
+    }
+
+    #[inline(always)]
+    fn portable_distance(&self, vector: &[f32]) -> f32 {
         match self.metric {
             Metric::Cosine => {
                 let lengths = self.length * dot(vector, vector).sqrt();
@@ -48,10 +56,12 @@ impl VectorTarget {
     }
 }
 
+#[inline(always)]
 fn dot(left: &[f32], right: &[f32]) -> f64 {
     sum_of(left, right, |left, right| left * right)
 }
 
+#[inline(always)]
 fn sum_of<F>(left: &[f32], right: &[f32], term: F) -> f64
 where
     F: Fn(f64, f64) -> f64,

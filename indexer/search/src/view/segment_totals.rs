@@ -1,0 +1,41 @@
+//! Remembers sums over the segments of each namespace, so that opening a view does not visit every segment.
+
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use siltstone_core::NamespaceId;
+use siltstone_format::manifest::NamespaceManifest;
+use siltstone_runtime::read::SegmentCache;
+use std::sync::{Arc, Weak};
+
+const NAMESPACES_MAX: usize = 16_384;
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct SegmentTotals {
+    pub(super) rows: u64,
+    pub(super) memory_bytes: u64,
+}
+
+/// The weak pointer identifies the version of a namespace. While it exists, no other version can have that address.
+#[derive(Default)]
+pub(super) struct SegmentTotalsCache(Mutex<FxHashMap<NamespaceId, (Weak<NamespaceManifest>, SegmentTotals)>>);
+
+impl SegmentTotalsCache {
+    pub(super) fn of(&self, namespaces: &[&Arc<NamespaceManifest>]) -> Vec<SegmentTotals> {
+        let mut known = self.0.lock();
+        if known.len() > NAMESPACES_MAX {
+            known.clear();
+        }
+        let totals_of = |namespace: &&Arc<NamespaceManifest>| {
+            let (version, totals) = known.entry(namespace.id).or_default();
+            if version.as_ptr() != Arc::as_ptr(namespace) {
+                (*version, *totals) = (Arc::downgrade(namespace), SegmentTotals::default());
+                for record in namespace.segments.values() {
+                    totals.rows += record.rows;
+                    totals.memory_bytes += SegmentCache::memory_bytes(record);
+                }
+            }
+            *totals
+        };
+        namespaces.iter().map(totals_of).collect()
+    }
+}

@@ -1,0 +1,64 @@
+//! How many lists a search scans for a recall target. Pure.
+//!
+//! The constants are fitted to embeddings of logs (`docs/concepts/benchmarks.md`), so a target is an expectation and not a guarantee. A query that
+//! is far from all data needs many times the lists of one that resembles a stored vector. A search also continues while it finds nearer rows,
+//! which protects data that does not cluster.
+
+/// The recall target of a request that has none.
+pub const RECALL_DEFAULT: f32 = 0.98;
+
+/// Scanning this many matching rows costs less than the rest of a request.
+const ROWS_MIN: f64 = 4_096.0;
+
+/// Up to this many rows are all scanned, with bounds so wide that the result is in practice exact.
+const THOROUGH_ROWS_MAX: u64 = 10_000;
+
+/// The size of a search.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct SearchSize {
+    /// The lists that have a matching row.
+    pub(super) lists: usize,
+    /// The rows of those lists.
+    pub(super) rows: u64,
+    pub(super) matching_rows: u64,
+}
+
+/// The limits of one search.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Effort {
+    lists: usize,
+    lists_min: f64,
+    base: f64,
+    per_distance: f64,
+    /// The half-width of an estimate's bounds, in standard errors.
+    pub(super) deviations: f32,
+    /// The maximum number of candidates that the caller scores.
+    pub(super) candidates_max: usize,
+}
+
+impl Effort {
+    /// Without `is_routable`, the distance of a centre says little about its rows, and all lists are scanned.
+    pub(super) fn new(size: SearchSize, limit: usize, recall: f32, is_routable: bool) -> Self {
+        let (lists, is_thorough) = (size.lists as f64, size.rows <= THOROUGH_ROWS_MAX);
+        let strictness = f64::from((1.0 - RECALL_DEFAULT) / (1.0 - recall).max(1e-4));
+        // A filter moves the nearest matches away, like a larger limit does.
+        let depth = (limit.max(10) as f64 / 10.0 * size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.4);
+        let factor = strictness.powf(0.9) * depth;
+        Self {
+            lists: size.lists,
+            lists_min: if is_thorough || !is_routable { lists } else { lists * ROWS_MIN / size.matching_rows.max(1) as f64 },
+            base: factor * 0.5 * lists.powf(0.4),
+            per_distance: factor * 1.9 * lists.powf(0.76),
+
+            deviations: if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 },
+            candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
+        }
+    }
+
+    /// The number of lists to scan, given the cosine distance of the last result so far and the number of the last list that improved the result.
+    pub(super) fn lists(&self, distance: f32, last_improvement: usize) -> usize {
+        let distance = f64::from(distance).clamp(0.0, 1.0);
+        let lists = self.base + self.per_distance * distance.powf(1.5) + last_improvement as f64;
+        (lists.max(self.lists_min).ceil() as usize).min(self.lists)
+    }
+}

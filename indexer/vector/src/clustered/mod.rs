@@ -1,0 +1,27 @@
+//! The clustered layout: rows are grouped into lists of similar vectors, and coded as their difference from the list's centre.
+//!
+//! A build rotates the vectors (`rotation`), groups them (`kmeans`) and codes them (`encode`). A search takes lists from an HNSW graph over the
+//! centres (`router`), scans their 1-bit codes until its `effort` is spent, and refines the best rows with 4-bit codes. It covers any number of
+//! indexes with one threshold, and returns candidates. The caller scores those from the full vectors, which an index does not contain (RK-1).
+//!
+//! The codes are those of RaBitQ (Gao and Long, arXiv 2405.12497). Their error bounds are statistical, so counts never use them (CT-1).
+
+mod build;
+mod candidates;
+mod effort;
+mod encode;
+mod head;
+mod kmeans;
+mod query;
+mod rotation;
+mod router;
+mod search;
+mod sections;
+
+pub use build::ClusteredBuilder;
+pub use candidates::ClusteredCandidate;
+pub use effort::RECALL_DEFAULT;
+pub use head::ClusteredIndex;
+pub use router::{SearchedIndex, SharedRouter};
+pub use search::{ClusteredRequest, ClusteredSearch, ClusteredWork, SearchEstimate};
+pub use sections::{Section, SectionSource};

@@ -1,0 +1,245 @@
+//! One search across any number of clustered indexes.
+
+use super::candidates::{BoundedRow, CandidatePool, ClusteredCandidate};
+use super::effort::{Effort, SearchSize};
+use super::encode::{block_bytes, refinement_bytes};
+use super::head::PAGE_ROWS;
+use super::query::PreparedQuery;
+use super::router::{EligibleLists, ListWalk, SearchedIndex, SharedRouter};
+use super::sections::{Section, SectionReader, SectionSource, Unit};
+use crate::error::VectorError;
+use crate::kernels::{BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch};
+use crate::space::Metric;
+use std::collections::VecDeque;
+
+/// The number of lists and refinements whose bytes are prefetched ahead of their use.
+const LISTS_AHEAD: usize = 2;
+const ROWS_AHEAD: usize = 8;
+const LIST_BYTES_AHEAD: usize = 2_048;
+
+/// Upper bounds are this many standard errors wider, and other bounds narrower, because a row that the scan drops is lost.
+const SKEW: f32 = 0.25;
+
+/// The smallest number of lists per fetch from a local and from a remote source, and the largest number of bytes.
+const LOCAL_BATCH: usize = 32;
+const REMOTE_BATCH: usize = 256;
+const BATCH_BYTES_MAX: usize = 32 << 20;
+
+/// With lengths that differ by less than this factor, every metric orders lists like the cosine does.
+const NORM_RATIO_MAX: f32 = 1.02;
+
+// Fitted to 4 million vectors of 384 elements, with AVX-512.
+const LIST_NS: f64 = 1_500.0;
+const ROW_NS_PER_ELEMENT: f64 = 0.02;
+
+/// A search for the nearest rows.
+#[derive(Clone, Copy, Debug)]
+pub struct ClusteredRequest<'a> {
+    /// The query vector, which must not be zero.
+    pub vector: &'a [f32],
+    pub metric: Metric,
+    /// The number of rows that the caller wants.
+    pub limit: usize,
+    /// Restricts the search to rows whose distance is below this.
+    pub within: Option<f32>,
+    /// The fraction of the true nearest rows to aim for.
+    pub recall: f32,
+}
+
+/// The work that a search did.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct ClusteredWork {
+    pub centres_compared: u64,
+    pub lists_scanned: u64,
+    pub rows_scanned: u64,
+    pub rows_refined: u64,
+}
+
+/// The predicted work of a search.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub struct SearchEstimate {
+    /// The lists that have a matching row.
+    pub lists: usize,
+    /// How many of those it will scan.
+    pub lists_scanned: usize,
+    /// The time on one core with everything in memory.
+    pub cpu_ns: f64,
+}
+
+/// A prepared search.
+pub struct ClusteredSearch<'a> {
+    indexes: &'a [SearchedIndex<'a>],
+    router: Option<&'a SharedRouter>,
+    query: PreparedQuery,
+    eligible: Vec<EligibleLists>,
+    size: SearchSize,
+    effort: Effort,
+    limit: usize,
+    score_min: f32,
+    /// The range of the vectors' lengths.
+    norms: [f32; 2],
+}
+
+impl<'a> ClusteredSearch<'a> {
+    /// Prepares a search of at least one index. All must have the query's dimension.
+    ///
+    /// # Errors
+    /// [`VectorError::Query`] for an invalid query vector, [`VectorError::Request`] for other invalid arguments.
+    pub fn new(indexes: &'a [SearchedIndex<'a>], router: Option<&'a SharedRouter>, request: &ClusteredRequest<'_>) -> Result<Self, VectorError> {
+        let ClusteredRequest { vector, metric, limit, within, recall } = *request;
+        let first = indexes.first().ok_or(VectorError::Request { reason: "a search needs at least one index" })?;
+        let norm = first.index.space().norm(vector).map_err(|reason| VectorError::Query { reason })?;
+        if indexes.iter().any(|searched| searched.index.space().dimension() != vector.len()) || within.is_some_and(f32::is_nan) {
+            return Err(VectorError::Request { reason: "the indexes differ in dimension, or the distance threshold is NaN" });
+        }
+        let (eligible, mut size) = (indexes.iter().map(EligibleLists::of).collect::<Vec<_>>(), SearchSize::default());
+        for lists in &eligible {
+            size =
+                SearchSize { lists: size.lists + lists.count, rows: size.rows + lists.rows, matching_rows: size.matching_rows + lists.matching_rows };
+        }
+        let norms = indexes.iter().fold([f32::INFINITY, 0.0_f32], |[min, max], one| [min.min(one.index.norms.min), max.max(one.index.norms.max)]);
+        let effort = Effort::new(size, limit, recall, metric == Metric::Cosine || norms[1] <= norms[0] * NORM_RATIO_MAX);
+        let query = PreparedQuery::new(vector, norm, metric);
+        let score_min = within.map_or(f32::NEG_INFINITY, |distance| query.score_at(distance));
+        Ok(Self { indexes, router, query, eligible, size, effort, limit, score_min, norms })
+    }
+
+    /// Predicts the work from the distance of the nearest centre. It reads no list.
+    #[must_use]
+    pub fn estimate(&self) -> SearchEstimate {
+        let distance = self.walk().next().map_or(0.0, |(.., distance)| distance);
+        // On average, the result stops improving after a third of the lists.
+        let lists_scanned = self.effort.lists(distance, self.effort.lists(distance, 0) / 2);
+        let elements = self.size.rows as f64 / self.size.lists.max(1) as f64 * self.indexes[0].index.padded() as f64;
+        SearchEstimate { lists: self.size.lists, lists_scanned, cpu_ns: lists_scanned as f64 * (LIST_NS + ROW_NS_PER_ELEMENT * elements) }
+    }
+
+    /// Returns the rows to score from their full vectors, most promising first.
+    pub fn run<S: SectionSource>(&self, source: &mut S) -> Result<(Vec<ClusteredCandidate>, ClusteredWork), S::Error> {
+        let mut work = ClusteredWork::default();
+        if self.limit == 0 {
+            return Ok((Vec::new(), work));
+        }
+        let scanned = self.scan(source, &mut work)?;
+        let refined = self.refine(source, &scanned, &mut work)?;
+        Ok((refined.iter().map(|found| ClusteredCandidate { index: found.index as usize, row: found.row }).collect(), work))
+    }
+
+    fn walk(&self) -> ListWalk<'_> {
+        ListWalk::new(&self.query, self.indexes, &self.eligible, self.router)
+    }
+
+    fn scan<S: SectionSource>(&self, source: &mut S, work: &mut ClusteredWork) -> Result<Vec<BoundedRow>, S::Error> {
+        let (mut walk, mut pool) = (self.walk(), CandidatePool::new(self.limit, self.score_min));
+        let (mut reader, mut queue) = (SectionReader::new(Section::Lists, self.indexes.len()), VecDeque::<Unit>::new());
+        let index_of = |index: u32| self.indexes[index as usize].index;
+        let lists_for = |pool: &CandidatePool, scanned: usize| match self.query.cosine_for(pool.threshold, self.norms) {
+            cosine if cosine.is_finite() => self.effort.lists(1.0 - cosine, scanned),
+            _ => self.size.lists,
+        };
+        let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
+        while scanned < wanted {
+            while queue.len() <= LISTS_AHEAD
+                && let Some((index, list, _)) = walk.next()
+            {
+                let unit = reader.unit(source, index, list);
+                prefetch(reader.bytes(index_of(index), &unit).map_or(&[], |bytes| &bytes[..bytes.len().min(LIST_BYTES_AHEAD)]));
+                prefetch(index_of(index).centres.row(list));
+                queue.push_back(unit);
+            }
+            if queue.front().is_some_and(|unit| reader.bytes(index_of(unit.index), unit).is_none()) {
+                // Until a list was scanned, the need is unknown. Later a remote source reads twice the need, which may still grow.
+                let needed = if pool.threshold.is_finite() && scanned > 0 { wanted - scanned } else { scanned };
+                let (count, mut bytes) = (if source.is_remote() { REMOTE_BATCH.max(2 * needed) } else { needed.clamp(8, LOCAL_BATCH) }, 0);
+                while queue.len() < count
+                    && bytes < BATCH_BYTES_MAX
+                    && let Some((index, list, _)) = walk.next()
+                {
+                    bytes += index_of(index).unit_range(Section::Lists, list).len();
+                    queue.push_back(reader.unit(source, index, list));
+                }
+                reader.fetch(source, index_of, queue.iter_mut())?;
+            }
+            let Some(unit) = queue.pop_front() else { break };
+            scanned += 1;
+            if self.scan_list(&unit, reader.bytes(index_of(unit.index), &unit).unwrap_or_default(), &mut pool, work) {
+                wanted = lists_for(&pool, scanned);
+            }
+            if scanned % 256 == 0 {
+                source.check()?;
+            }
+        }
+        (work.lists_scanned, work.centres_compared) = (scanned as u64, walk.centres_compared);
+        Ok(pool.finish(usize::MAX))
+    }
+
+    /// Offers the matching rows of a list. Returns whether the result improved.
+    fn scan_list(&self, unit: &Unit, bytes: &[u8], pool: &mut CandidatePool, work: &mut ClusteredWork) -> bool {
+        let (SearchedIndex { index, filter, .. }, query) = (self.indexes[unit.index as usize], &self.query);
+        let (list, centre) = (index.lists[unit.number as usize], query.centre_terms(&index.centres, unit.number));
+        let (error, norms, size) = (query.sign_error(centre), [index.norms.min, index.norms.max], block_bytes(index.padded()));
+        let (above, below) = (error * (self.effort.deviations + SKEW), error * (self.effort.deviations - SKEW));
+        let mut terms = ScanTerms { base: centre.dot, scale: query.table_scale, offset: query.table_offset + above, threshold: 0.0 };
+        let (mut bounds, mut is_improved) = ([0.0; BLOCK_ROWS], false);
+        for (number, block) in bytes.chunks_exact(size).enumerate() {
+            let tail = block[size - BLOCK_TAIL_BYTES..].as_chunks::<4>().0;
+            let (factors, rows) = (&tail[BLOCK_ROWS..2 * BLOCK_ROWS], &tail[2 * BLOCK_ROWS..]);
+            let count = (list.rows as usize - number * BLOCK_ROWS).min(BLOCK_ROWS);
+            let mut mask = u16::MAX >> (BLOCK_ROWS - count);
+            if let Some(words) = filter {
+                let bit = |row: u32| words.get(row as usize / 64).map_or(0, |word| (word >> (row % 64)) as u16 & 1);
+                mask &= rows.iter().enumerate().fold(0, |mask, (at, row)| mask | bit(u32::from_le_bytes(*row)) << at);
+                if mask == 0 {
+                    continue;
+                }
+            }
+            prefetch(bytes.get((number + 2) * size..(number + 3) * size).unwrap_or_default());
+            work.rows_scanned += count as u64;
+            terms.threshold = query.cosine_for(pool.threshold, norms) - 1e-5;
+            mask &= query.kernels.scan_block(block, &query.tables, &terms, &mut bounds);
+            while mask != 0 {
+                let at = mask.trailing_zeros() as usize;
+                mask &= mask - 1;
+                let (row, width) = (u32::from_le_bytes(rows[at]), f32::from_le_bytes(factors[at]) * (above + below));
+                let [low, high] = query.scores([bounds[at] - width - 1e-5, bounds[at] + 1e-5], || index.norms.of(row));
+                let slot = list.first_slot + (number * BLOCK_ROWS + at) as u32;
+                is_improved |= row < index.rows() && pool.offer(BoundedRow { high, index: unit.index, row, slot, centre }, low);
+            }
+        }
+        is_improved
+    }
+
+    /// Refines rows in order until no further one can be among the nearest.
+    fn refine<S: SectionSource>(&self, source: &mut S, rows: &[BoundedRow], work: &mut ClusteredWork) -> Result<Vec<BoundedRow>, S::Error> {
+        let (mut reader, mut pool) = (SectionReader::new(Section::Refinements, self.indexes.len()), CandidatePool::new(self.limit, self.score_min));
+        let (index_of, size) = (|index: u32| self.indexes[index as usize].index, refinement_bytes(self.indexes[0].index.padded()));
+        let batch = if source.is_remote() { BATCH_BYTES_MAX / (PAGE_ROWS * size) } else { LOCAL_BATCH };
+        for rows in rows.chunks(batch) {
+            let rows = &rows[..rows.partition_point(|row| row.high >= pool.threshold)];
+            if rows.is_empty() {
+                break;
+            }
+            let mut units: Vec<Unit> = rows.iter().map(|row| reader.unit(source, row.index, row.slot / PAGE_ROWS as u32)).collect();
+            if units.iter().any(|unit| reader.bytes(index_of(unit.index), unit).is_none()) {
+                reader.fetch(source, index_of, units.iter_mut())?;
+            }
+            let bytes_of = |at: usize| {
+                let page = reader.bytes(index_of(units.get(at)?.index), &units[at])?;
+                page.get(rows[at].slot as usize % PAGE_ROWS * size..)?.get(..size)
+            };
+            (0..ROWS_AHEAD).for_each(|at| prefetch(bytes_of(at).unwrap_or_default()));
+            for (at, row) in rows.iter().enumerate() {
+                if row.high < pool.threshold {
+                    break;
+                }
+                prefetch(bytes_of(at + ROWS_AHEAD).unwrap_or_default());
+                let (cosine, error) = self.query.refine(bytes_of(at).unwrap_or_default(), row.centre);
+                let margin = error * (self.effort.deviations - SKEW);
+                let [low, high] = self.query.scores([cosine - margin, cosine + margin], || index_of(row.index).norms.of(row.row));
+                pool.offer(BoundedRow { high, ..*row }, low);
+                work.rows_refined += 1;
+            }
+        }
+        Ok(pool.finish(self.effort.candidates_max))
+    }
+}
