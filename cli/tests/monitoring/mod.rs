@@ -1,6 +1,7 @@
 //! The chart's Prometheus and Grafana resources: alerting rules behave as documented, and dashboards query metrics that real servers expose.
 
 mod queries;
+mod shards;
 
 use crate::support::text;
 use siltstone_testkit::skip;

@@ -25,12 +25,14 @@ const DASHBOARDS: [&str; 4] = [
 const OPERATOR: &str = include_str!("../../../operator/src/metrics.rs");
 
 /// Grafana's variable substitutions with all deployments and clusters selected. Among names with a common prefix, the longest comes first.
-const VARIABLES: [(&str, &str); 7] = [
+const VARIABLES: [(&str, &str); 9] = [
     ("$__rate_interval", "5s"),
     ("$__range", "3600s"),
     ("$__auto", "60s"),
     ("$namespace", "shop"),
     ("${shard:raw}", ""),
+    ("${moment:raw}", ""),
+    ("$group_by", "deployment"),
     ("$deployment", ".*"),
     ("$search_cluster", ".*"),
 ];
@@ -62,6 +64,7 @@ fn queries(source: &str) -> Vec<Asked> {
                         query = query.replace(name, value);
                     }
                     assert!(!query.contains('$'), "{title:?} has a variable that is not known here: {query}");
+                    let is_of_lines = is_of_lines || target["maxLines"].is_number();
                     all.push(Asked { panel: title.to_owned(), query, is_instant: target["queryType"] == "instant", is_of_lines });
                 }
             }
