@@ -1,0 +1,101 @@
+"""The queries of the reference load, and their exact results."""
+
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+from shard_vectors import HOUR_MS, HOURS, START_MS, Floats, Shards, World, unit
+
+LIMIT = 10
+SHARD_QUERIES = 300
+DAY_MS = 24 * HOUR_MS
+
+
+@dataclass(frozen=True)
+class Workload:
+    name: str
+    kind: str
+    recall: float
+    # The target in queries per CPU second. The load is sent at half of it.
+    rate: int
+    # Its part of the mixed load.
+    share: float
+    is_global: bool = False
+    # 0 selects the query's own deployment, 1 the next smaller one.
+    deployment: int | None = None
+    has_day: bool = False
+
+
+WORKLOADS = [
+    Workload("shards, one namespace", "shard", 0.99, 700, 0.50),
+    Workload("shards, own deployment", "shard", 0.99, 500, 0.10, deployment=0),
+    Workload("shards, other deployment", "shard", 0.99, 500, 0.05, deployment=1),
+    Workload("shards, one day", "shard", 0.99, 500, 0.10, has_day=True),
+    Workload("shards, other deployment and day", "shard", 0.99, 500, 0.05, deployment=1, has_day=True),
+    Workload("shards, all namespaces", "shard", 0.98, 350, 0.10, is_global=True),
+    Workload("lines, one namespace", "line", 0.98, 500, 0.04),
+    Workload("questions, one namespace", "question", 0.97, 300, 0.05),
+    Workload("questions, all namespaces", "question", 0.95, 50, 0.01, is_global=True),
+]
+
+
+@dataclass(frozen=True)
+class Queries:
+    """Lines and questions take the namespaces of the first shards, which are chosen by size."""
+
+    vectors: Floats
+    namespace: NDArray[np.int64]
+    deployment: NDArray[np.int64]
+    day_start_ms: NDArray[np.int64]
+
+
+def name_of(namespace: int) -> str:
+    return f"ns-{namespace:03}"
+
+
+def queries_of(world: World, workload: Workload, shards: list[Shards]) -> Queries:
+    real = {"line": "heldout-real", "question": "question"}.get(workload.kind)
+    vectors = world.real_queries(real)[: len(shards)] if real else np.vstack([shard.vectors for shard in shards])
+    shards = shards[: len(vectors)]
+    deployments = [(shard.deployment[0] + (workload.deployment or 0)) % len(world.deployments(shard.namespace).shares) for shard in shards]
+    days = [min(shard.time_ms[0], START_MS + HOURS * HOUR_MS - DAY_MS) // 1000 * 1000 for shard in shards]
+    return Queries(unit(vectors.astype(np.float32)), np.array([shard.namespace for shard in shards]), np.array(deployments), np.array(days))
+
+
+def reads_of(world: World, workload: Workload, queries: Queries) -> list[dict[str, Any]]:
+    """Returns the lines of a file for `siltstone load`."""
+    everywhere, reads = [name_of(namespace) for namespace in range(len(world.sizes))], []
+    for vector, namespace, deployment, start_ms in zip(queries.vectors, queries.namespace, queries.deployment, queries.day_start_ms, strict=True):
+        read = {"vector": [float(f"{value:.9g}") for value in vector], "limit": LIMIT, "recall": workload.recall}
+        read["namespaces"] = everywhere if workload.is_global else [name_of(namespace)]
+        read["query"] = "*" if workload.deployment is None else f"deployment:app-{deployment:03}"
+        if workload.has_day:
+            read["since"], read["until"] = (f"{np.datetime64(int(ms), 'ms')}Z" for ms in (start_ms, start_ms + DAY_MS))
+        reads.append(read)
+    return reads
+
+
+def best_of(*cosines: Floats) -> Floats:
+    """Merges rows of cosines into the best of each row, in ascending order."""
+    merged = np.hstack(cosines)
+    return np.sort(np.partition(merged, -LIMIT, axis=1)[:, -LIMIT:], axis=1)
+
+
+def no_results(queries: Queries) -> Floats:
+    return np.full((len(queries.vectors), LIMIT), -np.inf, np.float32)
+
+
+def add_block(block: Shards, all_queries: list[Queries], bests: list[Floats]) -> None:
+    """Compares every vector of a block with the queries of every workload, and updates their best cosines."""
+    vectors = block.vectors.astype(np.float32)
+    vectors /= np.sqrt(np.einsum("ij,ij->i", vectors, vectors))[:, None]
+    for workload, queries, best in zip(WORKLOADS, all_queries, bests, strict=True):
+        asked = np.flatnonzero((queries.namespace == block.namespace) | workload.is_global)
+        for query, cosines in zip(asked, queries.vectors[asked] @ vectors.T, strict=True):
+            matches = cosines > best[query, 0]
+            if workload.deployment is not None:
+                matches &= block.deployment == queries.deployment[query]
+            if workload.has_day:
+                matches &= (block.time_ms >= queries.day_start_ms[query]) & (block.time_ms < queries.day_start_ms[query] + DAY_MS)
+            best[query] = best_of(best[query][None], cosines[matches][None])[0]
