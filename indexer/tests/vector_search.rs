@@ -61,7 +61,8 @@ fn name_of(namespace: usize) -> String {
 
 /// A search for the rows nearest to the vector of the row `like`.
 fn request(namespaces: Range<usize>, filter: &str, like: usize) -> QueryRequest {
-    let entry_vectors = Some(EntryVectorQuery::nearest(VectorSource::Vector(vector_of(like, DIMENSION))));
+    // Uniform vectors do not cluster. They need a higher target than logs do for a recall of 0.98.
+    let entry_vectors = Some(EntryVectorQuery { recall: Some(0.998), ..EntryVectorQuery::nearest(VectorSource::Vector(vector_of(like, DIMENSION))) });
     QueryRequest { namespaces: namespaces.map(name_of).collect(), query: filter.to_owned(), entry_vectors, ..QueryRequest::default() }
 }
 
