@@ -89,17 +89,19 @@ async fn an_import_is_stored_once_as_packs_without_batches_and_reaches_a_tail() 
     settle(&server).await;
     assert_eq!(status(&server).await.vectors_indexed, 4_100);
     assert_eq!(import(&server, &table(input.path(), 4_100..4_101)), (1, 0));
-    assert_eq!(read_tail(22).await[20..], [4_099, 4_100], "a merge repeats no row");
+    assert_eq!(read_tail(22).await[20..], [4_099, 4_100], "settling repeats no row");
     check_rows(&server, 4_101).await;
 
     settle(&server).await;
     server.kill();
-    let server = Server::start(data.path(), &["--gc-keep-ms", "0", "--gc-round-ms", "50"]);
+    let server = Server::start(data.path(), &["--gc-keep-ms", "0", "--gc-round-ms", "50", "--merge-fan-in", "2"]);
     let mut admin = AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     let models = admin.list_models(ListModelsRequest {}).await.unwrap().into_inner().models;
     assert!(models[0].is_complete, "the request waits for the check of the segments that follows a start");
+    // It has the size of the first table, so the two are merged.
+    assert_eq!(import(&server, &table(input.path(), 4_101..4_401)), (300, 0));
     wait_until("merged objects are deleted", || imported.iter().any(|path| !path.exists()));
-    check_rows(&server, 4_101).await;
+    check_rows(&server, 4_401).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
