@@ -99,8 +99,7 @@ impl LogQlContext {
                 }
                 let mut entry = streams.entry_of(self.view.read(hit)?.entry);
                 entry.metadata.set(RANK, (lines.len() + 1).to_string());
-                // Rounding can make the distance of a vector to itself slightly negative.
-                entry.metadata.set(DISTANCE, format!("{:.6}", hit.distance.unwrap_or_default().max(0.0)));
+                entry.metadata.set(DISTANCE, format!("{:.6}", hit.distance.unwrap_or_default()));
                 lines.extend(query.line(&entry));
             }
         }

@@ -72,11 +72,11 @@ pub(super) fn search(scope: &SearchScope<'_>, indexes: Vec<IndexRef<'_>>, pool: 
         }
     }
     // Half of the query's remaining time is left for searching here instead.
-    let patience = WorkContext::current().time_left().map_or(PEER_TIMEOUT, |left| PEER_TIMEOUT.min(left / 2));
+    let wait_max = WorkContext::current().time_left().map_or(PEER_TIMEOUT, |left| PEER_TIMEOUT.min(left / 2));
     let call = |(peer, indexes): &(Member, Vec<IndexRef<'_>>)| {
         let (cluster, peer, request) = (placement.cluster.clone(), peer.clone(), encode(&request_of(scope, indexes, recall)));
         async move {
-            let response = timeout(patience, cluster.call(&peer, PeerMethod::VectorSearch, request.ok()?)).await.ok()?;
+            let response = timeout(wait_max, cluster.call(&peer, PeerMethod::VectorSearch, request.ok()?)).await.ok()?;
             let response = response.inspect_err(|error| tracing::debug!(%error, "vector search part failed; searching locally")).ok()?;
             decode::<PartResponse>(&response).ok()
         }
