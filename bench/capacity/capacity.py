@@ -47,7 +47,7 @@ def main() -> None:
     command.add_argument("--memory", nargs="+", default=["4GiB", "22GiB"], help="the limits to measure; the last one also imports")
     command.add_argument("--s3", action="store_true", help="use a real S3 server and a disk cache instead of a directory")
     command.add_argument("--no-arrivals", action="store_true", help="import no further shards, so that the store can be measured again")
-    command.add_argument("--step-s", type=int, default=6, help="the duration of each load")
+    command.add_argument("--step-s", type=int, default=5, help="the duration of each load")
     command.add_argument("--timeout-s", type=int, default=7_200)
     command = commands.add_parser("plan", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     command.set_defaults(run=run_plan)

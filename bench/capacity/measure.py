@@ -105,7 +105,7 @@ def import_all(options: argparse.Namespace, server: Indexer) -> dict[str, Any]:
             results.append(part.result())
             if number & (number + 1) == 0:
                 note(f"imported {number + 1} namespaces")
-    # A table of under 256 shards stays unsealed, and is scanned.
+    # Small requests stay unsealed, and are scanned.
     while sum(namespace["vectors_indexed"] for namespace in status_of(server)["namespaces"]) + server.metric("live_rows") < options.shards:
         time.sleep(0.5)
     elapsed_s = time.monotonic() - started
