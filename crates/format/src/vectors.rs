@@ -124,6 +124,11 @@ impl PatternVectors {
 
     /// Merges one or more sets of the same model (VE-1). If a pattern occurs twice, a dense vector is preferred, and then the first.
     pub fn join(sets: &[&Self]) -> Result<Self, PatternVectorsError> {
+        Self::join_filtered(sets, &|_| true)
+    }
+
+    /// Like [`join`](Self::join), for only some patterns. Tokens that only the other patterns have are not retained.
+    pub fn join_filtered(sets: &[&Self], is_kept: &dyn Fn(PatternHash) -> bool) -> Result<Self, PatternVectorsError> {
         let first = sets.first().ok_or(inconsistent("no sets to merge"))?;
         if sets.iter().any(|set| set.model != first.model || set.dimension != first.dimension) {
             return Err(inconsistent("cannot merge vectors from different models"));
@@ -132,10 +137,11 @@ impl PatternVectors {
         let mut vectors = Vec::new();
         for (set, rows) in sets.iter().zip(&expanded) {
             for ((hashes, scale), tokens) in set.rows().skip(set.dense_rows()).zip(rows.iter()) {
-                vectors.extend(hashes.iter().map(|&pattern| TokenVector { pattern, tokens, scale }));
+                vectors.extend(hashes.iter().filter(|pattern| is_kept(**pattern)).map(|&pattern| TokenVector { pattern, tokens, scale }));
             }
         }
-        Self::build(&first.model, first.dimension(), sets.iter().flat_map(|set| set.dense_vectors()).collect(), vectors)
+        let dense = sets.iter().flat_map(|set| set.dense_vectors()).filter(|(pattern, ..)| is_kept(*pattern));
+        Self::build(&first.model, first.dimension(), dense.collect(), vectors)
     }
 
     fn build(

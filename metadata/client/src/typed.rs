@@ -4,7 +4,7 @@ use crate::{ClientError, MetadataClient};
 use async_trait::async_trait;
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
 use siltstone_format::{
-    command::{CommandBody, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, Reply, SliceOutcome},
+    command::{CommandBody, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitUpdates, CommitVectors, Reply, SliceOutcome},
     manifest::Manifest,
 };
 
@@ -72,6 +72,14 @@ pub trait MetadataClientExt: MetadataClient {
         match self.apply(CommandBody::CommitSealedBatch { batch, seal }).await? {
             (token, Reply::BatchCommitted { outcomes }) => Ok((token, outcomes)),
             _ => Err(ClientError::UnexpectedReply { command: "commit_sealed_batch" }),
+        }
+    }
+
+    /// Like [`commit_batch`](Self::commit_batch), but also deletes the rows that the flush replaces.
+    async fn commit_updates(&self, commit: CommitUpdates) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
+        match self.apply(CommandBody::CommitUpdates(commit)).await? {
+            (token, Reply::BatchCommitted { outcomes }) => Ok((token, outcomes)),
+            _ => Err(ClientError::UnexpectedReply { command: "commit_updates" }),
         }
     }
 

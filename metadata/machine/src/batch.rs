@@ -88,7 +88,7 @@ pub(super) fn close_chunk(namespace: &mut NamespaceManifest, chunk: ChunkId) {
 }
 
 /// Returns the reply for a command that was already applied, or `None` for a new one.
-fn repeat(draft: &Manifest, commit: &CommitBatch) -> Option<Result<Reply, Rejection>> {
+pub(super) fn repeat(draft: &Manifest, commit: &CommitBatch) -> Option<Result<Reply, Rejection>> {
     let (is_same, duplicates) = match (draft.batches.get(&commit.batch.id), draft.retired_batches.get(commit.batch.id)) {
         (Some(known), _) => (known.record == commit.batch && known.slices as usize == commit.slices.len(), &known.duplicates[..]),
         // A retired batch only retains its id, epoch, footer checksum and duplicates.

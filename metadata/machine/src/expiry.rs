@@ -5,7 +5,7 @@
 //! the same state. Not handled here: computing the cutoff, and splitting packs so that they expire as a whole (`siltstone-indexer`, `expire`).
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::retire;
+use super::{purge, retire};
 use siltstone_core::{ChunkId, CommitIndex, ObjectId};
 use siltstone_format::{
     command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry, Rejection, Reply},
@@ -28,6 +28,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitExpiry) -> Result<Repl
         let removed = remove_packs(namespace, part, &mut released)?;
         remove_segments(namespace, part, &removed, &mut released)?;
         remove_indexes(namespace, part, &removed, &mut released)?;
+        purge::forget_chunks(namespace, &removed, draft.version);
         if namespace.packs.is_empty() && namespace.chunks.is_empty() {
             remove_vectors(namespace, &mut released);
         }

@@ -2,8 +2,8 @@
 //! loses a chunk.
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::parts;
-use siltstone_core::{ChunkId, NamespaceId, ObjectId};
+use super::{parts, purge};
+use siltstone_core::{ChunkId, CommitIndex, NamespaceId, ObjectId};
 use siltstone_format::{
     command::{CommitIndexes, NamespaceIndexChange, Rejection, Reply},
     manifest::{Manifest, NamespaceManifest, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord},
@@ -33,7 +33,7 @@ pub(super) fn declare(draft: &mut Manifest, namespace: NamespaceId, field: &str,
     Ok(Reply::VectorField { dimension })
 }
 
-pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes) -> Result<Reply, Rejection> {
+pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes, view: CommitIndex) -> Result<Reply, Rejection> {
     parts::commit(
         draft,
         commit.epoch,
@@ -41,6 +41,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes) -> Result<Rep
         &commit.parts,
         |part| part.namespace,
         |part, owner, namespace, released| {
+            purge::check_view(namespace, view)?;
             for index in &part.indexes_out {
                 parts::take_index(owner, &commit.object, index)?;
             }

@@ -5,6 +5,7 @@
 //! collection.
 
 mod batch;
+mod delete;
 mod draft;
 mod epochs;
 mod expiry;
@@ -14,6 +15,7 @@ mod merge;
 mod models;
 mod namespaces;
 mod parts;
+mod purge;
 mod retire;
 mod seal;
 mod settings;
@@ -23,7 +25,7 @@ pub use incarnation::IncarnationError;
 
 use siltstone_core::{CommitIndex, Incarnation};
 use siltstone_format::{
-    command::{Command, CommandBody, Rejection, Reply},
+    command::{Command, CommandBody, DerivedCommit, Rejection, Reply},
     manifest::{Manifest, StorageVersion},
     snapshot::{self, SnapshotError},
 };
@@ -130,12 +132,18 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::CommitSeal(commit) => seal::commit(draft, commit),
         CommandBody::CommitSealedBatch { batch, seal } => seal::commit_with_batch(draft, batch, seal),
         CommandBody::CommitMerge(commit) => merge::commit(draft, commit),
-        CommandBody::CommitVectors(commit) => vectors::commit(draft, commit),
+        CommandBody::CommitVectors(commit) => vectors::commit(draft, commit, CommitIndex(0)),
         CommandBody::AddModel { model, dimension, source } => models::add(draft, model, *dimension, source),
         CommandBody::UseModel { model } => models::serve(draft, model),
         CommandBody::RemoveModel { model } => models::remove(draft, model),
         CommandBody::DeclareVectorField { namespace, field, dimension } => indexes::declare(draft, *namespace, field, *dimension),
-        CommandBody::CommitIndexes(commit) => indexes::commit(draft, commit),
+        CommandBody::CommitIndexes(commit) => indexes::commit(draft, commit, CommitIndex(0)),
+        CommandBody::CommitDerived { view, commit: DerivedCommit::Vectors(commit) } => vectors::commit(draft, commit, *view),
+        CommandBody::CommitDerived { view, commit: DerivedCommit::Indexes(commit) } => indexes::commit(draft, commit, *view),
+        CommandBody::CommitDelete(commit) => delete::commit(draft, commit),
+        CommandBody::CommitUpdates(commit) => delete::commit_updates(draft, commit),
+        CommandBody::CommitPurge(commit) => purge::commit(draft, commit),
+        CommandBody::AdvanceDeletes(advance) => delete::advance(draft, advance),
         CommandBody::PutSetting { key, value, expected } => settings::put(draft, key, value.as_deref(), *expected),
         // The Raft layer enforces which command versions the log may contain.
         CommandBody::RaiseVersion { version } => {

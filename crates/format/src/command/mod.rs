@@ -10,6 +10,7 @@
 //! Not handled here: applying commands (`siltstone-machine`).
 
 mod batch;
+mod delete;
 mod expiry;
 mod indexes;
 mod reply;
@@ -17,6 +18,9 @@ mod seal;
 mod vectors;
 
 pub use batch::{ClientKey, CommitBatch, SliceCommit};
+pub use delete::{
+    AdvanceDeletes, CommitDelete, CommitPurge, CommitUpdates, DELETE_CHUNKS_MAX, DeleteTarget, DerivedCommit, NamespacePurge, NamespaceUpdate,
+};
 pub use expiry::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
 pub use indexes::{CommitIndexes, NamespaceIndexChange};
 pub use reply::{Rejection, Reply, SliceOutcome};
@@ -183,6 +187,21 @@ pub enum CommandBody {
         /// The seal, with the same epoch.
         seal: CommitSeal,
     },
+    /// Deletes rows or a namespace. → [`Reply::Done`]
+    CommitDelete(CommitDelete),
+    /// Commits a flush and deletes the rows that it replaces: a compare-and-swap. → [`Reply::BatchCommitted`]
+    CommitUpdates(CommitUpdates),
+    /// Removes deleted rows from packs, segments and vectors: a compare-and-swap. → [`Reply::Done`]
+    CommitPurge(CommitPurge),
+    /// Applies a commit unless one of its namespaces had a purge after `view`. Without this wrapper, `view` is taken to be 0. → [`Reply::Done`]
+    CommitDerived {
+        /// The manifest version from which the data was computed.
+        view: CommitIndex,
+        /// The commit.
+        commit: DerivedCommit,
+    },
+    /// Records the progress of purges. → [`Reply::Done`]
+    AdvanceDeletes(AdvanceDeletes),
 }
 
 impl CommandBody {
@@ -200,6 +219,13 @@ impl CommandBody {
             | Self::CommitMerge(CommitMerge { epoch, .. })
             | Self::CommitVectors(CommitVectors { epoch, .. })
             | Self::CommitIndexes(CommitIndexes { epoch, .. })
+            | Self::CommitUpdates(CommitUpdates { batch: CommitBatch { epoch, .. }, .. })
+            | Self::CommitPurge(CommitPurge { epoch, .. })
+            | Self::CommitDerived {
+                commit: DerivedCommit::Indexes(CommitIndexes { epoch, .. }) | DerivedCommit::Vectors(CommitVectors { epoch, .. }),
+                ..
+            }
+            | Self::AdvanceDeletes(AdvanceDeletes { epoch, .. })
             | Self::CommitExpiry(CommitExpiry { epoch, .. }) => Some(*epoch),
             Self::FoundGroup { .. }
             | Self::RegisterWriter { .. }
@@ -212,6 +238,7 @@ impl CommandBody {
             | Self::RemoveModel { .. }
             | Self::DeclareVectorField { .. }
             | Self::PutSetting { .. }
+            | Self::CommitDelete(_)
             | Self::RaiseVersion { .. } => None,
         }
     }
@@ -242,7 +269,12 @@ impl CommandBody {
             | Self::CommitIndexes(_) => 1,
             Self::PutSetting { .. } => 2,
             Self::CommitExpiry(_) => 3,
-            Self::CommitSealedBatch { .. } => 4,
+            Self::CommitSealedBatch { .. }
+            | Self::CommitDelete(_)
+            | Self::CommitUpdates(_)
+            | Self::CommitPurge(_)
+            | Self::CommitDerived { .. }
+            | Self::AdvanceDeletes(_) => 4,
             Self::RaiseVersion { version } => match *version {
                 // The command itself was introduced in version 2.
                 0..2 => 2,
@@ -268,16 +300,20 @@ impl CommandBody {
             Self::CommitSeal(_) => "commit_seal",
             Self::CommitMerge(_) => "commit_merge",
             Self::ForgetRetired { .. } => "forget_retired",
-            Self::CommitVectors(_) => "commit_vectors",
+            Self::CommitVectors(_) | Self::CommitDerived { commit: DerivedCommit::Vectors(_), .. } => "commit_vectors",
             Self::AddModel { .. } => "add_model",
             Self::UseModel { .. } => "use_model",
             Self::RemoveModel { .. } => "remove_model",
             Self::DeclareVectorField { .. } => "declare_vector_field",
-            Self::CommitIndexes(_) => "commit_indexes",
+            Self::CommitIndexes(_) | Self::CommitDerived { commit: DerivedCommit::Indexes(_), .. } => "commit_indexes",
             Self::PutSetting { .. } => "put_setting",
             Self::RaiseVersion { .. } => "raise_version",
             Self::CommitExpiry(_) => "commit_expiry",
             Self::CommitSealedBatch { .. } => "commit_sealed_batch",
+            Self::CommitDelete(_) => "commit_delete",
+            Self::CommitUpdates(_) => "commit_updates",
+            Self::CommitPurge(_) => "commit_purge",
+            Self::AdvanceDeletes(_) => "advance_deletes",
         }
     }
 }

@@ -215,6 +215,24 @@ pub enum Rejection {
         /// The incarnation's sequence number.
         life: u32,
     },
+    /// The command requires a newer storage version (SV-1).
+    #[error("deletes and updates require storage version 2; upgrade all metadata members and indexers, which raises it")]
+    StorageVersionTooOld,
+    /// Compare-and-swap failure: another batch with entry ids was committed.
+    #[error("failed to commit updates: namespace {namespace} was updated concurrently; look up the replaced entries again")]
+    UpdateConflict {
+        /// The namespace.
+        namespace: NamespaceId,
+    },
+    /// Compare-and-swap failure: rows were purged after the version on which the command was planned.
+    #[error("command rejected: rows of namespace {namespace} were purged concurrently; retry on a newer view")]
+    StaleView {
+        /// The namespace.
+        namespace: NamespaceId,
+    },
+    /// Too many delete requests are not purged yet.
+    #[error("failed to delete: too many earlier deletes are not purged yet; check siltstone delete status and retry later")]
+    TooManyDeletes,
 }
 
 impl Rejection {
@@ -236,8 +254,11 @@ impl Rejection {
             | Self::VectorConflict { .. }
             | Self::IndexConflict { .. }
             | Self::SettingConflict { .. }
+            | Self::UpdateConflict { .. }
+            | Self::StaleView { .. }
             | Self::StillNamed { .. } => ErrorKind::Conflict,
-            Self::LifeUsedUp { .. } => ErrorKind::Exhausted,
+            Self::LifeUsedUp { .. } | Self::TooManyDeletes => ErrorKind::Exhausted,
+            Self::StorageVersionTooOld => ErrorKind::Unsupported,
             Self::NamespaceName { .. } | Self::WrongNamespace { .. } | Self::IdNotAllocated { .. } | Self::Invalid { .. } => ErrorKind::InvalidInput,
         }
     }

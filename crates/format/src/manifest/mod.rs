@@ -6,6 +6,8 @@
 
 mod backup;
 mod chunk;
+mod delete_request;
+mod deleted;
 mod entry_vectors;
 mod epoch;
 mod incarnation;
@@ -25,6 +27,8 @@ mod vectors;
 
 pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupPins, BackupRecord, BackupRoot, backup_key, is_backup_name};
 pub use chunk::{ChunkRecord, ChunkState, SliceList, SliceRef};
+pub use delete_request::{DELETE_REQUESTS_MAX, DeleteRequest, DeleteState};
+pub use deleted::{DeletedRows, DeletedRowsError, RowChanges};
 pub use entry_vectors::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord};
 pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
 pub use incarnation::{FormerIncarnation, INCARNATIONS_MAX, IdCounters, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
@@ -90,6 +94,8 @@ pub struct Manifest {
     pub models: Map<ModelId, Arc<ModelRecord>>,
     /// Settings by key.
     pub settings: Map<Arc<str>, Arc<SettingRecord>>,
+    /// Delete requests by id.
+    pub delete_requests: Map<u64, Arc<DeleteRequest>>,
     /// Totals over all namespaces.
     pub totals: ManifestTotals,
     /// Registers this version as held by this process.

@@ -1,8 +1,8 @@
 //! One namespace: its chunks, packs, segments, producers and totals.
 
 use super::{
-    ChunkRecord, ChunkState, Map, PackChunk, PackRecord, ProducerKey, ProducerState, SegmentRecord, SmallMap, VectorFieldRecord, VectorIndexRecord,
-    VectorSetRecord,
+    ChunkRecord, ChunkState, DeletedRows, Map, PackChunk, PackRecord, ProducerKey, ProducerState, RowChanges, SegmentRecord, SmallMap,
+    VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
@@ -34,7 +34,11 @@ pub struct NamespaceManifest {
     pub vector_indexes: Map<VectorIndexId, Arc<VectorIndexRecord>>,
     /// Deduplication state of keyed producers.
     pub producers: Map<ProducerKey, ProducerState>,
-    /// Totals over the above.
+    /// Rows of its chunks that are deleted and not yet purged.
+    pub deleted: DeletedRows,
+    /// The state that orders updates, deletes and purges.
+    pub row_changes: RowChanges,
+    /// Totals over the above, including deleted rows.
     pub totals: ManifestTotals,
 }
 
@@ -53,8 +57,16 @@ impl NamespaceManifest {
             vector_fields: Map::new_sync(),
             vector_indexes: Map::new_sync(),
             producers: Map::new_sync(),
+            deleted: DeletedRows::default(),
+            row_changes: RowChanges::default(),
             totals: ManifestTotals::default(),
         }
+    }
+
+    /// The number of rows that queries can find.
+    #[must_use]
+    pub const fn visible_rows(&self) -> u64 {
+        self.totals.rows.saturating_sub(self.deleted.rows())
     }
 
     /// Chunks that can be sealed now.

@@ -165,6 +165,29 @@ impl RowsBuilder {
     }
 }
 
+impl Rows {
+    /// Copies some rows into a new block, whose dictionaries have no value of the other rows. Vectors without loaded values are omitted.
+    pub fn select(&self, rows: impl IntoIterator<Item = usize>) -> Result<Self, RowsError> {
+        let mut builder = RowsBuilder::new(self.namespace);
+        for row in rows {
+            let mut entry = self.entry(row, "");
+            entry.vectors.retain(|vector| !vector.values.is_empty());
+            builder.push(&EntryRef {
+                body: &entry.body,
+                timestamp_ns: self.timestamps_ns[row],
+                severity: entry.severity,
+                flags: self.flags(row),
+                deployment: &entry.deployment,
+                pod: &entry.pod,
+                container: &entry.container,
+                attributes: &entry.attributes,
+                vectors: &entry.vectors,
+            })?;
+        }
+        Ok(builder.finish())
+    }
+}
+
 impl NamedColumns {
     fn push(&mut self, row: u32, value: &Value) {
         if self.rows_seen > row {

@@ -7,8 +7,9 @@ use super::stored::{
 };
 use super::{ID_SHARD_BITS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
 use crate::manifest::{
-    BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map, ModelRecord, ModelState,
-    NamespaceManifest, ObjectState, RetiredBatch, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord, VectorSetRecord, is_namespace_name,
+    BatchState, ChunkRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map,
+    ModelRecord, ModelState, NamespaceManifest, ObjectState, RetiredBatch, RowChanges, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord,
+    VectorSetRecord, is_namespace_name,
 };
 use crate::vectors::DIMENSION_MAX;
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, address::CHUNK_ID_MAX};
@@ -52,6 +53,12 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
                 list.into_iter().try_for_each(|stored| builder.entry_vectors(reference, stored))?;
             }
             (ShardContent::Settings, StoredShard::Settings(list)) => list.into_iter().try_for_each(|setting| builder.setting(reference, setting))?,
+            (ShardContent::DeletedRows, StoredShard::DeletedRows(list)) => {
+                list.into_iter().try_for_each(|stored| builder.deleted_rows(reference, stored))?
+            }
+            (ShardContent::DeleteRequests, StoredShard::DeleteRequests(list)) => {
+                list.into_iter().try_for_each(|request| builder.delete_request(reference, request))?
+            }
             (ShardContent::Directories, StoredShard::Directory(directory)) => {
                 let described = described.get(&reference.number).map(|bytes| skim::namespaces(bytes)).transpose()?.unwrap_or_default();
                 ensure(StoredDirectory::of(&described) == directory, || format!("shard {reference} does not describe its namespaces"))?;
@@ -248,6 +255,26 @@ impl ManifestAssembler {
             namespace.vector_indexes.insert_mut(index.id, Arc::new(index));
         }
         self.manifest.namespaces.insert_mut(id, Arc::new(namespace));
+        Ok(())
+    }
+
+    /// Call after all namespaces were added.
+    fn deleted_rows(&mut self, shard: &ShardRef, (id, deleted, row_changes): (NamespaceId, DeletedRows, RowChanges)) -> Result<(), SnapshotError> {
+        let bad = || SnapshotError::Inconsistent { detail: format!("DL-1: the deleted rows of namespace {id} are invalid in shard {shard}") };
+        let namespace = self.manifest.namespaces.get_mut(&id).filter(|namespace| namespace_shard(id) == shard.number && namespace.deleted.is_empty());
+        let namespace = Arc::make_mut(namespace.ok_or_else(bad)?);
+        let chunks = namespace.chunks.keys().copied().chain(namespace.sealed_chunks().map(|(_, chunk)| chunk.chunk));
+        if deleted.within(chunks).chunks() != deleted.chunks() {
+            return Err(bad());
+        }
+        (namespace.deleted, namespace.row_changes) = (deleted, row_changes);
+        Ok(())
+    }
+
+    fn delete_request(&mut self, shard: &ShardRef, request: DeleteRequest) -> Result<(), SnapshotError> {
+        let is_new = !self.manifest.delete_requests.contains_key(&request.id) && shard.number == 0;
+        ensure(is_new && request.changed_at <= self.manifest.version, || format!("delete request {} is invalid in shard {shard}", request.id))?;
+        self.manifest.delete_requests.insert_mut(request.id, Arc::new(request));
         Ok(())
     }
 

@@ -5,7 +5,10 @@ use super::stored::{
     StoredBatch, StoredChunk, StoredEntryVectors, StoredEpoch, StoredNamespace, StoredObject, StoredRetired, StoredRoot, StoredShard,
 };
 use super::{ID_SHARD_BITS, NAMESPACE_SHARDS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
-use crate::manifest::{BatchState, IdBlocks, Manifest, ModelRecord, NamespaceManifest, ObjectState, RetiredBatch, RetiredBatches, SettingRecord};
+use crate::manifest::{
+    BatchState, DeleteRequest, IdBlocks, Manifest, ModelRecord, NamespaceManifest, ObjectState, RetiredBatch, RetiredBatches, RowChanges,
+    SettingRecord,
+};
 use siltstone_core::NamespaceId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,6 +57,8 @@ enum ShardMembers<'a> {
     Models(Vec<&'a Arc<ModelRecord>>),
     EntryVectors(Vec<&'a Arc<NamespaceManifest>>),
     Settings(Vec<&'a Arc<SettingRecord>>),
+    DeletedRows(Vec<&'a Arc<NamespaceManifest>>),
+    DeleteRequests(Vec<&'a Arc<DeleteRequest>>),
 }
 
 fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)>) -> Result<EncodedSnapshot, SnapshotError> {
@@ -87,6 +92,8 @@ fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)
     }
     references.extend(described);
     shards.extend(directories);
+    references.sort_by_key(|reference| reference.content);
+    shards.sort_by_key(|shard| shard.reference.content);
     let stored = StoredRoot {
         storage_version: manifest.storage_version,
         incarnation: manifest.incarnation,
@@ -128,6 +135,12 @@ fn members(manifest: &Manifest) -> BTreeMap<Key, ShardMembers<'_>> {
                 list.push(namespace);
             }
         }
+        if !namespace.deleted.is_empty() || namespace.row_changes != RowChanges::default() {
+            let place = members.entry((ShardContent::DeletedRows, namespace_shard(id)));
+            if let ShardMembers::DeletedRows(list) = place.or_insert_with(|| ShardMembers::DeletedRows(Vec::new())) {
+                list.push(namespace);
+            }
+        }
         if !namespace.vector_fields.is_empty() {
             let place = members.entry((ShardContent::EntryVectors, namespace_shard(id)));
             if let ShardMembers::EntryVectors(list) = place.or_insert_with(|| ShardMembers::EntryVectors(Vec::new())) {
@@ -137,6 +150,9 @@ fn members(manifest: &Manifest) -> BTreeMap<Key, ShardMembers<'_>> {
     }
     if !manifest.models.is_empty() {
         members.insert((ShardContent::Models, 0), ShardMembers::Models(manifest.models.values().collect()));
+    }
+    if !manifest.delete_requests.is_empty() {
+        members.insert((ShardContent::DeleteRequests, 0), ShardMembers::DeleteRequests(manifest.delete_requests.values().collect()));
     }
     if !manifest.settings.is_empty() {
         members.insert((ShardContent::Settings, 0), ShardMembers::Settings(manifest.settings.values().collect()));
@@ -169,6 +185,7 @@ impl ShardMembers<'_> {
         match (self, other) {
             (Self::Namespaces(left), Self::Namespaces(right))
             | (Self::Vectors(left), Self::Vectors(right))
+            | (Self::DeletedRows(left), Self::DeletedRows(right))
             | (Self::EntryVectors(left), Self::EntryVectors(right)) => {
                 left.len() == right.len() && left.iter().zip(right).all(|(left, right)| Arc::ptr_eq(left, right))
             }
@@ -178,6 +195,7 @@ impl ShardMembers<'_> {
             }
             (Self::Objects(left), Self::Objects(right)) => left == right,
             (Self::Models(left), Self::Models(right)) => left == right,
+            (Self::DeleteRequests(left), Self::DeleteRequests(right)) => left == right,
             (Self::Settings(left), Self::Settings(right)) => {
                 left.len() == right.len() && left.iter().zip(right).all(|(left, right)| Arc::ptr_eq(left, right))
             }
@@ -193,6 +211,10 @@ impl ShardMembers<'_> {
                 StoredShard::Vectors(list.iter().map(|namespace| (namespace.id, sets(namespace))).collect())
             }
             Self::EntryVectors(list) => StoredShard::EntryVectors(list.iter().map(|namespace| stored_entry_vectors(namespace)).collect()),
+            Self::DeletedRows(list) => StoredShard::DeletedRows(
+                list.iter().map(|namespace| (namespace.id, namespace.deleted.clone(), namespace.row_changes.clone())).collect(),
+            ),
+            Self::DeleteRequests(list) => StoredShard::DeleteRequests(list.iter().map(|request| request.as_ref().clone()).collect()),
             Self::Models(list) => StoredShard::Models(list.iter().map(|model| model.as_ref().clone()).collect()),
             Self::Settings(list) => StoredShard::Settings(list.iter().map(|setting| setting.as_ref().clone()).collect()),
             Self::Batches(live, retired, number) => {

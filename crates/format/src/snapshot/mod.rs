@@ -82,6 +82,10 @@ pub enum ShardContent {
     Settings,
     /// The location of each namespace in the namespace shard with the same number.
     Directories,
+    /// Deleted rows, by namespace.
+    DeletedRows,
+    /// Delete requests.
+    DeleteRequests,
 }
 
 impl ShardRef {
@@ -112,6 +116,8 @@ impl fmt::Display for ShardRef {
             ShardContent::EntryVectors => "entry-vectors",
             ShardContent::Settings => "settings",
             ShardContent::Directories => "directory",
+            ShardContent::DeletedRows => "deleted-rows",
+            ShardContent::DeleteRequests => "delete-requests",
         };
         write!(f, "{content} {} ({})", self.number, self.name())
     }

@@ -3,8 +3,9 @@
 use super::ShardRef;
 use super::directory::StoredDirectory;
 use crate::manifest::{
-    BatchRecord, ChunkState, EpochOwner, FormerIncarnation, IdCounters, ModelRecord, ObjectRecord, PackRecord, ProducerKey, ProducerState,
-    SegmentRecord, SettingRecord, SliceRef, StorageVersion, VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
+    BatchRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, FormerIncarnation, IdCounters, ModelRecord, ObjectRecord, PackRecord,
+    ProducerKey, ProducerState, RowChanges, SegmentRecord, SettingRecord, SliceRef, StorageVersion, VectorFieldRecord, VectorIndexRecord,
+    VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
 use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, WriterId};
@@ -80,6 +81,10 @@ pub(super) enum StoredShard {
     /// In key order.
     Settings(Vec<SettingRecord>),
     Directory(StoredDirectory),
+    /// In namespace order; namespaces that never had a delete or an update are omitted.
+    DeletedRows(Vec<(NamespaceId, DeletedRows, RowChanges)>),
+    /// In id order.
+    DeleteRequests(Vec<DeleteRequest>),
 }
 
 impl StoredShard {

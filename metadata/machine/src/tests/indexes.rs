@@ -18,12 +18,19 @@ fn group() -> (Group, NamespaceId, [ChunkId; 3], Epoch) {
 }
 
 impl Group {
-    fn declare(&mut self, namespace: NamespaceId, field: &str, dimension: u16) -> Reply {
+    pub(super) fn declare(&mut self, namespace: NamespaceId, field: &str, dimension: u16) -> Reply {
         self.apply(CommandBody::DeclareVectorField { namespace, field: field.to_owned(), dimension })
     }
 
     /// Builds a commit that replaces the indexes in `gone` with one index over `chunks`.
-    fn indexes(&mut self, epoch: Epoch, namespace: NamespaceId, gone: &[VectorIndexId], chunks: &[ChunkId], vectors: u32) -> CommitIndexes {
+    pub(super) fn indexes(
+        &mut self,
+        epoch: Epoch,
+        namespace: NamespaceId,
+        gone: &[VectorIndexId],
+        chunks: &[ChunkId],
+        vectors: u32,
+    ) -> CommitIndexes {
         let object = self.object(epoch);
         let index = VectorIndexRecord {
             id: VectorIndexId(self.id(epoch)),

@@ -2,6 +2,7 @@
 
 mod backups;
 mod batches;
+mod deletes;
 mod expiry;
 mod group_lives;
 mod indexes;

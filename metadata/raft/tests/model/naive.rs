@@ -140,7 +140,13 @@ impl Naive {
             }
             CommandBody::CommitIndexes(commit) => self.commit_indexes(commit),
             CommandBody::CommitExpiry(commit) => self.commit_expiry(commit),
-            CommandBody::PutSetting { .. } | CommandBody::RaiseVersion { .. } => {
+            CommandBody::PutSetting { .. }
+            | CommandBody::RaiseVersion { .. }
+            | CommandBody::CommitDelete(_)
+            | CommandBody::CommitUpdates(_)
+            | CommandBody::CommitPurge(_)
+            | CommandBody::CommitDerived { .. }
+            | CommandBody::AdvanceDeletes(_) => {
                 unreachable!("histories have none; the machine's own tests have examples")
             }
             CommandBody::ForgetRetired { batches, objects, .. } => {
