@@ -37,6 +37,8 @@ pub enum PeerMethod {
     Scan,
     /// Searches the vector indexes that are placed on the peer.
     VectorSearch,
+    /// Returns when the peer has applied a commit.
+    WaitForCommit,
 }
 
 impl PeerMethod {
@@ -53,6 +55,7 @@ impl PeerMethod {
             Self::Plan => "plan",
             Self::Scan => "scan_with_bounds",
             Self::VectorSearch => "vector_search",
+            Self::WaitForCommit => "wait_for_commit",
         }
     }
 }

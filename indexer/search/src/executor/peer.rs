@@ -9,12 +9,14 @@ use crate::plan::patterns::{PatternDetails, PatternTexts, PatternTotals, Pattern
 use crate::plan::rank::{ByTime, Statistics, TopK};
 use crate::plan::schema::{Explain, Names, Warm};
 use crate::plan::sort::Sort;
+use crate::plan::values::RowsWithValues;
 use crate::plan::{Bitmaps, Collector, Fetch, Plan};
 use crate::view::{NamespaceSegments, NamespaceView, Views};
 use bytes::Bytes;
 use siltstone_core::{ErrorKind, with_causes};
 use siltstone_format::manifest::Manifest;
 use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
+use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::{self, UsageTracker, WorkContext};
 use std::sync::Arc;
@@ -27,7 +29,7 @@ const VERSION_WAIT: Duration = Duration::from_millis(200);
 type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
-const HANDLERS: [(&str, Handler); 17] = [
+const HANDLERS: [(&str, Handler); 18] = [
     handler::<Aggregate<FieldInput>>(),
     handler::<Aggregate<SampleProgram>>(),
     handler::<Bitmaps>(),
@@ -41,6 +43,7 @@ const HANDLERS: [(&str, Handler); 17] = [
     handler::<PatternTotals>(),
     handler::<PatternsOfRows>(),
     handler::<Probe>(),
+    handler::<RowsWithValues>(),
     handler::<Sort>(),
     handler::<Statistics>(),
     handler::<TopK>(),
@@ -59,6 +62,9 @@ const fn handler<C: Collector>() -> (&'static str, Handler) {
 pub fn join(views: &Views, cluster: &Cluster, usage: &UsageTracker) {
     if cluster.id().is_some() {
         views.join(cluster, usage);
+        serve_with(cluster, PeerMethod::WaitForCommit, views, |views, request| async move {
+            views.manifest(Some(decode(&request)?)).await.map(|_| Bytes::new()).map_err(|error| rejected(error.kind(), &error))
+        });
         let (views, usage) = (views.clone(), usage.clone());
         cluster.serve(PeerMethod::Plan, move |request| Box::pin(serve(views.clone(), usage.clone(), request)));
     }
@@ -76,7 +82,8 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
     let manifest = views.metadata().manifest();
     let segments =
         find(&manifest, &request).ok_or_else(|| failed(ErrorKind::NotFound, "its segments are not known here yet, or have been replaced"))?;
-    let shares = segments.iter().map(|(namespace, records)| (namespace.name.to_string(), records.iter().map(|record| record.rows).sum())).collect();
+    let shares =
+        segments.iter().map(|(namespace, records)| (namespace.name.to_string(), records.iter().map(|(record, _)| record.rows).sum())).collect();
     let part = async {
         let namespaces = views.open_segments(&manifest, &segments).await?;
         usage::spawn_blocking(move || handler(&namespaces, &request.plan, request.state_bytes_max)).await.map_err(ReadError::from)
@@ -88,7 +95,10 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
 fn find(manifest: &Manifest, request: &PeerRequest) -> Option<Vec<NamespaceSegments>> {
     let namespaces = request.segments.iter().map(|(namespace, ids)| {
         let namespace = manifest.namespaces.get(namespace)?;
-        Some((Arc::clone(namespace), ids.iter().map(|id| namespace.segments.get(id).cloned()).collect::<Option<_>>()?))
+        Some((
+            Arc::clone(namespace),
+            ids.iter().map(|(id, deleted)| Some((namespace.segments.get(id)?.clone(), deleted.clone()))).collect::<Option<_>>()?,
+        ))
     });
     namespaces.collect()
 }

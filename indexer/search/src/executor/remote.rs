@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, NamespaceId, SegmentId};
+use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
 use siltstone_runtime::read::ReadError;
@@ -27,12 +28,13 @@ const PEER_STATE_BYTES_MAX: u64 = 96 << 20;
 /// The time that a healthy peer may need per row for a plan that reads columns. Hedging earlier would run every long query twice.
 const SCAN_NS_PER_ROW: u64 = 500;
 
-/// A request for a peer to run a plan on some segments. Segments never change, so it reads exactly the rows of the sender's view.
+/// A request for a peer to run a plan on some segments. It reads exactly the rows of the sender's view, because segments never change and their
+/// deleted rows are part of the request.
 #[derive(Serialize, Deserialize)]
 pub(super) struct PeerRequest {
     /// The sender's manifest version. A peer that is behind it may not know the segments yet.
     pub(super) version: CommitIndex,
-    pub(super) segments: BTreeMap<NamespaceId, Vec<SegmentId>>,
+    pub(super) segments: BTreeMap<NamespaceId, Vec<(SegmentId, DeletedRows)>>,
     /// The memory limit of the state, which the sender must be able to receive from all its peers together.
     pub(super) state_bytes_max: u64,
     /// The [`Collector::NAME`] of the plan.
@@ -162,7 +164,9 @@ async fn request(placement: &Placement, peer: &Member, context: &ViewContext, ta
         collector: collector.to_owned(),
         plan: plan.into(),
     };
-    tasks.iter().for_each(|task| request.segments.entry(task.namespace.id).or_default().extend(task.leaf.segment().map(|segment| segment.id)));
+    for LeafTask { namespace, leaf } in tasks {
+        request.segments.entry(namespace.id).or_default().extend(leaf.segment().map(|segment| (segment.id, leaf.deleted.clone())));
+    }
     let response = placement.cluster.call(peer, PeerMethod::Plan, encode(&request).ok()?).await;
     response.inspect_err(|error| tracing::debug!(%error, "query part failed; retrying on another indexer")).ok()
 }

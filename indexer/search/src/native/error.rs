@@ -122,6 +122,9 @@ pub enum SearchError {
     /// A model failed to load or run.
     #[error(transparent)]
     Model(#[from] ModelError),
+    /// A delete failed.
+    #[error(transparent)]
+    Delete(#[from] super::DeleteError),
     /// The query was cancelled or reached a server limit.
     #[error(transparent)]
     Stopped(#[from] LimitError),
@@ -178,6 +181,7 @@ impl SearchError {
             Self::UnknownModel { .. } => ErrorKind::NotFound,
             Self::NoModel => ErrorKind::Unavailable,
             Self::Model(error) => error.kind(),
+            Self::Delete(error) => error.kind(),
             Self::Stopped(error) => error.kind(),
             Self::View(error) => error.kind(),
             Self::Engine(error) => error.kind(),
@@ -222,10 +226,14 @@ impl SearchError {
             Self::EntryVectorsHere { .. } => ("vector_not_here", &["vector"]),
             Self::UnknownModel { .. } => ("unknown_model", &["model"]),
             Self::Stopped(error) => (error.code(), &[]),
+            Self::Delete(super::DeleteError::Query { .. }) => ("query", &["query"]),
+            Self::Delete(super::DeleteError::Permission { .. }) => ("not_allowed", &["namespace"]),
             Self::NoModel => ("no_model", &[]),
             Self::View(error) if matches!(**error, ReadError::Behind { .. }) => ("behind", &["min_commit"]),
             Self::Engine(error) if matches!(**error, QueryError::EntryVectors { .. }) => ("vector", &["vector"]),
-            Self::Model(_) | Self::View(_) | Self::Engine(_) | Self::Thread { .. } | Self::OtherNamespace => (self.kind().as_str(), &[]),
+            Self::Delete(_) | Self::Model(_) | Self::View(_) | Self::Engine(_) | Self::Thread { .. } | Self::OtherNamespace => {
+                (self.kind().as_str(), &[])
+            }
         }
     }
 }

@@ -7,6 +7,8 @@
 
 mod authorized_view;
 mod changes;
+mod delete;
+mod delete_status;
 mod error;
 mod export;
 mod fields;
@@ -28,6 +30,9 @@ pub use crate::plan::cell::Cell;
 pub use crate::query::{ColumnKind, Table, TableColumn};
 pub(crate) use authorized_view::AuthorizedView;
 pub use changes::{ChangesParams, Comparison};
+pub(crate) use delete::matching_rows;
+pub use delete::{DeleteError, DeleteOutcome, DeleteParams};
+pub use delete_status::DeleteStatus;
 pub use error::NAMESPACES_MAX;
 pub use error::SearchError;
 pub use export::{ExportPart, ExportRequest, ExportStream, RowEncoder, cell_of};

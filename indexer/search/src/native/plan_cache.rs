@@ -1,7 +1,7 @@
 //! Caches the part of planning that reads data: which of a query's names are fields in the view's segments.
 //!
 //! The key is the fingerprint of those names and the schema version, so all executions of a prepared query share an entry whatever their
-//! parameters. Segments are immutable, which makes the set of their ids the schema version. Live rows change constantly and are never cached.
+//! parameters. The schema version consists of the segments' ids and deleted rows. Live rows change constantly and are never cached.
 
 use crate::query::{self, QueryError};
 use crate::view::{LeafRef, NamespaceView};
@@ -62,6 +62,8 @@ impl PlanCache {
 
 fn schema_version(views: &[NamespaceView]) -> u128 {
     let mut hash = Xxh3::new();
-    views.iter().flat_map(NamespaceView::leaves).filter_map(LeafRef::segment).for_each(|segment| hash.update(&segment.id.0.to_le_bytes()));
+    for (leaf, segment) in views.iter().flat_map(NamespaceView::leaves).filter_map(|leaf| Some((leaf, leaf.segment()?))) {
+        hash.update([segment.id.0, leaf.deleted.version()].map(u64::to_le_bytes).as_flattened());
+    }
     hash.digest128()
 }

@@ -28,6 +28,7 @@ pub struct SearchEngine {
     pub(super) gpu_pool: GpuPool,
     /// The pod prices used for cost estimates.
     process: Arc<PodGroup>,
+    pub(super) purge_deadline_ms: i64,
 }
 
 impl SearchEngine {
@@ -35,7 +36,7 @@ impl SearchEngine {
     #[must_use]
     pub fn new(views: Views, models: Arc<ModelCache>, clock: Arc<dyn Clock>) -> Self {
         let (pages, plans, usage, gpu_pool, process) = Default::default();
-        Self { views, models, clock, pages, plans, usage, gpu_pool, process }
+        Self { views, models, clock, pages, plans, usage, gpu_pool, process, purge_deadline_ms: 0 }
     }
 
     /// Applies the query limits and usage accounting of a process.
@@ -186,12 +187,13 @@ impl SearchEngine {
         Ok(context.wait_for_turn().await?)
     }
 
-    /// Opens the view of the previous page if it is still retained, and the newest view otherwise.
+    /// Opens the view of the previous page if it is still retained and no delete has followed, and the newest view otherwise.
     pub(super) async fn view(&self, asked: &ValidatedRequest) -> Result<View, SearchError> {
         WorkContext::current().describe(&asked.wording.query.text);
         self.admit(&asked.names, asked.at_view.or(asked.min_commit)).await?;
         self.check_cost(asked)?;
-        if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)) {
+        if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)).filter(|retained| !self.has_deletes_since(retained, &asked.names))
+        {
             return Ok(self.views.open_at(&manifest, &asked.names).await?);
         }
         Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)

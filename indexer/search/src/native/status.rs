@@ -116,7 +116,7 @@ fn status_of_namespace(manifest: &Manifest, namespace: &NamespaceManifest) -> Na
     NamespaceStatus {
         name: namespace.name.to_string(),
         id: namespace.id,
-        rows: totals.rows,
+        rows: namespace.visible_rows(),
         body_bytes: totals.body_bytes,
         chunks_live: totals.chunks_open + totals.chunks_closed,
         chunks_sealed: totals.chunks_sealed,

@@ -32,7 +32,7 @@ pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, Qu
     filter.expr.repeated().into_iter().for_each(|(part, count)| line(format!("shared: {part} occurs {count} times and is evaluated once")));
     for view in views {
         let (totals, leaves, searched) = (&view.manifest().totals, view.leaves().len(), in_range(view).len());
-        let (name, rows, segments, live) = (view.name(), totals.rows, totals.segments, view.live_rows);
+        let (name, rows, segments, live) = (view.name(), view.manifest().visible_rows(), totals.segments, view.live_rows);
         line(format!("namespace {name}: {rows} rows in {leaves} sources ({segments} segments; {live} live rows that are scanned)"));
         if filter.for_namespace(name) == Expr::Nothing {
             line("  ruled out by the query: no work".to_owned());

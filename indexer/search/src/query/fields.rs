@@ -31,7 +31,14 @@ pub(crate) fn probe(
 
 /// Returns the names of attributes and fields in the leaves that overlap a time range. The list may be incomplete if there are very many.
 pub fn field_names(views: &[NamespaceView], range: TimeRange) -> Result<BTreeSet<String>, QueryError> {
-    Ok(execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::All })?.names)
+    let names = execute(views, Plan { filter: RowFilter { expr: Expr::All, range }, collector: Names::All })?.names;
+    if !views.iter().any(NamespaceView::awaits_purge) {
+        return Ok(names);
+    }
+    // Leaves also list the names that only deleted rows have (DL-1).
+    let exists = names.iter().map(|name| Expr::Field(Field::Attribute(name.clone()), Predicate::Exists)).collect();
+    let found = probe(views, TimeRange::ALL, exists, &|_| true)?;
+    Ok(names.into_iter().enumerate().filter(|(index, _)| found.contains(index)).map(|(_, name)| name).collect())
 }
 
 /// Returns the names of all attributes in the leaves that overlap a time range, or `None` if there are too many.

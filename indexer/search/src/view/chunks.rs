@@ -5,12 +5,10 @@ use super::chunk_places::ChunkPlaces;
 use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_format::pack::StoredChunk;
-use siltstone_format::{EntryRef, Rows, RowsBuilder, RowsError};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk, ReadSize, wait};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkAccess, ChunkFetcher, ChunkRows, FetchError, ScanSlice};
-use std::ops::Range;
 use std::sync::Arc;
 
 /// The sealed chunks of a namespace at one version. Reads block and must run on query threads.
@@ -117,7 +115,7 @@ impl SealedChunks {
             let end = (start + 1..offsets.len()).find(|at| offsets[*at] != offsets[at - 1] + 1).unwrap_or(offsets.len());
             let rows = match end - start == rows.len() {
                 true => rows.clone(),
-                false => Arc::new(part_of(&rows, start..end).map_err(|source| ReadError::Cut { chunk, source })?),
+                false => Arc::new(rows.select(start..end).map_err(|source| ReadError::Cut { chunk, source })?),
             };
             slices.push(ScanSlice { chunk, first_offset: offsets[start], rows });
             start = end;
@@ -177,25 +175,4 @@ impl ChunkFetcher for SealedChunks {
             ChunkAccess::Lookup => wait(&self.runtime, self.load(chunk, ReadSize::Exact)),
         }?)
     }
-}
-
-/// Copies a range of rows into a new block. This is rare: it is needed only for chunks with burned offsets and for the unseen rows of a tail.
-fn part_of(rows: &Rows, range: Range<usize>) -> Result<Rows, RowsError> {
-    let mut builder = RowsBuilder::new(rows.namespace);
-    for row in range {
-        let entry = rows.entry(row, "");
-        let parts = EntryRef {
-            body: &entry.body,
-            timestamp_ns: rows.timestamps_ns[row],
-            severity: entry.severity,
-            flags: rows.flags(row),
-            deployment: &entry.deployment,
-            pod: &entry.pod,
-            container: &entry.container,
-            attributes: &entry.attributes,
-            vectors: &[],
-        };
-        builder.push(&parts)?;
-    }
-    Ok(builder.finish())
 }

@@ -28,6 +28,9 @@ impl NamespaceView {
 
     /// Returns the vectors of the entry at an address, including their values. Blocks if they are not in memory.
     pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ReadError> {
+        if self.manifest().deleted.contains(address) {
+            return Err(ReadError::NoRow { address });
+        }
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);
         }

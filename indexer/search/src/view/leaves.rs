@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::{Epoch, NamespaceId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::{self, ReadError, SegmentCache, VectorIndexCache};
 use siltstone_runtime::usage::WorkContext;
 use siltstone_segment::{Leaf, OutdatedSegment, SegmentLeaf};
@@ -24,7 +24,10 @@ const PIN_SHARE: u64 = 4;
 /// A segment, or the live rows of a namespace, as the manifest describes it.
 #[derive(Clone)]
 pub(crate) struct LeafRef {
+    /// Without the deleted rows.
     pub(crate) rows: u64,
+    /// The deleted rows of a segment. A live leaf already excludes its own.
+    pub(crate) deleted: DeletedRows,
     /// The first and the last timestamp.
     pub(crate) bounds_ns: (i64, i64),
     pub(super) data: LeafData,
@@ -97,7 +100,7 @@ impl ViewContext {
         read::wait(&self.runtime, read)
     }
 
-    /// Opens a leaf, waiting for memory if necessary.
+    /// Opens a leaf, waiting for memory if necessary. It excludes the rows that are deleted in this view (DL-1).
     pub(crate) async fn open(&self, leaf: &LeafRef) -> Result<OpenLeaf, ReadError> {
         let (inner, (record, chunks)) = match &leaf.data {
             LeafData::Live(live) => return Ok(OpenLeaf { leaf: Arc::clone(live), _pin: None }),
@@ -109,25 +112,30 @@ impl ViewContext {
         let pin = inner.pins.pin(vec![(PinId::Segment(record.id), bytes)], Duration::from_millis(inner.config.min_commit_wait_ms)).await?;
         let segment = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
         let leaf: Arc<dyn Leaf> = match segment.footer().analyzer_version() {
-            ANALYZER_VERSION => Arc::new(SegmentLeaf::new(segment, chunks.clone())),
-            _ => Arc::new(OutdatedSegment::new(segment, chunks.clone())),
+            ANALYZER_VERSION => Arc::new(SegmentLeaf::new(segment, chunks.clone()).excluding(leaf.deleted.clone())),
+            _ => Arc::new(OutdatedSegment::new(segment, chunks.clone()).excluding(leaf.deleted.clone())),
         };
         Ok(OpenLeaf { leaf, _pin: Some(pin) })
     }
 }
 
 impl Views {
-    /// Describes segments of a namespace from the manifest alone.
-    pub(super) fn segment_leaves<'r>(
+    /// Describes all segments of a namespace from the manifest alone.
+    pub(super) fn segment_leaves(&self, namespace: &NamespaceManifest, chunks: &Arc<SealedChunks>) -> Vec<LeafRef> {
+        self.leaves_of(namespace, chunks, namespace.segments.values().map(|record| (record, self.deleted_in(record, &namespace.deleted))))
+    }
+
+    /// Describes some segments, given their deleted rows.
+    pub(super) fn leaves_of<'r>(
         &self,
         namespace: &NamespaceManifest,
         chunks: &Arc<SealedChunks>,
-        records: impl Iterator<Item = &'r Arc<SegmentRecord>>,
+        records: impl Iterator<Item = (&'r Arc<SegmentRecord>, DeletedRows)>,
     ) -> Vec<LeafRef> {
         let of_chunks = LazyCell::new(|| -> FxHashMap<_, _> {
             namespace.sealed_chunks().map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns))).collect()
         });
-        let leaf = |record: &Arc<SegmentRecord>| {
+        let leaf = |(record, deleted): (&Arc<SegmentRecord>, DeletedRows)| {
             let bounds_ns = self.inner.bounds_ns.get(&record.id).unwrap_or_else(|| {
                 // An unknown chunk rules out no time.
                 let any = (i64::MIN, i64::MAX);
@@ -136,8 +144,21 @@ impl Views {
                 self.inner.bounds_ns.insert(record.id, bounds_ns);
                 bounds_ns
             });
-            LeafRef { rows: record.rows, bounds_ns, data: LeafData::Segment(record.clone(), chunks.clone()) }
+            LeafRef { rows: record.rows.saturating_sub(deleted.rows()), deleted, bounds_ns, data: LeafData::Segment(record.clone(), chunks.clone()) }
         };
         records.map(leaf).collect()
+    }
+
+    /// Returns the part of a namespace's deleted rows that is in a segment. Its version changes only with that part, so caches outlast other deletes.
+    fn deleted_in(&self, segment: &SegmentRecord, deleted: &DeletedRows) -> DeletedRows {
+        if deleted.is_empty() {
+            return DeletedRows::default();
+        }
+        let known = self.inner.deleted.get(&segment.id).filter(|(version, _)| *version == deleted.version());
+        known.map(|(_, rows)| rows).unwrap_or_else(|| {
+            let rows = deleted.within(segment.chunks.iter());
+            self.inner.deleted.insert(segment.id, (deleted.version(), rows.clone()));
+            rows
+        })
     }
 }

@@ -33,7 +33,7 @@ use quick_cache::sync::Cache;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use segment_totals::SegmentTotalsCache;
 use siltstone_core::{CommitToken, ModelId, SegmentId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::read::{
     LiveRows, MemoryCache, MemoryUsage, PackCache, PartReader, ReadError, Readers, SegmentCache, VectorIndexCache, VectorSet, VectorSetCache,
@@ -52,6 +52,9 @@ const HELPERS_MIN: usize = 8;
 
 /// The number of segments whose time bounds are cached.
 const BOUNDS_MAX: usize = 1 << 16;
+
+/// The number of segments whose deleted rows are cached. An entry outlives its segment until it is evicted.
+const DELETED_MAX: usize = 1 << 10;
 
 /// The number of namespaces of one view that are read concurrently.
 const NAMESPACES_AT_ONCE: usize = 32;
@@ -95,8 +98,8 @@ impl Default for ViewConfig {
     }
 }
 
-/// A namespace and some of its segments.
-pub(crate) type NamespaceSegments = (Arc<NamespaceManifest>, Vec<Arc<SegmentRecord>>);
+/// A namespace and some of its segments, each with the rows that are deleted in a peer's view.
+pub(crate) type NamespaceSegments = (Arc<NamespaceManifest>, Vec<(Arc<SegmentRecord>, DeletedRows)>);
 
 /// Opens views.
 #[derive(Clone)]
@@ -115,6 +118,8 @@ struct Inner {
     pins: Arc<QueryMemoryPool>,
     /// The first and last timestamp of segments. Computing them walks all chunks of a namespace.
     bounds_ns: Cache<SegmentId, (i64, i64)>,
+    /// The deleted rows of segments, each with the version of the namespace's set that they were taken from.
+    deleted: Cache<SegmentId, (u64, DeletedRows)>,
     segment_totals: SegmentTotalsCache,
     helpers: Semaphore,
     /// Unset in a standalone process.
@@ -158,7 +163,7 @@ impl View {
         let peer_stats = self.context.peer_stats.lock();
         let mut searched = SearchStats { indexers: 1 + peer_stats.peers.len() as u32, retries: peer_stats.retries, ..SearchStats::default() };
         for namespace in &self.namespaces {
-            searched.entries += namespace.manifest().totals.rows;
+            searched.entries += namespace.manifest().visible_rows();
             searched.live_entries += namespace.live_rows;
             searched.segments += namespace.manifest().totals.segments;
         }
@@ -205,6 +210,7 @@ impl Views {
                 live,
                 pins,
                 bounds_ns,
+                deleted: Cache::new(DELETED_MAX),
                 segment_totals,
                 helpers,
                 placement,

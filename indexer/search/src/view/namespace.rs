@@ -6,7 +6,7 @@ use super::{Inner, Views};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::Rows;
-use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, SliceRef};
+use siltstone_format::manifest::{DeleteState, DeletedRows, Manifest, NamespaceManifest, SegmentRecord, SliceRef};
 use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
 use siltstone_segment::{Leaf, ScanLeaf, ScanSlice};
@@ -54,7 +54,19 @@ impl NamespaceView {
 
     /// The segments and the live rows. Their rows are disjoint.
     pub(crate) fn leaves(&self) -> &[LeafRef] {
-        self.leaves.get_or_init(|| self.context.views.segment_leaves(&self.manifest, &self.chunks, self.manifest.segments.values()))
+        self.leaves.get_or_init(|| self.context.views.segment_leaves(&self.manifest, &self.chunks))
+    }
+
+    /// Whether rows that a request deleted may still be in the leaves.
+    pub(crate) fn awaits_purge(&self) -> bool {
+        let mut requests = self.context.manifest.delete_requests.values();
+        !self.manifest.deleted.is_empty() && requests.any(|request| request.namespace == self.id() && request.state <= DeleteState::Rewriting)
+    }
+
+    /// Returns a leaf over some of this namespace's rows, without those that are deleted (DL-1).
+    pub(crate) fn scan_leaf(&self, slices: Vec<ScanSlice>) -> ScanLeaf {
+        let deleted = self.manifest.deleted.within(slices.iter().map(|slice| slice.chunk));
+        ScanLeaf::new(self.id(), slices).excluding(deleted)
     }
 
     pub(crate) fn manifest(&self) -> &Arc<NamespaceManifest> {
@@ -133,10 +145,12 @@ impl Views {
         &self,
         context: &Arc<ViewContext>,
         namespace: &Arc<NamespaceManifest>,
-        only: Option<&[Arc<SegmentRecord>]>,
+        only: Option<&[(Arc<SegmentRecord>, DeletedRows)]>,
     ) -> NamespaceView {
         let chunks = Arc::new(SealedChunks::new(self.inner.packs.clone(), context.manifest.clone(), namespace.clone()));
-        let leaves = only.map_or_else(OnceLock::new, |records| self.segment_leaves(namespace, &chunks, records.iter()).into());
+        let leaves = only.map_or_else(OnceLock::new, |records| {
+            self.leaves_of(namespace, &chunks, records.iter().map(|(record, deleted)| (record, deleted.clone()))).into()
+        });
         NamespaceView { manifest: namespace.clone(), leaves, live: BTreeMap::new(), chunks, live_rows: 0, context: context.clone() }
     }
 
@@ -146,13 +160,14 @@ impl Views {
         view.live = self.inner.live_slices(&view.context.manifest, namespace).await?;
         let mut scanned: Vec<ScanSlice> = view.live.values().flatten().cloned().collect();
         view.live_rows = scanned.iter().map(|slice| slice.rows.len() as u64).sum();
-        let mut leaves = self.segment_leaves(namespace, &view.chunks, namespace.segments.values());
-        if leaves.iter().map(|leaf| leaf.rows).sum::<u64>() + view.live_rows != namespace.totals.rows {
+        let mut leaves = self.segment_leaves(namespace, &view.chunks);
+        if namespace.segments.values().map(|segment| segment.rows).sum::<u64>() + view.live_rows != namespace.totals.rows {
             scanned.extend(self.uncovered(namespace, &view.chunks).await?);
         }
-        let live = ScanLeaf::new(namespace.id, scanned);
+        view.live_rows = view.live_rows.saturating_sub(namespace.deleted.within(view.live.keys().copied()).rows());
+        let live = view.scan_leaf(scanned);
         if let Some(bounds_ns) = live.time_bounds_ns() {
-            leaves.push(LeafRef { rows: live.row_count(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
+            leaves.push(LeafRef { rows: live.row_count(), deleted: DeletedRows::default(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
         }
         view.leaves = leaves.into();
         Ok(())

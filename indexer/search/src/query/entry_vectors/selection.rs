@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::{BLOCK_WORDS, Block};
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::addresses::AddressRuns;
-use siltstone_format::manifest::VectorIndexRecord;
+use siltstone_format::manifest::{DeletedRows, VectorIndexRecord};
 use siltstone_query::{Expr, TimeRange};
 
 /// The matches of the namespaces of a view.
@@ -19,6 +19,8 @@ pub(super) struct Selection {
     pub(super) namespaces: Vec<SelectedRows>,
     /// Ordered by chunk.
     bitmaps: Vec<ChunkBitmap>,
+    /// For each namespace of the view. The bitmaps already lack these rows.
+    deleted: Vec<DeletedRows>,
 }
 
 /// Which rows of a namespace match.
@@ -28,6 +30,7 @@ pub(super) enum SelectedRows {
     None,
     /// Those of the bitmaps.
     Some,
+    /// All that are not deleted.
     All,
 }
 
@@ -47,8 +50,9 @@ impl Selection {
         let namespaces: Vec<_> = views.iter().map(rows_of).collect();
         let filtered = views.iter().zip(&namespaces).filter(|(_, rows)| **rows == SelectedRows::Some);
         let filtered: FxHashSet<NamespaceId> = filtered.map(|(view, _)| view.id()).collect();
+        let deleted = views.iter().map(|view| view.manifest().deleted.clone()).collect();
         if filtered.is_empty() {
-            return Ok(Self { namespaces, bitmaps: Vec::new() });
+            return Ok(Self { namespaces, bitmaps: Vec::new(), deleted });
         }
         let mut bitmaps = execute_on(views, Plan { filter: filter.clone(), collector: Bitmaps }, &|view, _| filtered.contains(&view.id()))?;
         if !bitmaps.is_sorted_by_key(|bitmap| bitmap.chunk) {
@@ -60,7 +64,7 @@ impl Selection {
             }
             later.chunk == first.chunk
         });
-        Ok(Self { namespaces, bitmaps })
+        Ok(Self { namespaces, bitmaps, deleted })
     }
 
     fn bitmap(&self, chunk: ChunkId) -> Option<&ChunkBitmap> {
@@ -72,7 +76,7 @@ impl Selection {
         match self.namespaces[view] {
             SelectedRows::None => None,
             SelectedRows::Some => self.bitmap(chunk).map(|bitmap| Block(bitmap.words)),
-            SelectedRows::All => Some(Block::FULL),
+            SelectedRows::All => Some(self.deleted.get(view)?.subtract_from(chunk, &Block::FULL)),
         }
     }
 
@@ -89,13 +93,14 @@ impl Selection {
 
     /// Returns one bit for each row of an index, or `None` if all match.
     pub(super) fn index_bitmap(&self, view: usize, addresses: &AddressRuns, rows: u32) -> Option<Vec<u64>> {
-        if self.namespaces[view] == SelectedRows::All {
+        let is_intact = |deleted: &DeletedRows| deleted.is_empty() || addresses.runs().all(|(_, first)| deleted.of_chunk(first.chunk()).is_none());
+        if self.namespaces[view] == SelectedRows::All && self.deleted.get(view).is_some_and(is_intact) {
             return None;
         }
         let mut words = vec![0; (rows as usize).div_ceil(64)];
         for (rows, first) in addresses.runs() {
-            if let Some(bitmap) = self.bitmap(first.chunk()) {
-                copy_bits(&bitmap.words, first.offset(), &mut words, rows.start as usize, rows.len());
+            if let Some(offsets) = self.offsets(view, first.chunk()) {
+                copy_bits(&offsets.0, first.offset(), &mut words, rows.start as usize, rows.len());
             }
         }
         Some(words)
@@ -106,6 +111,7 @@ impl Selection {
         let mut part = Self::default();
         for (view, index) in indexes {
             part.namespaces.push(self.namespaces[view]);
+            part.deleted.push(self.deleted[view].within(index.chunks.iter()));
             if self.namespaces[view] == SelectedRows::Some {
                 part.bitmaps.extend(index.chunks.iter().filter_map(|chunk| self.bitmap(chunk)).cloned());
             }
@@ -139,7 +145,7 @@ mod tests {
             let addresses: Vec<_> = (0..6_000).filter(|address| !gaps.contains(address)).map(RowAddress::from_u64).collect();
             let offsets = |chunk| matches.iter().filter(|address| *address / 2_048 == chunk).map(|address| (address % 2_048) as u16).collect::<Block>();
             let bitmaps = [0, 1].map(|chunk| ChunkBitmap { chunk: ChunkId(chunk), words: offsets(chunk).0 }).into();
-            let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps };
+            let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, deleted: Vec::new() };
             let words = selection.index_bitmap(0, &AddressRuns::new(&addresses), addresses.len() as u32).unwrap();
             for (row, address) in addresses.iter().enumerate() {
                 prop_assert_eq!(words[row / 64] >> (row % 64) & 1 == 1, matches.contains(&address.as_u64()));

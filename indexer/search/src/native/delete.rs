@@ -1,0 +1,231 @@
+//! Deletes the entries that match a query on one view, or a whole namespace. The query is never logged or stored, because it may be the secret.
+//!
+//! Not handled here: removing the bytes (`siltstone-jobs`, `purge`).
+
+use super::resolve::ParsedQuery;
+use super::service::on_query_thread;
+use super::{SearchEngine, SearchError};
+use crate::executor::execute;
+use crate::plan::{Bitmaps, Plan, RowFilter};
+use crate::query::QueryError;
+use crate::view::NamespaceView;
+use futures::future::join_all;
+use parking_lot::Mutex;
+use siltstone_core::bitmap::Block;
+use siltstone_core::{CallerScope, CommitToken, ErrorKind, NamespaceId, Principal};
+use siltstone_format::command::{CommandBody, CommitDelete, DELETE_CHUNKS_MAX, DeleteTarget, Rejection};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, StorageVersion};
+use siltstone_metadata_client::{ClientError, MetadataClientExt};
+use siltstone_query::{ParseOptions, TimeRange, parse};
+use siltstone_runtime::cluster::{PeerMethod, encode};
+use siltstone_runtime::retry_policy::RetryPolicy;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A delete of the entries that match a query.
+#[derive(Clone, PartialEq, Debug, Default)]
+pub struct DeleteParams {
+    pub namespace: String,
+    /// A query without `near:` and stages. `*` selects all entries.
+    pub query: String,
+    /// Entries from this time on.
+    pub start_ns: Option<i64>,
+    /// Entries before this time.
+    pub end_ns: Option<i64>,
+    /// A commit that the view must include. It includes all acknowledged ones anyway.
+    pub min_commit: Option<CommitToken>,
+    /// Whether to only count the entries.
+    pub dry_run: bool,
+}
+
+/// The result of a delete.
+#[derive(Clone, PartialEq, Debug)]
+pub struct DeleteOutcome {
+    /// The number of entries that were deleted, or would be.
+    pub rows: u64,
+    /// The request's id, or `None` for a dry run.
+    pub id: Option<u64>,
+    /// A view with this commit lacks the entries. For a dry run, the view that was counted.
+    pub commit: CommitToken,
+    /// The time by which the bytes should be gone.
+    pub deadline_ms: Option<i64>,
+    /// Hints about the query, and the indexers that did not confirm the delete.
+    pub hints: Vec<String>,
+}
+
+/// A failed delete.
+#[derive(Debug, thiserror::Error)]
+pub enum DeleteError {
+    /// The caller does not administer the namespace.
+    #[error("permission denied: {principal} cannot administer namespace {namespace:?}, which deletes require")]
+    Permission { principal: Principal, namespace: String },
+    /// The query does not select an exact set of entries.
+    #[error("cannot delete with {what}")]
+    Query { what: &'static str },
+    /// The namespace does not exist.
+    #[error("failed to delete: there is no namespace {namespace:?}")]
+    UnknownNamespace { namespace: String },
+    /// The metadata group is unavailable or rejected the delete. A large delete may have been applied in part, and can be repeated.
+    #[error("failed to delete: {0}")]
+    Metadata(#[from] ClientError),
+}
+
+impl DeleteError {
+    /// Returns the error category.
+    #[must_use]
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Permission { .. } => ErrorKind::PermissionDenied,
+            Self::Query { .. } => ErrorKind::InvalidInput,
+            Self::UnknownNamespace { .. } => ErrorKind::NotFound,
+            Self::Metadata(error) => error.kind(),
+        }
+    }
+}
+
+/// Returns the addresses of all matching rows.
+pub(crate) fn matching_rows(views: &[NamespaceView], filter: RowFilter) -> Result<DeletedRows, QueryError> {
+    let mut rows = DeletedRows::default();
+    execute(views, Plan { filter, collector: Bitmaps })?.into_iter().for_each(|bitmap| rows.insert(bitmap.chunk, &Block(bitmap.words)));
+    Ok(rows)
+}
+
+pub(super) fn check_administers(scope: &CallerScope, namespace: &str) -> Result<(), DeleteError> {
+    let denied = || DeleteError::Permission { principal: scope.principal().clone(), namespace: namespace.to_owned() };
+    scope.may_administer(namespace).then_some(()).ok_or_else(denied)
+}
+
+impl SearchEngine {
+    /// Sets the time that deletes allow for their purge.
+    #[must_use]
+    pub fn with_purge_deadline(mut self, deadline_ms: i64) -> Self {
+        self.purge_deadline_ms = deadline_ms;
+        self
+    }
+
+    /// Deletes the matching entries that were acknowledged before this call. Those that arrive after it returns stay.
+    pub async fn delete(&self, scope: &CallerScope, params: DeleteParams) -> Result<DeleteOutcome, SearchError> {
+        let DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run } = params;
+        check_administers(scope, &namespace)?;
+        let reject = |what| Err(DeleteError::Query { what }.into());
+        if query.trim().is_empty() {
+            return reject("an empty query; use * to delete all entries");
+        }
+        let query = parse(&query, &ParseOptions { now_ns: self.clock.now_ns() })?;
+        if query.near.is_some() {
+            return reject("near:, which ranks entries but does not filter them; use words, fields or pattern:ID");
+        }
+        if query.pipeline.is_some() {
+            return reject("stages; remove everything from the first |");
+        }
+        let range = TimeRange { start_ns: start_ns.unwrap_or(i64::MIN), end_ns: end_ns.unwrap_or(i64::MAX) };
+        if range.start_ns >= range.end_ns {
+            return Err(SearchError::Time);
+        }
+        let (parsed, plans, hints) = (ParsedQuery { query: Arc::new(query), range }, self.plans.clone(), Arc::new(Mutex::new(Vec::new())));
+        let query_hints = hints.clone();
+        let find = move |views: &[NamespaceView]| {
+            let resolved = parsed.read(views, &plans)?;
+            *query_hints.lock() = resolved.hints;
+            matching_rows(views, resolved.filter)
+        };
+        let mut outcome = self.delete_rows(scope, &namespace, min_commit, dry_run, find).await?;
+        outcome.hints.append(&mut hints.lock());
+        Ok(outcome)
+    }
+
+    /// Removes a namespace and all its entries. A later write creates it again, empty.
+    pub async fn delete_namespace(&self, scope: &CallerScope, namespace: &str, dry_run: bool) -> Result<DeleteOutcome, SearchError> {
+        let (manifest, found) = self.target(scope, namespace, None).await?;
+        if dry_run {
+            return Ok(DeleteOutcome { rows: found.visible_rows(), id: None, commit: manifest.token(), deadline_ms: None, hints: Vec::new() });
+        }
+        self.commit_delete(found.id, vec![DeleteTarget::Namespace]).await
+    }
+
+    /// Deletes the rows that `find` selects in a view of the namespace. It runs on a query thread.
+    pub(crate) async fn delete_rows<F>(
+        &self,
+        scope: &CallerScope,
+        namespace: &str,
+        min_commit: Option<CommitToken>,
+        dry_run: bool,
+        find: F,
+    ) -> Result<DeleteOutcome, SearchError>
+    where
+        F: Fn(&[NamespaceView]) -> Result<DeletedRows, QueryError> + Send + Sync + 'static,
+    {
+        let ((manifest, found), names) = (self.target(scope, namespace, min_commit).await?, [namespace.to_owned()]);
+        let search = async {
+            self.admit(&names, None).await?;
+            let view = self.views.open_at(&manifest, &names).await?;
+            on_query_thread(move || find(&view.namespaces)).await
+        };
+        let rows = self.as_query(search).await?;
+        if dry_run {
+            return Ok(DeleteOutcome { rows: rows.rows(), id: None, commit: manifest.token(), deadline_ms: None, hints: Vec::new() });
+        }
+        let chunks: Vec<_> = rows.iter().map(|(chunk, _)| chunk).collect();
+        // A request without matches is recorded too, because its purge also removes replaced and expired entries.
+        let parts = chunks.chunks(DELETE_CHUNKS_MAX).chain(chunks.is_empty().then_some(&[][..]));
+        let targets = parts.map(|chunks| DeleteTarget::Rows { view: manifest.version, rows: rows.within(chunks.iter().copied()) }).collect();
+        self.commit_delete(found.id, targets).await
+    }
+
+    /// Whether entries of these namespaces were deleted after an earlier manifest, which must then no longer be searched (DL-1).
+    pub(super) fn has_deletes_since(&self, earlier: &Manifest, names: &[String]) -> bool {
+        let newest = self.views.metadata().manifest();
+        let mut requests = newest.delete_requests.values().filter(|request| request.changed_at > earlier.version && names.contains(&request.name));
+        requests.any(|request| earlier.delete_requests.get(&request.id).is_none_or(|known| known.rows != request.rows))
+    }
+
+    /// Returns a manifest with every acknowledged commit, and the namespace in it.
+    async fn target(
+        &self,
+        scope: &CallerScope,
+        name: &str,
+        min_commit: Option<CommitToken>,
+    ) -> Result<(Manifest, Arc<NamespaceManifest>), SearchError> {
+        check_administers(scope, name)?;
+        self.views.manifest(min_commit).await?;
+        let manifest = self.views.metadata().linearizable_manifest().await.map_err(DeleteError::from)?;
+        if manifest.storage_version() < StorageVersion::V2 {
+            return Err(DeleteError::Metadata(Rejection::StorageVersionTooOld.into()).into());
+        }
+        let namespace = manifest.namespace_by_name(name).cloned().ok_or_else(|| DeleteError::UnknownNamespace { namespace: name.to_owned() })?;
+        Ok((manifest, namespace))
+    }
+
+    async fn commit_delete(&self, namespace: NamespaceId, targets: Vec<DeleteTarget>) -> Result<DeleteOutcome, SearchError> {
+        let (metadata, purge_within_ms) = (self.views.metadata().clone(), self.purge_deadline_ms);
+        let newest = metadata.manifest().delete_requests.last().map_or(0, |(id, _)| *id);
+        let id = self.clock.now_ns().unsigned_abs().max(newest.saturating_add(1));
+        // Spawned, so that a client that disconnects does not leave a large delete half applied.
+        let commits = tokio::spawn(async move {
+            for target in targets {
+                let command = CommandBody::CommitDelete(CommitDelete { id, namespace, purge_within_ms, target });
+                RetryPolicy::default().repeat(|| metadata.apply(command.clone())).await?;
+            }
+            Ok::<_, DeleteError>(metadata.manifest())
+        });
+        let manifest = commits.await.map_err(|_| SearchError::Thread { what: "commit the delete" })??;
+        let (request, commit) = (manifest.delete_requests.get(&id).cloned(), manifest.token());
+        let (rows, deadline_ms) = request.map_or((0, None), |request| (request.rows, Some(request.deadline_ms)));
+        tracing::info!(id, %namespace, rows, "deleted entries");
+        Ok(DeleteOutcome { rows, id: Some(id), commit, deadline_ms, hints: self.wait_for_peers(commit).await })
+    }
+
+    /// Waits until the other indexers have applied a commit. Returns a hint for each one that does not confirm it in time.
+    async fn wait_for_peers(&self, commit: CommitToken) -> Vec<String> {
+        let (Some(placement), Ok(request)) = (self.views.placement(), encode(&commit)) else { return Vec::new() };
+        let (cluster, request, wait) = (&placement.cluster, &request, Duration::from_millis(self.views.config().min_commit_wait_ms));
+        let peers = cluster.roster().into_iter().filter(|(member, _)| !cluster.is_me(member));
+        let calls = peers.map(|(peer, _)| async move {
+            let response = tokio::time::timeout(wait, cluster.call(&peer, PeerMethod::WaitForCommit, request.clone())).await;
+            let hint =
+                format!("the indexer at {} did not confirm the delete; it may return the entries until it reaches commit {commit}", peer.address);
+            (!matches!(response, Ok(Ok(_)))).then_some(hint)
+        });
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+}
