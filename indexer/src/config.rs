@@ -6,6 +6,7 @@ use siltstone_jobs::embed::EmbedConfig;
 use siltstone_jobs::expire::ExpireConfig;
 use siltstone_jobs::gc::GcConfig;
 use siltstone_jobs::merge::MergeConfig;
+use siltstone_jobs::purge::PurgeConfig;
 use siltstone_jobs::seal::SealConfig;
 use siltstone_jobs::vector_index::IndexConfig;
 use siltstone_runtime::cluster::UpgradeConfig;
@@ -29,6 +30,8 @@ pub struct IndexerConfig {
     pub embed: EmbedConfig,
     /// Retention enforcement.
     pub expire: ExpireConfig,
+    /// Removal of the bytes of deleted entries.
+    pub purge: PurgeConfig,
     /// Query limits and usage accounting.
     pub usage: UsageConfig,
     /// Storage of usage records for cost reports.
@@ -51,7 +54,7 @@ pub struct IndexerConfig {
 
 impl IndexerConfig {
     pub(crate) const fn build(&self) -> BuildConfig {
-        BuildConfig { seal: self.seal, merge: self.merge, index: self.index, expire: self.expire, gc: self.gc }
+        BuildConfig { seal: self.seal, merge: self.merge, index: self.index, expire: self.expire, purge: self.purge, gc: self.gc }
     }
 }
 

@@ -24,6 +24,8 @@ pub enum IndexerError {
     Gpu(#[from] GpuError),
     #[error("failed to flush and compact on another indexer: {0}")]
     Peer(#[from] PeerError),
+    #[error("invalid purge deadline: the minimum for this store is {minutes_min} minutes, because replaced objects must outlast the queries on them")]
+    PurgeDeadline { minutes_min: i64 },
 }
 
 impl IndexerError {
@@ -37,6 +39,7 @@ impl IndexerError {
             Self::Gpu(error) => error.kind(),
             Self::Peer(error) => error.kind(),
             Self::Embed(error) => error.kind(),
+            Self::PurgeDeadline { .. } => ErrorKind::InvalidInput,
         }
     }
 }

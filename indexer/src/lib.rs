@@ -3,9 +3,11 @@
 //! `siltstone-api` serves an [`Indexer`] over the network.
 
 mod config;
+mod deletes;
 mod error;
 mod metrics;
 mod node;
+mod row_finder;
 mod settle;
 
 pub use config::{IndexerConfig, LiveConfig, RequestConfig};

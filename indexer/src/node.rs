@@ -3,12 +3,14 @@
 use crate::config::{IndexerConfig, RequestConfig};
 use crate::error::IndexerError;
 use crate::metrics::{CallMetrics, memory_families, row_families};
+use crate::row_finder::ViewRowFinder;
 use crate::settle::Settler;
 use futures::future::BoxFuture;
 use siltstone_core::{Clock, CommitToken, ModelId, NamespaceId};
 use siltstone_ingest::{Ingest, IngestMetrics, receive_slices};
 use siltstone_jobs::embed::{EmbedJob, EmbedProgress};
 use siltstone_jobs::gc::GarbageCollector;
+use siltstone_jobs::purge::PurgeConfig;
 use siltstone_jobs::{BuildJobs, JobMetrics};
 use siltstone_metadata_client::{EpochKeeper, MetadataClient};
 use siltstone_metrics::{MetricFamilies, MetricFamily};
@@ -40,6 +42,7 @@ pub struct Indexer {
 struct Inner {
     roles: Roles,
     requests: RequestConfig,
+    purge_deadline_ms: i64,
     runtime: Runtime,
     views: Views,
     models: Arc<ModelCache>,
@@ -91,6 +94,10 @@ impl Indexer {
         metadata: Arc<dyn MetadataClient>,
         clock: Arc<dyn Clock>,
     ) -> Result<Self, IndexerError> {
+        let (purge_deadline_ms, deadline_ms_min) = (config.purge.deadline_ms(&config.gc), PurgeConfig::deadline_ms_min(&config.gc));
+        if purge_deadline_ms < deadline_ms_min {
+            return Err(IndexerError::PurgeDeadline { minutes_min: deadline_ms_min / 60_000 });
+        }
         let usage = UsageTracker::new(config.usage);
         let store = usage.metered(store);
         let live = Arc::new(LiveRows::new(config.live.bytes_max));
@@ -138,7 +145,7 @@ impl Indexer {
         let mut ingest = None;
         if roles.has(Role::Ingest) {
             let retired_kept = Duration::from_millis(u64::try_from(config.gc.keep_ms).unwrap_or(0));
-            ingest = Some(Ingest::start(config.ingest, retired_kept, &runtime, &ingest_metrics).await?);
+            ingest = Some(Ingest::start(config.ingest, retired_kept, &runtime, &ingest_metrics, Arc::new(ViewRowFinder(views.clone()))).await?);
         }
         let questions = StoreProber {
             store: runtime.store.clone(),
@@ -155,11 +162,13 @@ impl Indexer {
         if roles.has(Role::Embed) {
             embedder = Some(EmbedJob::start(config.embed, &runtime, models.clone(), &job_metrics, &mut tasks).await?);
         }
+        tasks.spawn(crate::deletes::follow(&runtime, ingest.clone()));
         let settler = Settler::start(&runtime, ingest.clone(), build.clone(), embedder.clone());
         Ok(Self {
             inner: Arc::new(Inner {
                 roles,
                 requests: config.requests,
+                purge_deadline_ms,
                 runtime,
                 views,
                 models,
@@ -272,6 +281,12 @@ impl Indexer {
 
     pub fn requests(&self) -> RequestConfig {
         self.inner.requests
+    }
+
+    /// The time from a delete until its bytes should be gone.
+    #[must_use]
+    pub fn purge_deadline_ms(&self) -> i64 {
+        self.inner.purge_deadline_ms
     }
 
     /// Recent background errors.

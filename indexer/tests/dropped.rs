@@ -4,7 +4,7 @@
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use siltstone_core::{CallerScope, CommitIndex, CommitToken, Entry, EntryVector, Incarnation, ManualClock, NamespaceId, NamespaceSet, Principal};
-use siltstone_format::command::{CommandBody, Reply};
+use siltstone_format::command::{CommandBody, DerivedCommit, Reply};
 use siltstone_format::manifest::Manifest;
 use siltstone_indexer::{Indexer, IndexerConfig, RetryPolicy, Roles};
 use siltstone_ingest::IncomingEntry;
@@ -22,8 +22,12 @@ fn named(body: &CommandBody) -> Option<Named> {
     Some(match body {
         CommandBody::CommitSeal(commit) => ("seal", commit.parts.iter().map(|part| part.namespace).collect()),
         CommandBody::CommitMerge(commit) => ("merge", commit.parts.iter().map(|part| part.namespace).collect()),
-        CommandBody::CommitIndexes(commit) => ("index", commit.parts.iter().map(|part| part.namespace).collect()),
-        CommandBody::CommitVectors(commit) => ("embed", commit.parts.iter().map(|part| part.namespace).collect()),
+        CommandBody::CommitDerived { commit: DerivedCommit::Indexes(commit), .. } => {
+            ("index", commit.parts.iter().map(|part| part.namespace).collect())
+        }
+        CommandBody::CommitDerived { commit: DerivedCommit::Vectors(commit), .. } => {
+            ("embed", commit.parts.iter().map(|part| part.namespace).collect())
+        }
         _ => return None,
     })
 }

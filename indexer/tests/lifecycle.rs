@@ -216,7 +216,7 @@ async fn an_index_whose_process_died_between_put_and_commit_is_completed_by_the_
         let Bed { clock, group, store } = Bed::new();
         let indexer = start(&store, &group, &clock).await;
         write_with(&indexer, "shop", vec![EntryVector { field: "text".into(), values: vec![0.5, 1.0] }]).await.unwrap();
-        group.set_faults(move |command| if matches!(command, CommandBody::CommitIndexes(_)) { fault } else { ProposalFault::None });
+        group.set_faults(move |command| if command.name() == "commit_indexes" { fault } else { ProposalFault::None });
         let lost = indexer.settle().await.unwrap_err();
         assert!(lost.to_string().contains("injected"), "{fault:?}: {lost}");
         drop(indexer);

@@ -104,6 +104,10 @@ pub(crate) struct PortArgs {
     /// Must be the same on all indexers.
     #[arg(long, env = "SILTSTONE_VECTOR_LAYOUT", value_name = "NAME", default_value = "clustered")]
     pub vector_layout: IndexLayout,
+    /// Time from a delete until its bytes must be gone, such as 72h. A longer deadline lets deletes share one rewrite. Default and minimum: 25h.
+    /// For a single process with a directory store, the default is 1h and the minimum 1m.
+    #[arg(long, env = "SILTSTONE_PURGE_DEADLINE", value_name = "DURATION", value_parser = super::limits::parse_duration)]
+    pub purge_deadline: Option<std::time::Duration>,
     /// JSON file that configures authentication tokens and their permissions. A non-loopback listen address requires this or --access.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
     pub tokens: Option<PathBuf>,
@@ -133,6 +137,7 @@ impl Default for PortArgs {
             memory: None,
             cache_bytes: None,
             vector_layout: IndexLayout::default(),
+            purge_deadline: None,
             tokens: None,
             access: None,
             serve_cert: None,

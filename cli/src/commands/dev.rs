@@ -57,6 +57,7 @@ fn peers(ports: &PortArgs, tls: &TlsArgs) -> PeerConfig {
 pub(super) fn fitted(mut node: NodeConfig, ports: &PortArgs) -> NodeConfig {
     node.indexer.cache.bytes_max = ports.cache_bytes.unwrap_or(node.indexer.cache.bytes_max);
     node.indexer.view.vector_layout = ports.vector_layout;
+    node.indexer.purge.deadline_ms = ports.purge_deadline.map(|deadline| i64::try_from(deadline.as_millis()).unwrap_or(i64::MAX));
     match ports.memory.or_else(siltstone_node::memory_limit) {
         Some(bytes) => node.within(bytes),
         None => node,

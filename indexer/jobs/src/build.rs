@@ -1,12 +1,13 @@
 //! The build role: turns batches into packs, segments and indexes, merges them, and deletes unreachable objects.
 //!
-//! Not handled here: the jobs themselves (`seal`, `merge`, `vector_index`, `expire`, `gc`).
+//! Not handled here: the jobs themselves (`seal`, `merge`, `vector_index`, `expire`, `purge`, `gc`).
 
 use crate::expire::{ExpireConfig, Expirer};
 use crate::gc::{GarbageCollector, GcConfig};
 use crate::job::JobSession;
 use crate::merge::{MergeConfig, Merger, Rebuilder};
 use crate::metrics::JobMetrics;
+use crate::purge::{PurgeConfig, PurgeError, Purger};
 use crate::seal::{SealConfig, SealError, Sealer};
 use crate::vector_index::{IndexConfig, IndexError, VectorIndexer};
 use siltstone_core::ErrorKind;
@@ -25,6 +26,7 @@ pub struct BuildConfig {
     pub merge: MergeConfig,
     pub index: IndexConfig,
     pub expire: ExpireConfig,
+    pub purge: PurgeConfig,
     pub gc: GcConfig,
 }
 
@@ -37,6 +39,9 @@ pub enum BuildError {
     /// Building a vector index failed.
     #[error(transparent)]
     Index(#[from] IndexError),
+    /// Purging failed.
+    #[error(transparent)]
+    Purge(#[from] PurgeError),
 }
 
 impl BuildError {
@@ -46,6 +51,7 @@ impl BuildError {
         match self {
             Self::Seal(error) => error.kind(),
             Self::Index(error) => error.kind(),
+            Self::Purge(error) => error.kind(),
         }
     }
 }
@@ -57,6 +63,7 @@ pub struct BuildJobs {
     rebuilder: Arc<Rebuilder>,
     expirer: Arc<Expirer>,
     vector_indexer: Arc<VectorIndexer>,
+    purger: Arc<Purger>,
     pub collector: Arc<GarbageCollector>,
 }
 
@@ -70,24 +77,27 @@ impl BuildJobs {
         let sealer = Arc::new(Sealer::new(config.seal, seal_job, store.clone(), readers.packs.clone(), readers.live.clone()));
         let (packs, segments) = (readers.packs.clone(), readers.segments.clone());
         let rebuilder = Arc::new(Rebuilder::new(config.merge.rebuild_chunks_max, merge_job.clone(), store.clone(), packs, segments));
-        let merger = Arc::new(Merger::new(config.merge, merge_job, store.clone(), readers.packs.clone(), readers.segments.clone()));
+        let merger = Arc::new(Merger::new(config.merge, merge_job.clone(), store.clone(), readers.packs.clone(), readers.segments.clone()));
         let expirer = Arc::new(Expirer::new(config.expire, expire_job, store.clone(), readers, merger.clone(), clock.clone()));
         let (packs, indexes) = (readers.packs.clone(), readers.indexes.clone());
         let vector_indexer = Arc::new(VectorIndexer::new(config.index, index_job, store.clone(), packs, indexes));
         let collector = Arc::new(GarbageCollector::new(config.gc, gc_job, store.clone(), clock.clone()));
+        let purger = Arc::new(Purger::new(&config, merge_job, runtime, merger.clone(), vector_indexer.clone(), collector.clone()));
+        tasks.spawn(usage.background(WorkKind::Merge).scope(purger.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Seal).scope(sealer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Merge).scope(merger.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Merge).scope(rebuilder.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Expire).scope(expirer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Index).scope(vector_indexer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Gc).scope(collector.clone().run(problems.clone())));
-        Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, collector })
+        Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, purger, collector })
     }
 
-    /// Seals all chunks of the assigned namespaces, removes expired data, rebuilds outdated segments, then merges and indexes the rest.
+    /// Seals all chunks of the assigned namespaces, removes expired and deleted data, rebuilds outdated segments, then merges and indexes the rest.
     pub async fn settle(&self, assignment: &Assignment, usage: &UsageTracker) -> Result<(), BuildError> {
         usage.background(WorkKind::Seal).scope(self.sealer.seal_all(assignment)).await?;
         usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;
+        usage.background(WorkKind::Merge).scope(self.purger.rewrite_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.rebuilder.rebuild_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.merger.merge_all(assignment)).await?;
         usage.background(WorkKind::Index).scope(self.vector_indexer.index_all(assignment)).await?;

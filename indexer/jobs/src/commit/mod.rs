@@ -2,7 +2,8 @@
 //!
 //! The command is a compare-and-swap. It is retried unchanged while its outcome is unknown. For every job, the only rejection that is not an
 //! error is that the object's inputs no longer exist:
-//! - If a namespace was dropped, its part is removed and the others are proposed again. The object keeps some unreferenced bytes.
+//! - If a namespace was dropped, its part is removed and the others are proposed again. The object keeps some unreferenced bytes, so this
+//!   is not done if the namespace must be purged.
 //! - In any other case, such as a concurrent commit or a removed model, nothing is committed and the job plans again from the newer manifest.
 //!
 //! Not handled here: the contents of objects and the steps after a commit (each job's module), and batches, whose commits have their own ordering
@@ -107,7 +108,7 @@ impl Committer {
         // MF-1: the object is readable before any command references it.
         self.store.put(&keys::of_object(manifest, epoch, id), finished.bytes.into()).await?;
         while !parts.is_empty() {
-            let command = P::command(epoch, record, parts.clone());
+            let command = P::command(manifest, epoch, record, parts.clone());
             let metadata = self.job.metadata();
             let outcome = repeated(self.job.patience(), || metadata.apply(command.clone())).await;
             self.job.renew_if_fenced(&outcome).await?;
@@ -118,7 +119,7 @@ impl Committer {
                 }
                 // The rejected command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused. It is
                 // therefore safe to reference the object from a new command with the remaining parts.
-                Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
+                Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) if !is_purged(&metadata.manifest(), &parts) => {
                     tracing::info!(object = id.0, %namespace, "namespace was dropped concurrently; committing the others without it");
                     let manifest = metadata.manifest();
                     let is_left = |part: NamespaceId| part != namespace && manifest.namespaces.contains_key(&part);
@@ -133,6 +134,12 @@ impl Committer {
         }
         Ok(false)
     }
+}
+
+/// Whether a delete request has removed the namespace of one of the parts.
+fn is_purged<P: ObjectPart>(manifest: &Manifest, parts: &[P]) -> bool {
+    let mut removals = manifest.delete_requests.values().filter(|request| request.is_whole_namespace);
+    removals.any(|request| parts.iter().any(|part| part.namespace() == request.namespace))
 }
 
 /// Retries the same command while its outcome is unknown, up to the timeout. Returns the outcome of the last attempt.

@@ -2,17 +2,18 @@
 
 use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::command::{
-    CommandBody, CommitIndexes, CommitMerge, CommitSeal, CommitVectors, NamespaceIndexChange, NamespaceMerge, NamespaceSeal, NamespaceVectorChange,
+    CommandBody, CommitIndexes, CommitMerge, CommitPurge, CommitSeal, CommitVectors, DerivedCommit, NamespaceIndexChange, NamespaceMerge,
+    NamespacePurge, NamespaceSeal, NamespaceVectorChange,
 };
-use siltstone_format::manifest::ObjectRecord;
+use siltstone_format::manifest::{Manifest, ObjectRecord, StorageVersion};
 
 /// The changes that an object makes to one namespace.
 pub(crate) trait ObjectPart: Clone + Send + Sync {
     /// The namespace.
     fn namespace(&self) -> NamespaceId;
 
-    /// Builds the command that commits the object with these parts.
-    fn command(epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody;
+    /// Builds the command that commits the object with these parts, which were planned on `view`.
+    fn command(view: &Manifest, epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody;
 }
 
 macro_rules! parts {
@@ -22,8 +23,8 @@ macro_rules! parts {
                 self.namespace
             }
 
-            fn command(epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody {
-                CommandBody::$commit($commit { epoch, object, parts })
+            fn command(view: &Manifest, epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody {
+                guarded(view, CommandBody::$commit($commit { epoch, object, parts }))
             }
         })*
     };
@@ -34,4 +35,26 @@ parts! {
     NamespaceMerge of CommitMerge,
     NamespaceIndexChange of CommitIndexes,
     NamespaceVectorChange of CommitVectors,
+}
+
+impl ObjectPart for NamespacePurge {
+    fn namespace(&self) -> NamespaceId {
+        self.merge.namespace
+    }
+
+    fn command(_: &Manifest, epoch: Epoch, object: ObjectRecord, parts: Vec<Self>) -> CommandBody {
+        let part = parts.into_iter().next().expect("a purge has one part");
+        CommandBody::CommitPurge(CommitPurge { epoch, object: Some(object), part })
+    }
+}
+
+/// Makes a commit of vectors fail if rows were purged after `view`, because it would bring their data back.
+fn guarded(view: &Manifest, command: CommandBody) -> CommandBody {
+    let commit = match command {
+        _ if view.storage_version() < StorageVersion::V2 => return command,
+        CommandBody::CommitIndexes(commit) => DerivedCommit::Indexes(commit),
+        CommandBody::CommitVectors(commit) => DerivedCommit::Vectors(commit),
+        _ => return command,
+    };
+    CommandBody::CommitDerived { view: view.version, commit }
 }

@@ -8,7 +8,7 @@ use super::{EmbedJobError, Readers};
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{ChunkId, ModelId, SegmentId, VectorSetId};
+use siltstone_core::{ChunkId, CommitIndex, ModelId, SegmentId, VectorSetId};
 use siltstone_format::manifest::{ChunkState, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage;
@@ -120,6 +120,8 @@ pub(super) struct EmbedState {
     chunks: FxHashMap<ChunkId, ChunkProgress>,
     /// Whether a scan has reached the end of the namespace.
     has_caught_up: bool,
+    /// The namespace's last purge at the time of the last scan.
+    purged_at: CommitIndex,
 }
 
 impl EmbedState {
@@ -171,7 +173,12 @@ impl EmbedState {
         if self.sets.is_empty() && namespace.chunks.is_empty() && budget.is_spent() {
             return Ok(false);
         }
+        if self.purged_at != namespace.row_changes.purged_at && self.pending_count() > 0 {
+            // A pending pattern may have been purged, and must then not get a vector (DL-2).
+            *self = Self::default();
+        }
         self.learn_sets(sources, manifest, namespace, model, limit.keys).await?;
+        self.purged_at = namespace.row_changes.purged_at;
         self.skip_covered_segments(namespace);
         loop {
             let is_complete = self.scan_chunks(sources, manifest, namespace, limit.pending_bytes).await?

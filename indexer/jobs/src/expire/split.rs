@@ -6,7 +6,7 @@ use crate::merge::{PlacedChunk, chunks_of, empty_merge, write_pack, write_segmen
 use crate::seal::SealError;
 use siltstone_core::PackId;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, PackRecord, SegmentRecord};
 use siltstone_runtime::read::{PackCache, SegmentCache};
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ impl ExpirySplitter {
         part.packs_in.push(pack.id);
         for chunks in sides(pack.chunks.iter().map(|chunk| (chunk, pack.clone())), cutoff) {
             let ids = (object.id(), PackId(object.next_id()));
-            let (bytes, mut record) = write_pack(&self.packs, manifest, namespace.id, chunks, ids).await?;
+            let (bytes, mut record) = write_pack(&self.packs, manifest, namespace.id, (chunks, &DeletedRows::default()), ids).await?;
             record.place(object.add(SectionKind::Pack, &bytes));
             part.packs_out.push(record.0);
         }
@@ -57,7 +57,7 @@ impl ExpirySplitter {
         let mut part = empty_merge(namespace.id);
         part.segments_in.push(segment.id);
         for chunks in units {
-            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
+            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, (chunks, &DeletedRows::default()), &mut object).await?);
         }
         let is_done = self.committer.commit(manifest, object, vec![part]).await?;
         if is_done {

@@ -9,7 +9,7 @@
 //! Not handled here: retiring objects (the metadata group).
 
 use crate::job::JobSession;
-use siltstone_core::{BatchId, Clock, ErrorKind, Incarnation, ObjectId};
+use siltstone_core::{BatchId, Clock, Epoch, ErrorKind, Incarnation, ObjectId};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{GcStatus, Manifest};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -29,6 +29,9 @@ const FORGET_BATCH_SIZE: usize = 10_000;
 
 /// How often a sole reader checks between rounds whether retired objects can be deleted. The check needs no I/O.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a purge waits for an uploaded object to be committed before it treats it as an orphan.
+const COMMIT_WAIT: Duration = Duration::from_secs(3);
 
 /// Garbage collection configuration.
 #[derive(Clone, Copy, Debug)]
@@ -204,6 +207,39 @@ impl GarbageCollector {
         Ok(())
     }
 
+    /// Deletes all objects that were uploaded and never committed, including those of live epochs, which are fenced for it (MF-1).
+    pub(crate) async fn collect_all_orphans(&self) -> Result<(), GcError> {
+        let (metadata, mut pending) = (self.job.metadata(), Vec::new());
+        for kind in [PathKind::Batch, PathKind::Object] {
+            let (prefix, mut after) = (kind_prefix(kind, metadata.incarnation()), None);
+            loop {
+                let page = self.store.list(&prefix, after.as_ref()).await?;
+                let manifest = metadata.linearizable_manifest().await?;
+                pending.extend(page.objects.into_iter().map(|object| object.key).filter(|key| pending_epoch(&manifest, key).is_some()));
+                after = page.next;
+                if after.is_none() {
+                    break;
+                }
+            }
+        }
+        // Most of them are about to be committed.
+        let mut manifests = metadata.watch();
+        let all_committed = manifests.wait_for(|manifest| {
+            pending.retain(|key| pending_epoch(manifest, key).is_some());
+            pending.is_empty()
+        });
+        let _ = tokio::time::timeout(COMMIT_WAIT, all_committed).await.is_ok();
+        for key in pending {
+            // A missing object was committed, retired and deleted since the listing.
+            match (pending_epoch(&metadata.manifest(), &key), self.store.head(&key).await) {
+                (Some(epoch), Ok(_)) => _ = metadata.fence_epoch(epoch).await?,
+                (Some(_), Err(error)) if error.kind() != ErrorKind::NotFound => return Err(error.into()),
+                _ => {}
+            }
+        }
+        self.collect(true).await.map(drop)
+    }
+
     async fn collect_orphans(&self, kind: PathKind, incarnation: Incarnation) -> Result<u64, GcError> {
         let prefix = kind_prefix(kind, incarnation);
         let mut after: Option<ObjectKey> = None;
@@ -227,13 +263,23 @@ impl GarbageCollector {
 }
 
 fn is_garbage(manifest: &Manifest, key: &ObjectKey) -> bool {
-    let fate = match ObjectPath::parse(key) {
-        Ok(ObjectPath::Batch { incarnation, epoch, batch }) if incarnation == manifest.incarnation => manifest.batch_fate(epoch, batch),
-        Ok(ObjectPath::Object { incarnation, epoch, object }) if incarnation == manifest.incarnation => manifest.object_fate(epoch, object),
-        // Not a batch or object of this incarnation.
-        _ => return false,
-    };
-    fate == GcStatus::Garbage
+    matches!(fate(manifest, key), Some((_, GcStatus::Garbage)))
+}
+
+/// Returns the live epoch that may still commit an unreferenced object.
+fn pending_epoch(manifest: &Manifest, key: &ObjectKey) -> Option<Epoch> {
+    fate(manifest, key).filter(|(_, status)| *status == GcStatus::Pending).map(|(epoch, _)| epoch)
+}
+
+/// Returns `None` unless the key is that of a batch or object of this incarnation.
+fn fate(manifest: &Manifest, key: &ObjectKey) -> Option<(Epoch, GcStatus)> {
+    match ObjectPath::parse(key).ok()? {
+        ObjectPath::Batch { incarnation, epoch, batch } if incarnation == manifest.incarnation => Some((epoch, manifest.batch_fate(epoch, batch))),
+        ObjectPath::Object { incarnation, epoch, object } if incarnation == manifest.incarnation => {
+            Some((epoch, manifest.object_fate(epoch, object)))
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]

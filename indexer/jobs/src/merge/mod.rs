@@ -85,7 +85,7 @@ impl Merger {
         }
     }
 
-    /// Pauses merging in this process while the guard is held. Used while splitting.
+    /// Pauses merging in this process while the guard is held. Used while splitting and purging.
     pub(crate) async fn pause(&self) -> MutexGuard<'_, ()> {
         self.round.lock().await
     }

@@ -12,7 +12,7 @@ use crate::seal::SealError;
 use parking_lot::Mutex as SyncMutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
-use siltstone_format::manifest::{Manifest, NamespaceManifest, PackRecord, SegmentRecord, StorageVersion};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, PackRecord, SegmentRecord, StorageVersion};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, PackedChunk, SegmentCache};
@@ -143,7 +143,7 @@ impl Rebuilder {
         let mut part = empty_merge(namespace.id);
         part.segments_in.clone_from(&segments_in);
         for chunks in units {
-            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, chunks, &mut object).await?);
+            part.segments_out.push(write_segment(&self.packs, manifest, namespace.id, (chunks, &DeletedRows::default()), &mut object).await?);
         }
         if self.committer.commit(manifest, object, vec![part]).await? {
             self.segments.forget(&segments_in);

@@ -1,11 +1,12 @@
 //! Writes segments, either from the rows of packs or from other segments.
 
 use super::PlacedChunk;
+use super::pack::read_without;
 use crate::commit::NewObject;
 use crate::seal::SealError;
 use rustc_hash::FxHashSet;
 use siltstone_core::{ChunkId, NamespaceId, SegmentId};
-use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::{ChunkList, DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::{PackCache, PackedChunk, ReadError, SegmentCache};
 use siltstone_runtime::sealing::{SealingError, add_segment, definition_version};
 use siltstone_runtime::usage;
@@ -21,18 +22,22 @@ pub(crate) fn chunks_of<'a>(namespace: &NamespaceManifest, segments: impl IntoIt
     chunks
 }
 
-/// Builds a segment over chunks of one namespace, which must be sorted by id, and adds it to an object.
+/// Builds a segment over chunks of one namespace, which must be sorted by id, without the `purged` rows, and adds it to an object.
 pub(crate) async fn write_segment(
     packs: &PackCache,
     manifest: &Manifest,
     namespace: NamespaceId,
-    chunks: &[PlacedChunk],
+    (chunks, purged): (&[PlacedChunk], &DeletedRows),
     object: &mut NewObject,
 ) -> Result<SegmentRecord, SealError> {
-    let mut builder = SegmentBuilder::new(namespace, manifest.storage_version());
+    let (mut builder, mut row_count) = (SegmentBuilder::new(namespace, manifest.storage_version()), 0);
     for (chunk, pack) in chunks {
-        let id = chunk.chunk;
-        let rows = packs.chunk_texts_once(manifest, PackedChunk { namespace, pack, chunk: id }).await?;
+        let (id, at) = (chunk.chunk, PackedChunk { namespace, pack, chunk: chunk.chunk });
+        let rows = match purged.of_chunk(id) {
+            None => packs.chunk_texts_once(manifest, at).await?,
+            Some(offsets) => read_without(packs, manifest, at, *offsets).await?,
+        };
+        row_count += rows.rows.len() as u64;
         let added = usage::spawn_blocking(move || builder.add(id, &rows.rows, &rows.offsets).map(|()| builder));
         builder = added.await.map_err(ReadError::from)?.map_err(SealingError::from)?;
     }
@@ -45,7 +50,7 @@ pub(crate) async fn write_segment(
         range,
         footer,
         definition_version: definition_version(manifest.storage_version()),
-        rows: chunks.iter().map(|(chunk, _)| u64::from(chunk.rows)).sum(),
+        rows: row_count,
         chunks: ChunkList::new(&ids).map_err(|error| SealingError::Record(error.to_string()))?,
     })
 }

@@ -128,6 +128,11 @@ impl VectorIndexer {
         }
     }
 
+    /// Pauses indexing in this process while the guard is held. A purge would make the build fail.
+    pub(crate) async fn pause(&self) -> impl Send {
+        self.round.lock().await
+    }
+
     /// Indexes all sealed vectors and merges the indexes of each field.
     pub(crate) async fn index_all(&self, assignment: &Assignment) -> Result<(), IndexError> {
         while matches!(self.index_one(assignment, true).await?, IndexProgress::Built) {}

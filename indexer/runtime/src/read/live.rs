@@ -91,7 +91,7 @@ impl LiveRows {
     }
 
     /// Drops slices that are unreferenced for the second time. Returns the newly unreferenced ones, whose commit may still be in flight.
-    fn sweep_once(&self, manifest: &Manifest, unnamed_before: &FxHashSet<SliceId>) -> FxHashSet<SliceId> {
+    pub(super) fn sweep_once(&self, manifest: &Manifest, unnamed_before: &FxHashSet<SliceId>) -> FxHashSet<SliceId> {
         let mut unnamed: FxHashSet<SliceId> = self.cache.iter().map(|(slice, _)| slice).collect();
         for slice in manifest.unsealed_namespaces().flat_map(|namespace| namespace.chunks.values()).flat_map(|chunk| chunk.slices.iter()) {
             unnamed.remove(&(slice.batch, slice.range.offset));

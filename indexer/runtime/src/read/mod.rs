@@ -2,6 +2,7 @@
 
 mod damage;
 mod error;
+mod evict;
 mod live;
 mod memory;
 mod pack_vectors;

@@ -166,6 +166,12 @@ impl PackCache {
         Ok(CopiedChunk::Decoded(ChunkRows { offsets: offsets_of(entry), rows: Arc::new(rows) }))
     }
 
+    /// Returns all rows of a chunk with their vectors, without adding to the cache.
+    pub async fn chunk_with_vectors(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<ChunkRows, ReadError> {
+        let (ChunkRows { rows, offsets }, vectors) = (self.chunk_texts_once(manifest, at).await?, self.chunk_vectors_once(manifest, at).await?);
+        Ok(ChunkRows { offsets, rows: Arc::new(Rows { vectors: vectors.to_vec(), ..Arc::unwrap_or_clone(rows) }) })
+    }
+
     /// Whether the pack of a chunk stores fields as columns, which packs before version 3 do not.
     pub async fn has_field_columns(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<bool, ReadError> {
         Ok(entry_of(&*self.open(manifest, at, ReadSize::Blocks).await?, at.chunk)?.has_field_columns)

@@ -71,7 +71,7 @@ pub struct VectorIndexCache {
     pub(super) memory: Arc<MemoryCache>,
     pub(super) sections: SectionBudget,
     layout: IndexLayout,
-    routers: Arc<RouterCache>,
+    pub(super) routers: Arc<RouterCache>,
     damaged: DamagedIndexes,
 }
 

@@ -83,6 +83,13 @@ impl RouterCache {
         router
     }
 
+    /// Drops all routers, which hold the list centres of their indexes.
+    pub(super) fn clear(&self) {
+        let mut state = self.state.lock();
+        let bytes = std::mem::take(&mut state.routers).values().map(|held| held.bytes).sum();
+        self.memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
+    }
+
     fn build(&self, field: FieldKey, indexes: &[Arc<OpenedIndex>], bytes: u64) {
         // Half of the cores are left to the queries that wait for it.
         let threads = Threads { count: std::thread::available_parallelism().map_or(1, usize::from).div_ceil(2), run: usage::on_threads };

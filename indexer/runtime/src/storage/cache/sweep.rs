@@ -23,16 +23,19 @@ impl DiskCache {
     pub async fn sweep(self, metadata: Arc<dyn MetadataClient>, pause: Duration) {
         loop {
             tokio::time::sleep(pause).await;
-            let metadata = metadata.clone();
-            let sweep = self.on_disk(move |files| {
-                files.remove_unused();
-                // List the blocks before taking the manifest, so that no block is newer than it.
-                let blocks = files.blocks();
-                let referenced = referenced(&blocks, &metadata.manifest());
-                blocks.iter().zip(referenced).filter(|(_, is_referenced)| !is_referenced).for_each(|(block, _)| files.remove(block));
-            });
-            sweep.await;
+            self.sweep_once(metadata.clone()).await;
         }
+    }
+
+    pub(crate) async fn sweep_once(&self, metadata: Arc<dyn MetadataClient>) {
+        let sweep = self.on_disk(move |files| {
+            files.remove_unused();
+            // List the blocks before taking the manifest, so that no block is newer than it.
+            let blocks = files.blocks();
+            let referenced = referenced(&blocks, &metadata.manifest());
+            blocks.iter().zip(referenced).filter(|(_, is_referenced)| !is_referenced).for_each(|(block, _)| files.remove(block));
+        });
+        sweep.await;
     }
 }
 

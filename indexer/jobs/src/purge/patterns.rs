@@ -1,0 +1,101 @@
+//! Removes the vectors of patterns that no row has any more. A pattern's vector, and especially its tokens, reveal its words.
+
+use super::{PurgeError, Purger};
+use crate::merge::empty_merge;
+use rustc_hash::FxHashSet;
+use siltstone_core::pattern::PatternHash;
+use siltstone_core::{NamespaceId, VectorSetId};
+use siltstone_format::command::NamespacePurge;
+use siltstone_format::container::SectionKind;
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorSetRecord};
+use siltstone_format::vectors::PatternVectors;
+use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage;
+use std::sync::Arc;
+
+/// The number of pattern hashes that one pass over the segments checks. They take up to 70 MB.
+const PASS_PATTERNS_MAX: usize = 2 << 20;
+
+impl Purger {
+    /// Call after the namespace's deleted rows were purged from its segments.
+    pub(super) async fn remove_unused_patterns(&self, id: NamespaceId) -> Result<(), PurgeError> {
+        // A concurrent merge of sets may have carried unused patterns into a new one.
+        while !self.try_remove_unused_patterns(id).await? {
+            tokio::time::sleep(self.job.patience().retry()).await;
+        }
+        Ok(())
+    }
+
+    /// Returns false after a conflicting commit.
+    async fn try_remove_unused_patterns(&self, id: NamespaceId) -> Result<bool, PurgeError> {
+        let manifest = &self.job.metadata().manifest();
+        let Some(namespace) = manifest.namespace(id) else { return Ok(true) };
+        let mut sets: Vec<&Arc<VectorSetRecord>> = namespace.vectors.values().collect();
+        while !sets.is_empty() {
+            let (mut unused, mut checked) = (FxHashSet::default(), Vec::new());
+            while unused.len() < PASS_PATTERNS_MAX
+                && let Some(set) = sets.pop()
+            {
+                unused.extend(self.readers.vector_sets.open_once(manifest, set).await?.hashes());
+                checked.push(set);
+            }
+            let unused = Arc::new(self.retain_unused(manifest, namespace, unused).await?);
+            for set in checked.into_iter().filter(|_| !unused.is_empty()).collect::<Vec<_>>() {
+                if !self.rewrite_set(manifest, id, set, unused.clone()).await? {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    async fn retain_unused(
+        &self,
+        manifest: &Manifest,
+        namespace: &NamespaceManifest,
+        mut patterns: FxHashSet<PatternHash>,
+    ) -> Result<FxHashSet<PatternHash>, ReadError> {
+        for slice in namespace.chunks.values().flat_map(|chunk| chunk.slices.iter().copied()).collect::<Vec<_>>() {
+            let rows = self.readers.packs.slice_rows(manifest, namespace.id, &self.readers.live, &slice).await?;
+            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.hash));
+        }
+        for record in namespace.segments.values().collect::<Vec<_>>() {
+            if patterns.is_empty() {
+                break;
+            }
+            let reader = self.readers.segments.open_once(manifest, namespace.id, record).await?;
+            let subtract =
+                move || reader.patterns_by_hash().map(|used| used.iter().for_each(|(hash, _)| _ = patterns.remove(hash))).map(|()| patterns);
+            patterns =
+                usage::spawn_blocking(subtract).await?.map_err(|source| ReadError::Segment { segment: record.id, key: String::new(), source })?;
+        }
+        Ok(patterns)
+    }
+
+    async fn rewrite_set(
+        &self,
+        manifest: &Manifest,
+        id: NamespaceId,
+        set: &VectorSetRecord,
+        unused: Arc<FxHashSet<PatternHash>>,
+    ) -> Result<bool, PurgeError> {
+        let (vectors, version) = (self.readers.vector_sets.open_once(manifest, set).await?, manifest.storage_version());
+        let patterns = vectors.hashes().iter().filter(|hash| !unused.contains(hash)).count();
+        if patterns == vectors.hashes().len() {
+            return Ok(true);
+        }
+        let (mut object, mut sets_out) = (self.committer.begin(1).await?, Vec::new());
+        if patterns > 0 {
+            let encode = move || PatternVectors::join_filtered(&[&vectors], &|hash| !unused.contains(&hash))?.encode(version);
+            let range = object.add(SectionKind::Vectors, &usage::spawn_blocking(encode).await.map_err(ReadError::from)??);
+            sets_out.push(VectorSetRecord {
+                id: VectorSetId(object.next_id()),
+                object: object.id(),
+                patterns: patterns as u32,
+                range,
+                ..set.clone()
+            });
+        }
+        self.commit(manifest, object, NamespacePurge { merge: empty_merge(id), rows: DeletedRows::default(), sets_in: vec![set.id], sets_out }).await
+    }
+}
