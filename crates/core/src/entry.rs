@@ -4,6 +4,12 @@ use crate::{EntryVector, Severity};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// The attribute that stores an entry's id. Setting it like any other attribute replaces no entry.
+pub const ID_ATTRIBUTE: &str = "siltstone.id";
+
+/// The attribute that makes an entry a log shard.
+pub const SHARD_URI_ATTRIBUTE: &str = "shard.uri";
+
 /// An entry as it arrives, before it has a row address.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Entry {

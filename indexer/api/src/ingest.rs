@@ -7,7 +7,7 @@ use super::rejection_log::{RejectionLog, agent_of};
 use super::status::status_of;
 use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::Principal;
-use siltstone_ingest::{AcceptedPart, Ingest, IngestError, RequestKey, WriteReceipt};
+use siltstone_ingest::{AcceptedPart, IncomingEntry, Ingest, IngestError, RequestKey, WriteReceipt};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_proto::v1::ingest_server;
 use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
@@ -49,7 +49,7 @@ impl ingest_server::Ingest for IngestService {
         let names = names.into_iter().map(str::to_owned).collect();
         let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         let key = (!producer.is_empty()).then_some(RequestKey { producer, sequence, is_in_order: in_order });
-        let arrivals = entries.into_iter().map(|entry| entry_of(entry).into());
+        let arrivals = entries.into_iter().map(|mut entry| IncomingEntry { id: std::mem::take(&mut entry.id), ..entry_of(entry).into() });
         let written = if flush { self.ingest.write_and_flush(&scope, key, arrivals).await } else { self.ingest.write(&scope, key, arrivals).await };
         let receipt = written.map_err(|error| match error {
             // Unlike for other conflicts, a retry would not help.

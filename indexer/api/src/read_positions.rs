@@ -4,7 +4,7 @@ use super::status::status_of;
 use siltstone_core::{CommitIndex, Principal};
 use siltstone_format::manifest::{
     Manifest, ProducerKey, ProducerState, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, SEQUENCE_WINDOW, SettingRecord,
-    read_position_prefix,
+    StorageVersion, read_position_prefix,
 };
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{
@@ -91,7 +91,7 @@ async fn make_room(metadata: &dyn MetadataClient) -> Result<u64, Status> {
 pub(super) fn producer(manifest: &Manifest, principal: &Principal, name: &str) -> GetProducerResponse {
     let key = |name: &str| ProducerKey { principal: principal.0.clone(), producer: name.to_owned() };
     let (asked, first) = (key(name), key(""));
-    let mut answer = GetProducerResponse::default();
+    let mut answer = GetProducerResponse { accepts_ids: manifest.storage_version() >= StorageVersion::V2, ..GetProducerResponse::default() };
     let mut states: Vec<ProducerState> = Vec::new();
     for namespace in manifest.namespaces.values() {
         states.extend(namespace.producers.get(&asked));

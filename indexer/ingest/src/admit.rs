@@ -5,11 +5,15 @@
 use super::rejection::{RejectReason, RejectedEntry, shown};
 use super::truncate::fit;
 use rustc_hash::FxHashSet;
+use siltstone_core::entry::{ID_ATTRIBUTE, SHARD_URI_ATTRIBUTE};
 use siltstone_core::{CallerScope, Entry, EntryFlags, EntryVector, Value, VectorFault};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 
 /// A timestamp more than this far ahead of arrival is flagged and stored in separate chunks (DESIGN section 3, Time).
 pub const FUTURE_NS_MAX: i64 = 3_600 * 1_000_000_000;
+
+/// The maximum length of an id: that of an S3 key, with room for the scheme and the bucket.
+pub(super) const ID_BYTES_MAX: usize = 2_048;
 
 /// An accepted entry with its effective timestamp.
 #[derive(Clone, PartialEq, Debug)]
@@ -20,6 +24,23 @@ pub struct AdmittedEntry {
     pub timestamp_ns: i64,
     /// Flags set during admission.
     pub flags: EntryFlags,
+    /// Whether it replaces the entries with its id, which is then its last attribute.
+    pub has_id: bool,
+}
+
+impl AdmittedEntry {
+    pub(crate) fn id(&self) -> Option<&str> {
+        match self.has_id.then(|| self.entry.attributes.last())?? {
+            (_, Value::Str(id)) => Some(id),
+            _ => None,
+        }
+    }
+
+    /// Whether its id is its shard's URI. It then also replaces the entries of that shard that have no id.
+    pub(crate) fn is_shard_update(&self) -> bool {
+        let is_uri = |value: &Value| matches!(value, Value::Str(uri) if Some(uri.as_str()) == self.id());
+        self.entry.attributes.iter().any(|(name, value)| name == SHARD_URI_ATTRIBUTE && is_uri(value))
+    }
 }
 
 /// An incoming entry before validation.
@@ -29,11 +50,13 @@ pub struct IncomingEntry {
     pub entry: Entry,
     /// When a collector observed the entry. It replaces a missing timestamp and is stable across retries.
     pub observed_ns: Option<i64>,
+    /// If not empty, the entry replaces the one with the same id in its namespace.
+    pub id: String,
 }
 
 impl From<Entry> for IncomingEntry {
     fn from(entry: Entry) -> Self {
-        Self { entry, observed_ns: None }
+        Self { entry, observed_ns: None, id: String::new() }
     }
 }
 
@@ -45,25 +68,34 @@ where
 {
     let mut admitted = Vec::new();
     let mut refusals = Vec::new();
-    for (index, IncomingEntry { mut entry, observed_ns }) in arrivals.into_iter().enumerate() {
-        if let Some(reason) = rejection_reason(scope, &entry) {
+    for (index, IncomingEntry { mut entry, observed_ns, id }) in arrivals.into_iter().enumerate() {
+        if let Some(reason) = rejection_reason(scope, &entry, &id) {
             refusals.push(RejectedEntry::new(index, &entry, reason));
             continue;
         }
         keep_last_of_each_name(&mut entry.attributes);
         fit(&mut entry);
+        let has_id = !id.is_empty();
+        if has_id {
+            // Added last, so that it is neither truncated nor moved to the overflow.
+            entry.attributes.retain(|(name, _)| name != ID_ATTRIBUTE);
+            entry.attributes.push((ID_ATTRIBUTE.to_owned(), Value::Str(id)));
+        }
         let (timestamp_ns, flags) = stamp(entry.timestamp_ns, observed_ns, arrived_ns);
-        admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags }));
+        admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags, has_id }));
     }
     (admitted, refusals)
 }
 
-fn rejection_reason(scope: &CallerScope, entry: &Entry) -> Option<RejectReason> {
+fn rejection_reason(scope: &CallerScope, entry: &Entry, id: &str) -> Option<RejectReason> {
     if entry.namespace.is_empty() {
         return Some(RejectReason::MissingNamespace);
     }
     if !scope.may_write(&entry.namespace) {
         return Some(RejectReason::NotAllowed(shown(&entry.namespace)));
+    }
+    if id.len() > ID_BYTES_MAX {
+        return Some(RejectReason::IdTooLong(id.len()));
     }
     vector_rejection_reason(&entry.vectors)
 }

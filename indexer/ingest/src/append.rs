@@ -3,8 +3,9 @@
 //! This module has no clock and does no I/O. Not handled here: admission, uploading and committing.
 
 use super::admit::{AdmittedEntry, FUTURE_NS_MAX};
+use super::updates::{CHUNK_COMMAND_BYTES, IdBatch, IdRow};
 use rustc_hash::FxHashMap;
-use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
 use siltstone_format::command::ClientKey;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, rows::ROWS_BYTES_MAX};
 use std::collections::VecDeque;
@@ -41,6 +42,8 @@ pub(crate) struct Flush {
     pub bulk: Vec<PendingSlice>,
     /// Chunks that are closed by this flush.
     pub close: Vec<ChunkId>,
+    /// The entries with ids, in order of arrival.
+    pub updates: Vec<IdBatch>,
 }
 
 impl Flush {
@@ -60,6 +63,12 @@ pub(crate) struct ClientBatch {
     pub key: SliceKey,
     /// The accepted entries.
     pub entries: Vec<AdmittedEntry>,
+}
+
+impl ClientBatch {
+    pub(crate) fn has_ids(&self) -> bool {
+        self.entries.iter().any(|admitted| admitted.has_id)
+    }
 }
 
 struct OpenChunk {
@@ -97,6 +106,7 @@ pub(crate) struct Appender {
     pending: Vec<PendingSlice>,
     closed: Vec<ChunkId>,
     bulk_chunks: Vec<ChunkId>,
+    updates: Vec<IdBatch>,
     idle_builders: Vec<RowsBuilder>,
     pending_bytes: usize,
     pending_command_bytes: usize,
@@ -140,6 +150,11 @@ impl Appender {
         self.pending_command_bytes
     }
 
+    /// Counts chunks with replaced rows toward the size of the command.
+    pub(crate) fn add_replaced_chunks(&mut self, chunks: usize) {
+        self.pending_command_bytes += chunks * CHUNK_COMMAND_BYTES;
+    }
+
     /// Whether there is anything to flush.
     #[must_use]
     pub(crate) fn has_pending(&self) -> bool {
@@ -157,6 +172,7 @@ impl Appender {
     /// # Panics
     /// If fewer chunk ids are left than [`chunk_ids_needed`](Self::chunk_ids_needed) returned, which is a bug in the caller.
     pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64, is_bulk: bool) {
+        let mut with_ids = Vec::new();
         for admitted in &batch.entries {
             let row = row_of(admitted);
             let is_future = admitted.timestamp_ns > now_ns.saturating_add(FUTURE_NS_MAX);
@@ -175,9 +191,16 @@ impl Appender {
             if chunk.growing.is_none() {
                 self.pending_command_bytes += command_bytes(&batch.key);
             }
+            if let Some(id) = admitted.id() {
+                let address = RowAddress::new(chunk.id, chunk.next_offset.into());
+                with_ids.push(IdRow { id: id.to_owned(), is_shard: admitted.is_shard_update(), address });
+            }
             chunk.push(&row, &batch.key, batch.namespace, builders);
             let bytes = row.body.len() + row.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum::<usize>();
             self.pending_bytes += if is_bulk { bytes / BULK_DISCOUNT } else { bytes };
+        }
+        if !with_ids.is_empty() {
+            self.updates.push(IdBatch { namespace: batch.namespace, key: batch.key.clone(), rows: with_ids });
         }
     }
 
@@ -208,7 +231,7 @@ impl Appender {
         (self.pending_bytes, self.pending_command_bytes) = (0, 0);
         let bulk_chunks = std::mem::take(&mut self.bulk_chunks);
         let (bulk, slices) = slices.into_iter().partition(|slice| bulk_chunks.contains(&slice.chunk));
-        Flush { slices, bulk, close: std::mem::take(&mut self.closed) }
+        Flush { slices, bulk, close: std::mem::take(&mut self.closed), updates: std::mem::take(&mut self.updates) }
     }
 }
 

@@ -11,6 +11,7 @@ fn batch(namespace: u32, key: Option<ClientKey>, bodies: usize) -> ClientBatch {
             entry: Entry { body: format!("line {number}").into_bytes(), ..Entry::default() },
             timestamp_ns: 0,
             flags: EntryFlags::default(),
+            has_id: false,
         })
         .collect();
     ClientBatch { namespace: NamespaceId(namespace), key, entries }

@@ -2,6 +2,7 @@
 //! first stored in a batch and read back.
 
 use super::append::{ClientBatch, PendingSlice};
+use siltstone_core::entry::SHARD_URI_ATTRIBUTE;
 use siltstone_core::{Epoch, NamespaceId, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, CommitSeal, NamespaceSeal};
 use siltstone_format::container::{ObjectKind, ObjectWriter};
@@ -9,9 +10,6 @@ use siltstone_format::manifest::{Manifest, ObjectRecord, PackChunk, ProducerKey,
 use siltstone_runtime::sealing::{ChunkSlices, SealingError, build_unit};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-
-/// The attribute that makes an entry a log shard.
-const SHARD_URI: &str = "shard.uri";
 
 /// Smaller batches would leave many small chunks.
 const BULK_ENTRIES_MIN: usize = 256;
@@ -32,7 +30,7 @@ pub(crate) struct BulkDetector {
 impl BulkDetector {
     pub(crate) fn is_bulk(&mut self, manifest: &Manifest, batch: &ClientBatch) -> bool {
         let Some(key) = batch.key.as_ref().filter(|_| manifest.storage_version() >= StorageVersion::V2) else { return false };
-        if !batch.entries.iter().all(|admitted| admitted.entry.attributes.iter().any(|(name, _)| name == SHARD_URI)) {
+        if !batch.entries.iter().all(|admitted| admitted.entry.attributes.iter().any(|(name, _)| name == SHARD_URI_ATTRIBUTE)) {
             return false;
         }
         let source = (batch.namespace, ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() });

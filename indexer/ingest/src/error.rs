@@ -92,6 +92,24 @@ pub enum IngestError {
         /// The number of namespaces.
         namespaces: usize,
     },
+    /// The rows that a request replaces do not fit in one commit.
+    #[error("write failed: the request replaces entries in {chunks} chunks, the limit is {chunks_max}; send fewer ids per request")]
+    TooManyReplaced {
+        /// The number of chunks.
+        chunks: usize,
+        /// The limit.
+        chunks_max: usize,
+    },
+    /// The entries with the same ids could not be found.
+    #[error("write failed: cannot look up ids in namespace {namespace:?}: {cause}")]
+    Lookup {
+        /// The namespace.
+        namespace: String,
+        /// The underlying error.
+        cause: String,
+        /// Its category.
+        kind: ErrorKind,
+    },
 }
 
 impl IngestError {
@@ -103,6 +121,7 @@ impl IngestError {
             Self::Store(_)
                 | Self::StoreAway(_)
                 | Self::StoreLate { .. }
+                | Self::Lookup { .. }
                 | Self::Metadata(ClientError::Unavailable { .. } | ClientError::TooLong { .. })
         )
     }
@@ -122,12 +141,12 @@ impl IngestError {
                 ErrorKind::Fenced | ErrorKind::Conflict => ErrorKind::Unavailable,
                 kind => kind,
             },
-            Self::Restarted { kind, .. } => *kind,
+            Self::Restarted { kind, .. } | Self::Lookup { kind, .. } => *kind,
             Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Task(error) => error.kind(),
             Self::WriterFailed | Self::Slow => ErrorKind::Unavailable,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
-            Self::Key { .. } | Self::TooLarge { .. } | Self::TooManyNamespaces { .. } => ErrorKind::InvalidInput,
+            Self::Key { .. } | Self::TooLarge { .. } | Self::TooManyNamespaces { .. } | Self::TooManyReplaced { .. } => ErrorKind::InvalidInput,
         }
     }
 }

@@ -8,11 +8,12 @@ use super::bulk::BulkChunks;
 use super::error::IngestError;
 use super::group::GroupHealth;
 use super::push::SlicePusher;
+use super::updates::{IdBatch, IdResolver};
 use bytes::Bytes;
 use siltstone_core::{BatchId, CommitToken, Epoch, ErrorKind, NamespaceId};
 use siltstone_format::Rows;
 use siltstone_format::batch::BatchWriter;
-use siltstone_format::command::{ClientKey, CommitBatch, CommitSeal, Rejection, SliceCommit, SliceOutcome};
+use siltstone_format::command::{ClientKey, CommitBatch, CommitSeal, CommitUpdates, NamespaceUpdate, Rejection, SliceCommit, SliceOutcome};
 use siltstone_format::manifest::{BatchRecord, CheckedRange, Manifest};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::keys;
@@ -35,6 +36,7 @@ pub(super) struct Flusher {
     pub(super) patience: RetryPolicy,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
+    pub(super) ids: IdResolver,
 }
 
 /// A committed flush.
@@ -98,13 +100,14 @@ struct EncodedBatch {
 
 impl Flusher {
     /// Uploads a flush's rows and then commits them. Nothing is acknowledged before this returns (AK-1).
-    pub(super) async fn flush(&self, flush: Flush, epoch: Epoch, batch: BatchId, turn: CommitTurn) -> Result<FlushResult, IngestError> {
+    pub(super) async fn flush(&self, mut flush: Flush, epoch: Epoch, batch: BatchId, turn: CommitTurn) -> Result<FlushResult, IngestError> {
         if flush.slices.is_empty() && flush.bulk.is_empty() {
             turn.come().await?;
             let token = self.metadata.close_chunks(epoch, flush.close).await?;
             turn.pass_on();
             return Ok(FlushResult { token, duplicates: Vec::new(), dropped: Vec::new() });
         }
+        let updates = std::mem::take(&mut flush.updates);
         let encoded = usage::spawn_blocking(move || encode(flush, epoch, batch)).await.map_err(|error| IngestError::Task(error.into()))?;
         let EncodedBatch { bytes, mut commit, rows, bulk_slices, bulk_chunks } = encoded;
         let shares = commit.slices.iter().map(|slice| (slice.namespace, slice.range.len.into()));
@@ -124,7 +127,7 @@ impl Flusher {
         }
         commit.slices.extend(bulk_slices);
         let committed = match turn.come().await {
-            Ok(()) => self.commit_without_dropped(&mut commit, &mut seal).await.map_err(IngestError::from),
+            Ok(()) => self.commit_without_dropped(&mut commit, &mut seal, &updates).await,
             Err(error) => Err(error),
         };
         let (token, outcomes, dropped) = committed.inspect_err(|_| self.live.remove_batch(batch))?;
@@ -181,15 +184,30 @@ impl Flusher {
         &self,
         commit: &mut CommitBatch,
         seal: &mut Option<CommitSeal>,
-    ) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), ClientError> {
-        let mut dropped = Vec::new();
+        updates: &[IdBatch],
+    ) -> Result<(CommitToken, Vec<SliceOutcome>, Vec<NamespaceId>), IngestError> {
+        let (mut dropped, deadline) = (Vec::new(), self.ids.deadline());
         loop {
             if commit.slices.is_empty() {
                 let token = self.metadata.close_chunks(commit.epoch, std::mem::take(&mut commit.close)).await?;
                 return Ok((token, Vec::new(), dropped));
             }
-            match self.commit(commit, seal.as_ref().filter(|seal| !seal.parts.is_empty())).await {
+            let parts = match self.ids.resolve(updates, &commit.slices, deadline).await {
+                Err(error) if error.kind().is_retryable() && tokio::time::Instant::now() < deadline => {
+                    tracing::warn!(batch = commit.batch.id.0, %error, "retrying the lookup");
+                    tokio::time::sleep(self.patience.retry()).await;
+                    continue;
+                }
+                parts => parts?,
+            };
+            match self.commit(commit, seal.as_ref().filter(|seal| !seal.parts.is_empty()), &parts).await {
                 Ok((token, outcomes)) => return Ok((token, outcomes, dropped)),
+                // The lookup is outdated. The command changed nothing, and any delayed copy of it is rejected for the same reason.
+                Err(ClientError::Rejected(Rejection::UpdateConflict { .. } | Rejection::StaleView { .. }))
+                    if tokio::time::Instant::now() < deadline =>
+                {
+                    drop(self.patience.repeat(|| self.metadata.linearizable_manifest()).await?);
+                }
                 // The command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused.
                 Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
                     tracing::info!(batch = commit.batch.id.0, %namespace, "namespace was dropped concurrently; committing the others without it");
@@ -200,17 +218,25 @@ impl Flusher {
                     gone.iter().for_each(|slice| self.live.remove(commit.batch.id, slice.range.offset));
                     dropped.push(namespace);
                 }
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.into()),
             }
         }
     }
 
     /// Commits with retries. Fails as unavailable only if no attempt can have been accepted, so that the batch will never exist.
-    async fn commit(&self, commit: &CommitBatch, seal: Option<&CommitSeal>) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
+    async fn commit(
+        &self,
+        commit: &CommitBatch,
+        seal: Option<&CommitSeal>,
+        parts: &[NamespaceUpdate],
+    ) -> Result<(CommitToken, Vec<SliceOutcome>), ClientError> {
         let started = tokio::time::Instant::now();
         let mut may_be_taken_in = false;
         loop {
             let outcome = match seal {
+                _ if !parts.is_empty() => {
+                    self.metadata.commit_updates(CommitUpdates { batch: commit.clone(), seal: seal.cloned(), parts: parts.to_vec() }).await
+                }
                 None => self.metadata.commit_batch(commit.clone()).await,
                 Some(seal) => self.metadata.commit_sealed_batch(commit.clone(), seal.clone()).await,
             };

@@ -5,6 +5,7 @@ use super::deadline::passed;
 use super::error::IngestError;
 use super::group::GroupHealth;
 use super::pending_writes::PendingWrites;
+use super::updates::IdResolver;
 use super::writer::{ForwardTracking, WriteJob, WriteOutcome, WriterMessage};
 use siltstone_core::CommitToken;
 use siltstone_runtime::storage::{StorageHealth, StorageOutage};
@@ -46,6 +47,7 @@ pub(super) struct WriterInbox {
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
     pub(super) pace: PendingWrites,
+    pub(super) ids: IdResolver,
     /// The timeout for requests without a key.
     pub(super) answer_max: Duration,
 }
@@ -80,9 +82,10 @@ impl WriterInbox {
         let (reply, answer) = oneshot::channel();
         let handed_over = async {
             let permit = self.memory.clone().acquire_many_owned(permits).await.map_err(|_| IngestError::WriterFailed)?;
+            let replaced_chunks = self.ids.prepare(&batches).await?;
             let wait = self.pace.begin();
             self.messages
-                .send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking }))
+                .send(WriterMessage::Write(WriteJob { batches, reply, permit, until, tracking, replaced_chunks }))
                 .await
                 .map_err(|_| IngestError::WriterFailed)?;
             Ok::<_, IngestError>(wait)

@@ -1,6 +1,7 @@
 //! The write path. Entries are validated, routed by namespace, appended to open chunks, flushed as batches, committed and acknowledged.
 //!
 //! The flow is `admit` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by `writer`.
+//! `updates` finds the rows that entries with ids replace.
 //! Services call [`Ingest`]. Not handled here: client wire formats (`siltstone-api`) and sealing (`siltstone-jobs`).
 
 mod admit;
@@ -21,6 +22,7 @@ mod rejection;
 mod router;
 mod service;
 mod truncate;
+mod updates;
 mod writer;
 
 pub use admit::{AdmittedEntry, FUTURE_NS_MAX, IncomingEntry};
@@ -32,4 +34,5 @@ pub use receipt::{AcceptedPart, WriteReceipt};
 pub use rejection::{RejectReason, RejectedEntry};
 pub use service::REQUEST_BYTES_MAX;
 pub use service::{Ingest, IngestConfig, RequestKey};
+pub use updates::{FoundRows, RowFinder};
 pub use writer::{WriteOutcome, WriterConfig};

@@ -2,6 +2,7 @@
 //!
 //! Size is not a reason for rejection: oversized entries are truncated (`truncate`).
 
+use crate::admit::ID_BYTES_MAX;
 use siltstone_core::{Entry, VectorFault};
 use siltstone_format::manifest::{Retention, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 use std::fmt;
@@ -58,6 +59,10 @@ pub enum RejectReason {
     TooManyVectorFields(String),
     /// The namespace and its retention. The entry would expire immediately.
     OlderThanRetention(String, Retention),
+    /// The id is too long; holds its length in bytes. Truncating it could make it replace another entry.
+    IdTooLong(usize),
+    /// The entry has an id, but the storage version cannot record replaced rows.
+    IdUnsupported,
 }
 
 impl RejectReason {
@@ -76,6 +81,8 @@ impl RejectReason {
             Self::VectorDimension(..) => "vector_dimension",
             Self::TooManyVectorFields(_) => "too_many_vector_fields",
             Self::OlderThanRetention(..) => "older_than_retention",
+            Self::IdTooLong(_) => "id_too_long",
+            Self::IdUnsupported => "id_unsupported",
         }
     }
 }
@@ -101,6 +108,8 @@ impl fmt::Display for RejectReason {
             Self::TooManyVectorFields(field) => {
                 write!(f, "cannot add vector field {field:?}: a namespace can have at most {VECTOR_FIELDS_MAX}")
             }
+            Self::IdTooLong(bytes) => write!(f, "the id has {bytes} bytes, the limit is {ID_BYTES_MAX}"),
+            Self::IdUnsupported => f.write_str("an entry with an id requires storage version 2: upgrade all servers, then raise the storage version"),
             Self::OlderThanRetention(name, retention) => {
                 write!(f, "the entry is older than the retention of namespace {name:?} ({retention}): set a longer retention first")
             }

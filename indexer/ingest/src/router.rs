@@ -100,7 +100,8 @@ impl WriteRouter {
         let mut parts = BTreeMap::new();
         for batch in batches {
             let members = candidates(&self.forwarder.cluster, Role::Ingest, batch.namespace);
-            let count = self.writers.lock().of(&manifest, batch.namespace, now);
+            // Writers that commit ids to the same namespace conflict, and must repeat their lookups.
+            let count = if batch.has_ids() { 1 } else { self.writers.lock().of(&manifest, batch.namespace, now) };
             let writers: Vec<Epoch> = members.iter().map(|member| member.id).filter(|id| !failed.contains(id)).take(count).collect();
             let chosen = choose(&writers, me, batch.key.as_ref());
             let to = members.into_iter().find(|member| member.id == chosen && chosen != me);

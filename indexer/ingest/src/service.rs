@@ -13,12 +13,13 @@ use super::push::SlicePusher;
 use super::receipt::{AcceptedPart, WriteReceipt};
 use super::rejection::{RejectReason, RejectedEntry};
 use super::router::WriteRouter;
+use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
 use crate::metrics::IngestMetrics;
 use rustc_hash::FxHashMap;
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
-use siltstone_format::manifest::{Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, is_namespace_name};
+use siltstone_format::manifest::{Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::keys;
@@ -108,6 +109,7 @@ impl Ingest {
         retired_kept: Duration,
         runtime: &Runtime,
         counters: &Arc<IngestMetrics>,
+        finder: Arc<dyn RowFinder>,
     ) -> Result<Self, IngestError> {
         let Runtime { store, storage, metadata, keeper, readers, rivals, clock, cluster, usage, .. } = runtime;
         config.writer.writer = cluster.id().map_or(config.writer.writer, writer_of);
@@ -120,7 +122,9 @@ impl Ingest {
         let spare_key = keys::of_batch(&metadata.manifest(), epoch, spare);
         let group = GroupHealth::new(patience.waited_out());
         let pusher = SlicePusher::new(cluster.clone());
-        let flusher = Flusher { store, metadata: metadata.clone(), live, pusher, patience, storage: storage.clone(), group: group.clone() };
+        let ids = IdResolver { finder, metadata: metadata.clone(), patience };
+        let flusher =
+            Flusher { store, metadata: metadata.clone(), live, pusher, patience, storage: storage.clone(), group: group.clone(), ids: ids.clone() };
         let (messages, inbox) = mpsc::channel(INBOX_LEN);
         let parts = WriterParts {
             flusher,
@@ -151,6 +155,7 @@ impl Ingest {
             storage: storage.clone(),
             group,
             pace: PendingWrites::default(),
+            ids,
             answer_max: Duration::from_millis(config.answer_ms_max),
         });
         forward::serve(cluster, inbox.clone(), metadata.clone());
@@ -269,6 +274,10 @@ impl Ingest {
         let mut parts: Vec<NamespaceEntries> = Vec::new();
         let mut places: FxHashMap<String, Result<usize, RejectReason>> = FxHashMap::default();
         for (index, admitted) in admitted {
+            if admitted.has_id && manifest.storage_version() < StorageVersion::V2 {
+                refusals.push(RejectedEntry::new(index, &admitted.entry, RejectReason::IdUnsupported));
+                continue;
+            }
             let name = admitted.entry.namespace.as_str();
             if !places.contains_key(name) {
                 let place = match self.namespace_id(&manifest, name).await? {

@@ -112,6 +112,8 @@ pub(super) struct WriteJob {
     /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
     pub(super) tracking: Option<ForwardTracking>,
+    /// The estimated number of chunks in which it replaces rows.
+    pub(super) replaced_chunks: usize,
 }
 
 impl WriteJob {
@@ -326,6 +328,7 @@ impl Writer {
             let is_bulk = self.bulk.is_bulk(&manifest, batch);
             usage::shared_step(&manifest, [(batch.namespace, 1)]).enter(|| self.appender.append(batch, now_ns, is_bulk));
         }
+        self.appender.add_replaced_chunks(job.replaced_chunks);
         if let Some(tracking) = job.tracking {
             let _ = tracking.appended.send(BatchId(self.batch_ids.start));
         }

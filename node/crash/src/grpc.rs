@@ -145,6 +145,7 @@ fn wire_entry(entry: &Entry) -> LogEntry {
         body: entry.body.clone().into(),
         attributes: entry.attributes.iter().map(attribute).collect(),
         vectors: Vec::new(),
+        id: String::new(),
     }
 }
 

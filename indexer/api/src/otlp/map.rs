@@ -190,7 +190,7 @@ fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> Inc
         attributes: tags.attributes,
         vectors: Vec::new(),
     };
-    IncomingEntry { entry, observed_ns: time(record.observed_time_unix_nano) }
+    IncomingEntry { entry, observed_ns: time(record.observed_time_unix_nano), id: String::new() }
 }
 
 /// Returns the severity from the number, falling back to the text.

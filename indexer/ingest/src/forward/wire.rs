@@ -13,6 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// Marks an entry with an id among its flags. This keeps the encoding that older members use, and they never get an id (SV-1).
+const HAS_ID: u8 = 1 << 7;
+
 #[derive(Serialize, Deserialize)]
 struct ForwardRequest<'a> {
     epoch: Option<Epoch>,
@@ -36,11 +39,11 @@ struct WireEntry<'a> {
 }
 
 impl<'a> WireEntry<'a> {
-    fn of(AdmittedEntry { entry, timestamp_ns, flags }: &'a AdmittedEntry) -> Self {
+    fn of(AdmittedEntry { entry, timestamp_ns, flags, has_id }: &'a AdmittedEntry) -> Self {
         Self {
             tags: [&entry.deployment, &entry.pod, &entry.container].map(Cow::from),
             timestamp_ns: *timestamp_ns,
-            flags: *flags,
+            flags: EntryFlags(flags.0 | if *has_id { HAS_ID } else { 0 }),
             severity: entry.severity,
             body: Cow::Borrowed(serde_bytes::Bytes::new(&entry.body)),
             attributes: Cow::from(&entry.attributes),
@@ -54,7 +57,7 @@ impl<'a> WireEntry<'a> {
         let (body, attributes) = (body.into_owned().into_vec(), attributes.into_owned());
         let vectors = vectors.into_iter().map(|(field, values)| EntryVector { field: field.into_owned(), values: values.into_owned() }).collect();
         let entry = Entry { deployment, pod, container, severity, body, attributes, vectors, ..Entry::default() };
-        AdmittedEntry { entry, timestamp_ns, flags }
+        AdmittedEntry { entry, timestamp_ns, flags: EntryFlags(flags.0 & !HAS_ID), has_id: flags.0 & HAS_ID != 0 }
     }
 }
 
@@ -85,11 +88,12 @@ mod tests {
     use proptest::prelude::*;
 
     fn delivery(body: Vec<u8>) -> AdmittedRequest {
+        let has_id = body.is_empty();
         let [deployment, pod, container] = ["web", "web-1", "nginx"].map(str::to_owned);
         let attributes = vec![("status".to_owned(), Value::Int(503))];
         let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![0.5, -1.0] }];
         let entry = Entry { deployment, pod, container, severity: Severity::TRACE, body, attributes, vectors, ..Entry::default() };
-        let entries = vec![AdmittedEntry { entry, timestamp_ns: -7, flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED) }];
+        let entries = vec![AdmittedEntry { entry, timestamp_ns: -7, flags: EntryFlags(EntryFlags::TIMESTAMP_OBSERVED), has_id }];
         let key = Some(ClientKey { principal: "ann".to_owned(), producer: "till".to_owned(), sequence: 9 });
         AdmittedRequest { batches: vec![Arc::new(ClientBatch { namespace: NamespaceId(4), key, entries })], is_urgent: true, until: None }
     }
