@@ -202,6 +202,11 @@ impl ImportSource {
         self.position.producer = self.released_producer.take().unwrap_or_default();
     }
 
+    /// Sets the producer name, which must be new to the server.
+    pub fn send_as(&mut self, producer: String) {
+        self.position.producer = producer;
+    }
+
     /// Returns the starting read position. For sources that are always read from the start, only the producer is set.
     #[must_use]
     pub const fn position(&self) -> &ReadPosition {

@@ -5,10 +5,11 @@ use super::positions::{PositionWrite, PositionWriter};
 use super::retry::{ImportRetryPolicy, StopSignal};
 use crate::client::Client;
 use crate::failure::Failure;
+use siltstone_core::entry::SHARD_URI_ATTRIBUTE;
 use siltstone_core::{Entry, Value};
 use siltstone_import::{AfterBatch, Batch, ImportError, ImportSource, RejectionCounts, SourceSummary};
 use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinSet};
@@ -38,6 +39,8 @@ pub(crate) struct SendOptions {
     pub patience: ImportRetryPolicy,
     /// Set when reading should stop.
     pub stop: StopSignal,
+    /// Whether a shard's URI is sent as its id.
+    pub replaces_shards: bool,
 }
 
 /// The result of importing one source.
@@ -207,9 +210,11 @@ impl Sender<'_> {
                 if batch.entries.is_empty() {
                     continue;
                 }
-                while self.requests.is_full_for(batch.sequence, self.way.in_flight) {
+                let ids = if self.way.replaces_shards { batch.entries.iter().filter_map(shard_uri).collect() } else { HashSet::new() };
+                while self.requests.is_full_for(batch.sequence, self.way.in_flight) || self.requests.has_any_of(&ids) {
                     self.collect(&mut keeper).await?;
                 }
+                self.requests.unanswered.insert(batch.sequence, ids);
                 self.send(batch, last);
             }
         }
@@ -221,10 +226,10 @@ impl Sender<'_> {
 
     fn send(&mut self, batch: Batch, last: Option<u64>) {
         let sequence = batch.sequence;
-        let entries = batch.entries.into_iter().map(wire_entry).collect();
+        let id_of = |entry: &Entry| self.way.replaces_shards.then(|| shard_uri(entry)).flatten().unwrap_or_default();
+        let entries = batch.entries.into_iter().map(|entry| LogEntry { id: id_of(&entry), ..wire_entry(entry) }).collect();
         let request = WriteRequest { producer: self.producer.clone(), sequence, entries, flush: last == Some(sequence), in_order: true };
         let (client, patience) = (self.way.client.clone(), self.way.patience);
-        self.requests.unanswered.insert(sequence);
         self.requests.running.spawn(async move { (sequence, deliver(&client, &patience, request).await) });
     }
 
@@ -272,15 +277,25 @@ type SequencedResponse = (u64, Result<WriteResponse, Failure>);
 #[derive(Default)]
 struct InFlightRequests {
     running: JoinSet<SequencedResponse>,
-    unanswered: BTreeSet<u64>,
+    /// The ids in each request that has no response yet, by sequence number.
+    unanswered: BTreeMap<u64, HashSet<String>>,
 }
 
 impl InFlightRequests {
     /// Whether a response must arrive before this sequence number may be sent.
     fn is_full_for(&self, sequence: u64, in_flight: usize) -> bool {
-        let is_too_far_ahead = self.unanswered.first().is_some_and(|oldest| sequence >= oldest + SEQUENCE_WINDOW);
+        let is_too_far_ahead = self.unanswered.first_key_value().is_some_and(|(oldest, _)| sequence >= oldest + SEQUENCE_WINDOW);
         self.running.len() >= in_flight || is_too_far_ahead
     }
+
+    /// Concurrent requests can be committed in any order, but the last row with an id must win.
+    fn has_any_of(&self, ids: &HashSet<String>) -> bool {
+        self.unanswered.values().any(|sent| !sent.is_disjoint(ids))
+    }
+}
+
+fn shard_uri(entry: &Entry) -> Option<String> {
+    entry.attributes.iter().find(|(name, _)| name == SHARD_URI_ATTRIBUTE).map(|(_, uri)| uri.to_string())
 }
 
 fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &StopSignal) -> (SourceSummary, Option<Failure>) {
@@ -341,6 +356,7 @@ pub(crate) fn wire_entry(entry: Entry) -> LogEntry {
         body: entry.body.into(),
         attributes: entry.attributes.into_iter().map(attribute).collect(),
         vectors: entry.vectors.into_iter().map(|vector| v1::Vector { field: vector.field, values: vector.values }).collect(),
+        id: String::new(),
     }
 }
 
@@ -352,7 +368,7 @@ mod tests {
     fn a_request_that_is_repeated_holds_up_those_that_the_servers_window_would_not_reach_back_from() {
         let mut requests = InFlightRequests::default();
         assert!(!requests.is_full_for(1_000, 16));
-        requests.unanswered.extend([3, 60, 66]);
+        requests.unanswered.extend([3, 60, 66].map(|sequence| (sequence, HashSet::new())));
         assert!(!requests.is_full_for(66, 16));
         assert!(requests.is_full_for(67, 16), "3 would count as a duplicate once 67 is there");
         requests.unanswered.remove(&3);

@@ -48,6 +48,9 @@ pub(crate) struct ShardsArgs {
     /// columns are vectors.
     #[arg(long = "vector-column", value_name = "NAME")]
     pub vector_columns: Vec<String>,
+    /// Use each shard's URI as its id, so that it replaces the entries with that URI in its namespace. Tables are always sent in full.
+    #[arg(long)]
+    pub replace: bool,
     /// Maximum number of concurrent requests.
     #[arg(long, default_value_t = 32, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=48))]
     pub in_flight: u32,
@@ -104,6 +107,9 @@ impl ShardsArgs {
 pub(super) async fn import_shards(importer: &Importer, args: &ShardsArgs, outcome: &mut ImportOutcome) -> Result<(), Failure> {
     // Parse all locations first, so that a typo is reported immediately.
     let places = args.sources.iter().map(|source| InputLocation::of_typed(source)).collect::<Result<Vec<_>, _>>()?;
+    if args.replace {
+        importer.check_ids_are_accepted().await?;
+    }
     for place in places {
         match place {
             InputLocation::Local(path) => import_files(importer, args, &path, outcome).await?,

@@ -84,6 +84,13 @@ impl Importer {
     }
 
     async fn import_once(&self, name: &str, input: Input, outcome: &mut ImportOutcome, is_first: bool) -> Result<SourceResult, Failure> {
+        if self.way.replaces_shards {
+            // Deduplication would skip a table that was corrected in place or restored to an earlier version. Replacing is idempotent instead.
+            let open = self.blocking(name, move |options, progress| ImportSource::open(input, options, &mut |done| progress.hashed(&done)));
+            let (mut source, progress) = open.await?;
+            source.send_as(self.new_producer("replace"));
+            return Ok(send_source(&self.way, source, None, progress, &mut outcome.sent).await);
+        }
         let (opened, progress) =
             self.blocking(name, move |options, progress| AnySource::open(input, options, &mut |done| progress.hashed(&done))).await?;
         let log = match opened {
@@ -185,6 +192,14 @@ impl Importer {
             log.released_position(producer, known.sequence, settled).map(|position| (Some(position), log))
         };
         Ok(self.blocking(name, read).await?.0)
+    }
+
+    /// Fails unless the server supports ids. An older one would ignore them and add every entry again.
+    pub(super) async fn check_ids_are_accepted(&self) -> Result<(), Failure> {
+        match self.producer("").await? {
+            Some(response) if response.accepts_ids => Ok(()),
+            _ => Err(Failure::failed("--replace requires storage version 2\n  help: upgrade all servers, then raise the storage version")),
+        }
     }
 
     /// Fetches the server's state for a producer. Returns `None` if the server is too old to support this.
