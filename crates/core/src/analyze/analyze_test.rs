@@ -119,6 +119,20 @@ proptest! {
     }
 
     #[test]
+    fn offsets_are_ascending_and_belong_to_the_same_tokens(text in texts()) {
+        let (mut found, mut end) = (Vec::new(), 0);
+        tokens_with_offsets(&text, &mut String::new(), |word, bytes| {
+            assert!(end <= bytes.start && bytes.start < bytes.end, "{bytes:?}");
+            end = bytes.end;
+            let source = str::from_utf8(&text[bytes.clone()]).expect("whole characters");
+            // The digits in `\u{e9}` are an escape only in their context.
+            assert!(words_of(source) == [word] || text[..bytes.start].ends_with(b"u{") || source.starts_with('\\'), "{source} is not {word}");
+            found.push(word.to_owned());
+        });
+        prop_assert_eq!(found, words_of(&text));
+    }
+
+    #[test]
     fn a_body_has_the_tokens_of_its_pattern_and_variables(text in texts()) {
         let mut parts = Split::default();
         split(&text, &mut parts);

@@ -94,6 +94,19 @@ impl WordContext {
     where
         F: FnMut(&str),
     {
+        let Some((length, character)) = self.leading_escape(run, is_open) else { return cut::words(run, scratch, each) };
+        let rest = &run[length..];
+        if character.is_alphanumeric() {
+            let mut word = character.to_string().into_bytes();
+            word.extend_from_slice(rest);
+            return cut::words(&word, scratch, each);
+        }
+        cut::words(rest, scratch, each);
+    }
+
+    /// Returns the length of the escape or control sequence at the start of a run, and the character that it encodes. `is_open` is as in `words`.
+    #[inline]
+    pub(super) fn leading_escape(self, run: &[u8], is_open: &mut bool) -> Option<(usize, char)> {
         let was_open = std::mem::take(is_open);
         let escape = match self {
             Self::Other => None,
@@ -108,15 +121,8 @@ impl WordContext {
                 Some((digits + usize::from(run.get(digits).is_some_and(u8::is_ascii_alphabetic)), '\0'))
             }
         };
-        let Some((length, character)) = escape else { return cut::words(run, scratch, each) };
-        let rest = &run[length..];
-        *is_open |= rest.is_empty() && character == char::from(ESC);
-        if character.is_alphanumeric() {
-            let mut word = character.to_string().into_bytes();
-            word.extend_from_slice(rest);
-            return cut::words(&word, scratch, each);
-        }
-        cut::words(rest, scratch, each);
+        *is_open |= escape == Some((run.len(), char::from(ESC)));
+        escape
     }
 }
 
@@ -149,7 +155,7 @@ fn hexadecimal(digits: &[u8]) -> Option<char> {
 
 /// A run or slot of a pattern, with its preceding context.
 pub(super) enum PatternElement<'a> {
-    /// Letters and digits of the pattern.
+    /// Letters and digits of the pattern. Empty if they only introduce a longer escape.
     Run(&'a [u8], WordContext),
     Slot(WordContext),
 }
@@ -185,9 +191,8 @@ where
         }
         at = start + run_length(&marked[start..]);
         let run = &marked[start..at];
-        if before != WordContext::Backslash || !begins_longer_escape(run, &marked[at..]) {
-            each(PatternElement::Run(run, before));
-        }
+        let is_escape = before == WordContext::Backslash && begins_longer_escape(run, &marked[at..]);
+        each(PatternElement::Run(if is_escape { &[] } else { run }, before));
     }
 }
 
@@ -208,7 +213,7 @@ const fn is_part(byte: u8) -> bool {
     byte == SLOT_BYTE || is_of_word(byte)
 }
 
-fn run_length(text: &[u8]) -> usize {
+pub(super) fn run_length(text: &[u8]) -> usize {
     text.iter().position(|byte| !is_of_word(*byte)).unwrap_or(text.len())
 }
 

@@ -1,6 +1,7 @@
 //! Splits a text without escapes or control sequences into words.
 
 use super::characters::{is_mark, is_whole_word};
+use std::ops::Range;
 use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
 
 /// Byte classes for tokenizing.
@@ -51,7 +52,7 @@ where
         let (run, after) = rest.split_at(length);
         rest = after;
         if seen & HIGH != 0 {
-            unicode_run(run, scratch, each);
+            unicode_run(run, scratch, &mut |word, _| each(word));
             continue;
         }
         let run = str::from_utf8(run).expect("the run contains only ASCII letters and digits");
@@ -66,39 +67,42 @@ where
     }
 }
 
-/// Tokenizes a run that contains non-ASCII bytes, splitting at non-word characters and invalid UTF-8.
+/// Tokenizes a run that may contain non-ASCII bytes, splitting at non-word characters and invalid UTF-8. `each` also gets the offsets.
 #[cold]
-fn unicode_run<F>(run: &[u8], scratch: &mut String, each: &mut F)
+pub(super) fn unicode_run<F>(run: &[u8], scratch: &mut String, each: &mut F)
 where
-    F: FnMut(&str),
+    F: FnMut(&str, Range<usize>),
 {
     scratch.clear();
-    let mut is_whole = false;
+    let (mut is_whole, mut start, mut at) = (false, 0, 0);
     for chunk in run.utf8_chunks() {
         for character in chunk.valid().chars() {
             if !scratch.is_empty() && is_mark(character) {
                 scratch.push(character);
             } else if character.is_alphanumeric() && !is_mark(character) {
                 if is_whole || is_whole_word(character) {
-                    end(scratch, each);
+                    end(scratch, start..at, each);
+                }
+                if scratch.is_empty() {
+                    start = at;
                 }
                 is_whole = is_whole_word(character);
                 scratch.extend(character.to_lowercase());
             } else {
-                end(scratch, each);
+                end(scratch, start..at, each);
             }
+            at += character.len_utf8();
         }
-        if !chunk.invalid().is_empty() {
-            end(scratch, each);
-        }
+        // A chunk ends at invalid bytes or at the end of the run.
+        end(scratch, start..at, each);
+        at += chunk.invalid().len();
     }
-    end(scratch, each);
 }
 
 /// Emits the accumulated word, if any.
-fn end<F>(word: &mut String, each: &mut F)
+fn end<F>(word: &mut String, bytes: Range<usize>, each: &mut F)
 where
-    F: FnMut(&str),
+    F: FnMut(&str, Range<usize>),
 {
     if word.is_empty() {
         return;
@@ -106,6 +110,6 @@ where
     if is_nfc_quick(word.chars()) != IsNormalized::Yes {
         *word = word.nfc().collect();
     }
-    each(word);
+    each(word, bytes);
     word.clear();
 }

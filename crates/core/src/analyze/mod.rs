@@ -26,10 +26,12 @@
 mod characters;
 mod context;
 mod cut;
+mod offsets;
 mod prose;
 
 pub use characters::{continues_word, is_whole_word};
 pub use context::{SlotContexts, VariableReader, has_context};
+pub use offsets::tokens_with_offsets;
 pub use prose::AttributeTextPolicy;
 
 use crate::pattern::{PatternPiece, Split, pieces, split};
