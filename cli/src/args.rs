@@ -71,6 +71,8 @@ pub(crate) enum Command {
     Load(crate::commands::load::LoadArgs),
     /// Show or configure the retention period, for all namespaces or for one.
     Retention(crate::commands::retention::RetentionArgs),
+    /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
+    Delete(crate::commands::delete::DeleteArgs),
     /// Manage the embedding models used for semantic search.
     #[command(subcommand)]
     Model(ModelCommand),
@@ -114,7 +116,7 @@ pub(crate) enum Output {
 /// Options that select the entries of a query or an export.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct SelectionArgs {
-    /// The query, for example: deployment:checkout severity>=warn "connection refused" -retry
+    /// The query, for example: deployment:checkout severity>=warn "connection refused" -retry *Exception timout~1 status!=500 took>1s
     #[arg(value_name = "QUERY", default_value = "*")]
     pub query: String,
     /// Namespaces to query: shop, shop,bank or 'team-*' (a glob matches the namespaces that you have permission to read). Can be repeated.

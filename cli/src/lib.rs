@@ -89,6 +89,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Cost(args) => commands::cost::cost(&args, clock, screen).await,
         Command::Load(args) => commands::load::load(&args, clock, screen).await,
         Command::Retention(args) => commands::retention::retention(&args, screen).await,
+        Command::Delete(args) => commands::delete::delete(&args, clock, screen).await,
         Command::Model(command) => commands::model::model(&command, screen).await,
         Command::Metadata(command) => metadata::metadata(&command).await,
         Command::Operator(args) => kubernetes::operator(args).await,

@@ -136,7 +136,7 @@ fn what_cannot_be_answered_is_refused_in_plain_text() {
         ("query", r#"{namespace="shop"}"#, ("time", "1"), 400, "query_range"),
         ("tail", r#"{namespace="shop"}"#, ("limit", "1"), 405, ""),
         ("rules", "", ("step", "15"), 404, "page not found"),
-        ("delete", r#"{namespace="shop"}"#, ("start", "1"), 501, "retention"),
+        ("delete", r#"{namespace="shop"}"#, ("start", "1"), 404, "no namespace"),
         ("index/shards", r#"{namespace="shop"}"#, ("start", "1"), 404, "/loki/api/v1/index/shards"),
     ] {
         let (found, answer) = ask_with(&server, endpoint, "", &[("query", query), extra]);

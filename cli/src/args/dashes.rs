@@ -27,7 +27,9 @@ pub(crate) fn move_query_to_end(command: &Command, args: impl IntoIterator<Item 
             words.extend(rest);
             break;
         }
-        if takes_query(command) && (!arg.as_encoded_bytes().starts_with(b"-") || is_query(command, &arg, has_namespace)) {
+        // A command that also takes a query has its subcommand directly after its name.
+        let is_subcommand = words.is_empty() && read.last().is_some_and(|last| last == command.get_name()) && command.find_subcommand(&arg).is_some();
+        if takes_query(command) && !is_subcommand && (!arg.as_encoded_bytes().starts_with(b"-") || is_query(command, &arg, has_namespace)) {
             words.push(arg);
             continue;
         }
@@ -193,6 +195,18 @@ mod tests {
         let selection = search.query.selection;
         assert_eq!((selection.namespace, search.limit, selection.query.as_str()), (vec!["shop".to_owned()], Some(5), "-retry"));
         assert_eq!(search.query.output, crate::args::Output::Json);
+    }
+
+    #[test]
+    fn a_subcommand_of_delete_comes_directly_after_it() {
+        let delete = |line: &[&str]| match parsed(&[&["delete"], line].concat()).expect("it is valid").command {
+            Chosen::Delete(args) => (args.command.is_some(), args.query),
+            command => panic!("{command:?}"),
+        };
+        assert_eq!([delete(&["status", "-n", "shop"]), delete(&["namespace", "shop", "-y"])], [(true, None), (true, None)]);
+        assert_eq!(delete(&["order", "status", "-n", "shop", "-y"]), (false, Some("order status".to_owned())));
+        assert_eq!(delete(&["-n", "shop", "status"]), (false, Some("status".to_owned())));
+        assert!(parsed(&["delete", "-n", "shop"]).is_err() && parsed(&["delete", "secret"]).is_err(), "neither has a default");
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{cost, export, mcp, query, tail};
+use super::{cost, delete, export, mcp, query, tail};
 use crate::args::{
     Cli, Command, CountByArgs, ExplainArgs, ExportArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, SelectionArgs, ServerArgs, TailArgs,
 };
@@ -57,6 +57,9 @@ enum KubectlCommand {
     /// Show cluster costs by pool, kind of work, team and namespace.
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
+    /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
+    #[command(mut_args(as_delete_plugin), mut_subcommands(|command| command.mut_args(as_delete_plugin)))]
+    Delete(delete::DeleteArgs),
     /// Serve the web UI on localhost with your permissions, until Ctrl-C.
     #[command(mut_args(as_plugin))]
     Web(WebArgs),
@@ -88,6 +91,11 @@ fn as_plugin(arg: Arg) -> Arg {
         "around" => arg.long(Resettable::Reset),
         _ => arg,
     }
+}
+
+/// A delete has no default namespace, because it cannot be undone.
+fn as_delete_plugin(arg: Arg) -> Arg {
+    if arg.get_id() == "namespace" { arg } else { as_plugin(arg) }
 }
 
 /// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig.
@@ -136,6 +144,10 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
         KubectlCommand::Cost(mut args) => {
             let _open = forward_requests(&kubernetes, &mut args.server).await?;
             cost::cost(&args, clock, screen).await
+        }
+        KubectlCommand::Delete(mut args) => {
+            let _open = forward_requests(&kubernetes, args.server_mut()).await?;
+            delete::delete(&args, clock, screen).await
         }
         KubectlCommand::Web(mut args) => {
             let _open = forward_requests(&kubernetes, &mut args.server).await?;
@@ -201,6 +213,17 @@ impl From<KubectlError> for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_delete_needs_its_namespace_and_connects_through_the_api_server() {
+        assert!(Plugin::try_parse_from(["kubectl", "delete", "secret"]).is_err());
+        for line in [&["secret", "-n", "shop"][..], &["status"], &["namespace", "shop"]] {
+            let KubectlCommand::Delete(mut args) = Plugin::parse_from([&["kubectl", "delete"], line].concat()).args.command else {
+                panic!("{line:?}")
+            };
+            assert_eq!(args.server_mut().server, "", "{line:?}");
+        }
+    }
 
     #[test]
     fn queries_need_no_namespace_and_take_all_their_flags() {

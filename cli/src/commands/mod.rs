@@ -3,6 +3,7 @@
 mod compare;
 mod context;
 pub(crate) mod cost;
+pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod export;

@@ -136,6 +136,17 @@ pub(crate) fn cli_with(args: &[&str], server: Option<SocketAddr>, input: Option<
     output
 }
 
+/// Runs a command of the CLI on a pseudo-terminal, and types `input`. Returns the exit code and the screen's contents.
+pub(crate) fn cli_on_terminal(server: &Server, args: &[&str], variables: &[(&str, &str)], input: &str) -> (i32, String) {
+    let mut command = Command::new("python3");
+    command.args(["-c", "import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))", SILTSTONE]).args(args);
+    command.env("SILTSTONE_SERVER", server.grpc.to_string()).env("COLUMNS", "200").env_remove("NO_COLOR").envs(variables.iter().copied());
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("Python is installed");
+    child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    (output.status.code().unwrap(), text(&output.stdout))
+}
+
 pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
@@ -147,8 +158,13 @@ pub(crate) fn http(addr: SocketAddr, head: &str, body: &[u8]) -> (u16, Vec<u8>) 
 
 /// A raw HTTP request: status code and body.
 pub(crate) fn post(addr: SocketAddr, path: &str, head: &str, body: &[u8]) -> (u16, Vec<u8>) {
+    send(addr, "POST", path, head, body)
+}
+
+/// Like [`post`], with any method.
+pub(crate) fn send(addr: SocketAddr, method: &str, path: &str, head: &str, body: &[u8]) -> (u16, Vec<u8>) {
     let mut stream = TcpStream::connect(addr).unwrap();
-    write!(stream, "POST {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n{head}\r\n", body.len()).unwrap();
+    write!(stream, "{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n{head}\r\n", body.len()).unwrap();
     stream.write_all(body).unwrap();
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer).unwrap();

@@ -66,6 +66,19 @@ pub struct QuerySpec {
     /// Rejects the query before it reads anything if its estimated cost (see Explain) exceeds this many millionths of a US dollar.
     #[prost(uint64, optional, tag = "11")]
     pub max_cost_micros: ::core::option::Option<u64>,
+    /// Sets `highlights` in the rows of Search, SearchStream, Execute and Tail.
+    #[prost(bool, tag = "12")]
+    pub highlight: bool,
+}
+/// A part of a body, in bytes from its start. It never splits a UTF-8 character.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ByteRange {
+    /// Inclusive.
+    #[prost(uint32, tag = "1")]
+    pub start: u32,
+    /// Exclusive.
+    #[prost(uint32, tag = "2")]
+    pub end: u32,
 }
 /// A nearest-neighbour query over entry vectors.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -241,6 +254,10 @@ pub struct LogEntry {
     /// Externally computed vectors. The first entry with a field in a namespace determines the field's dimension.
     #[prost(message, repeated, tag = "9")]
     pub vectors: ::prost::alloc::vec::Vec<Vector>,
+    /// If set, the entry atomically replaces the entry with the same id in its namespace. At most 2,048 bytes. It is stored as the attribute
+    /// `siltstone.id`. Needs storage version 2.
+    #[prost(string, tag = "10")]
+    pub id: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WriteRequest {
@@ -369,6 +386,9 @@ pub struct GetProducerResponse {
     /// if never. Imports by versions that store no read positions use such names.
     #[prost(int64, tag = "3")]
     pub hexadecimal_newest_ms: i64,
+    /// Whether entries may have an id. A server that does not know this field ignores ids, and adds the entries instead of replacing any.
+    #[prost(bool, tag = "4")]
+    pub accepts_ids: bool,
 }
 /// Generated client implementations.
 pub mod ingest_client {
@@ -966,6 +986,9 @@ pub struct Row {
     /// For searches of entry vectors: the distance from the query vector.
     #[prost(float, optional, tag = "15")]
     pub distance: ::core::option::Option<f32>,
+    /// With `highlight`: the first 64 parts of the body that match the query. They are ascending and do not overlap.
+    #[prost(message, repeated, tag = "16")]
+    pub highlights: ::prost::alloc::vec::Vec<ByteRange>,
 }
 /// The components of a semantic search score.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3076,6 +3099,109 @@ pub struct SetRetentionResponse {
     #[prost(bool, tag = "2")]
     pub is_unknown: bool,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteEntriesRequest {
+    /// One namespace. Globs are not expanded.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Required; "\*" matches all entries. It cannot have near: or stages. The server neither stores nor logs it.
+    #[prost(string, tag = "2")]
+    pub query: ::prost::alloc::string::String,
+    /// Inclusive start, in nanoseconds since the Unix epoch. Default: unbounded.
+    #[prost(int64, optional, tag = "3")]
+    pub start_ns: ::core::option::Option<i64>,
+    /// Exclusive end, in nanoseconds since the Unix epoch. Default: unbounded.
+    #[prost(int64, optional, tag = "4")]
+    pub end_ns: ::core::option::Option<i64>,
+    /// Only counts the matches.
+    #[prost(bool, tag = "5")]
+    pub dry_run: bool,
+    /// The commit token from a write response. The delete then covers that write, or fails.
+    #[prost(string, tag = "6")]
+    pub min_commit: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteEntriesResponse {
+    #[prost(message, optional, tag = "1")]
+    pub result: ::core::option::Option<DeleteResult>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveNamespaceRequest {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Only counts the entries.
+    #[prost(bool, tag = "2")]
+    pub dry_run: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemoveNamespaceResponse {
+    #[prost(message, optional, tag = "1")]
+    pub result: ::core::option::Option<DeleteResult>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteResult {
+    /// The number of entries that were deleted or, with `dry_run`, would be.
+    #[prost(uint64, tag = "1")]
+    pub count: u64,
+    /// Identifies the delete in GetDeleteStatus. Unset with `dry_run`.
+    #[prost(uint64, optional, tag = "2")]
+    pub id: ::core::option::Option<u64>,
+    /// A query with this `min_commit` returns none of the deleted entries.
+    #[prost(string, tag = "3")]
+    pub commit_token: ::prost::alloc::string::String,
+    /// When their bytes are due to be purged, in milliseconds since the Unix epoch. Unset with `dry_run`.
+    #[prost(int64, optional, tag = "4")]
+    pub deadline_ms: ::core::option::Option<i64>,
+    /// Notes on how the query was interpreted, and on indexers that did not confirm the delete.
+    #[prost(string, repeated, tag = "5")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetDeleteStatusRequest {
+    /// Default: all namespaces that the caller may administer.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetDeleteStatusResponse {
+    /// Oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub deletes: ::prost::alloc::vec::Vec<DeleteStatus>,
+}
+/// The progress of purging the bytes of deleted entries.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteStatus {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Whether the namespace was removed.
+    #[prost(bool, tag = "3")]
+    pub is_whole_namespace: bool,
+    /// The number of deleted entries.
+    #[prost(uint64, tag = "4")]
+    pub count: u64,
+    /// waiting, rewriting, compacting, collecting, and finally purged.
+    #[prost(string, tag = "5")]
+    pub state: ::prost::alloc::string::String,
+    /// Milliseconds since the Unix epoch.
+    #[prost(int64, tag = "6")]
+    pub requested_at_ms: i64,
+    #[prost(int64, tag = "7")]
+    pub deadline_ms: i64,
+    /// Whether the deadline has passed and the purge is incomplete.
+    #[prost(bool, tag = "8")]
+    pub is_overdue: bool,
+    /// Set once the purge is complete.
+    #[prost(int64, optional, tag = "9")]
+    pub purged_at_ms: ::core::option::Option<i64>,
+    /// The kinds of storage that may still contain the bytes: batches, packs, segments, vectors, objects, caches.
+    #[prost(string, repeated, tag = "10")]
+    pub remaining: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The backups that may contain the entries. A purge does not change them.
+    #[prost(string, repeated, tag = "11")]
+    pub backups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 /// Generated client implementations.
 pub mod admin_client {
     #![allow(
@@ -3360,6 +3486,81 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "SetRetention"));
             self.inner.unary(req, path, codec).await
         }
+        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
+        pub async fn delete_entries(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteEntriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteEntriesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/DeleteEntries",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "DeleteEntries"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a namespace with all its entries. Requires permission to administer it.
+        pub async fn remove_namespace(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RemoveNamespaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveNamespaceResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/RemoveNamespace",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "RemoveNamespace"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer.
+        pub async fn get_delete_status(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetDeleteStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetDeleteStatusResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/GetDeleteStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "GetDeleteStatus"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -3431,6 +3632,30 @@ pub mod admin_server {
             request: tonic::Request<super::SetRetentionRequest>,
         ) -> std::result::Result<
             tonic::Response<super::SetRetentionResponse>,
+            tonic::Status,
+        >;
+        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
+        async fn delete_entries(
+            &self,
+            request: tonic::Request<super::DeleteEntriesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteEntriesResponse>,
+            tonic::Status,
+        >;
+        /// Removes a namespace with all its entries. Requires permission to administer it.
+        async fn remove_namespace(
+            &self,
+            request: tonic::Request<super::RemoveNamespaceRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RemoveNamespaceResponse>,
+            tonic::Status,
+        >;
+        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer.
+        async fn get_delete_status(
+            &self,
+            request: tonic::Request<super::GetDeleteStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetDeleteStatusResponse>,
             tonic::Status,
         >;
     }
@@ -3844,6 +4069,141 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = SetRetentionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/DeleteEntries" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteEntriesSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::DeleteEntriesRequest>
+                    for DeleteEntriesSvc<T> {
+                        type Response = super::DeleteEntriesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteEntriesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::delete_entries(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteEntriesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/RemoveNamespace" => {
+                    #[allow(non_camel_case_types)]
+                    struct RemoveNamespaceSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::RemoveNamespaceRequest>
+                    for RemoveNamespaceSvc<T> {
+                        type Response = super::RemoveNamespaceResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveNamespaceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::remove_namespace(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveNamespaceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/GetDeleteStatus" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetDeleteStatusSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::GetDeleteStatusRequest>
+                    for GetDeleteStatusSvc<T> {
+                        type Response = super::GetDeleteStatusResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetDeleteStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::get_delete_status(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetDeleteStatusSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,6 +1,7 @@
-//! `siltstone.v1.Admin`. Status filtering is in `siltstone_search::native`, model management in `models`, and retention settings in `retention`.
+//! `siltstone.v1.Admin`. Status filtering is in `siltstone_search::native`, and the rest in `models`, `retention` and `delete`.
 
 use super::caller::{AuthenticatedCaller, identify, status_of_auth};
+use super::delete::DeleteCall;
 use super::rejection_log::{RejectionLog, RejectionViewer};
 use super::status::status_of;
 use super::{models, retention};
@@ -15,6 +16,7 @@ use siltstone_proto::v1::{
     UseModelResponse,
 };
 use siltstone_runtime::cluster::Member;
+use siltstone_runtime::roles::Role;
 use siltstone_search::native::{NamespaceStatus, SearchEngine, StoreStatus, not_administered};
 use siltstone_tls::ServerTls;
 use std::collections::BTreeSet;
@@ -37,6 +39,16 @@ impl AdminService {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
         let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         models::check_administers_all(&scope, &self.indexer.views().metadata().manifest(), what)
+    }
+
+    async fn delete_call(&self, metadata: &MetadataMap) -> Result<DeleteCall<'_>, Status> {
+        let caller = identify(self.authenticator.as_ref(), metadata).await?;
+        Ok(DeleteCall { engine: &self.answers, caller, manifest: self.indexer.views().metadata().manifest() })
+    }
+
+    /// A delete runs a query. Clients try another server if this one lacks the role.
+    fn check_searches(&self) -> Result<(), Status> {
+        self.indexer.roles().check(Role::Search).map_err(|reason| status_of(reason.kind(), &reason))
     }
 
     /// Returns the problems that the server's operator should fix.
@@ -120,6 +132,20 @@ impl admin_server::Admin for AdminService {
         let asked = if all { AccessTarget::Everything } else { AccessTarget::Namespaces(&one) };
         let scope = caller.scope(Permission::Administer, asked).await.map_err(status_of_auth)?;
         Ok(Response::new(retention::set(self.indexer.views().metadata().as_ref(), &scope, request.get_ref()).await?))
+    }
+
+    async fn delete_entries(&self, request: Request<v1::DeleteEntriesRequest>) -> Result<Response<v1::DeleteEntriesResponse>, Status> {
+        self.check_searches()?;
+        self.delete_call(request.metadata()).await?.entries(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn remove_namespace(&self, request: Request<v1::RemoveNamespaceRequest>) -> Result<Response<v1::RemoveNamespaceResponse>, Status> {
+        self.check_searches()?;
+        self.delete_call(request.metadata()).await?.namespace(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn get_delete_status(&self, request: Request<v1::GetDeleteStatusRequest>) -> Result<Response<v1::GetDeleteStatusResponse>, Status> {
+        self.delete_call(request.metadata()).await?.status(request.into_inner()).await.map(Response::new)
     }
 }
 

@@ -8,6 +8,7 @@ mod caller;
 mod connection_limiter;
 mod convert;
 mod costs;
+mod delete;
 mod export;
 mod health;
 mod http1;
@@ -206,6 +207,7 @@ fn services(
     let refused = RejectionLog::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
     let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
+        .with_purge_deadline(indexer.purge_deadline_ms())
         .with_usage(indexer.usage().clone())
         .with_gpu_pool(indexer.gpu_pool().clone());
     let answers = answers.priced_as(indexer.costs().process());

@@ -14,7 +14,7 @@ pub(super) fn routes() -> Router {
     for path in ["/loki/api/v1/rules", "/loki/api/v1/rules/{*path}", "/prometheus/api/v1/rules", "/prometheus/api/v1/alerts"] {
         routes = routes.route(path, any(no_page));
     }
-    routes.route("/loki/api/v1/delete", any(no_delete))
+    routes
 }
 
 async fn build() -> Json<Value> {
@@ -39,10 +39,6 @@ pub(super) async fn limits() -> Json<Value> {
 
 async fn no_page() -> Response {
     (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
-}
-
-async fn no_delete() -> Response {
-    (StatusCode::NOT_IMPLEMENTED, "siltstone does not delete individual entries: they expire by the retention of their namespace\n").into_response()
 }
 
 /// The fallback for all other paths of Loki's API.

@@ -20,7 +20,7 @@ pub(super) const NAMESPACE: &str = "namespace";
 /// A request.
 pub(super) struct LokiRequest {
     pub(super) headers: HeaderMap,
-    caller: AuthenticatedCaller,
+    pub(super) caller: AuthenticatedCaller,
     pub(super) params: LokiParams,
 }
 
@@ -38,7 +38,7 @@ impl LokiRequest {
         let (headers, uri, method) = (request.headers().clone(), request.uri().clone(), request.method().clone());
         // Authenticate before reading the body.
         let caller = AuthenticatedCaller::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
-        let form = if method == Method::POST { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
+        let form = if method == Method::POST || method == Method::PUT { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
         Ok(Self { params: LokiParams::new(uri.query().unwrap_or_default(), &form), headers, caller })
     }
 

@@ -37,6 +37,12 @@ pub(super) enum LokiError {
     NearInTail,
     #[error("cannot tail logs: the selector and X-Scope-OrgID have no namespace in common")]
     OtherTenant,
+    #[error("a delete needs exactly one namespace: set X-Scope-OrgID, or put namespace=\"NAME\" in the selector; if you use both, they must agree")]
+    DeleteNamespace,
+    #[error("a delete cannot be cancelled, because it takes effect immediately; only an earlier backup can restore the lines")]
+    CancelDelete,
+    #[error("permission denied: a web page cannot delete lines; send the request without an Origin header")]
+    DeleteFromBrowser,
     #[error("siltstone does not support {path}")]
     Absent { path: String },
     #[error(transparent)]
@@ -60,6 +66,7 @@ impl LokiError {
     pub(super) fn kind(&self) -> ErrorKind {
         match self {
             Self::Absent { .. } => ErrorKind::NotFound,
+            Self::DeleteFromBrowser => ErrorKind::PermissionDenied,
             Self::LogQl(error) => error.kind(),
             Self::Answer(error) => error.kind(),
             Self::Auth(error) => error.kind(),

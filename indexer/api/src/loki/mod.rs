@@ -1,12 +1,13 @@
 //! Loki's HTTP API, as used by Grafana's Loki data source, Logs Drilldown, `logcli` and push clients.
 //!
 //! This module parses parameters and formats responses. Queries run in [`siltstone_search::logql`], and pushed entries take the same path as
-//! OTLP. Not supported: rules, which Grafana and Prometheus manage themselves, and deletes, since entries only expire by age.
+//! OTLP. Not supported: rules, which Grafana and Prometheus manage themselves.
 //!
 //! Source: Loki's documentation, "Loki HTTP API".
 
 mod about;
 mod call;
+mod delete;
 mod drilldown;
 mod error;
 mod labels;
@@ -86,6 +87,7 @@ fn asks(loki: Loki) -> Router {
         .route("/loki/api/v1/patterns", on(GET_OR_POST, drilldown::patterns))
         .route("/loki/api/v1/drilldown-limits", get(about::limits))
         .route("/loki/api/v1/tail", get(tail::tail))
+        .route("/loki/api/v1/delete", get(delete::list).post(delete::create).put(delete::create).delete(delete::cancel))
         .route("/loki/api/v1/{*path}", any(about::absent))
         .with_state(loki)
 }

@@ -43,7 +43,7 @@ impl Retryability {
                 ("Search", _)
                 | ("Costs", "GetCosts")
                 | ("Ingest", "GetReadPositions" | "GetProducer")
-                | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention"),
+                | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention" | "GetDeleteStatus"),
             ) => Self::Always,
             // Uncompressed flag, four length bytes, then the tag of `producer`. prost writes field 1 first, and only if it is not empty.
             Some(("Ingest", "Write")) if matches!(body, [0, _, _, _, _, 0x0a, ..]) => Self::Always,

@@ -18,6 +18,9 @@ pub enum LogQlError {
     /// A log query was sent as an instant query.
     #[error("a log query cannot run as an instant query: it needs a time range (query_range)")]
     LinesAtOneTime,
+    /// A delete has a stage other than a line filter.
+    #[error("a delete supports only a stream selector and line filters; to delete by the value of a field, use `siltstone delete`")]
+    DeleteStage,
     /// The result has more streams than the limit.
     #[error("too many streams: there are more than {max}; narrow the selector or the time range")]
     TooManyStreams {
@@ -63,9 +66,12 @@ impl LogQlError {
         match self {
             Self::Answer(error) => error.kind(),
             Self::Evaluate(error) => error.kind(),
-            Self::LinesAtOneTime | Self::NoShard { .. } | Self::ShardTime { .. } | Self::ShardFilter { .. } | Self::TooManyStreams { .. } => {
-                ErrorKind::InvalidInput
-            }
+            Self::LinesAtOneTime
+            | Self::DeleteStage
+            | Self::NoShard { .. }
+            | Self::ShardTime { .. }
+            | Self::ShardFilter { .. }
+            | Self::TooManyStreams { .. } => ErrorKind::InvalidInput,
         }
     }
 }

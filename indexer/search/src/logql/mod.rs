@@ -7,6 +7,7 @@
 //! Not handled here: the language, HTTP, and the stages that run on leaves (`plan::logql`).
 
 mod context;
+mod delete;
 mod error;
 mod explain;
 mod groups;

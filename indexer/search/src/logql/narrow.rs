@@ -12,6 +12,7 @@ use siltstone_logql::{
     LabelFilter, LabelOrigin, LabelPushdown, LabelTest, LineFilter, LineTest, Matcher, PushdownFilters, Regex, RequiredLiteral, TextTest,
 };
 use siltstone_query::{Expr, Field, Literal, Needle, Predicate, Text};
+use std::collections::BTreeSet;
 
 /// A condition that every entry of the result matches.
 pub(super) struct IndexFilter {
@@ -37,15 +38,9 @@ impl LogQlContext {
         if self.is_plain {
             return Ok(IndexFilter { expr: Expr::And(parts), is_exact: false });
         }
-        let mut is_exact = true;
-        for filter in &needs.lines {
-            let (expr, is_all) = of_lines(filter);
-            parts.push(expr);
-            is_exact &= is_all;
-        }
-        parts.extend(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)));
-        parts.extend(needs.labels.iter().filter(|need| !need.passes_errors).map(|need| self.of_need(need)));
-        Ok(IndexFilter { expr: Expr::And(parts).simplify(), is_exact })
+        let indexed = StoredLabels(self.attributes.as_ref()).narrow(needs);
+        parts.push(indexed.expr);
+        Ok(IndexFilter { expr: Expr::And(parts).simplify(), is_exact: indexed.is_exact })
     }
 
     fn of_near(&self, text: &str) -> Expr {
@@ -55,8 +50,30 @@ impl LogQlContext {
         }
     }
 
-    /// Namespace matchers are applied when the view is opened.
     pub(super) fn of_matcher(&self, matcher: &Matcher) -> Expr {
+        StoredLabels(self.attributes.as_ref()).of_matcher(matcher)
+    }
+}
+
+/// The names of the attributes that labels can refer to, or `None` if there are too many.
+pub(super) struct StoredLabels<'a>(pub(super) Option<&'a BTreeSet<String>>);
+
+impl StoredLabels<'_> {
+    /// Returns the index expression for the matchers, line filters and label filters of a query.
+    pub(super) fn narrow(&self, needs: &PushdownFilters<'_>) -> IndexFilter {
+        let (mut parts, mut is_exact) = (Vec::new(), true);
+        for filter in &needs.lines {
+            let (expr, is_all) = of_lines(filter);
+            parts.push(expr);
+            is_exact &= is_all;
+        }
+        parts.extend(needs.matchers.iter().map(|matcher| self.of_matcher(matcher)));
+        parts.extend(needs.labels.iter().filter(|need| !need.passes_errors).map(|need| self.of_need(need)));
+        IndexFilter { expr: Expr::And(parts).simplify(), is_exact }
+    }
+
+    /// Namespace matchers are applied when the view is opened.
+    fn of_matcher(&self, matcher: &Matcher) -> Expr {
         if matcher.name == NAMESPACE { Expr::All } else { any_of(&matcher.test, |value| self.of_label(&matcher.name, value)) }
     }
 
@@ -78,7 +95,7 @@ impl LogQlContext {
 
     /// Entries whose label may have this value, which is not empty.
     fn of_label(&self, name: &str, value: &str) -> Expr {
-        let Some(attributes) = &self.attributes else { return Expr::All };
+        let Some(attributes) = self.0 else { return Expr::All };
         let equals = |field: Field| Expr::Field(field, Predicate::Equals(Literal::bare(value)));
         let mut any: Vec<Expr> = attributes
             .iter()
