@@ -372,6 +372,14 @@ spec:
                     x-kubernetes-validations:
                     - message: "must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"
                       rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
+                  purgeDeadline:
+                    description: "Time within which the bytes of deleted entries are purged from the object store and the caches, such as 72h. Default and minimum: 25h."
+                    maxLength: 5
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "must be at least 25h, in whole hours"
+                      rule: "self.matches('^(2[5-9]|[3-9][0-9]|[1-9][0-9][0-9]+)h$')"
                   replicas:
                     description: "Number of indexers, from 1 to 100. Each ingests logs and can serve any search. With 2 or more, searches continue if one is lost. Default: 1."
                     format: int32

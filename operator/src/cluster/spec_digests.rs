@@ -42,6 +42,8 @@ struct Indexer<'a> {
     embedder: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     cache_size: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    purge_deadline: Option<&'a str>,
 }
 
 impl SpecDigests {
@@ -61,6 +63,7 @@ impl SpecDigests {
             tokens: spec.tokens_secret_name.as_deref(),
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
+            purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),
         };
         Self {
             member: digest(&common(spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()))),
@@ -109,5 +112,6 @@ mod tests {
         assert_eq!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "embedders": {"replicas": 4}})), embedder);
         let cache = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"cacheSize": "9Gi"}}));
         assert!(cache.member == before.member && cache.indexer != before.indexer);
+        assert_ne!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"purgeDeadline": "72h"}})).indexer, before.indexer);
     }
 }

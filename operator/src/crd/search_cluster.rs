@@ -165,6 +165,11 @@ pub struct Indexers {
     #[schemars(length(max = 8))]
     #[x_kube(validation = Rule::new("self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')").message("must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"))]
     pub cache_size: Option<String>,
+    /// Time within which the bytes of deleted entries are purged from the object store and the caches, such as 72h. Default and minimum: 25h.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 5))]
+    #[x_kube(validation = Rule::new("self.matches('^(2[5-9]|[3-9][0-9]|[1-9][0-9][0-9]+)h$')").message("must be at least 25h, in whole hours"))]
+    pub purge_deadline: Option<String>,
     /// Compute resources of each indexer. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,

@@ -149,6 +149,14 @@ fn peers_and_clients_call_indexers_by_names_that_the_certificate_has() {
 }
 
 #[test]
+fn the_purge_deadline_is_passed_only_if_it_is_set() {
+    for deadline in [None, Some("72h")] {
+        let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "purgeDeadline": deadline } })), &[1], "i", "a"));
+        assert_eq!(variable(&pod.containers[0], "SILTSTONE_PURGE_DEADLINE").as_deref(), deadline);
+    }
+}
+
+#[test]
 fn the_disk_cache_fits_into_its_volume() {
     for (size, bytes, limit) in [(None, "4294967296", "5632Mi"), (Some("100Mi"), "104857600", "637Mi"), (Some("0"), "0", "512Mi")] {
         let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "cacheSize": size } })), &[1], "i", "a"));

@@ -32,6 +32,9 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
         variables.push(env("SILTSTONE_TOKENS", "/tokens/tokens.json"));
         volumes.push((json!({ "name": "tokens", "secret": { "secretName": secret } }), "/tokens"));
     }
+    if let Some(deadline) = cluster.spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_ref()) {
+        variables.push(env("SILTSTONE_PURGE_DEADLINE", deadline));
+    }
     let ports = json!([
         { "name": "grpc", "containerPort": GRPC_PORT },
         { "name": "http", "containerPort": HTTP_PORT },
