@@ -3,7 +3,8 @@
 /**
  * @typedef {{elapsed_ms: number, view_age_ms: number, hints: string[], degraded: string[]}} Info
  * @typedef {{address: string, namespace: string, deployment?: string, pod?: string, container?: string, timestamp: string, severity: string,
- *   body: string, message: string, pattern_count?: number, attributes?: Record<string, unknown>, fields: Record<string, string>}} Row
+ *   body: string, message: string, pattern_count?: number, attributes?: Record<string, unknown>, fields: Record<string, string>,
+ *   highlights?: {body: number[][], message: number[][]}}} Row
  * @typedef {{change: string, namespace: string, deployment: string, severity: string, message: string, variants: number, count: number,
  *   factor: number | null, at: string, series: number[], query: string}} Change
  * @typedef {{namespace: string, deployment: string, at: string, message: string}} Rollout

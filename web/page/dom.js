@@ -29,6 +29,19 @@ export const html = (tag, attributes = {}, ...children) => filled(document.creat
 /** @type {(tag: string, attributes: Record<string, string>, ...children: Node[]) => SVGElement} */
 export const svg = (tag, attributes, ...children) => filled(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 
+/**
+ * Splits a text into strings and `mark` elements.
+ * @param {string} text
+ * @param {number[][]} ranges ascending pairs of offsets, in code points
+ */
+export function marked(text, ranges = []) {
+  if (!ranges.length) return [text];
+  const letters = [...text];
+  const bounds = [0, ...ranges.flat(), letters.length];
+  const parts = bounds.slice(1).map((end, at) => letters.slice(bounds[at], end).join(""));
+  return parts.map((part, at) => (at % 2 && part ? html("mark", {}, part) : part));
+}
+
 /** @type {(label: string, onclick: () => void, attributes?: Record<string, string>) => HTMLElement} */
 export const button = (label, onclick, attributes = {}) => Object.assign(html("button", { type: "button", ...attributes }, label), { onclick });
 

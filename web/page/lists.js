@@ -1,7 +1,7 @@
 // List items: an entry that expands to show its fields and context, a pattern, and a rollout.
 
 import { ask } from "./api.js";
-import { barsPath, button, grouped, html, shortTime, svg } from "./dom.js";
+import { barsPath, button, grouped, html, marked, shortTime, svg } from "./dom.js";
 import { condition, go, linkTo, narrowed } from "./state.js";
 
 /** @import {Change, Rollout, Row} from "./api.js" */
@@ -20,7 +20,7 @@ const time = (at, end = 19) => html("time", { title: at }, shortTime(at, end));
 
 /** @type {(tag: string, row: Row, ...columns: Node[]) => HTMLElement} */
 function line(tag, row, ...columns) {
-  const message = html("span", { class: "message" }, row.message.slice(0, MESSAGE_LENGTH_MAX));
+  const message = html("span", { class: "message" }, ...marked(row.message.slice(0, MESSAGE_LENGTH_MAX), row.highlights?.message));
   return html(tag, { class: "row", "data-level": row.severity }, time(row.timestamp, 23), level(row.severity), ...columns, message);
 }
 
@@ -54,7 +54,8 @@ function detail(row) {
     ({ before, after }) => context.replaceChildren(...before.map((other) => line("div", other)), own, ...after.map((other) => line("div", other))),
     (error) => context.replaceChildren(error.message),
   );
-  const parts = [html("pre", {}, row.body), html("dl", {}, ...fields), html("h2", {}, "Surrounding lines from this container"), context];
+  const body = html("pre", {}, ...marked(row.body, row.highlights?.body));
+  const parts = [body, html("dl", {}, ...fields), html("h2", {}, "Surrounding lines from this container"), context];
   return html("div", { class: "detail" }, ...parts);
 }
 

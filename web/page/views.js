@@ -73,7 +73,7 @@ async function lines(state, signal) {
   const limit = stages.includes("stats") || stages.includes("limit") ? undefined : stages.includes("fields") ? FIELDS_ROWS_MAX : PAGE_ROWS;
   /** @param {string} [page] */
   async function load(page) {
-    const answer = await ask("search", { namespace, query, since, until, page, limit }, signal);
+    const answer = await ask("search", { namespace, query, since, until, page, limit, highlight: true }, signal);
     if ("columns" in answer) return showTable(answer, state);
     const { rows, next_page, info } = answer;
     shown.append(...rows.map(rowItem));
@@ -120,7 +120,7 @@ async function liveTail({ namespace, query }, signal) {
   for (;;) {
     let [reason, isBacklog] = ["The server closed the stream.", true];
     try {
-      for await (const { rows, dropped } of tail({ namespace, query: filterOf(query), backlog: PAGE_ROWS }, signal)) {
+      for await (const { rows, dropped } of tail({ namespace, query: filterOf(query), backlog: PAGE_ROWS, highlight: true }, signal)) {
         // Clear the list after a reconnect, so that it has no hidden gap.
         if (isBacklog) shown.replaceChildren();
         waiting = isBacklog ? rows : waiting.concat(rows);

@@ -9,7 +9,9 @@ use siltstone_client::neighbours;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
 use siltstone_query::{is_semantic_query, unknown_namespace_hint};
 use siltstone_render::table::table_json;
-use siltstone_render::{changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head};
+use siltstone_render::{
+    RowHighlights, changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head,
+};
 
 const LIMIT_DEFAULT: u32 = 20;
 
@@ -59,7 +61,12 @@ fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
 fn rows_json(rows: &[Row]) -> Value {
     let rows = rows.iter().map(|row| {
         let mut object = row_json(row);
-        object["message"] = without_head(&message_of(row), row).into();
+        let message = message_of(row);
+        let message = without_head(&message, row);
+        if !row.highlights.is_empty() {
+            object["highlights"] = RowHighlights::of(row).json(message);
+        }
+        object["message"] = message.into();
         object["fields"] = siltstone_line::fields(&row.body).into_iter().map(|(name, value)| (name, value.to_string())).collect();
         object
     });
@@ -77,7 +84,7 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
     };
     let mut params = params.clone();
     params.now_ns = now_ns;
-    let spec = spec_of(&params, &["near", "order", "collapse", "limit", "page"])?;
+    let spec = spec_of(&params, &["near", "order", "collapse", "limit", "page", "highlight"])?;
     let order = match params.text("order") {
         None if spec.as_ref().is_some_and(|spec| is_semantic_query(&spec.query, now_ns)) => Order::Unspecified,
         None | Some("newest") => Order::Newest,
@@ -186,7 +193,8 @@ async fn namespaces(backend: &Backend, params: &Params) -> ApiResult {
 
 /// Streams rows as they arrive. If the stream fails, the error is the last item.
 pub(crate) async fn tail(backend: &Backend, params: &Params) -> Result<impl Stream<Item = Value> + use<>, WebError> {
-    let request = v1::TailRequest { spec: spec_of(params, &["backlog"])?, backlog: params.parsed("backlog")?.unwrap_or(0).min(LIMIT_MAX) };
+    let request =
+        v1::TailRequest { spec: spec_of(params, &["backlog", "highlight"])?, backlog: params.parsed("backlog")?.unwrap_or(0).min(LIMIT_MAX) };
     Ok(backend.search().tail(request).await?.into_inner().map(|frame| match frame {
         Ok(frame) => json!({"rows": rows_json(&frame.rows), "dropped": frame.dropped}),
         Err(status) => WebError::from(status).json(),

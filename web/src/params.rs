@@ -84,6 +84,7 @@ impl Params {
             end_ns: self.time_ns("until")?,
             min_commit: self.text("min_commit").unwrap_or_default().to_owned(),
             max_cost_micros: self.parsed::<Micros>("max_cost")?.map(|cost| cost.0),
+            highlight: self.parsed("highlight")?.unwrap_or(false),
             ..QuerySpec::default()
         }))
     }

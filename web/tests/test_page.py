@@ -167,6 +167,17 @@ def test_a_hostile_line_stays_text(page: Page, server: Server) -> None:
     expect(page.locator("#error")).to_contain_text("(<b>x</b>")
 
 
+def test_matches_are_marked_and_stay_text(page: Page, server: Server) -> None:
+    server.write("marked", {"body": '{"msg":"\U0001f642 <b>Disk</b> is \\"full\\", not fully","code":28}'})
+    for view in ["tail", "lines"]:
+        visit(page, namespace="marked", view=view, query='"b disk" full code:28')
+        expect(page.locator("summary mark")).to_have_text(["b>Disk", "full"])
+        expect(page.locator("summary .message")).to_have_text('\U0001f642 <b>Disk</b> is "full", not fully')
+    page.locator("summary").click()
+    expect(page.locator(".detail pre mark")).to_have_text(["b>Disk", "full", "28"])
+    expect(page.locator("main b")).to_have_count(0)
+
+
 def test_a_wrong_token_is_asked_for_again_and_a_right_one_has_its_rights(page: Page) -> None:
     visit(page, namespace="platform", **HOUR)
     with page.expect_navigation():

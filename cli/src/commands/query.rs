@@ -18,7 +18,7 @@ use siltstone_query::{ParseOptions, Pipeline};
 
 pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
-    let spec = spec_with_vectors(&args.query, &args.vectors, clock)?;
+    let spec = QuerySpec { highlight: screen.shows_highlights(output), ..spec_with_vectors(&args.query, &args.vectors, clock)? };
     // The server reports a query that does not parse.
     let pipeline = siltstone_query::parse(&spec.query, &ParseOptions { now_ns: clock.now_ns() }).ok().and_then(|query| query.pipeline);
     let returns_table = pipeline.as_ref().is_some_and(Pipeline::returns_table);

@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
     let table = Table::new(screen.look, args.query.namespace_count(), args.rows.fields.clone());
-    let spec = spec_of(&args.query, clock)?;
+    let spec = QuerySpec { highlight: screen.shows_highlights(output), ..spec_of(&args.query, clock)? };
     let client = connect(&args.query.server).await?;
     let request = TailRequest { spec: Some(spec.clone()), backlog: args.backlog };
     let mut stream = client.search().tail(request).await?.into_inner();

@@ -86,6 +86,11 @@ impl Screen {
         let _ = writeln!(io::stderr(), "{text}");
     }
 
+    /// Whether entries in this format are printed with their matches highlighted.
+    pub(crate) fn shows_highlights(&self, output: Output) -> bool {
+        self.look.is_coloured && output == Output::Table
+    }
+
     /// See [`TerminalStyle::paint`].
     pub(crate) fn paint(&self, code: &str, text: &str) -> String {
         self.look.paint(code, text)

@@ -3,11 +3,11 @@
 //! The layout fills the terminal: the fewer entries there are, the more lines of each are shown. Other outputs get each entry in full on one line.
 
 use super::entry::{fields_of, workload};
-use super::text::{broken, cut, cut_within, harmless, padded, width_of};
+use super::text::{ELLIPSIS, broken, cut, cut_within, harmless, padded, width_of};
 use super::{TerminalStyle, grouped, time_text};
 use siltstone_core::Severity;
 use siltstone_proto::v1::Row;
-use siltstone_render::{message_of, severity_of, without_head};
+use siltstone_render::{RowHighlights, message_of, severity_of, without_head};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Minimum terminal width for full dates.
@@ -18,6 +18,9 @@ const BESIDE_MIN: usize = 24;
 
 /// Indentation of an entry's continuation lines.
 pub(super) const INDENT: usize = 4;
+
+/// The colour of matches: bold red, as in grep.
+const HIGHLIGHT: &str = "1;31";
 
 /// One item of a table.
 #[derive(Clone, Copy)]
@@ -52,10 +55,11 @@ pub(crate) struct Table {
 }
 
 /// The prefix and text of an entry.
-struct FormattedEntry {
+struct FormattedEntry<'r> {
     /// The parts of the prefix, each with its colour code.
     head: Vec<(&'static str, String)>,
     paragraphs: Vec<String>,
+    highlights: RowHighlights<'r>,
     is_near: bool,
 }
 
@@ -74,7 +78,7 @@ impl Table {
         }
         let widest = rows.iter().map(|row| width_of(&self.source_of(row))).max().unwrap_or(0).max(self.source_width);
         self.source_width = self.look.width.map_or(widest, |width| widest.min((width / 4).max(8)));
-        let shown: Vec<Option<FormattedEntry>> = items.iter().map(|item| self.shown(*item)).collect();
+        let shown: Vec<Option<FormattedEntry<'_>>> = items.iter().map(|item| self.shown(*item)).collect();
         let Some(width) = self.look.width else {
             return shown.iter().map(|shown| shown.as_ref().map_or_else(gap, |shown| self.whole(shown))).collect();
         };
@@ -92,7 +96,7 @@ impl Table {
         if parts.is_empty() { "-".to_owned() } else { harmless(&parts).into_owned() }
     }
 
-    fn shown(&self, item: TableItem<'_>) -> Option<FormattedEntry> {
+    fn shown<'r>(&self, item: TableItem<'r>) -> Option<FormattedEntry<'r>> {
         let row = item.row()?;
         let severity = severity_of(row);
         let name = if severity == Severity::UNSPECIFIED { "-" } else { severity.name() };
@@ -115,7 +119,12 @@ impl Table {
         };
         let source = padded(&cut_within(&self.source_of(row), self.source_width), self.source_width);
         let head = vec![("1", mark.to_owned()), ("35", rank), ("2", format!("{time} ")), (colour, format!("{name:<5} ")), ("36", source + "  ")];
-        Some(FormattedEntry { head, paragraphs: self.paragraphs(row), is_near: matches!(item, TableItem::Near(_)) })
+        Some(FormattedEntry {
+            head,
+            paragraphs: self.paragraphs(row),
+            highlights: RowHighlights::of(row),
+            is_near: matches!(item, TableItem::Near(_)),
+        })
     }
 
     fn paragraphs(&self, row: &Row) -> Vec<String> {
@@ -133,16 +142,27 @@ impl Table {
         lines
     }
 
-    fn whole(&self, shown: &FormattedEntry) -> String {
+    fn whole(&self, shown: &FormattedEntry<'_>) -> String {
         self.painted(shown) + &shown.paragraphs.concat()
     }
 
-    fn painted(&self, shown: &FormattedEntry) -> String {
+    fn painted(&self, shown: &FormattedEntry<'_>) -> String {
         shown.head.iter().map(|(colour, text)| self.look.paint(if shown.is_near { "2" } else { colour }, text)).collect()
     }
 
+    /// Colours the matches in one line of an entry's text.
+    fn highlighted(&self, line: &str, highlights: &RowHighlights<'_>) -> String {
+        let (mut painted, mut at) = (String::new(), 0);
+        for range in highlights.within(line.strip_suffix(ELLIPSIS).unwrap_or(line)) {
+            painted += &line[at..range.start];
+            at = range.end;
+            painted += &self.look.paint(HIGHLIGHT, &line[range]);
+        }
+        painted + &line[at..]
+    }
+
     /// Wraps an entry to `width` columns and at most `most` lines.
-    fn fitted(&self, shown: &FormattedEntry, width: usize, most: usize) -> Vec<String> {
+    fn fitted(&self, shown: &FormattedEntry<'_>, width: usize, most: usize) -> Vec<String> {
         let head: usize = shown.head.iter().map(|(_, text)| width_of(text)).sum();
         let beside = width.saturating_sub(head);
         let is_below = beside < BESIDE_MIN;
@@ -150,7 +170,7 @@ impl Table {
         // Text that starts below the prefix needs at least one line.
         let most = if is_below { most.saturating_sub(1).max(1) } else { most };
         let (texts, rest) = laid_out(&shown.paragraphs, first, next, most);
-        let paint = |text: &str| if shown.is_near { self.look.paint("2", text) } else { text.to_owned() };
+        let paint = |text: &str| if shown.is_near { self.look.paint("2", text) } else { self.highlighted(text, &shown.highlights) };
         let mut lines = vec![self.painted(shown)];
         for (at, text) in texts.iter().enumerate() {
             match lines.last_mut() {

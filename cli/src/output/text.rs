@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
 /// Marks truncated text.
-const ELLIPSIS: char = '…';
+pub(super) const ELLIPSIS: char = '…';
 
 /// Escapes control characters, line and paragraph separators, and invisible or bidirectional characters, so that the text cannot move the cursor,
 /// clear the screen or imitate other text.

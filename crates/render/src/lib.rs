@@ -3,12 +3,14 @@
 //! Not handled here: terminal layout, colours and RPCs.
 
 mod answer;
+mod highlight;
 mod message;
 mod pattern;
 mod row;
 pub mod table;
 
 pub use answer::{changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json};
+pub use highlight::RowHighlights;
 pub use message::{message_of, quoted, without_colours, without_head};
 pub use pattern::{VARIABLE, change_message, pattern_message};
 pub use row::{row_json, severity_of, time_text};

@@ -48,7 +48,7 @@ fn wire_value(value: Value) -> v1::Value {
 }
 
 pub(super) fn wire_row(found: FoundRow) -> v1::Row {
-    let FoundRow { address, entry, flags, score, ranks, distance } = found;
+    let FoundRow { address, entry, flags, score, ranks, distance, highlights } = found;
     v1::Row {
         address: address.as_u64(),
         namespace: entry.namespace,
@@ -64,6 +64,7 @@ pub(super) fn wire_row(found: FoundRow) -> v1::Row {
         score: f64::from(score),
         ranks: ranks.map(wire_ranks),
         distance,
+        highlights: highlights.into_iter().map(|range| v1::ByteRange { start: range.start as u32, end: range.end as u32 }).collect(),
         vectors: entry.vectors.into_iter().map(|vector| v1::Vector { field: vector.field, values: vector.values }).collect(),
     }
 }
@@ -78,7 +79,7 @@ pub(super) fn row_bytes(found: &FoundRow) -> usize {
     let value = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
     let attributes: usize = attributes.iter().map(|(name, of)| EACH + name.len() + value(of)).sum();
     let vectors: usize = vectors.iter().map(|vector| EACH + vector.field.len() + size_of_val(vector.values.as_slice())).sum();
-    FIXED + tags + body.len() + attributes + vectors
+    FIXED + tags + body.len() + attributes + vectors + EACH * found.highlights.len()
 }
 
 fn wire_ranks(ranks: Ranks) -> v1::Ranks {
@@ -228,7 +229,7 @@ mod tests {
             let entry = Entry { namespace, deployment, pod, container, timestamp_ns: Some(timestamp_ns), severity, body, attributes, vectors };
             let ranks = Ranks { pattern: PatternHash(u128::MAX), pattern_count: u64::MAX, similarity: Some(0.1), words: 0.1 };
             let (flags, address) = (EntryFlags::default(), RowAddress::from_u64(u64::MAX));
-            let found = FoundRow { address, entry, flags, score: 0.1, ranks: Some(ranks), distance: Some(0.1) };
+            let found = FoundRow { address, entry, flags, score: 0.1, ranks: Some(ranks), distance: Some(0.1), highlights: vec![1 << 19..1 << 20; 64] };
             let bytes = row_bytes(&found);
             let message = v1::SearchResponse { rows: vec![wire_row(found)], ..v1::SearchResponse::default() };
             prop_assert!(message.encoded_len() <= bytes, "{} and {bytes}", message.encoded_len());

@@ -19,6 +19,7 @@ pub(super) fn search_request_of(spec: QuerySpec) -> Result<QueryRequest, SearchE
         end_ns: spec.end_ns,
         wait_pattern_vectors: spec.wait_vectors,
         max_cost: spec.max_cost_micros.map(siltstone_cost::Micros),
+        highlight: spec.highlight,
     })
 }
 

@@ -11,7 +11,7 @@ use std::io::Write;
 
 /// Appends an entry as an object with sorted keys.
 pub(super) fn entry(row: &FoundRow, out: &mut Vec<u8>) {
-    let FoundRow { address, entry, flags, score, ranks, distance } = row;
+    let FoundRow { address, entry, flags, score, ranks, distance, .. } = row;
     let Entry { namespace, deployment, pod, container, timestamp_ns, severity, body, attributes: pairs, vectors } = entry;
     // Rare in an export, so these use the slower reference implementation.
     if ranks.is_some() || distance.is_some() || !vectors.is_empty() {

@@ -5,7 +5,7 @@
 use super::resolve::ResolvedQuery;
 use super::service::on_query_thread;
 use super::validated::ValidatedRequest;
-use super::{QueryRequest, ResponseInfo, SearchEngine, SearchError};
+use super::{DeleteError, QueryRequest, ResponseInfo, SearchEngine, SearchError};
 use crate::plan::cell::Cell;
 use crate::plan::fields::cell_of_entry;
 use crate::plan::rank::ByTime;
@@ -129,7 +129,7 @@ impl Export {
             let mut encoded = stream::iter(started).buffered(self.engine.views.config().threads.clamp(1, CONCURRENT_PARTS_MAX) + 1);
             while let Some(next) = encoded.next().await {
                 let (mut part, mut rest) = next.map_err(|_| SearchError::Thread { what: "export entries" })??;
-                while parts.send(Ok(part)).await.is_ok() && !rest.is_empty() {
+                while self.send(parts, part).await? && !rest.is_empty() {
                     (part, rest) = self.step(move |export| export.encode(rest)).await?;
                 }
             }
@@ -142,6 +142,16 @@ impl Export {
             info: Some(ResponseInfo { is_truncated, ..self.request.info(&self.view, self.resolved.hints.clone()) }),
             ..ExportPart::default()
         })
+    }
+
+    /// Returns `false` if the caller has disconnected.
+    async fn send(&self, parts: &mpsc::Sender<Result<ExportPart, SearchError>>, part: ExportPart) -> Result<bool, SearchError> {
+        let Ok(permit) = parts.reserve().await else { return Ok(false) };
+        if self.engine.has_deletes_since(&self.view.manifest, &self.request.names) {
+            return Err(DeleteError::DuringExport.into());
+        }
+        permit.send(Ok(part));
+        Ok(true)
     }
 
     async fn step<T, F>(self: &Arc<Self>, work: F) -> Result<T, SearchError>
@@ -182,7 +192,7 @@ impl Export {
         let (mut encoded, mut ranges) = (Vec::with_capacity(rows.len() * ROW_BYTES_EXPECTED), vec![0..0; rows.len()]);
         let (mut last, authorize) = (LastChunk::default(), self.request.authorizer());
         let (address, entry, flags) = (RowAddress::from_u64(0), Default::default(), Default::default());
-        let mut row = FoundRow { address, entry, flags, score: 0.0, ranks: None, distance: None };
+        let mut row = FoundRow { address, entry, flags, score: 0.0, ranks: None, distance: None, highlights: Vec::new() };
         for index in by_address {
             let (place, RowPosition { address, .. }) = rows[index];
             (row.address, row.flags) = (address, self.view.namespaces[place].read_entry(address, &mut last, &mut row.entry)?);

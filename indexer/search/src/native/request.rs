@@ -30,6 +30,8 @@ pub struct QueryRequest {
     pub entry_vectors: Option<EntryVectorQuery>,
     /// The query is rejected if its estimated cost is higher.
     pub max_cost: Option<Micros>,
+    /// Whether the rows of a search or a tail report which parts of their bodies match.
+    pub highlight: bool,
 }
 
 /// Rows, the first ones of an order.

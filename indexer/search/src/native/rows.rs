@@ -9,7 +9,7 @@ use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError}
 use crate::query::{self, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows};
 use crate::view::View;
 use siltstone_core::CallerScope;
-use siltstone_query::{EntryField, EntryStages, Pipeline, SortKey};
+use siltstone_query::{EntryField, EntryStages, Expr, Pipeline, SortKey};
 use siltstone_runtime::usage::StageTimer;
 use siltstone_segment::RowPosition;
 use tokio::sync::mpsc;
@@ -189,11 +189,28 @@ impl SearchEngine {
             let (QueryResponse { mut found, info }, view) = self.ask(asked, ask, move |found| found.is_empty() && given.is_none()).await?;
             let is_truncated = found.len() > limit.saturating_sub(skipped);
             found.truncate(limit.saturating_sub(skipped));
-            return Ok((RowReader::new(view, found, rows), ResponseInfo { is_truncated, ..info }));
+            return Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }));
         };
         // These orders have no cursor, so skip the rows already returned.
         hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
-        Ok((RowReader::new(view, hits, rows), info))
+        Ok((self.reader(view, hits, rows).await?, info))
+    }
+
+    async fn reader(&self, view: View, hits: Vec<Hit>, request: &ValidatedRowsRequest) -> Result<RowReader, SearchError> {
+        let (mut reader, asked) = (RowReader::new(view, hits, request), &request.asked);
+        if !asked.highlight {
+            return Ok(reader);
+        }
+        let (wording, plans, words) = (asked.wording.clone(), self.plans.clone(), asked.meaning.as_ref().and_then(|meaning| meaning.words.clone()));
+        on_query_thread(move || {
+            // A question has no filter, but its words contribute to the ranking.
+            reader.highlighted = Some(match words {
+                Some(words) => words,
+                None => wording.read_ahead(&reader.view.namespaces, &plans)?.expr,
+            });
+            Ok(reader)
+        })
+        .await
     }
 }
 
@@ -204,6 +221,8 @@ pub(super) struct RowReader {
     /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
+    /// The expression whose matches are highlighted, if the request asks for that.
+    highlighted: Option<Expr>,
 }
 
 impl RowReader {
@@ -213,7 +232,7 @@ impl RowReader {
         if fields.is_empty() || request.asked.entry_vectors.is_none() {
             query::prefetch(&view.namespaces, &hits);
         }
-        Self { view, hits: hits.into_iter(), held: None, with_entry_vectors }
+        Self { view, hits: hits.into_iter(), held: None, with_entry_vectors, highlighted: None }
     }
 
     fn is_at_end(&self) -> bool {
@@ -244,6 +263,9 @@ impl RowReader {
         let mut row = hit.read(&self.view.namespaces)?;
         if self.with_entry_vectors {
             query::load_entry_vectors(&self.view.namespaces, std::slice::from_mut(&mut row))?;
+        }
+        if let Some(expr) = &self.highlighted {
+            row.highlight(expr)?;
         }
         Ok(Some(row))
     }

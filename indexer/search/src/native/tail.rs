@@ -8,7 +8,7 @@ use crate::query::{self, FoundRow, Order, RowFilter};
 use crate::view::{NamespaceView, TailCursor, View};
 use rustc_hash::FxHashMap;
 use siltstone_core::CallerScope;
-use siltstone_segment::{Leaf, ScanLeaf};
+use siltstone_segment::Leaf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -67,10 +67,13 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         for namespace in &view.namespaces {
             cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
         }
-        let (wording, plans) = (asked.wording.clone(), answers.plans.clone());
+        let (wording, plans, highlight) = (asked.wording.clone(), answers.plans.clone(), asked.highlight);
         let read = on_query_thread(move || {
             let filter = wording.read_ahead(&view.namespaces, &plans)?;
-            let rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
+            let mut rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
+            if highlight {
+                rows.iter_mut().try_for_each(|row| row.highlight(&filter.expr))?;
+            }
             Ok((filter, rows))
         });
         read.await
@@ -96,7 +99,7 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         for namespace in namespaces {
             let cursor = cursors.remove(namespace.name()).unwrap_or_default();
             let name = namespace.name().to_owned();
-            let (mut rows, cursor) = answers.as_step(std::slice::from_ref(&name), new_matches(namespace, cursor, &filter)).await?;
+            let (mut rows, cursor) = answers.as_step(std::slice::from_ref(&name), new_matches(namespace, cursor, &filter, asked.highlight)).await?;
             cursors.insert(name, cursor);
             if rows.is_empty() {
                 continue;
@@ -112,7 +115,12 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
     }
 }
 
-async fn new_matches(view: NamespaceView, mut cursor: TailCursor, filter: &RowFilter) -> Result<(Vec<FoundRow>, TailCursor), SearchError> {
+async fn new_matches(
+    view: NamespaceView,
+    mut cursor: TailCursor,
+    filter: &RowFilter,
+    highlight: bool,
+) -> Result<(Vec<FoundRow>, TailCursor), SearchError> {
     let expr = filter.for_namespace(view.name());
     let view = Arc::new(view);
     on_query_thread(move || {
@@ -120,8 +128,11 @@ async fn new_matches(view: NamespaceView, mut cursor: TailCursor, filter: &RowFi
         if slices.is_empty() {
             return Ok((Vec::new(), cursor));
         }
-        let source = ScanLeaf::new(view.id(), slices);
-        let rows = query::rows_of(&view, &source, &expr)?;
+        let source = view.scan_leaf(slices);
+        let mut rows = query::rows_of(&view, &source, &expr)?;
+        if highlight {
+            rows.iter_mut().try_for_each(|row| row.highlight(&expr))?;
+        }
         debug_assert!(rows.len() as u64 <= source.row_count(), "CT-1");
         Ok((rows, cursor))
     })

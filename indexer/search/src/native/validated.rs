@@ -24,6 +24,7 @@ pub(super) struct ValidatedRequest {
     pub(super) entry_vectors: Option<EntryVectorQuery>,
     pub(super) model: Option<ModelId>,
     pub(super) max_cost: Option<Micros>,
+    pub(super) highlight: bool,
     /// Whether a hint may suggest semantic search.
     pub(super) may_rank: bool,
     /// The reference for relative times.
@@ -39,7 +40,18 @@ impl ValidatedRequest {
     /// Validates a request. A text is treated as a question only if the result can be ranked.
     pub(super) fn new(scope: &CallerScope, ask: QueryRequest, may_be_question: bool, now_ns: i64) -> Result<Self, SearchError> {
         let started = Instant::now();
-        let QueryRequest { namespaces, query: text, start_ns, end_ns, min_commit, wait_pattern_vectors, model, mut entry_vectors, max_cost } = ask;
+        let QueryRequest {
+            namespaces,
+            query: text,
+            start_ns,
+            end_ns,
+            min_commit,
+            wait_pattern_vectors,
+            model,
+            mut entry_vectors,
+            max_cost,
+            highlight,
+        } = ask;
         if namespaces.len() > NAMESPACES_MAX {
             return Err(SearchError::TooManyNamespaces);
         }
@@ -78,6 +90,7 @@ impl ValidatedRequest {
             entry_vectors,
             model,
             max_cost,
+            highlight,
             may_rank: false,
             now_ns,
             at_view: None,
@@ -190,7 +203,15 @@ mod tests {
     fn row(namespace: &str) -> FoundRow {
         let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![1.0] }];
         let entry = Entry { namespace: namespace.to_owned(), vectors, ..Entry::default() };
-        FoundRow { address: RowAddress::from_u64(0), entry, flags: EntryFlags::default(), score: 0.0, ranks: None, distance: None }
+        FoundRow {
+            address: RowAddress::from_u64(0),
+            entry,
+            flags: EntryFlags::default(),
+            score: 0.0,
+            ranks: None,
+            distance: None,
+            highlights: Vec::new(),
+        }
     }
 
     #[test]
