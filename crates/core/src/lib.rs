@@ -13,10 +13,12 @@ pub mod error;
 mod failure_log;
 mod features;
 pub mod ids;
+mod ip;
 pub mod model;
 pub mod pattern;
 pub mod scope;
 mod severity;
+pub mod units;
 pub mod varint;
 
 pub use address::{CHUNK_ROWS_MAX, RowAddress};
@@ -29,6 +31,7 @@ pub use features::feature_disabled;
 pub use ids::{
     BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId,
 };
+pub use ip::IpRange;
 pub use model::{ModelId, ModelIdError};
 pub use scope::{CallerScope, NamespaceSet, Principal, ScopeError};
 pub use severity::Severity;

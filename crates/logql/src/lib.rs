@@ -18,7 +18,6 @@ mod parse;
 mod query;
 mod regex;
 mod template;
-mod units;
 
 #[cfg(test)]
 #[path = "generate_test.rs"]
@@ -39,5 +38,5 @@ pub use query::{
     TextTest, UnselectiveSelector, Unwrap, VectorAggregation, VectorOp,
 };
 pub use regex::{LiteralAlternatives, Regex, RequiredLiteral};
+pub use siltstone_core::units::{parse_bytes, parse_duration_ns};
 pub use template::Template;
-pub use units::{parse_bytes, parse_duration_ns};

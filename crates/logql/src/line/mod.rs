@@ -1,16 +1,15 @@
 //! Pipeline evaluation for a single line.
 
 mod color;
-mod ip;
 mod json;
 mod logfmt;
 mod pattern;
 mod stages;
 mod state;
 
-pub use ip::IpRange;
 pub use json::JsonPath;
 pub use pattern::LinePattern;
+pub use siltstone_core::IpRange;
 
 pub(crate) use json::{Json, quoted};
 pub(crate) use state::{Line, LineError};

@@ -7,7 +7,7 @@ use super::state::{Line, LineError};
 use super::{ERROR_DETAILS_LABEL, ERROR_LABEL, JsonPath};
 use crate::entry::{Entry, LogLine};
 use crate::query::{LabelFilter, LabelFormat, LabelSource, LabelTest, LineFilter, LineTest, LogQuery, LogfmtOptions, Parser, Pipeline, Stage};
-use crate::units::{parse_bytes, parse_duration_ns};
+use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use std::borrow::Cow;
 
 /// The key under which senders pack the original line.

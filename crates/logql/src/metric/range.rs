@@ -6,7 +6,7 @@ use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, Line, LineError};
 use crate::query::{Conversion, Grouping, RangeAggregation, RangeOp, TextTest, Unwrap};
-use crate::units::{parse_bytes, parse_duration_ns};
+use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 

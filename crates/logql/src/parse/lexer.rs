@@ -1,7 +1,7 @@
 //! The LogQL lexer.
 
 use super::error::ParseError;
-use crate::units::{parse_bytes, parse_duration_ns, write_bytes, write_duration};
+use siltstone_core::units::{parse_bytes, parse_duration_ns, write_bytes, write_duration};
 use std::fmt;
 
 /// A lexical token.

@@ -1,7 +1,7 @@
 //! Canonical formatting of queries. The output parses back to the same tree.
 
 use super::*;
-use crate::units::{write_bytes, write_duration};
+use siltstone_core::units::{write_bytes, write_duration};
 use std::fmt::{self, Display, Formatter, Write};
 
 /// Formats a string as a quoted literal that the parser accepts.

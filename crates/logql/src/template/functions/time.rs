@@ -3,8 +3,8 @@
 use super::{Arguments, Function, function};
 use crate::template::layout;
 use crate::template::value::Value;
-use crate::units::{parse_bytes, parse_duration_ns};
 use jiff::Timestamp;
+use siltstone_core::units::{parse_bytes, parse_duration_ns};
 
 pub(super) const ALL: &[Function] = &[
     function("__timestamp__", 0, 0, |given| from_ns(i128::from(given.line.timestamp_ns))),

@@ -1,9 +1,10 @@
 //! Ranges of IP addresses, and addresses within text.
 
-use std::net::IpAddr;
+use serde::{Deserialize, Serialize};
+use std::net::{IpAddr, SocketAddr};
 
 /// A single address, a CIDR network (`10.0.0.0/8`) or an inclusive range (`10.0.0.1-10.0.0.9`).
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct IpRange {
     text: String,
     first: IpAddr,
@@ -35,6 +36,15 @@ impl IpRange {
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         address.is_ipv4() == self.first.is_ipv4() && (self.first..=self.last).contains(&address)
+    }
+
+    /// Whether a whole text is an address in the range, with or without a port. Java writes a `/` before it, and dual-stack sockets report an
+    /// IPv4 address as `::ffff:10.0.0.1`.
+    #[must_use]
+    pub fn contains_text(&self, text: &str) -> bool {
+        let text = text.strip_prefix('/').unwrap_or(text);
+        let address = text.parse().or_else(|_| text.parse().map(|socket: SocketAddr| socket.ip()));
+        address.is_ok_and(|address| self.contains(address) || self.contains(address.to_canonical()))
     }
 
     /// Whether a text contains an address in the range, optionally followed by a port.

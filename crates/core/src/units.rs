@@ -44,7 +44,8 @@ pub fn parse_duration_ns(text: &str) -> Option<i64> {
 }
 
 /// Formats a duration in a form that [`parse_duration_ns`] accepts.
-pub(crate) fn write_duration(ns: i64) -> String {
+#[must_use]
+pub fn write_duration(ns: i64) -> String {
     if ns == 0 {
         return "0s".to_owned();
     }
@@ -85,7 +86,8 @@ pub fn parse_bytes(text: &str) -> Option<u64> {
 }
 
 /// Formats a size in a form that [`parse_bytes`] accepts.
-pub(crate) fn write_bytes(bytes: u64) -> String {
+#[must_use]
+pub fn write_bytes(bytes: u64) -> String {
     let units = SIZES.iter().rev().flat_map(|(letter, power)| {
         let letter = letter.to_ascii_uppercase();
         [(format!("{letter}iB"), 1_024_u64.pow(power.unsigned_abs())), (format!("{letter}B"), 1_000_u64.pow(power.unsigned_abs()))]
