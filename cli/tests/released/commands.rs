@@ -33,10 +33,13 @@ const QUERIES: &[&str] = &[
     "trace_id:*",
     "namespace:payments order",
     "and order",
+    "ord*r",
+    "status!=500",
+    "timout~1",
 ];
 
 /// Invalid queries.
-const INVALID_QUERIES: &[&str] = &["severity>=loud", "\"open", "a OR near:\"x\"", "fo*o", "(a OR", "status!=500", "timout~1"];
+const INVALID_QUERIES: &[&str] = &["severity>=loud", "\"open", "a OR near:\"x\"", "(a OR", "timout~3"];
 
 pub fn non_empty_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty())
@@ -170,6 +173,7 @@ fn changes(ids: &RecordedIds) -> Vec<Step> {
             attribute("truth", Kind::BoolValue(true)),
         ],
         vectors: vec![Vector { field: "image".to_owned(), values: vec![0.5, -0.5] }],
+        id: String::new(),
     };
     let flat = LogEntry { vectors: vec![Vector { field: "image".to_owned(), values: vec![0.0, 0.0] }], ..entry.clone() };
     let write = |sequence| WriteRequest {

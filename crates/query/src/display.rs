@@ -1,16 +1,16 @@
 //! The canonical text of an expression, used by `explain` and for cache keys. It parses back to the same expression.
 //!
-//! [`crate::parse()`] returns a simplified expression unchanged from its text (checked by a property test), unless it has an [`Expr::Contains`]
-//! or exceeds the parser's limits; the text spells out every AND and uses redundant parentheses. Tokens must come from the analyzer, as [`Text`]
-//! requires, or parsing would analyze them differently.
+//! [`crate::parse()`] returns a simplified expression unchanged from its text (checked by a property test), unless it exceeds the parser's
+//! limits; the text spells out every AND and uses redundant parentheses. Tokens must come from the analyzer, as [`Text`] requires, and matchers
+//! from the parser, or parsing would read them differently.
 
-use crate::Needle;
 use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
 use crate::names::read_into;
 use crate::reserved::{ReservedField, is_name_part, is_name_start};
+use crate::{Matcher, MatcherSource, Needle, SpanQuery, SpanWord};
 use jiff::Timestamp;
-use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{Severity, analyze};
 use std::fmt::{self, Display as _, Write as _};
 use std::ops::Bound;
 
@@ -31,6 +31,13 @@ impl fmt::Display for Expr {
                 quoted(f, text)?;
                 f.write_str(")")
             }
+            Self::Regex(regex) => {
+                f.write_str("line_regex(")?;
+                quoted(f, regex.as_str())?;
+                f.write_str(")")
+            }
+            Self::Boost(part, boost) if matches!(**part, Self::Text(Text::Term(_) | Text::Phrase(_))) => write!(f, "{part}^{}", boost.factor()),
+            Self::Boost(part, boost) => write!(f, "({part})^{}", boost.factor()),
             Self::Field(field, predicate) => predicate_of(f, &field.to_string(), predicate),
             Self::Severity(first, last) => severity(f, *first, *last),
             Self::Time(range) => range.fmt(f),
@@ -73,6 +80,71 @@ impl fmt::Display for Text {
             Self::Term(token) => f.write_str(&analyzable(token)),
             Self::Phrase(tokens) => write!(f, "\"{}\"", analyzable(&tokens.join(" "))),
             Self::Prefix(token) => write!(f, "{}*", analyzable(token)),
+            Self::Matching(matcher) => word_matcher(f, matcher),
+            Self::Span(query) => match phrase_prefix(query) {
+                Some(tokens) => write!(f, "\"{}\"*", analyzable(&tokens.join(" "))),
+                None => query.fmt(f),
+            },
+        }
+    }
+}
+
+/// Returns the tokens of a phrase that ends in a prefix, if the query is one.
+fn phrase_prefix(query: &SpanQuery) -> Option<Vec<&str>> {
+    let SpanQuery::Near { parts, slop: 0, is_ordered: true } = query else { return None };
+    let tokens = (1..).zip(parts).map(|(count, part)| match part {
+        SpanQuery::Word(SpanWord::Term(token)) if count < parts.len() => Some(token.as_str()),
+        SpanQuery::Word(SpanWord::Prefix(token)) if count == parts.len() && !token.starts_with(analyze::is_whole_word) => Some(token.as_str()),
+        _ => None,
+    });
+    tokens.collect()
+}
+
+impl fmt::Display for SpanQuery {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let list = |parts: &[Self], separator| parts.iter().map(Self::to_string).collect::<Vec<_>>().join(separator);
+        match self {
+            Self::Word(SpanWord::Term(token)) => f.write_str(&analyzable(token)),
+            Self::Word(SpanWord::Prefix(token)) => write!(f, "{}*", analyzable(token)),
+            Self::Word(SpanWord::Matching(matcher)) => word_matcher(f, matcher),
+            Self::Or(parts) => write!(f, "({})", list(parts, " OR ")),
+            Self::Near { parts, slop, is_ordered: true } => write!(f, "span_ordered({}, {slop})", list(parts, ", ")),
+            Self::Near { parts, slop, is_ordered: false } => write!(f, "span_near({}, {slop})", list(parts, ", ")),
+            Self::First(part, end) => write!(f, "span_first({part}, {end})"),
+            Self::Not(include, exclude) => write!(f, "span_not({include}, {exclude})"),
+            Self::Sloppy(tokens, slop) => write!(f, "\"{}\"~{slop}", analyzable(&tokens.join(" "))),
+        }
+    }
+}
+
+fn word_matcher(f: &mut fmt::Formatter<'_>, matcher: &Matcher) -> fmt::Result {
+    match matcher.source() {
+        MatcherSource::Fuzzy(token, edits) => write!(f, "{}~{edits}", analyzable(token)),
+        _ => value_matcher(f, matcher),
+    }
+}
+
+fn value_matcher(f: &mut fmt::Formatter<'_>, matcher: &Matcher) -> fmt::Result {
+    let literal = |f: &mut fmt::Formatter<'_>, character: char| {
+        let is_plain = analyze::continues_word(character) || matches!(character, '.' | '_' | '-' | '@');
+        if is_plain { f.write_char(character) } else { write!(f, "\\{character}") }
+    };
+    match matcher.source() {
+        MatcherSource::Regex(pattern) => write!(f, "/{pattern}/"),
+        MatcherSource::Fuzzy(text, edits) => {
+            text.chars().try_for_each(|character| literal(f, character))?;
+            write!(f, "~{edits}")
+        }
+        MatcherSource::Wildcard(pattern) => {
+            let mut characters = pattern.chars();
+            while let Some(character) = characters.next() {
+                match character {
+                    '*' | '?' => f.write_char(character)?,
+                    '\\' => literal(f, characters.next().unwrap_or('\\'))?,
+                    _ => literal(f, character)?,
+                }
+            }
+            Ok(())
         }
     }
 }
@@ -115,23 +187,42 @@ fn predicate_of(f: &mut fmt::Formatter<'_>, name: &str, predicate: &Predicate) -
             f.write_str("*")
         }
         Predicate::Exists => f.write_str(":*"),
-        Predicate::Range(Bound::Unbounded, Bound::Unbounded) => f.write_str(":[* TO *]"),
-        Predicate::Range(Bound::Included(lower), Bound::Unbounded) => write!(f, ">={lower}"),
-        Predicate::Range(Bound::Excluded(lower), Bound::Unbounded) => write!(f, ">{lower}"),
-        Predicate::Range(Bound::Unbounded, Bound::Included(upper)) => write!(f, "<={upper}"),
-        Predicate::Range(Bound::Unbounded, Bound::Excluded(upper)) => write!(f, "<{upper}"),
-        Predicate::Range(lower, upper) => {
-            match lower {
-                Bound::Included(lower) => write!(f, ":[{lower}")?,
-                Bound::Excluded(lower) => write!(f, ":{{{lower}")?,
-                Bound::Unbounded => f.write_str(":[*")?,
-            }
-            match upper {
-                Bound::Included(upper) => write!(f, " TO {upper}]"),
-                Bound::Excluded(upper) => write!(f, " TO {upper}}}"),
-                Bound::Unbounded => f.write_str(" TO *]"),
-            }
+        Predicate::Matches(matcher) => {
+            f.write_str(":")?;
+            value_matcher(f, matcher)
         }
+        Predicate::Span(query) => write!(f, ":{query}"),
+        Predicate::Network(network) => write!(f, ":{}", network.as_str()),
+        Predicate::Range(lower, upper) => comparison(f, lower.as_ref(), upper.as_ref()),
+        Predicate::Quantity(range) => comparison(f, range.lower.as_ref().map(|lower| &lower.text), range.upper.as_ref().map(|upper| &upper.text)),
+        Predicate::TextRange(lower, upper) => {
+            // A quote after `{` would start a JSON object, so these bounds use escapes.
+            let escaped = |text: &String| text.chars().flat_map(|next| (!next.is_alphanumeric()).then_some('\\').into_iter().chain([next])).collect();
+            range::<String>(f, lower.as_ref().map(escaped), upper.as_ref().map(escaped))
+        }
+    }
+}
+
+fn comparison<T: fmt::Display>(f: &mut fmt::Formatter<'_>, lower: Bound<T>, upper: Bound<T>) -> fmt::Result {
+    match (lower, upper) {
+        (Bound::Included(lower), Bound::Unbounded) => write!(f, ">={lower}"),
+        (Bound::Excluded(lower), Bound::Unbounded) => write!(f, ">{lower}"),
+        (Bound::Unbounded, Bound::Included(upper)) => write!(f, "<={upper}"),
+        (Bound::Unbounded, Bound::Excluded(upper)) => write!(f, "<{upper}"),
+        (lower, upper) => range(f, lower, upper),
+    }
+}
+
+fn range<T: fmt::Display>(f: &mut fmt::Formatter<'_>, lower: Bound<T>, upper: Bound<T>) -> fmt::Result {
+    match lower {
+        Bound::Included(lower) => write!(f, ":[{lower}")?,
+        Bound::Excluded(lower) => write!(f, ":{{{lower}")?,
+        Bound::Unbounded => f.write_str(":[*")?,
+    }
+    match upper {
+        Bound::Included(upper) => write!(f, " TO {upper}]"),
+        Bound::Excluded(upper) => write!(f, " TO {upper}}}"),
+        Bound::Unbounded => f.write_str(" TO *]"),
     }
 }
 

@@ -17,6 +17,7 @@ fn sorted(expr: Expr) -> Expr {
         Expr::And(parts) => Expr::And(sorted_parts(parts)),
         Expr::Or(parts) => Expr::Or(sorted_parts(parts)),
         Expr::Not(part) => Expr::Not(Box::new(sorted(*part))),
+        Expr::Boost(part, boost) => Expr::Boost(Box::new(sorted(*part)), boost),
         other => other,
     }
 }

@@ -3,10 +3,12 @@
 //! `db.go:77` is a source location and `status:500` is a field, but their syntax is the same. `NAME:VALUE` is therefore a field match if any
 //! entry has that field, and text otherwise. Not handled here: checking whether a field exists, which the indexer does.
 
-use crate::expr::{Expr, Field, Literal, Predicate, Text};
+use crate::expr::{Expr, Field, Predicate, Text};
+use crate::matcher::MatcherSource;
 use crate::parse::{Query, Span, StageKind, split};
 use crate::reserved::ReservedField;
-use crate::words::text_of;
+use crate::span::{SpanQuery, SpanWord};
+use crate::words::{text_of, tokens_of};
 use std::collections::BTreeSet;
 
 /// A name in a query.
@@ -33,8 +35,10 @@ impl NameUse {
 pub enum NameSyntax {
     /// `status:500`: a field, or text if no entry has that field.
     Bare,
-    /// `"status":500`: always a field.
+    /// `"status":500`, `status!=500`: always a field.
     Quoted,
+    /// `ms > 250`: a field, or text if no entry has that field. Without the spaces, a comparison is never text.
+    Spaced,
     /// `status=500`, `status: 500`: always text, although a field may have been intended.
     AsText,
 }
@@ -90,7 +94,9 @@ impl Query {
         if names.is_empty() {
             return self.expr.clone();
         }
-        read_as_text(&self.expr, &names, matches!(missing, MissingFields::SoFar(_))).simplify()
+        let spaced = self.names.iter().filter(|used| used.written == NameSyntax::Spaced);
+        let spaced: Vec<_> = spaced.map(|used| (used.name.as_str(), &self.text[used.span.start..used.span.end])).collect();
+        read_as_text(&self.expr, &names, &spaced, matches!(missing, MissingFields::SoFar(_))).simplify()
     }
 
     /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
@@ -115,7 +121,7 @@ impl Query {
         let unknown = self.names.iter().filter(|used| used.written != NameSyntax::AsText && missing.contains(&used.name));
         for used in unknown.filter(|used| seen.insert(&used.name)).take(EXPLAINED_MAX) {
             let meant = meant_name(&used.name, known);
-            let is_text = !quoted.contains(used.name.as_str()) && self.is_equality(used);
+            let is_text = !quoted.contains(used.name.as_str()) && (used.written == NameSyntax::Spaced || self.is_equality(used));
             match (meant, is_text) {
                 (Some(meant), true) => hints.push(format!("no entry has a field {}, so it is read as text: did you mean {meant}:?", used.name)),
                 (Some(meant), false) => hints.push(format!("no entry has a field {}: did you mean {meant}:?", used.name)),
@@ -140,19 +146,39 @@ impl Query {
         let after = &self.text[used.span.start + used.name.len()..used.span.end];
         // A `where` stage also has `=`, `==` and `!=`.
         let value = [":", "==", "=", "!="].into_iter().find_map(|sign| after.trim_start().strip_prefix(sign));
-        value.is_some_and(|value| !value.trim_start().starts_with(['>', '<', '[', '{']) && !value.ends_with('*'))
+        let is_span = |value: &str| value.starts_with("span_") && value.ends_with(')') || value.contains("\"~");
+        value.is_some_and(|value| !value.trim_start().starts_with(['>', '<', '[', '{']) && !value.ends_with('*') && !is_span(value))
     }
 }
 
-/// Rewrites `NAME:VALUE` for these names as text or, with `or_field`, as text or field.
-fn read_as_text(expr: &Expr, names: &BTreeSet<&str>, or_field: bool) -> Expr {
-    let parts = |parts: &[Expr]| parts.iter().map(|part| read_as_text(part, names, or_field)).collect();
+/// Rewrites `NAME:VALUE` for these names as text or, with `or_field`, as text or field. Comparisons are rewritten only if `spaced` has their text.
+fn read_as_text(expr: &Expr, names: &BTreeSet<&str>, spaced: &[(&str, &str)], or_field: bool) -> Expr {
+    let rewrite = |part: &Expr| read_as_text(part, names, spaced, or_field);
     match expr {
-        Expr::And(all) => Expr::And(parts(all)),
-        Expr::Or(all) => Expr::Or(parts(all)),
-        Expr::Not(part) => Expr::Not(Box::new(read_as_text(part, names, or_field))),
-        Expr::Field(Field::Attribute(name), Predicate::Equals(Literal { text, .. })) if names.contains(name.as_str()) => {
-            match text_of(&format!("{name}:{text}")).map(Expr::Text) {
+        Expr::And(all) => Expr::And(all.iter().map(rewrite).collect()),
+        Expr::Or(all) => Expr::Or(all.iter().map(rewrite).collect()),
+        Expr::Not(part) => Expr::Not(Box::new(rewrite(part))),
+        Expr::Boost(part, boost) => Expr::Boost(Box::new(rewrite(part)), *boost),
+        Expr::Field(Field::Attribute(name), predicate) if names.contains(name.as_str()) => {
+            let words = |written: &str| text_of(written).map(Expr::Text);
+            let texts: Vec<Expr> = match predicate {
+                Predicate::Equals(literal) => Vec::from_iter(words(&format!("{name}:{}", literal.text))),
+                Predicate::Network(network) => Vec::from_iter(words(&format!("{name}:{}", network.as_str()))),
+                Predicate::Matches(matcher) => match matcher.source() {
+                    MatcherSource::Wildcard(text) if text.ends_with('*') => Vec::new(),
+                    // The signs may be operators, as in `ERROR:conn*ion`, or part of a pasted line.
+                    MatcherSource::Wildcard(text) | MatcherSource::Regex(text) | MatcherSource::Fuzzy(text, _) => {
+                        let parts = tokens_of(name).into_iter().map(SpanWord::Term).chain([SpanWord::Matching(matcher.clone())]);
+                        let span = SpanQuery::Near { parts: parts.map(SpanQuery::Word).collect(), slop: 0, is_ordered: true };
+                        words(&format!("{name}:{text}")).into_iter().chain([Expr::Text(Text::Span(span))]).collect()
+                    }
+                },
+                Predicate::Range(..) | Predicate::Quantity(_) => {
+                    spaced.iter().filter(|(other, _)| other == name).filter_map(|(_, text)| words(text)).collect()
+                }
+                _ => Vec::new(),
+            };
+            match (!texts.is_empty()).then_some(Expr::Or(texts)) {
                 Some(text) if or_field => Expr::Or(vec![expr.clone(), text]),
                 Some(text) => text,
                 None => expr.clone(),

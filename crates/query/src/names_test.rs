@@ -19,6 +19,7 @@ fn as_text(text: &str) -> String {
 #[test]
 fn a_name_that_no_entry_has_is_text() {
     assert_eq!(as_text("db.go:77"), "\"db go 77\"");
+    assert_eq!(as_text("ERROR:conn*ion"), "\"error conn ion\" OR span_ordered(error, conn*ion, 0)");
     assert_eq!(as_text("ee:db:65:0a:0b:0c refused"), "\"ee db 65 0a 0b 0c\" AND refused");
     assert_eq!(as_text("-localhost:8080"), "NOT \"localhost 8080\"");
     assert_eq!(as_text("reason:\"not found\""), "\"reason not found\"");
@@ -101,6 +102,11 @@ fn finds(expr: &Expr, line: &[String]) -> bool {
         Expr::Not(part) => !finds(part, line),
         Expr::Text(Text::Term(term)) => line.contains(term),
         Expr::Text(Text::Phrase(words)) => line.windows(words.len()).any(|window| window == words),
+        Expr::Text(Text::Matching(matcher)) => line.iter().any(|token| matcher.is_match(token)),
+        Expr::Text(Text::Span(query)) => !query.find(line).is_empty(),
+        Expr::Boost(part, _) => finds(part, line),
+        // No entry has a field.
+        Expr::Field(..) => false,
         other => panic!("{other} is no text"),
     }
 }
@@ -145,6 +151,18 @@ fn pasted_lines_find_themselves() {
         "expected Vec<u8>, found Option<String>",
         "statement: UPDATE t SET balance = balance + -2113 WHERE id = 1; INSERT INTO h VALUES (6, -1766, NOW)",
         "*** result is <200,Response[status=0]> ***",
+        "Is the server running on host \"db\" (10.0.0.1) and accepting TCP/IP connections?",
+        "unknown flag 'x': did you mean 'y'? (see usage)",
+        "SELECT t.* FROM t WHERE id=? AND kind IN (?, ?) LIMIT ?",
+        "Accept: text/*, */* for *.example.com at /api/*/orders",
+        "assertion failed: left != right, err!=nil",
+        "queue depth > 250 after waiting >= 1.5s",
+        "running make && ./check || exit 1",
+        "reset to HEAD~1, saved notes.txt~ in ~/.cache, ~5 left ^~~~",
+        "needs 2^10 slots for (n+1)^2 items",
+        "ratio > 0.50 after retries > 007 in operator~() at /api(v1)/ and span_first(self)",
+        "reading /etc/conf.d/ and /var/log/app.1/",
+        "bound to addr:0.0.0.0/0 and tcp:*:80",
     ] {
         let query = query(line);
         let missing = query.fields().map(str::to_owned).collect();

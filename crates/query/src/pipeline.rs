@@ -196,6 +196,8 @@ pub enum Condition {
     /// Compares a column of times or severities with a literal. `=` and the ordering operators hold for the nanoseconds or severity numbers in
     /// the range, and `!=` for everything else.
     Within(usize, Comparison, Literal, RangeInclusive<i64>),
+    /// A column is text that starts with this.
+    Prefix(usize, String),
     /// Every part holds.
     And(Vec<Condition>),
     /// At least one part holds.

@@ -140,13 +140,16 @@ fn sort<T>(keys: &[SortKey<T>], name: impl Fn(&T) -> String) -> String {
 /// Uses only the necessary parentheses, so that the text is never nested more deeply than the original.
 fn condition(whole: &Condition, column: &impl Fn(&usize) -> String) -> String {
     let operand = |part: &Condition| match (whole, part) {
-        (Condition::Or(_), Condition::And(_)) | (_, Condition::Compare(..) | Condition::Within(..) | Condition::Not(_)) => condition(part, column),
+        (Condition::Or(_), Condition::And(_)) | (_, Condition::Compare(..) | Condition::Within(..) | Condition::Prefix(..) | Condition::Not(_)) => {
+            condition(part, column)
+        }
         _ => format!("({})", condition(part, column)),
     };
     match whole {
         Condition::Compare(index, comparison, literal) | Condition::Within(index, comparison, literal, _) => {
             format!("{} {comparison} {literal}", column(index))
         }
+        Condition::Prefix(index, prefix) => format!("{} = {prefix}*", column(index)),
         Condition::And(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" and "),
         Condition::Or(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" or "),
         Condition::Not(part) => format!("not {}", operand(part)),

@@ -25,12 +25,12 @@ impl Expr {
         found
     }
 
-    /// Returns the operands of AND, OR or NOT.
+    /// Returns the operands of AND, OR, NOT or a boost.
     #[must_use]
     pub fn parts(&self) -> &[Self] {
         match self {
             Self::And(parts) | Self::Or(parts) => parts,
-            Self::Not(part) => std::slice::from_ref(part),
+            Self::Not(part) | Self::Boost(part, _) => std::slice::from_ref(part),
             _ => &[],
         }
     }

@@ -4,8 +4,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer};
 use std::cell::Cell;
 
-/// Each pair of parentheses may hold an OR of ANDs, and planners wrap the parsed expression in a few more levels.
-const LEVELS_MAX: usize = 2 * crate::parse::DEPTH_MAX + 16;
+/// Each pair of parentheses may hold a boosted OR of ANDs. Span queries and planners add a few more levels.
+const LEVELS_MAX: usize = 3 * crate::parse::DEPTH_MAX + 64;
 
 thread_local! {
     static LEVELS: Cell<usize> = const { Cell::new(0) };

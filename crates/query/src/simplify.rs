@@ -1,6 +1,6 @@
 //! Expression simplification.
 
-use crate::expr::{Expr, Literal, Predicate, TimeRange};
+use crate::expr::{Boost, Expr, TimeRange};
 use siltstone_core::Severity;
 
 impl Expr {
@@ -17,12 +17,21 @@ impl Expr {
                 Self::Not(inner) => *inner,
                 part => Self::Not(Box::new(part)),
             },
+            Self::Boost(part, boost) => match part.simplify() {
+                part if boost == Boost(1_000) || !part.has_text() => part,
+                part => Self::Boost(Box::new(part), boost),
+            },
             Self::Time(range) if range == TimeRange::ALL => Self::All,
             Self::Time(range) if range.start_ns >= range.end_ns && range.end_ns != i64::MAX => Self::Nothing,
             Self::Severity(first, last) if first > last => Self::Nothing,
             Self::Severity(first, last) if first == Severity::UNSPECIFIED && last.number() == Severity::MAX => Self::All,
             other => other,
         }
+    }
+
+    /// Only words have a score that a boost could change.
+    fn has_text(&self) -> bool {
+        matches!(self, Self::Text(_)) || self.parts().iter().any(Self::has_text)
     }
 
     /// Specializes the expression for one namespace: `Namespace` predicates become `All` or `Nothing`, and the result is simplified.
@@ -36,7 +45,8 @@ impl Expr {
             Self::And(parts) => Self::And(parts.iter().map(|part| part.replace_namespaces(name)).collect()),
             Self::Or(parts) => Self::Or(parts.iter().map(|part| part.replace_namespaces(name)).collect()),
             Self::Not(part) => Self::Not(Box::new(part.replace_namespaces(name))),
-            Self::Namespace(predicate) if names_namespace(predicate, name) => Self::All,
+            Self::Boost(part, boost) => Self::Boost(Box::new(part.replace_namespaces(name)), *boost),
+            Self::Namespace(predicate) if predicate.matches_text(name) => Self::All,
             Self::Namespace(_) => Self::Nothing,
             other => other.clone(),
         }
@@ -55,6 +65,7 @@ impl Expr {
     pub fn time_bounds(&self) -> TimeRange {
         match self {
             Self::Time(range) => *range,
+            Self::Boost(part, _) => part.time_bounds(),
             Self::And(parts) => parts.iter().fold(TimeRange::ALL, |bounds, part| bounds.intersect(&part.time_bounds())),
             Self::Or(parts) => {
                 let mut bounds = parts.iter().map(Self::time_bounds);
@@ -63,16 +74,6 @@ impl Expr {
             }
             _ => TimeRange::ALL,
         }
-    }
-}
-
-fn names_namespace(predicate: &Predicate, name: &str) -> bool {
-    match predicate {
-        Predicate::Equals(Literal { text, .. }) => text == name,
-        Predicate::Prefix(prefix) => name.starts_with(prefix.as_str()),
-        Predicate::Exists => true,
-        // A namespace name is never a number.
-        Predicate::Range(..) => false,
     }
 }
 

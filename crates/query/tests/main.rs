@@ -5,4 +5,5 @@
 mod docs;
 mod properties;
 mod stages;
+mod syntax;
 mod templates;

@@ -65,6 +65,18 @@ fn nearly_query() -> impl Strategy<Value = String> {
     prop::collection::vec(piece, 0..24).prop_map(|pieces| pieces.concat())
 }
 
+/// Generates queries with every kind of term, most of which are valid.
+fn query_with_operators() -> impl Strategy<Value = String> {
+    let pick = |all: &'static str| prop::sample::select(all.split(' ').collect::<Vec<_>>());
+    let piece = pick("a b Ö İ 日 5 e\u{301} * * ? . - / \\* \\? \\\\ \\( , : = ! | ^ ~ [ ] 1s 2MB 10.0.0.0/8 ::1/128");
+    let word = prop::collection::vec(piece, 1..5).prop_map(|pieces| pieces.concat());
+    let forms = r##"# # # #~1 #^2 /#/ /(#).+/ "#"* "#_b"~2 !# x:# x:#~ x:/#.*/ x:"#"~1 x!=# x_>_# x:(#_||_#) pod:# pod:[#_TO_~] msg:# contains("#")
+ line_regex("#") span_near(#,_b_OR_#,_2) span_not(a,#) x:span_ordered(a,#,0)"##;
+    let term =
+        (pick(forms), word).prop_map(|(form, word)| form.replace('_', " ").replace("span ", "span_").replace("line ", "line_").replace('#', &word));
+    prop::collection::vec(term, 1..3).prop_map(|terms| terms.join(" "))
+}
+
 /// Generates a token that the analyzer can produce.
 fn token() -> impl Strategy<Value = String> {
     prop_oneof!["[a-z0-9]{1,8}", "\\PC{1,6}", Just("İx".to_owned()), Just("and".to_owned())]
@@ -176,6 +188,11 @@ proptest! {
 
     #[test]
     fn no_near_query_panics_and_errors_lie_inside_it(text in nearly_query()) {
+        check(&text)?;
+    }
+
+    #[test]
+    fn every_kind_of_term_is_read_back_from_its_canonical_text(text in query_with_operators()) {
         check(&text)?;
     }
 

@@ -42,6 +42,7 @@ fn spellings_have_one_canonical_text() {
         ("error|stats count|sort count desc", r#"| stats count() | sort "count()" desc"#),
         ("| stats COUNT(*) AS n BY level | sort by count() DESC, severity asc", "| stats count() as n by severity as level | sort n desc, level"),
         ("| stats median(a.b), percentile(\"x y\", 99.9) by time(90m) as t", "| stats p50(a.b), p99.9(\"x y\") by time(90m) as t"),
+        ("| stats count() as n by a | where a:x* or a != y*", "| stats count() as n by a | where a = x* or not a = y*"),
         ("| stats count() as n by a | where not(n<1 or a:x)and a!=\"5\"", "| stats count() as n by a | where not (n < 1 or a = x) and a != \"5\""),
         ("| stats count() by pod | fields count() as n | sort pod", "| stats count() as n by pod | sort pod | fields n"),
         ("| fields ms as d, \"pod\" | sort d desc | limit 9 | limit 20", "| sort ms desc | limit 9 | fields ms as d, \"pod\""),

@@ -39,6 +39,8 @@ fn values_become_literals() {
         ("$n a:($n OR 1) b>$n c:{-9 TO $n] | where d < $n", vec![number(Number::Int(-5))], "5 (a:-5 OR a:1) b>-5 c:{-9 TO -5] d<-5"),
         ("| stats count() as c | where c > $n | limit $n", vec![number(Number::Int(7))], "| stats count() as c | where c > 7 | limit 7"),
         ("a:[100 TO $n]", vec![number(Number::Float(1e21))], "a:[100 TO 1e21]"),
+        ("!$t span_near($t, b, 2) contains($t) $t~1^2", vec![text("a, b")], "-\"a b\" span_near(\"a b\", b, 2) contains(\"a, b\") \"a b\"~1^2"),
+        ("a > $n b!=$n", vec![number(Number::Float(-1e-7))], "a>-1e-7 -b:-1e-7"),
         ("severity>=$t", vec![text("warn")], "severity>=warn"),
     ] {
         let (actual, expected) = (bound(query, &values), parse(expected, &OPTIONS).unwrap());
@@ -59,7 +61,8 @@ fn sample_values_do_not_reject_valid_templates() {
 
 #[test]
 fn invalid_templates_are_rejected() {
-    let names = ["$t:x", "| where $t > 5", "| fields $t", "| stats count() by $t", "| stats count(a) | where count($t) > 1"];
+    let names =
+        ["$t:x", "$t > 5", "$t != 5", "a >$n", "| where $t > 5", "| fields $t", "| stats count() by $t", "| stats count(a) | where count($t) > 1"];
     for query in ["a$t", "$t$n", "a>$t", "| limit $t", "a:$w", "a:($w)", "a:$n*", "-$n", "$v"].into_iter().chain(names) {
         assert!(matches!(template(query), Err(TemplateError::Misplaced { .. })), "{query}");
     }

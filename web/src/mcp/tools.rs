@@ -19,7 +19,8 @@ const NAMESPACE: Parameter = ("namespace", "A namespace, a comma-separated list,
 const QUERY: Parameter = (
     "query",
     "A filter, such as: deployment:checkout severity>=warn \"connection refused\" (timeout OR reset) -retry latency_ms>250 pod:web-*. Words are \
-     ANDed. No regular expressions. Default: all entries.",
+     ANDed. Also: *Exception, /time(out|d)/ (one word), timout~1, \"a b\"~3, contains(\"x=\"), line_regex(\"a.+b\"), status!=500, took>1s, \
+     client:10.0.0.0/8. Default: all entries.",
 );
 const SINCE: Parameter = ("since", "Start time: 15m, 2h, 21:10 or 2026-01-31T08:00:00Z. Default: all retained entries.");
 const UNTIL: Parameter = ("until", "End time, such as 5m or 2026-01-31T09:00:00Z. Default: now.");

@@ -2,6 +2,7 @@
 
 use super::error::Span;
 use super::token::{Comparison, FieldName, Value};
+use crate::expr::Boost;
 use std::rc::Rc;
 
 #[derive(Clone, Debug)]
@@ -9,6 +10,7 @@ pub(crate) enum Ast {
     And(Vec<Ast>),
     Or(Vec<Ast>),
     Not(Box<Ast>),
+    Boost(Box<Ast>, Boost),
     Clause(Clause),
 }
 

@@ -2,6 +2,7 @@
 
 use super::stages::StageProblem;
 use crate::time::TimeError;
+use crate::{MatcherError, SLOP_MAX, UNORDERED_PARTS_MAX};
 use siltstone_core::ErrorKind;
 use std::fmt;
 
@@ -55,11 +56,8 @@ impl ParseError {
 
     /// Returns the error kind.
     #[must_use]
-    pub fn kind(&self) -> ErrorKind {
-        match self.problem {
-            ParseProblem::Unsupported(_) => ErrorKind::Unsupported,
-            _ => ErrorKind::InvalidInput,
-        }
+    pub const fn kind(&self) -> ErrorKind {
+        ErrorKind::InvalidInput
     }
 }
 
@@ -71,7 +69,7 @@ impl fmt::Display for ParseError {
 
 impl std::error::Error for ParseError {}
 
-/// The kind of problem in a query.
+/// The kind of problem in a query. Syntax without one clear meaning is an error, never an empty result (RQ-1).
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 pub enum ParseProblem {
     #[error("the query is empty")]
@@ -98,12 +96,32 @@ pub enum ParseProblem {
     MissingField,
     #[error("no letter or digit to search for")]
     NoToken { is_quoted: bool },
-    #[error("the word is indexed as {count} tokens, but a prefix search needs exactly one")]
-    PrefixOfPhrase { parts: Vec<String>, count: usize },
-    #[error("the * must follow a letter or a digit")]
-    PrefixOfNothing { word: String },
-    #[error("{0} is not supported yet")]
-    Unsupported(Unsupported),
+    #[error("a question cannot be used here")]
+    Question,
+    #[error("{0}")]
+    Matcher(MatcherError),
+    #[error("the query has more than {max} wildcards, regular expressions and fuzzy words", max = super::terms::MATCHERS_MAX)]
+    TooManyMatchers,
+    #[error("a term cannot have both a wildcard and ~")]
+    WildcardAndTilde,
+    #[error("=~ and !~ are not operators")]
+    RegexOperator,
+    #[error("an exact value is required here")]
+    NeedsExactValue,
+    #[error("the slop must be a whole number from 0 to {SLOP_MAX}")]
+    BadSlop,
+    #[error("the boost must be a number from 0 to {max}", max = super::BOOST_MAX)]
+    BadBoost,
+    #[error("the text to search for is empty")]
+    EmptyArgument,
+    #[error("{function} takes {expected}")]
+    SpanArguments { function: &'static str, expected: &'static str },
+    #[error("a span query has only words, phrases, OR and other span queries")]
+    NotASpan,
+    #[error("span_near takes at most {UNORDERED_PARTS_MAX} spans")]
+    TooManySpans,
+    #[error("span queries are nested more than {max} levels deep", max = super::call::SPAN_DEPTH_MAX)]
+    SpanTooDeep,
     #[error("unknown severity {word:?}")]
     UnknownSeverity { word: String, suggestion: Option<&'static str> },
     #[error("no severity is in this range")]
@@ -116,7 +134,7 @@ pub enum ParseProblem {
     EmptyRange,
     #[error("the range is incomplete")]
     BrokenRange,
-    #[error("{field} is a text field and does not support ranges")]
+    #[error("{field} is a text field and cannot be compared this way")]
     RangeOverText { field: String },
     #[error("invalid time: {0}")]
     BadTime(TimeError),
@@ -134,8 +152,7 @@ pub enum ParseProblem {
     NearNothing,
     #[error("{word:?} is not a pattern id")]
     NotAPattern { word: String },
-    #[error("{field} cannot be compared with an empty string")]
-    EmptyTag { field: String },
+
     #[error("{0}")]
     Stage(StageProblem),
 }
@@ -152,34 +169,16 @@ impl ParseProblem {
                 | Self::MissingValue { .. }
                 | Self::MissingField
                 | Self::NoToken { .. }
-                | Self::PrefixOfNothing { .. }
-                | Self::PrefixOfPhrase { .. }
-                | Self::Unsupported(_)
+                | Self::Matcher(_)
+                | Self::WildcardAndTilde
+                | Self::RegexOperator
+                | Self::NeedsExactValue
+                | Self::BadSlop
+                | Self::BadBoost
                 | Self::NotANumber { .. }
                 | Self::BrokenRange
                 | Self::FieldInGroup { .. }
                 | Self::MinusInGroup
         )
     }
-}
-
-/// Syntax that is recognized but rejected until it is implemented (RQ-1: an error, never an empty result).
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Unsupported {
-    #[error("a wildcard inside or before a word")]
-    Wildcard,
-    #[error("a regular expression")]
-    Regex,
-    #[error("a fuzzy word or a phrase with slop (~)")]
-    Fuzzy,
-    #[error("a boost (^)")]
-    Boost,
-    #[error("a phrase that ends in a prefix")]
-    PhrasePrefix,
-    #[error("a comparison with !=")]
-    NotEqual,
-    #[error("a NOT written as !")]
-    Bang,
-    #[error("a prefix of a severity or a time")]
-    TypedPrefix,
 }

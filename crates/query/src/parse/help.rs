@@ -1,7 +1,8 @@
 //! The help text for each parse problem.
 
-use super::error::{ParseError, ParseProblem, Unsupported};
+use super::error::{ParseError, ParseProblem};
 use super::{DEPTH_MAX, TEXT_BYTES_MAX, has_stages};
+use crate::MatcherError;
 use crate::question::question_words;
 
 /// A query with at least this many words may be a pasted log line, since typed queries are shorter.
@@ -10,12 +11,14 @@ const LINE_WORDS_MIN: usize = 4;
 /// Pasted lines up to this length are shown in quotes in the help.
 const LINE_BYTES_MAX: usize = 200;
 
+const QUESTION_HELP: &str = "remove the ? to match all of the words; questions are supported by `siltstone search`";
+
 impl ParseError {
     /// Returns how to fix the problem, as one sentence without a full stop.
     #[must_use]
     pub fn help(&self) -> String {
         if question_words(&self.query).is_some() {
-            return "remove the ? to match all of the words; questions are supported by `siltstone search`".to_owned();
+            return QUESTION_HELP.to_owned();
         }
         let help = self.help_at_place();
         if self.query.split_whitespace().count() < LINE_WORDS_MIN || !self.problem.is_of_signs() || has_stages(&self.query) {
@@ -44,18 +47,27 @@ impl ParseError {
             ParseProblem::MissingValue { field } => {
                 format!("write the value right after it, without a space, or put it in double quotes to search for the word: \"{}\"", escape(field))
             }
-            ParseProblem::MissingField => "write the field right before it, without a space: latency_ms>250".to_owned(),
-            ParseProblem::NoToken { is_quoted: false } if matches!(place().as_str(), "&&" | "||" | "&" | "|" | "!") => {
-                "write AND, OR or NOT in capitals".to_owned()
+            ParseProblem::MissingField => "write a field before it: latency_ms>250".to_owned(),
+            ParseProblem::NoToken { is_quoted: false } if matches!(place().as_str(), "&" | "|") => "write AND or OR in capitals".to_owned(),
+            ParseProblem::NoToken { is_quoted: false } if matches!(place().as_str(), "-" | "!") => {
+                format!("put the {} directly before the negated term, or remove it", place())
             }
-            ParseProblem::NoToken { is_quoted: false } if place() == "-" => "put the - directly before the negated term, or remove it".to_owned(),
-            ParseProblem::NoToken { .. } => "only letters and digits are indexed: remove this, or add a word from the line".to_owned(),
-            ParseProblem::PrefixOfPhrase { parts, .. } => match parts.split_last() {
-                Some((last, others)) => format!("write \"{}\" {last}* to find both anywhere in the line, or remove the *", others.join(" ")),
-                None => "remove the *".to_owned(),
-            },
-            ParseProblem::PrefixOfNothing { word } => format!("remove the *: {}", quote(word)),
-            ParseProblem::Unsupported(what) => self.help_unsupported(*what),
+            ParseProblem::NoToken { .. } => "only letters and digits are indexed: remove this, or search for it with contains(\"…\")".to_owned(),
+            ParseProblem::Question => QUESTION_HELP.to_owned(),
+            ParseProblem::Matcher(MatcherError::Fuzzy) => "write word~1 or word~2; in double quotes ~ is a plain character".to_owned(),
+            ParseProblem::Matcher(_) => "correct it, or put it in double quotes to search for it as text".to_owned(),
+            ParseProblem::TooManyMatchers => "combine them into one regular expression: /a.+b|c.+d/".to_owned(),
+            ParseProblem::WildcardAndTilde => "remove one of them, or use span_ordered(connection, ref*, 3)".to_owned(),
+            ParseProblem::RegexOperator => "write field:/expression/, with a - before it to negate it".to_owned(),
+            ParseProblem::NeedsExactValue => "remove the wildcard, ~ or expression, or write a range: severity>=warn".to_owned(),
+            ParseProblem::BadSlop => "write how many words may be in between: \"connection refused\"~3".to_owned(),
+            ParseProblem::BadBoost => "write timeout^2; in double quotes ^ is a plain character".to_owned(),
+            ParseProblem::EmptyArgument => "write the text between the quotes, or use * to match every entry".to_owned(),
+            ParseProblem::SpanArguments { .. } | ParseProblem::NotASpan => {
+                "write span_near(a, b OR c, 3), span_ordered(a, \"b c\", 3), span_first(a, 5) or span_not(a, \"a b\")".to_owned()
+            }
+            ParseProblem::TooManySpans => "use span_ordered, or nest several span_near".to_owned(),
+            ParseProblem::SpanTooDeep => "rewrite it with fewer levels".to_owned(),
             ParseProblem::UnknownSeverity { suggestion: Some(name), .. } => format!("did you mean {name}?"),
             ParseProblem::UnknownSeverity { suggestion: None, .. } => {
                 "write one of trace, debug, info, warn, error, fatal, unspecified, or a number from 0 to 24".to_owned()
@@ -64,7 +76,9 @@ impl ParseError {
                 "severities range from trace (1) to fatal (24); entries without one match none of these: severity:unspecified finds them".to_owned()
             }
             ParseProblem::NotANumber { .. } => {
-                "write a number such as 250 or 0.5, without a unit; to search for it as text, put the whole term in double quotes".to_owned()
+                "write a number such as 0.5 without a unit or, in a filter, with one on every bound: 250ms, 10MB; to search for it as text, put \
+ the whole term in double quotes"
+                    .to_owned()
             }
             ParseProblem::SwappedRange => "swap the two ends".to_owned(),
             ParseProblem::EmptyRange => "its bounds are equal and at least one is exclusive: { and } exclude a bound, [ and ] include it".to_owned(),
@@ -86,21 +100,8 @@ impl ParseError {
                 attribute of that name"
                     .to_owned()
             }
-            ParseProblem::EmptyTag { field } => format!("write -{field}:* for the entries without one"),
-            ParseProblem::Stage(problem) => problem.help(),
-        }
-    }
 
-    fn help_unsupported(&self, what: Unsupported) -> String {
-        match what {
-            Unsupported::Wildcard => "only a trailing * is supported: time*; in double quotes * and ? are plain characters".to_owned(),
-            Unsupported::Regex => format!("put a path in double quotes: {}", quote(&self.query[self.span.start..self.span.end])),
-            Unsupported::Fuzzy => "write the word exactly as it appears in the line, or use a prefix followed by *".to_owned(),
-            Unsupported::Boost => "remove it; in double quotes ^ is a plain character".to_owned(),
-            Unsupported::PhrasePrefix => "remove the * after the quote, or search for the words separately".to_owned(),
-            Unsupported::NotEqual => "write -field:value".to_owned(),
-            Unsupported::Bang => "write -word or NOT word; in double quotes ! is a plain character".to_owned(),
-            Unsupported::TypedPrefix => "write severity>=warn, or a time range".to_owned(),
+            ParseProblem::Stage(problem) => problem.help(),
         }
     }
 }

@@ -3,9 +3,13 @@
 //! Lexing is context-sensitive. After a field's operator, everything up to the next space or parenthesis is the value. Inside a field's group,
 //! words are values. Elsewhere, a word may start with a field name.
 
-use super::error::{ParseProblem, Span, Unsupported};
-use super::scan::{Cursor, bare_word, quoted_text, quoted_word};
-use super::token::{Comparison, Edge, FieldName, RangeValue, Spanned, Token, Value};
+use super::call::call;
+use super::error::{ParseProblem, Span};
+use super::scan::{Cursor, WordPlace, bare_word, boost_at, quoted_text, quoted_word};
+use super::token::{Comparison, Edge, FieldName, RangeValue, Spanned, Token, Value, WordForm};
+use super::{BOOST_MAX, network_of};
+use crate::expr::Boost;
+use crate::names::NameSyntax;
 use crate::reserved::{ReservedField, is_name_part, is_name_start};
 
 type Failure = (ParseProblem, Span);
@@ -15,8 +19,8 @@ pub(super) fn lex(text: &str) -> Result<Vec<Spanned>, Failure> {
     lex_from(text, 0, false)
 }
 
-/// The tokens of a `where` stage that starts at `start` and ends with the text. It is never a pasted line, so it also accepts spaces around
-/// comparison operators, `=`, `==`, `!=`, and lower-case `and`, `or` and `not`.
+/// The tokens of a `where` stage that starts at `start` and ends with the text. It is never a pasted line, so it also accepts `=`, `==`,
+/// and lower-case `and`, `or` and `not`.
 pub(super) fn lex_where(text: &str, start: usize) -> Result<Vec<Spanned>, Failure> {
     lex_from(text, start, true)
 }
@@ -50,7 +54,7 @@ impl Lexer<'_> {
 
     fn step(&mut self, character: char) -> Result<(), Failure> {
         let start = self.cursor.at;
-        if self.is_where && self.field_of_group().is_none() && self.where_comparison()? {
+        if self.boost()? || (self.field_of_group().is_none() && self.spaced_comparison()?) {
             return Ok(());
         }
         match character {
@@ -71,16 +75,20 @@ impl Lexer<'_> {
                 }
                 self.push(Token::Not("-"), start);
             }
+            '!' if self.is_bang() => {
+                self.cursor.next();
+                self.push(Token::Not("!"), start);
+            }
             _ if self.field_of_group().is_some() => return self.step_in_group(character),
             '"' => {
                 let name = quoted_text(&mut self.cursor)?;
-                let name = FieldName { text: name, is_quoted: true, span: self.cursor.span_from(start) };
+                let name = FieldName { text: name, is_quoted: true, written: NameSyntax::Quoted, span: self.cursor.span_from(start) };
                 if !is_colon_of_text(self.cursor.rest())
                     && let Some(comparison) = self.comparison_after_name()
                 {
                     return self.field(name, comparison, start);
                 }
-                let word = quoted_word(name.text, &mut self.cursor);
+                let word = quoted_word(name.text, &mut self.cursor, WordPlace::Text)?;
                 self.push(Token::Value(Value::Word(word)), start);
             }
             '>' | '<' if self.is_loose_comparison() => {
@@ -97,8 +105,28 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    /// Lexes a comparison such as `status >= 500` or `pod != web`, if one starts here.
-    fn where_comparison(&mut self) -> Result<bool, Failure> {
+    /// Lexes a boost, if one starts here and directly follows a value or a group.
+    fn boost(&mut self) -> Result<bool, Failure> {
+        let start = self.cursor.at;
+        let is_attached = self.tokens.last().is_some_and(|last| last.span.end == start && matches!(last.token, Token::Value(_) | Token::Close));
+        let Some((length, factor)) = boost_at(self.cursor.rest(), WordPlace::Text).filter(|_| is_attached) else { return Ok(false) };
+        self.cursor.at += length;
+        if factor > f64::from(BOOST_MAX) {
+            return Err((ParseProblem::BadBoost, self.cursor.span_from(start)));
+        }
+        self.push(Token::Boost(Boost((factor * 1_000.0).round() as u32)), start);
+        Ok(true)
+    }
+
+    /// Whether this `!` negates what follows. `!!!`, `!/bin/sh` and `!()` are text.
+    fn is_bang(&self) -> bool {
+        let after = &self.cursor.rest()[1..];
+        after.trim_start_matches(['*', '?']).starts_with(char::is_alphanumeric)
+            || (after.starts_with(['(', '"']) && !after.starts_with("()") && self.field_of_group().is_none())
+    }
+
+    /// Lexes a comparison such as `status >= 500` or `pod!=web`, if one starts here. Outside `where`, `bare_field` handles `status>=500`.
+    fn spaced_comparison(&mut self) -> Result<bool, Failure> {
         let (start, rest) = (self.cursor.at, self.cursor.rest());
         let is_quoted = rest.starts_with('"');
         let text = if is_quoted {
@@ -111,17 +139,27 @@ impl Lexer<'_> {
             self.cursor.at += name.len();
             name.to_owned()
         };
-        let name = FieldName { text, is_quoted, span: self.cursor.span_from(start) };
+        let span = self.cursor.span_from(start);
         self.cursor.skip_space();
-        let is_negated = self.cursor.eat("!=");
-        let is_match = is_negated || self.cursor.eat("==") || self.cursor.eat("=");
-        let Some(comparison) = is_match.then_some(Comparison::Match).or_else(|| self.comparison()) else {
+        let (operator, is_loose) = (self.cursor.at, self.cursor.rest().starts_with(['<', '>']) && self.is_loose_comparison());
+        let is_negated = self.cursor.eat("!==") || self.cursor.eat("!=");
+        let is_match = is_negated || (self.is_where && (self.cursor.eat("==") || self.cursor.eat("=")));
+        let comparison = is_match.then_some(Comparison::Match).or_else(|| self.comparison());
+        let has_space = operator > span.end || self.cursor.rest().starts_with(char::is_whitespace);
+        let is_spaced = is_loose && has_space && !self.cursor.rest().starts_with(['<', '>', '=']);
+        let Some(comparison) = comparison.filter(|_| self.is_where || is_negated || is_spaced) else {
             self.cursor.at = start;
             return Ok(false);
         };
         if self.cursor.peek() == Some('~') {
-            return Err((ParseProblem::Unsupported(Unsupported::Regex), self.cursor.span_from(start)));
+            return Err((ParseProblem::RegexOperator, Span { start: operator, end: self.cursor.at + 1 }));
         }
+        let written = match (is_quoted, self.is_where) {
+            (false, true) => NameSyntax::Bare,
+            (false, false) if !is_negated => NameSyntax::Spaced,
+            _ => NameSyntax::Quoted,
+        };
+        let name = FieldName { text, is_quoted, written, span };
         if is_negated {
             self.push(Token::Not("NOT"), start);
         }
@@ -148,26 +186,38 @@ impl Lexer<'_> {
     }
 
     fn word_or_operator(&mut self, start: usize) -> Result<(), Failure> {
-        let mut word = bare_word(&mut self.cursor, false)?;
-        let span = self.cursor.span_from(start);
-        let token = match &self.cursor.text[start..span.end] {
-            "AND" => Token::And,
-            "OR" => Token::Or,
+        let place = if self.field_of_group().is_some() { WordPlace::Value } else { WordPlace::Text };
+        if let Some(value) = call(&mut self.cursor, place)? {
+            self.push(Token::Value(value), start);
+            return Ok(());
+        }
+        let mut word = bare_word(&mut self.cursor, place)?;
+        let token = match &self.cursor.text[start..self.cursor.at] {
+            "AND" | "&&" => Token::And,
+            "OR" | "||" => Token::Or,
             "NOT" => Token::Not("NOT"),
             "and" if self.is_where => Token::And,
             "or" if self.is_where => Token::Or,
             "not" if self.is_where => Token::Not("NOT"),
-            raw => {
-                if raw.starts_with("!=") {
-                    word.refused = Some((ParseProblem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
-                } else if raw.strip_prefix('!').is_some_and(|negated| negated.starts_with(char::is_alphanumeric)) {
-                    word.refused = Some((ParseProblem::Unsupported(Unsupported::Bang), Span { start, end: start + 1 }));
+            raw if raw.starts_with("!=") => return Err((ParseProblem::MissingField, Span { start, end: start + 2 })),
+            _ => {
+                // `did you mean this?` is a sentence.
+                if place == WordPlace::Text && self.follows_bare_word() && is_end_of_question(&word.text, &word.form) {
+                    word.form = WordForm::Plain;
                 }
                 Token::Value(Value::Word(word))
             }
         };
         self.push(token, start);
         Ok(())
+    }
+
+    fn follows_bare_word(&self) -> bool {
+        match self.tokens.as_slice() {
+            [.., Spanned { token: Token::Field(..), .. }, _] => false,
+            [.., Spanned { token: Token::Value(Value::Word(word)), .. }] => !word.is_quoted,
+            _ => false,
+        }
     }
 
     fn step_in_group(&mut self, character: char) -> Result<(), Failure> {
@@ -205,19 +255,25 @@ impl Lexer<'_> {
         }
         let length = rest.find(|character| !is_name_part(character)).unwrap_or(rest.len());
         let (name, after) = rest.split_at(length);
-        if after.starts_with("!=") {
-            let start = start + length;
-            return Err((ParseProblem::Unsupported(Unsupported::NotEqual), Span { start, end: start + 2 }));
-        }
         // `std::io`, `https://host`, `C:\dir`, `refused: no route` and `a->b` are text.
         let is_path = after.strip_prefix(':').is_some_and(|value| value.starts_with(':') || value.starts_with("//") || is_windows_path(value));
-        if is_path || is_colon_of_text(after) || is_type(name, after) || (name.ends_with('-') && !after.starts_with(':')) {
+        // The colons of an IPv6 network look like a path in `client:::1/128`, and like a field in `client:(fd00:1::/32)`.
+        let is_network =
+            |text: &str| network_of(text.split(|next: char| next.is_whitespace() || "()".contains(next)).next().unwrap_or_default()).is_some();
+        if after.starts_with(':') && self.field_of_group().is_some() && is_network(rest) {
+            return Ok(None);
+        }
+        if (is_path && !is_network(&after[1..]))
+            || is_colon_of_text(after)
+            || is_type(name, after)
+            || (name.ends_with('-') && !after.starts_with(':'))
+        {
             return Ok(None);
         }
         self.cursor.at += length;
         let span = self.cursor.span_from(start);
         match self.comparison_after_name() {
-            Some(comparison) => Ok(Some((FieldName { text: name.to_owned(), is_quoted: false, span }, comparison))),
+            Some(comparison) => Ok(Some((FieldName { text: name.to_owned(), is_quoted: false, written: NameSyntax::Bare, span }, comparison))),
             None => {
                 self.cursor.at = start;
                 Ok(None)
@@ -259,9 +315,12 @@ impl Lexer<'_> {
             Some('[' | '{') if comparison == Comparison::Match && self.cursor.object_length().is_none() => Value::Range(self.range()?),
             Some('"') => {
                 let text = quoted_text(&mut self.cursor)?;
-                Value::Word(quoted_word(text, &mut self.cursor))
+                Value::Word(quoted_word(text, &mut self.cursor, WordPlace::Value)?)
             }
-            _ => Value::Word(bare_word(&mut self.cursor, false)?),
+            _ => match call(&mut self.cursor, WordPlace::Value)? {
+                Some(value) => value,
+                None => Value::Word(bare_word(&mut self.cursor, WordPlace::Value)?),
+            },
         };
         if self.cursor.at == start {
             let span = self.cursor.span_from(field_start);
@@ -303,13 +362,13 @@ impl Lexer<'_> {
         let word = match self.cursor.peek() {
             Some('"') => {
                 let text = quoted_text(&mut self.cursor)?;
-                quoted_word(text, &mut self.cursor)
+                quoted_word(text, &mut self.cursor, WordPlace::Range)?
             }
-            _ => bare_word(&mut self.cursor, true)?,
+            _ => bare_word(&mut self.cursor, WordPlace::Range)?,
         };
         let span = self.cursor.span_from(start);
-        if let Some(refused) = word.refused {
-            return Err(refused);
+        if word.form != WordForm::Plain {
+            return Err((ParseProblem::NeedsExactValue, span));
         }
         Ok(match (word.text.is_empty(), word.is_prefix) {
             (true, true) => Some(Edge { text: None, is_included, span }),
@@ -317,6 +376,13 @@ impl Lexer<'_> {
             _ => None,
         })
     }
+}
+
+/// Whether the only wildcards of a word are question marks after its last letter or digit.
+fn is_end_of_question(text: &str, form: &WordForm) -> bool {
+    let end = text.trim_end_matches(|last: char| !last.is_alphanumeric()).len();
+    matches!(form, WordForm::Wildcard(places) if places.iter().all(|at| *at >= end && text[*at..].starts_with('?')))
+        && !text[end..].starts_with(['.', '-', '_'])
 }
 
 /// Whether a name is followed by the colon of a sentence. A field's value follows its colon without a space.

@@ -1,15 +1,17 @@
 //! Lowers the syntax tree to an expression: words are analyzed, and fields and values are typed.
 
 use super::ast::{Ast, Clause};
-use super::error::{ParseProblem, Span, Unsupported};
-use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word};
-use super::{Hint, ParseOptions, hints, near, time_range};
-use crate::expr::{Expr, Field, Literal, Number, Predicate, Text};
-use crate::names::{NameSyntax, NameUse, read_into};
+use super::error::{ParseProblem, Span};
+use super::terms::TermCompiler;
+use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word, WordForm};
+use super::{Hint, ParseOptions, hints, near, network_of, time_range};
+use crate::expr::{Expr, Field, Number, Predicate, Text};
+use crate::names::{NameUse, read_into};
 use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
+use crate::{Needle, QuantityRange};
+use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{Severity, analyze};
 use std::cmp::Ordering;
 use std::ops::Bound;
 
@@ -21,21 +23,24 @@ pub(super) struct Lowered {
     pub(super) near: Option<String>,
     pub(super) names: Vec<NameUse>,
     pub(super) hints: Vec<Hint>,
+    /// The number of automata in the query so far.
+    pub(super) matchers: usize,
 }
 
-pub(super) fn lower(tree: Ast, options: &ParseOptions) -> Result<Lowered, Failure> {
+pub(super) fn lower(tree: Ast, options: &ParseOptions, matchers: usize) -> Result<Lowered, Failure> {
     let (rest, near) = near::take(tree)?;
-    let mut lowerer = Lowerer { options, names: Vec::new(), hints: Vec::new() };
+    let mut lowerer = Lowerer { options, terms: TermCompiler { matchers }, names: Vec::new(), hints: Vec::new() };
     if let Some(Ast::Clause(clause)) = &rest {
         hints::of_only_word(clause, &mut lowerer.hints);
     }
     let expr = rest.map_or(Ok(Expr::All), |rest| lowerer.expr(rest))?;
-    let Lowerer { names, hints, .. } = lowerer;
-    Ok(Lowered { expr, near, names, hints })
+    let Lowerer { names, hints, terms, .. } = lowerer;
+    Ok(Lowered { expr, near, names, hints, matchers: terms.matchers })
 }
 
 struct Lowerer<'a> {
     options: &'a ParseOptions,
+    terms: TermCompiler,
     names: Vec<NameUse>,
     hints: Vec<Hint>,
 }
@@ -49,6 +54,7 @@ impl Lowerer<'_> {
             }
             Ast::Or(parts) => Expr::Or(self.exprs(parts)?),
             Ast::Not(part) => Expr::Not(Box::new(self.expr(*part)?)),
+            Ast::Boost(part, boost) => Expr::Boost(Box::new(self.expr(*part)?), boost),
             Ast::Clause(clause) => self.clause(&clause)?,
         })
     }
@@ -57,7 +63,7 @@ impl Lowerer<'_> {
         parts.into_iter().map(|part| self.expr(part)).collect()
     }
 
-    /// Removes punctuation-only words, unless nothing else would remain. They cannot be searched for, and pasted lines are full of them.
+    /// Removes punctuation-only words, unless nothing else would remain. They are not indexed, and pasted lines are full of them.
     fn without_punctuation(&mut self, parts: Vec<Ast>) -> Vec<Ast> {
         let is_left_out: Vec<bool> = parts.iter().map(is_punctuation).collect();
         if is_left_out.iter().all(|is_left_out| *is_left_out) {
@@ -67,6 +73,7 @@ impl Lowerer<'_> {
         for (part, is_left_out) in parts.into_iter().zip(is_left_out) {
             match part {
                 Ast::Clause(clause) if is_left_out => hints::of_punctuation(&clause, &mut self.hints),
+                _ if is_left_out => {}
                 part => kept.push(part),
             }
         }
@@ -74,32 +81,33 @@ impl Lowerer<'_> {
     }
 
     fn clause(&mut self, clause: &Clause) -> Result<Expr, Failure> {
-        if let Value::Word(Word { refused: Some(refused), .. }) = &clause.value {
-            return Err(refused.clone());
-        }
         let Some(name) = clause.field.as_deref() else {
             return self.text(clause, false);
         };
         let reserved = if name.is_quoted { None } else { ReservedField::from_name(&name.text) };
+        let is_typed = matches!(reserved, Some(ReservedField::Severity | ReservedField::Timestamp | ReservedField::Pattern));
+        if !clause.value.is_exact() && (is_typed || clause.comparison != Comparison::Match) {
+            return Err((ParseProblem::NeedsExactValue, clause.span));
+        }
         match reserved {
             Some(ReservedField::Body) => self.text(clause, true),
             Some(ReservedField::Near) => {
                 Err((ParseProblem::NearInside { place: "OR, NOT or a group" }, Span { start: name.span.start, end: clause.span.end }))
             }
             Some(ReservedField::Pattern) => pattern(clause),
-            Some(ReservedField::Deployment) => tag(clause, name).map(|predicate| Expr::Field(Field::Deployment, predicate)),
-            Some(ReservedField::Pod) => tag(clause, name).map(|predicate| Expr::Field(Field::Pod, predicate)),
-            Some(ReservedField::Container) => tag(clause, name).map(|predicate| Expr::Field(Field::Container, predicate)),
-            Some(ReservedField::Namespace) => tag(clause, name).map(Expr::Namespace),
+            Some(ReservedField::Deployment) => self.tag(clause, name, |predicate| Expr::Field(Field::Deployment, predicate)),
+            Some(ReservedField::Pod) => self.tag(clause, name, |predicate| Expr::Field(Field::Pod, predicate)),
+            Some(ReservedField::Container) => self.tag(clause, name, |predicate| Expr::Field(Field::Container, predicate)),
+            Some(ReservedField::Namespace) => self.tag(clause, name, Expr::Namespace),
             Some(ReservedField::Severity) => severity(clause),
             Some(ReservedField::Timestamp) => time_range::time(clause, self.options.now_ns),
             None => {
-                if let Some(expr) = self.read_or_left(clause, name) {
+                if let Some(expr) = self.read_or_left(clause, name)? {
                     return Ok(expr);
                 }
-                let predicate = attribute(clause)?;
+                let predicate = self.attribute(clause, name)?;
                 hints::of_predicate(name, &predicate, clause.span, &mut self.hints);
-                let written = if name.is_quoted { NameSyntax::Quoted } else { NameSyntax::Bare };
+                let written = name.written;
                 self.names.push(NameUse { name: name.text.clone(), written, span: Span { start: name.span.start, end: clause.span.end } });
                 Ok(Expr::Field(Field::Attribute(name.text.clone()), predicate))
             }
@@ -107,57 +115,101 @@ impl Lowerer<'_> {
     }
 
     /// `level:error` and `message:refused` match the severity or body if the line was parsed at ingestion, or else the original field.
-    fn read_or_left(&mut self, clause: &Clause, name: &FieldName) -> Option<Expr> {
-        let word = match &clause.value {
-            Value::Word(word) if !(name.is_quoted || word.is_prefix && word.text.is_empty()) => word,
-            _ => return None,
-        };
-        let read = match read_into(&name.text)? {
-            ReservedField::Severity if Severity::range_of_name(&word.text).is_some() => severity(clause).ok()?,
-            ReservedField::Body if clause.comparison == Comparison::Match => self.text(clause, true).ok()?,
-            _ => return None,
-        };
-        // Attributes support ordering only for numbers.
-        if clause.comparison != Comparison::Match {
-            return Some(read);
+    fn read_or_left(&mut self, clause: &Clause, name: &FieldName) -> Result<Option<Expr>, Failure> {
+        if name.is_quoted || matches!(&clause.value, Value::Word(word) if word.is_prefix && word.text.is_empty()) {
+            return Ok(None);
         }
-        Some(Expr::Or(vec![Expr::Field(Field::Attribute(name.text.clone()), equality(word)), read]))
+        let read = match (read_into(&name.text), &clause.value) {
+            (Some(ReservedField::Severity), Value::Word(word)) if clause.value.is_exact() && !word.is_prefix => {
+                Severity::range_of_name(&word.text).and_then(|_| severity(clause).ok())
+            }
+            (Some(ReservedField::Body), _) if clause.comparison == Comparison::Match => self.text(clause, true).ok(),
+            _ => None,
+        };
+        Ok(match read {
+            Some(read) if clause.comparison == Comparison::Match => {
+                Some(Expr::Or(vec![Expr::Field(Field::Attribute(name.text.clone()), self.attribute(clause, name)?), read]))
+            }
+            // Attributes support ordering only for numbers.
+            read => read,
+        })
     }
 
     /// Lowers a full-text clause.
     fn text(&mut self, clause: &Clause, is_named: bool) -> Result<Expr, Failure> {
-        let word = match &clause.value {
-            Value::Word(word) if clause.comparison == Comparison::Match => word,
+        let word = match (&clause.value, clause.comparison) {
+            (Value::Word(word), Comparison::Match) => word,
+            (Value::Span(tree), Comparison::Match) => return Ok(Expr::Text(Text::Span(self.terms.span(tree)?))),
+            (Value::Line(function, text), _) => return self.terms.line(*function, text).map_err(|problem| (problem, clause.span)),
             _ => return Err((ParseProblem::RangeOverText { field: "body".to_owned() }, clause.span)),
         };
         if word.text.is_empty() && word.is_prefix && !word.is_quoted {
             return Ok(Expr::All);
         }
-        if !is_named {
+        if !is_named && word.form != WordForm::Regex {
             hints::of_word(word, clause.span, &mut self.names, &mut self.hints);
         }
-        if !word.is_prefix {
-            let text = text_of(&word.text).ok_or((ParseProblem::NoToken { is_quoted: word.is_quoted }, clause.span))?;
-            return Ok(match message_of_object(word).filter(|message| *message != text) {
+        match self.terms.text(word) {
+            Ok(text) => Ok(match message_of_object(word).filter(|message| *message != text) {
                 Some(message) => Expr::Or(vec![Expr::Text(text), Expr::Text(message)]),
                 None => Expr::Text(text),
-            });
-        }
-        let mut tokens = tokens_of(&word.text);
-        if !word.text.ends_with(analyze::continues_word) {
-            return Err((ParseProblem::PrefixOfNothing { word: word.text.clone() }, clause.span));
-        }
-        match tokens.pop() {
-            Some(only) if tokens.is_empty() => Ok(Expr::Text(Text::Prefix(only))),
-            // `连接*` is the same as `连接`, because its last character is a whole token.
-            Some(last) if last.starts_with(analyze::is_whole_word) => {
-                tokens.push(last);
-                Ok(Expr::Text(Text::Phrase(tokens)))
+            }),
+            // `---` has no words, so it can only be a substring. A single sign is more likely a misplaced operator.
+            Err(ParseProblem::NoToken { .. }) if !is_named && word.text.chars().count() > usize::from(!word.is_quoted) => {
+                let text = if word.is_quoted { word.text.clone() } else { word_text(word) };
+                Ok(Expr::Contains(Needle { text, ignores_case: false }))
             }
-            Some(_) if word.is_quoted => Err((ParseProblem::Unsupported(Unsupported::PhrasePrefix), clause.span)),
-            last => {
-                tokens.extend(last);
-                Err((ParseProblem::PrefixOfPhrase { count: tokens.len(), parts: tokens }, clause.span))
+            Err(problem) => Err((problem, clause.span)),
+        }
+    }
+
+    /// Lowers the value after a field's colon, unless it is a range.
+    fn equality(&mut self, clause: &Clause) -> Result<Option<Predicate>, Failure> {
+        match (&clause.value, clause.comparison) {
+            (Value::Word(word), Comparison::Match) => self.terms.value(word).map(Some).map_err(|problem| (problem, clause.span)),
+            (Value::Span(tree), Comparison::Match) => Ok(Some(Predicate::Span(self.terms.span(tree)?))),
+            _ => Ok(None),
+        }
+    }
+
+    fn tag(&mut self, clause: &Clause, name: &FieldName, expr: fn(Predicate) -> Expr) -> Result<Expr, Failure> {
+        Ok(match (self.equality(clause)?, &clause.value) {
+            // An empty tag counts as absent.
+            (Some(Predicate::Equals(literal)), _) if literal.text.is_empty() => Expr::Not(Box::new(expr(Predicate::Exists))),
+            (Some(Predicate::Prefix(prefix)), _) if prefix.is_empty() => expr(Predicate::Exists),
+            (Some(predicate), _) => expr(predicate),
+            (None, Value::Range(range)) => {
+                let (lower, upper) = (bound(&range.lower), bound(&range.upper));
+                check_order(lower, upper, Ord::cmp, clause.span)?;
+                expr(Predicate::TextRange(lower.map(str::to_owned), upper.map(str::to_owned)))
+            }
+            (None, _) => return Err((ParseProblem::RangeOverText { field: name.text.clone() }, clause.span)),
+        })
+    }
+
+    fn attribute(&mut self, clause: &Clause, name: &FieldName) -> Result<Predicate, Failure> {
+        let written = if let Value::Word(word) = &clause.value { word_text(word) } else { String::new() };
+        let (lower, upper) = match (self.equality(clause)?, &clause.value, clause.comparison) {
+            (Some(equals @ Predicate::Equals(_)), Value::Word(Word { is_quoted: false, .. }), _) => {
+                return Ok(network_of(&written).map_or(equals, Predicate::Network));
+            }
+            (Some(predicate), ..) => return Ok(predicate),
+            (None, Value::Range(range), _) => (bound(&range.lower), bound(&range.upper)),
+            (None, _, Comparison::Above) => (Bound::Excluded(written.as_str()), Bound::Unbounded),
+            (None, _, Comparison::Below) => (Bound::Unbounded, Bound::Excluded(written.as_str())),
+            (None, _, Comparison::AtMost) => (Bound::Unbounded, Bound::Included(written.as_str())),
+            (None, _, Comparison::AtLeast | Comparison::Match) => (Bound::Included(written.as_str()), Bound::Unbounded),
+        };
+        let (lower_span, upper_span) =
+            if let Value::Range(range) = &clause.value { (range.lower.span, range.upper.span) } else { (clause.span, clause.span) };
+        match (number(lower, lower_span), number(upper, upper_span)) {
+            (Ok(lower), Ok(upper)) => {
+                check_order(lower, upper, |lower, upper| lower.compare(*upper), clause.span).map(|()| Predicate::Range(lower, upper))
+            }
+            (Err(failure), _) | (_, Err(failure)) => {
+                let range = QuantityRange::parse(&name.text, lower, upper).ok_or(failure)?;
+                let (lower, upper) = range.amounts();
+                check_order(lower, upper, Ord::cmp, clause.span).map(|()| Predicate::Quantity(range))
             }
         }
     }
@@ -186,56 +238,30 @@ fn message_of_object(word: &Word) -> Option<Text> {
     text_of(&inner.unwrap_or(outer).text)
 }
 
-/// Whether a part is a word without letters or digits. `&&`, `||` and `!` are excluded, so that they get an error that names the right operator.
+/// Whether a part has no letters or digits. `!` is excluded, so that `! retry` gets an error and does not find the opposite.
 fn is_punctuation(part: &Ast) -> bool {
+    // `IN (?, ?)`
+    if let Ast::And(parts) = part {
+        return parts.iter().all(is_punctuation);
+    }
     let Ast::Clause(Clause { field: None, value: Value::Word(word), .. }) = part else { return false };
-    let is_operator = !word.is_quoted && matches!(word.text.as_str(), "&&" | "||" | "!");
-    !is_operator && !word.is_prefix && word.refused.is_none() && tokens_of(&word.text).is_empty()
+    let is_operator = if word.is_quoted { word.is_prefix } else { word.text == "!" || word.text.is_empty() || word.form == WordForm::Regex };
+    !is_operator && tokens_of(&word.text).is_empty()
 }
 
-fn equality(word: &Word) -> Predicate {
-    match (word.is_prefix, word.is_quoted) {
-        (true, false) if word.text.is_empty() => Predicate::Exists,
-        (true, _) => Predicate::Prefix(word.text.clone()),
-        (false, true) => Predicate::Equals(Literal::quoted(&word.text)),
-        (false, false) => Predicate::Equals(Literal::bare(&word.text)),
-    }
+fn bound(edge: &Edge) -> Bound<&str> {
+    edge.text.as_deref().map_or(Bound::Unbounded, if edge.is_included { Bound::Included } else { Bound::Excluded })
 }
 
-fn tag(clause: &Clause, name: &FieldName) -> Result<Predicate, Failure> {
-    match &clause.value {
-        Value::Word(word) if clause.comparison == Comparison::Match => {
-            if word.text.is_empty() && word.is_quoted {
-                return Err((ParseProblem::EmptyTag { field: name.text.clone() }, clause.span));
-            }
-            Ok(equality(word))
-        }
-        _ => Err((ParseProblem::RangeOverText { field: name.text.clone() }, clause.span)),
-    }
-}
-
-fn attribute(clause: &Clause) -> Result<Predicate, Failure> {
-    let (lower, upper) = match (&clause.value, clause.comparison) {
-        (Value::Word(word), Comparison::Match) => return Ok(equality(word)),
-        (Value::Word(word), comparison) => {
-            let number = number(&word_text(word), clause.span)?;
-            match comparison {
-                Comparison::Above => (Bound::Excluded(number), Bound::Unbounded),
-                Comparison::Below => (Bound::Unbounded, Bound::Excluded(number)),
-                Comparison::AtMost => (Bound::Unbounded, Bound::Included(number)),
-                Comparison::AtLeast | Comparison::Match => (Bound::Included(number), Bound::Unbounded),
-            }
-        }
-        (Value::Range(range), _) => (number_edge(&range.lower)?, number_edge(&range.upper)?),
-    };
+fn check_order<T>(lower: Bound<T>, upper: Bound<T>, compare: fn(&T, &T) -> Ordering, span: Span) -> Result<(), Failure> {
     let order = match (&lower, &upper) {
-        (Bound::Included(lower) | Bound::Excluded(lower), Bound::Included(upper) | Bound::Excluded(upper)) => lower.compare(*upper),
+        (Bound::Included(lower) | Bound::Excluded(lower), Bound::Included(upper) | Bound::Excluded(upper)) => compare(lower, upper),
         _ => Ordering::Less,
     };
     match (order, &lower, &upper) {
-        (Ordering::Greater, ..) => Err((ParseProblem::SwappedRange, clause.span)),
-        (Ordering::Equal, Bound::Excluded(_), _) | (Ordering::Equal, _, Bound::Excluded(_)) => Err((ParseProblem::EmptyRange, clause.span)),
-        _ => Ok(Predicate::Range(lower, upper)),
+        (Ordering::Greater, ..) => Err((ParseProblem::SwappedRange, span)),
+        (Ordering::Equal, Bound::Excluded(_), _) | (Ordering::Equal, _, Bound::Excluded(_)) => Err((ParseProblem::EmptyRange, span)),
+        _ => Ok(()),
     }
 }
 
@@ -244,14 +270,12 @@ fn word_text(word: &Word) -> String {
     if word.is_prefix { format!("{}*", word.text) } else { word.text.clone() }
 }
 
-fn number(text: &str, span: Span) -> Result<Number, Failure> {
-    Number::from_text(text).ok_or_else(|| (ParseProblem::NotANumber { word: text.to_owned() }, span))
-}
-
-fn number_edge(edge: &Edge) -> Result<Bound<Number>, Failure> {
-    match &edge.text {
-        None => Ok(Bound::Unbounded),
-        Some(text) => number(text, edge.span).map(if edge.is_included { Bound::Included } else { Bound::Excluded }),
+fn number(bound: Bound<&str>, span: Span) -> Result<Bound<Number>, Failure> {
+    let parse = |text: &str| Number::from_text(text).ok_or_else(|| (ParseProblem::NotANumber { word: text.to_owned() }, span));
+    match bound {
+        Bound::Included(text) => parse(text).map(Bound::Included),
+        Bound::Excluded(text) => parse(text).map(Bound::Excluded),
+        Bound::Unbounded => Ok(Bound::Unbounded),
     }
 }
 
@@ -260,7 +284,12 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
     let least = Severity::TRACE.number();
     let (first, last) = match (&clause.value, clause.comparison) {
         (Value::Word(word), Comparison::Match) if word.is_prefix && word.text.is_empty() => (least, Severity::MAX),
-        (Value::Word(word), Comparison::Match) if word.is_prefix => return Err((ParseProblem::Unsupported(Unsupported::TypedPrefix), clause.span)),
+        (Value::Word(word), Comparison::Match) if word.is_prefix => {
+            // The names start with different letters, so a prefix has at most one.
+            let name = hints::SEVERITY_NAMES.into_iter().find(|name| name.starts_with(&word.text.to_lowercase()));
+            severity_range(name.unwrap_or(&word.text), clause.span)?
+        }
+        (Value::Span(_) | Value::Line(..), _) => return Err((ParseProblem::NeedsExactValue, clause.span)),
         (Value::Word(word), comparison) => {
             let (first, last) = severity_range(&word_text(word), clause.span)?;
             match comparison {

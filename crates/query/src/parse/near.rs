@@ -2,7 +2,7 @@
 
 use super::ast::{Ast, Clause};
 use super::error::{ParseProblem, Span};
-use super::token::{Comparison, Value};
+use super::token::{Comparison, Value, WordForm};
 use crate::reserved::ReservedField;
 
 type Failure = (ParseProblem, Span);
@@ -43,8 +43,9 @@ fn text_of(clause: &Clause) -> Result<String, Failure> {
     let Value::Word(word) = &clause.value else {
         return Err((ParseProblem::RangeOverText { field: "near".to_owned() }, clause.span));
     };
-    if let Some(refused) = &word.refused {
-        return Err(refused.clone());
+    // The text is not a pattern, so `?` and `*` are punctuation in it.
+    if !matches!(word.form, WordForm::Plain | WordForm::Wildcard(_)) {
+        return Err((ParseProblem::NeedsExactValue, clause.span));
     }
     match clause.comparison {
         Comparison::Match if word.text.chars().any(char::is_alphanumeric) => Ok(word.text.clone()),

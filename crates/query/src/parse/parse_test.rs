@@ -1,6 +1,6 @@
 use super::*;
 use crate::expr::{Field, Literal, Number, Predicate, Text, TimeRange};
-use siltstone_core::{ErrorKind, Severity};
+use siltstone_core::Severity;
 use std::ops::Bound;
 
 /// 2026-01-02T12:00:00Z.
@@ -123,33 +123,6 @@ fn a_star_at_the_end_makes_a_prefix() {
     assert_eq!(expr("/Time*"), prefix("time"));
     assert_eq!(expr("\"time\"*"), prefix("time"));
     assert_eq!(expr("body:time*"), prefix("time"));
-    assert_error("foo-bar*", "the word is indexed as 2 tokens, but a prefix search needs exactly one", "foo-bar*");
-    assert!(error("foo-bar*").help().contains("\"foo\" bar*"));
-    assert_error("foo-*", "the * must follow a letter or a digit", "foo-*");
-    assert_error("\"a b\"*", "a phrase that ends in a prefix is not supported yet", "\"a b\"*");
-}
-
-#[test]
-fn what_is_not_built_yet_is_refused() {
-    for (text, problem, marked) in [
-        ("fo*o", "a wildcard inside or before a word", "*"),
-        ("*foo", "a wildcard inside or before a word", "*"),
-        ("*500", "a wildcard inside or before a word", "*"),
-        ("a fo?o", "a wildcard inside or before a word", "?"),
-        ("pod:a*b", "a wildcard inside or before a word", "*"),
-        ("/time.ut/", "a regular expression", "/time.ut/"),
-        ("pod:/a|b/", "a regular expression", "/a|b/"),
-        ("timeout~", "a fuzzy word or a phrase with slop (~)", "~"),
-        ("timeout~2", "a fuzzy word or a phrase with slop (~)", "~2"),
-        ("\"a b\"~3", "a fuzzy word or a phrase with slop (~)", "~3"),
-        ("a^2.5", "a boost (^)", "^2.5"),
-        ("status!=500", "a comparison with !=", "!="),
-        ("!retry", "a NOT written as !", "!"),
-        ("severity:war*", "a prefix of a severity or a time", "war*"),
-    ] {
-        assert_error(text, &format!("{problem} is not supported yet"), marked);
-        assert_eq!(error(text).kind(), ErrorKind::Unsupported, "{text}");
-    }
 }
 
 #[test]
@@ -168,7 +141,7 @@ fn tags_and_attributes_are_compared_as_a_whole() {
     assert_eq!(expr(r"user:a\ b\*"), attribute("user", equals("a b*")));
     assert_eq!(expr("delta:-5"), attribute("delta", equals("-5")));
     assert_eq!(expr("-pod:*"), not(Expr::Field(Field::Pod, Predicate::Exists)));
-    assert_error("pod:\"\"", "pod cannot be compared with an empty string", "\"\"");
+    assert_eq!(expr("pod:\"\""), expr("-pod:*"));
 }
 
 #[test]
@@ -185,7 +158,7 @@ fn numbers_are_compared() {
     assert_eq!(expr("x:[* TO *]"), attribute("x", range(Bound::Unbounded, Bound::Unbounded)));
     let half = Predicate::Range(Bound::Included(Number::Float(0.5)), Bound::Unbounded);
     assert_eq!(expr("\"weird name\">=0.5"), attribute("weird name", half));
-    assert_error("x:>5ms", "a comparison needs a number, not \"5ms\"", "5ms");
+    assert_error("x:>5px", "a comparison needs a number, not \"5px\"", "5px");
     assert_error("x:[1 TO b]", "a comparison needs a number, not \"b\"", "b");
     assert_error("x:>*", "a comparison needs a number, not \"*\"", "*");
     assert_error("x:[5 TO 1]", "the range ends before it starts", "[5 TO 1]");
@@ -196,16 +169,14 @@ fn numbers_are_compared() {
     assert_error("timestamp:{2026-01-01 TO 2026-01-01}", "the range is empty", "{2026-01-01 TO 2026-01-01}");
     assert_error("x:[1, 5]", "the range is incomplete", "[1, 5");
     assert_error("x:[1 TO", "the range is incomplete", "[1 TO");
-    assert_error("pod:[a TO b]", "pod is a text field and does not support ranges", "[a TO b]");
-    assert_error("body>5", "body is a text field and does not support ranges", "5");
-    assert_error("namespace>=a", "namespace is a text field and does not support ranges", "a");
+    assert_error("body>5", "body is a text field and cannot be compared this way", "5");
+    assert_error("namespace>=a", "namespace is a text field and cannot be compared this way", "a");
 }
 
 #[test]
-fn comparisons_need_their_field_beside_them() {
-    assert_error("latency > 250", "the comparison has no field", ">");
-    assert_error("latency >250", "the comparison has no field", ">");
-    assert_error("latency> 250", "latency> has no value", "latency>");
+fn a_comparison_needs_a_field() {
+    assert_error("300 > 250", "the comparison has no field", ">");
+    assert_error("3 != 5", "the comparison has no field", "!=");
     assert_error("latency: >250", "the comparison has no field", ">");
 }
 
@@ -310,9 +281,7 @@ fn broken_structure_is_marked() {
     assert_error("-", "no letter or digit to search for", "-");
     assert_error("- -- ...", "no letter or digit to search for", "-");
     assert_error("a OR -", "no letter or digit to search for", "-");
-    assert_error("---", "no letter or digit to search for", "---");
-    assert_error("a && b", "no letter or digit to search for", "&&");
-    assert!(error("a && b").help().contains("AND"));
+    assert_error("! retry", "no letter or digit to search for", "!");
     assert_error("\"\"", "no letter or digit to search for", "\"\"");
 }
 
@@ -367,7 +336,7 @@ fn near_stands_beside_the_rest_and_lets_everything_through() {
     assert_error("-near:b", "near: is not allowed inside OR, NOT or a group", "near:b");
     assert_error("near:a near:b", "near: appears more than once", "b");
     assert_error("near:\"--\"", "near: has no text to search for", "\"--\"");
-    assert_error("near>5", "near is a text field and does not support ranges", "5");
+    assert_error("near>5", "near is a text field and cannot be compared this way", "5");
 }
 
 #[test]
@@ -401,7 +370,6 @@ fn what_only_looks_like_an_operator_is_text() {
     let told = r#"{"level":"error","msg":"order (7) failed","port":8080}"#;
     let whole = phrase(&["level", "error", "msg", "order", "7", "failed", "port", "8080"]);
     assert_eq!(expr(told), Expr::Or(vec![whole, phrase(&["order", "7", "failed"])]), "where it was read, the message alone is the body");
-    assert_error("a != 5", "a comparison with != is not supported yet", "!=");
 }
 
 #[test]

@@ -66,7 +66,9 @@ impl Parser {
                 None => Err((ParseProblem::Empty, Span { start: 0, end: 0 })),
             };
         };
-        match token {
+        let part = match token {
+            // The lexer emits a boost only after a value or a group.
+            Token::Boost(_) => Err((ParseProblem::NothingLeft { operator: "^" }, span)),
             Token::And => Err((ParseProblem::NothingLeft { operator: "AND" }, span)),
             Token::Or => Err((ParseProblem::NothingLeft { operator: "OR" }, span)),
             Token::Close => match after {
@@ -88,11 +90,16 @@ impl Parser {
                     let outer = self.field.replace(name);
                     let group = self.group(span)?;
                     self.field = outer;
-                    return Ok(group);
+                    Ok(group)
+                } else {
+                    self.compared(Some(name), comparison, span)
                 }
-                self.compared(Some(name), comparison, span)
             }
-        }
+        }?;
+        Ok(match self.tokens.next_if(|next| matches!(next.token, Token::Boost(_))) {
+            Some(Spanned { token: Token::Boost(boost), .. }) => Ast::Boost(Box::new(part), boost),
+            _ => part,
+        })
     }
 
     /// Parses the value after an operator. The lexer guarantees that there is one.

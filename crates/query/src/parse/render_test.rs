@@ -10,12 +10,12 @@ fn the_marks_stand_under_the_wrong_characters() {
         rendered("checkout severity:eror"),
         "error: unknown severity \"eror\"\n  checkout severity:eror\n                    ^^^^\n  help: did you mean error?"
     );
-    assert_eq!(rendered("größe fo?o").lines().nth(2), Some("          ^"));
+    assert_eq!(rendered("größe fo)o").lines().nth(2), Some("          ^"));
 }
 
 #[test]
 fn wide_characters_take_two_columns() {
-    assert_eq!(rendered("日本 fo?o").lines().nth(2), Some("         ^"));
+    assert_eq!(rendered("日本 fo)o").lines().nth(2), Some("         ^"));
 }
 
 #[test]
@@ -27,16 +27,16 @@ fn a_missing_end_is_marked_at_its_beginning() {
 
 #[test]
 fn long_queries_are_cut_around_the_place() {
-    let text = rendered(&format!("{}fo?o {}", "abc ".repeat(200), "def ".repeat(200)));
+    let text = rendered(&format!("{}fo)o {}", "abc ".repeat(200), "def ".repeat(200)));
     let lines: Vec<&str> = text.lines().collect();
     assert!(lines[1].starts_with("  …") && lines[1].ends_with('…') && lines[1].chars().count() < 130, "{}", lines[1]);
     let column = lines[2].find('^').expect("a mark");
-    assert_eq!(lines[1].chars().nth(column), Some('?'));
+    assert_eq!(lines[1].chars().nth(column), Some(')'));
 }
 
 #[test]
 fn only_the_line_of_the_place_is_shown() {
-    let text = rendered("first\n\tsecond fo?o\nthird");
-    assert_eq!(text.lines().nth(1), Some("   second fo?o"));
+    let text = rendered("first\n\tsecond fo)o\nthird");
+    assert_eq!(text.lines().nth(1), Some("   second fo)o"));
     assert_eq!(text.lines().nth(2), Some("            ^"));
 }

@@ -4,8 +4,22 @@
 //! escapes any character that is not a letter or digit. Syntax that commonly appears inside the words of log lines is treated as text: `main()`,
 //! `/search?q=1`, and whole JSON objects.
 
-use super::error::{ParseProblem, Span, Unsupported};
-use super::token::Word;
+use super::error::{ParseProblem, Span};
+use super::token::{Word, WordForm};
+use crate::{EDITS_MAX, MatcherError, SLOP_MAX};
+use siltstone_core::analyze::continues_word;
+
+/// Where a word appears, which determines what ends it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum WordPlace {
+    Text,
+    /// The value of a field.
+    Value,
+    /// A bound of a range.
+    Range,
+    /// An argument of a span function.
+    Argument,
+}
 
 /// A position in the query.
 pub(super) struct Cursor<'a> {
@@ -78,36 +92,62 @@ pub(super) fn quoted_text(cursor: &mut Cursor<'_>) -> Result<String, (ParseProbl
     }
 }
 
-/// Scans what directly follows a quoted text: `*` makes it a prefix, and `~` and `^` are rejected.
-pub(super) fn quoted_word(text: String, cursor: &mut Cursor<'_>) -> Word {
+/// Scans what directly follows a quoted text: `*` makes it a prefix, and `~3` a phrase with slop.
+pub(super) fn quoted_word(text: String, cursor: &mut Cursor<'_>, place: WordPlace) -> Result<Word, (ParseProblem, Span)> {
     let start = cursor.at;
     let is_prefix = cursor.eat("*");
-    let refused = match cursor.peek() {
-        Some('~') => Some(Unsupported::Fuzzy),
-        Some('^') => Some(Unsupported::Boost),
-        Some('*' | '?') => Some(Unsupported::Wildcard),
-        _ => None,
-    };
-    let refused = refused.map(|what| {
-        while cursor.peek().is_some_and(|character| !is_end(character, false)) {
-            cursor.next();
-        }
-        (ParseProblem::Unsupported(what), cursor.span_from(start))
-    });
-    Word { text, is_quoted: true, is_prefix, refused }
+    let Some(number) = number_after('~', cursor.rest(), place) else { return Ok(Word { text, is_quoted: true, is_prefix, form: WordForm::Plain }) };
+    cursor.at += 1 + number.len();
+    match number.parse() {
+        _ if is_prefix => Err((ParseProblem::WildcardAndTilde, cursor.span_from(start))),
+        Ok(slop) if slop <= SLOP_MAX => Ok(Word { text, is_quoted: true, is_prefix, form: WordForm::Slop(slop) }),
+        _ => Err((ParseProblem::BadSlop, cursor.span_from(start))),
+    }
 }
 
 /// Whether a bare word ends before this character.
-fn is_end(character: char, is_in_range: bool) -> bool {
-    character.is_whitespace() || matches!(character, '(' | ')' | '"') || (is_in_range && matches!(character, ']' | '}'))
+fn is_end(character: char, place: WordPlace) -> bool {
+    match character {
+        '(' | ')' | '"' => true,
+        ']' | '}' => place == WordPlace::Range,
+        ',' => place == WordPlace::Argument,
+        _ => character.is_whitespace(),
+    }
 }
 
-/// Scans the bare word that starts here, which may be empty.
-pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Word, (ParseProblem, Span)> {
-    let start = cursor.at;
+/// Whether only a boost, or nothing, is left of the word that `rest` continues.
+fn is_word_end(rest: &str, place: WordPlace) -> bool {
+    rest.chars().next().is_none_or(|next| is_end(next, place)) || boost_at(rest, place).is_some()
+}
+
+/// Returns the digits and points after a sign at the start of `rest`, if they end the word. There may be none.
+fn number_after(sign: char, rest: &str, place: WordPlace) -> Option<&str> {
+    let (number, after) = split_number(rest.strip_prefix(sign)?);
+    // `operator~()` is one word.
+    (is_word_end(after, place) && !after.starts_with("()")).then_some(number)
+}
+
+fn split_number(text: &str) -> (&str, &str) {
+    text.split_at(text.find(|character: char| !character.is_ascii_digit() && character != '.').unwrap_or(text.len()))
+}
+
+/// Returns the length and the factor of a boost such as `^2.5` at the start of `rest`.
+pub(super) fn boost_at(rest: &str, place: WordPlace) -> Option<(usize, f64)> {
+    let (number, after) = split_number(rest.strip_prefix('^')?);
+    let factor = number.parse().ok().filter(|_| after.chars().next().is_none_or(|next| is_end(next, place)))?;
+    Some((1 + number.len(), factor))
+}
+
+/// Scans the bare word that starts here, which may be empty. It ends before a boost.
+pub(super) fn bare_word(cursor: &mut Cursor<'_>, place: WordPlace) -> Result<Word, (ParseProblem, Span)> {
+    if let Some((length, text)) = regex_at(cursor.rest(), place) {
+        cursor.at += length;
+        return Ok(Word { text, is_quoted: false, is_prefix: false, form: WordForm::Regex });
+    }
+    let (start, mut edits) = (cursor.at, None);
     let mut text = String::new();
-    // The positions of wildcards, in the query and in `text`.
-    let mut wildcards: Vec<(Span, usize, char)> = Vec::new();
+    // The positions of wildcards in `text`.
+    let mut wildcards: Vec<usize> = Vec::new();
     // The length of the prefix of `text` that was escaped or quoted, and is not scanned for operators.
     let mut protected_to = 0;
     while let Some(character) = cursor.peek() {
@@ -119,7 +159,7 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
         }
         // So are a whole JSON object and `main()`.
         let whole = match character {
-            '{' if !is_in_range => cursor.object_length(),
+            '{' if place != WordPlace::Range => cursor.object_length(),
             '(' if !text.is_empty() && cursor.rest().starts_with("()") => Some(2),
             _ => None,
         };
@@ -129,10 +169,23 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
             protected_to = text.len();
             continue;
         }
-        if is_end(character, is_in_range) {
+        let follows_word = text.len() > protected_to && text.ends_with(|last| continues_word(last) || matches!(last, '*' | '?'));
+        if is_end(character, place) || (follows_word && boost_at(cursor.rest(), place).is_some()) {
             break;
         }
-        let place = cursor.at;
+        let at = cursor.at;
+        if text.len() > protected_to
+            && let Some(number) = number_after('~', cursor.rest(), place)
+        {
+            if follows_word {
+                cursor.at += 1 + number.len();
+                let count = if number.is_empty() { Some(EDITS_MAX) } else { number.parse().ok().filter(|count| *count <= EDITS_MAX) };
+                edits = Some(count.ok_or((ParseProblem::Matcher(MatcherError::Fuzzy), cursor.span_from(at)))?);
+                break;
+            } else if text.ends_with(['=', '!']) {
+                return Err((ParseProblem::RegexOperator, Span { start: at - 1, end: at + 1 }));
+            }
+        }
         cursor.next();
         match character {
             '\\' if cursor.peek().is_some_and(|next| !next.is_alphanumeric()) => {
@@ -143,27 +196,25 @@ pub(super) fn bare_word(cursor: &mut Cursor<'_>, is_in_range: bool) -> Result<Wo
             // The query string of a URL.
             '?' if text.contains('/') => {}
             // nginx marks a connection number this way: `31#31: *6843 upstream timed out`.
-            '*' if text.is_empty() && cursor.text[..place].ends_with(": ") && cursor.rest().starts_with(|next: char| next.is_ascii_digit()) => {}
-            '*' | '?' => wildcards.push((cursor.span_from(place), text.len(), character)),
+            '*' if text.is_empty() && cursor.text[..at].ends_with(": ") && cursor.rest().starts_with(|next: char| next.is_ascii_digit()) => {}
+            '*' | '?' => wildcards.push(text.len()),
             _ => {}
         }
         text.push(character);
     }
-    let word = cursor.span_from(start);
     if text.len() > 1 && text.bytes().all(|byte| byte == b'*') {
         // A run of asterisks is a separator line, not a wildcard.
         wildcards.clear();
     }
-    let mut is_prefix = false;
-    if let Some(&(_, at, '*')) = wildcards.last()
-        && at + 1 == text.len()
-    {
-        text.pop();
-        wildcards.pop();
-        is_prefix = true;
-    }
-    let refused = refuse(&cursor.text[word.start..word.end], &text[protected_to.min(text.len())..], wildcards.first().map(|(span, ..)| *span), word);
-    Ok(Word { text, is_quoted: false, is_prefix, refused })
+    let is_prefix = text.ends_with('*') && wildcards == [text.len() - 1];
+    let form = match edits {
+        Some(_) if !wildcards.is_empty() || text.ends_with(['*', '?']) => return Err((ParseProblem::WildcardAndTilde, cursor.span_from(start))),
+        Some(edits) => WordForm::Fuzzy(edits),
+        None if is_prefix || wildcards.is_empty() => WordForm::Plain,
+        None => WordForm::Wildcard(wildcards),
+    };
+    text.truncate(text.len() - usize::from(is_prefix));
+    Ok(Word { text, is_quoted: false, is_prefix, form })
 }
 
 /// Returns the length of the object at the start of a text, or `None` if it is unterminated.
@@ -186,28 +237,41 @@ fn object_length(text: &str) -> Option<usize> {
 }
 
 /// Characters that mark text between two slashes as a regular expression. `/var/log/` is a path.
-const REGEX: [char; 13] = ['.', '*', '+', '?', '|', '^', '$', '\\', '[', ']', '{', '}', '('];
+const REGEX: [char; 12] = ['.', '*', '+', '?', '|', '^', '$', '\\', '[', ']', '{', '}'];
 
-/// Detects unsupported syntax from other query languages. `raw` is the word as written, and `tail` is its part after any escaped characters.
-fn refuse(raw: &str, tail: &str, wildcard: Option<Span>, word: Span) -> Option<(ParseProblem, Span)> {
-    let refused = |what, span| Some((ParseProblem::Unsupported(what), span));
-    if raw.len() > 2 && raw.starts_with('/') && raw.ends_with('/') && !raw.ends_with("\\/") && raw.contains(REGEX) {
-        return refused(Unsupported::Regex, word);
-    }
-    if let Some(span) = wildcard {
-        return refused(Unsupported::Wildcard, span);
-    }
-    let head = tail.trim_end_matches(|character: char| character.is_ascii_digit() || character == '.');
-    let operator_span = |operator: &str| {
-        // The operator and its argument end the word, just as they end the tail.
-        let length = operator.len() + tail.len() - head.len();
-        Span { start: word.end - length, end: word.end }
-    };
-    if head.len() > 1 && head.ends_with('~') {
-        return refused(Unsupported::Fuzzy, operator_span("~"));
-    }
-    if head.len() > 1 && head.ends_with('^') && head.len() < tail.len() {
-        return refused(Unsupported::Boost, operator_span("^"));
+/// Text with more unescaped slashes is a path. An expression may start at many of them, so the limit keeps scanning linear.
+const REGEX_SLASHES_MAX: usize = 64;
+
+/// Returns the length and the text of the regular expression that starts here, if any. It has no spaces or quotes, and balanced parentheses.
+///
+/// `/etc/conf.d/` is a path, because words have no slashes. A value may have them, so `/api/.*/` is an expression there.
+fn regex_at(rest: &str, place: WordPlace) -> Option<(usize, String)> {
+    let rest = rest.strip_prefix('/')?;
+    let (mut text, mut depth, mut is_in_class, mut has_slash) = (String::new(), 0_usize, false, false);
+    let mut slashes = 0;
+    let mut characters = rest.char_indices().take_while(|(_, character)| !character.is_whitespace() && *character != '"');
+    while let Some((at, character)) = characters.next() {
+        match character {
+            '/' if depth == 0 && !is_in_class && is_word_end(&rest[at + 1..], place) => {
+                let is_path = has_slash && !(place == WordPlace::Value && (text.contains(".*") || text.contains(".+")));
+                return (!is_path && rest[..at].contains(REGEX)).then_some((at + 2, text));
+            }
+            '/' if slashes == REGEX_SLASHES_MAX => return None,
+            '/' => {
+                slashes += 1;
+                has_slash |= !is_in_class;
+                text.push('\\');
+            }
+            '\\' => {
+                text.extend([character, characters.next()?.1]);
+                continue;
+            }
+            '[' | ']' => is_in_class = character == '[',
+            '(' => depth += 1,
+            ')' => depth = depth.checked_sub(1)?,
+            _ => {}
+        }
+        text.push(character);
     }
     None
 }

@@ -4,7 +4,7 @@
 //! `>2026-01-02` starts on January 3.
 
 use super::ast::Clause;
-use super::error::{ParseProblem, Span, Unsupported};
+use super::error::{ParseProblem, Span};
 use super::token::{Comparison, Edge, Value, Word};
 use crate::expr::{Expr, TimeRange};
 use crate::time::parse_time_span;
@@ -14,7 +14,12 @@ type Failure = (ParseProblem, Span);
 pub(super) fn time(clause: &Clause, now_ns: i64) -> Result<Expr, Failure> {
     let range = match (&clause.value, clause.comparison) {
         (Value::Word(Word { is_prefix: true, text, is_quoted: false, .. }), Comparison::Match) if text.is_empty() => TimeRange::ALL,
-        (Value::Word(Word { is_prefix: true, .. }), _) => return Err((ParseProblem::Unsupported(Unsupported::TypedPrefix), clause.span)),
+        (Value::Word(Word { is_prefix: true, text, .. }), Comparison::Match) if is_whole_period(text) => {
+            span_of(text.trim_end_matches(['-', 'T', ':']), now_ns, clause.span)?
+        }
+        (Value::Word(Word { is_prefix: true, .. }) | Value::Span(_) | Value::Line(..), _) => {
+            return Err((ParseProblem::NeedsExactValue, clause.span));
+        }
         (Value::Word(word), comparison) => {
             let span = span_of(&word.text, now_ns, clause.span)?;
             match comparison {
@@ -38,6 +43,11 @@ pub(super) fn time(clause: &Clause, now_ns: i64) -> Result<Expr, Failure> {
         }
     };
     if range.start_ns >= range.end_ns { Err((ParseProblem::EmptyRange, clause.span)) } else { Ok(Expr::Time(range)) }
+}
+
+/// Whether a prefix ends after the month, day, hour or minute, as in `2026-01*` and `2026-01-02T*`.
+fn is_whole_period(prefix: &str) -> bool {
+    prefix.as_bytes().get(4) == Some(&b'-') && matches!(prefix.trim_end_matches(['-', 'T', ':']).len(), 7 | 10 | 13 | 16)
 }
 
 fn edge(edge: &Edge, now_ns: i64) -> Result<Option<TimeRange>, Failure> {

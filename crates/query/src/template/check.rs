@@ -26,7 +26,7 @@ impl Template {
             let probe = if self.text[self.placeholders[index].span.end..].starts_with('*') { "\"\"" } else { "\"\"*" };
             let sample = std::mem::replace(&mut samples[index], probe);
             let error = error_of(&self.substitute(&samples).0);
-            self.placeholders[index].needs_words = error.is_some_and(|error| matches!(error.problem(), ParseProblem::PrefixOfNothing { .. }));
+            self.placeholders[index].needs_words = error.is_some_and(|error| matches!(error.problem(), ParseProblem::NoToken { .. }));
             samples[index] = sample;
         }
         Ok(())

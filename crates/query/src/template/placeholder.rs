@@ -76,13 +76,18 @@ fn is_allowed(kind: ParameterType, context: Context, before: &str, after: &str) 
     let is_between = |left: &str, right: &str| is_boundary(before.chars().next_back(), left) && is_boundary(after.chars().next(), right);
     let is_whole = match kind {
         // A quote after `{` would start a JSON object.
-        ParameterType::Text => is_between("(:<>=[-", ")]}|*") && !before.trim_end().ends_with('{'),
+        ParameterType::Text => is_between("(:<>=[-!,", ")]}|*,~^") && !before.trim_end().ends_with('{'),
         ParameterType::Number => is_between("(:<>=[{", ")]}|"),
         ParameterType::TimeRange => is_between("(-", ")|"),
         ParameterType::Vector => false,
     };
     let is_value = match context {
-        Context::Filter => true,
+        // A text before a comparison would be a field name. Whether `a >5` is a comparison depends on the characters of the number.
+        Context::Filter => {
+            let operand = before.trim_end_matches(['<', '>', '=']);
+            let is_loose = operand.ends_with(char::is_whitespace) && before[operand.len()..].starts_with(['<', '>']);
+            !is_loose && !after.trim_start().starts_with(['<', '>']) && !after.trim_start().starts_with("!=")
+        }
         Context::EntryWhere => !after.trim_start().starts_with(['<', '>', '=', '!']),
         Context::TableWhere => kind != ParameterType::TimeRange && before.trim_end().ends_with([':', '<', '>', '=']),
         Context::Limit => kind == ParameterType::Number,

@@ -7,8 +7,12 @@ use crate::query::{self, QueryError, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Manifest;
-use siltstone_query::{Expr, Field, MissingFields, NameSyntax, Predicate, Query, Text, TimeRange, similar_name, unknown_namespace_hint};
+use siltstone_query::{
+    Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query, Text, TimeRange, similar_name,
+    unknown_namespace_hint,
+};
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 /// The maximum number of hints in a result.
@@ -43,6 +47,18 @@ impl ParsedQuery {
         Ok(ResolvedQuery { filter: self.filter(MissingFields::ForGood(&missing)), hints })
     }
 
+    /// Resolves the query of a delete. A missing field is never text: a delete may remove the last entries that have it, and may be repeated.
+    pub(super) fn read_strictly(&self, views: &[NamespaceView], plans: &PlanCache) -> Result<ResolvedQuery, QueryError> {
+        let mut missing = self.missing(views, plans)?;
+        missing.retain(|name| self.query.names.iter().any(|used| used.name == *name && !used.is_read()));
+        if let Some(name) = missing.iter().find(|name| negates(&self.query.expr, name, false)) {
+            return Err(QueryError::NegatedMissingField { name: name.clone() });
+        }
+        let of_missing = missing.iter().map(|name| format!("no entry has a field {name}; to delete by text, put the term in double quotes"));
+        let hints = self.query.hints.iter().map(|hint| hint.text.clone()).chain(of_missing).take(HINTS_MAX).collect();
+        Ok(ResolvedQuery { filter: RowFilter { expr: self.query.expr.clone(), range: self.range }, hints })
+    }
+
     /// Resolves the query for future entries, which may add fields.
     pub(super) fn read_ahead(&self, views: &[NamespaceView], plans: &PlanCache) -> Result<RowFilter, QueryError> {
         Ok(self.filter(MissingFields::SoFar(&self.missing(views, plans)?)))
@@ -74,6 +90,11 @@ impl ParsedQuery {
         let checked =
             if sample == TimeRange::ALL || query::extent(views).is_none_or(|bounds_ns| range.covers(bounds_ns)) { TimeRange::ALL } else { range };
         let parts = if let Expr::And(parts) = &expr { parts.as_slice() } else { std::slice::from_ref(&expr) };
+        for (other, hint) in parts.iter().filter_map(other_unit).take(HINTS_MAX) {
+            if !query::probe(views, sample, vec![other], &|_| true)?.is_empty() {
+                return Ok(Some(hint));
+            }
+        }
         let required: Vec<Expr> = parts.iter().filter(|part| matches!(part, Expr::Text(_) | Expr::Field(_, Predicate::Equals(_)))).cloned().collect();
         // For a single part in a large view, the empty result is already the proof.
         let is_known = parts.len() == 1 && sample != TimeRange::ALL;
@@ -92,6 +113,31 @@ impl ParsedQuery {
         let asked = if is_short { text } else { "…" };
         let by_meaning = if may_rank && matches!(part, Expr::Text(_)) { format!(": near:\"{asked}\" runs a semantic search") } else { String::new() };
         Ok(Some(format!("{subject} has {part}{by_meaning}")))
+    }
+}
+
+/// For a comparison with or without a unit of time, returns a condition for the values that it cannot match, and a hint about them.
+fn other_unit(part: &Expr) -> Option<(Expr, String)> {
+    let Expr::Field(field @ Field::Attribute(_), predicate) = part else { return None };
+    let (other, hint) = match predicate {
+        Predicate::Range(..) => {
+            let durations = QuantityRange::parse("", Bound::Included("1ns"), Bound::Unbounded)?;
+            (Predicate::Quantity(durations), format!("{field} has durations, which need a unit in a comparison: {field}>250ms"))
+        }
+        Predicate::Quantity(QuantityRange { kind: QuantityKind::Duration { named_unit_ns: None }, .. }) => {
+            let numbers = Predicate::Range(Bound::Excluded(Number::Int(0)), Bound::Unbounded);
+            (numbers, format!("{field} has numbers without a unit, which match no duration: {field}>250"))
+        }
+        _ => return None,
+    };
+    Some((Expr::Field(field.clone(), other), hint))
+}
+
+/// Whether an expression negates a condition on a field.
+fn negates(expr: &Expr, name: &str, is_negated: bool) -> bool {
+    match expr {
+        Expr::Field(Field::Attribute(other), _) => is_negated && other == name,
+        _ => expr.parts().iter().any(|part| negates(part, name, is_negated != matches!(expr, Expr::Not(_)))),
     }
 }
 

@@ -185,6 +185,7 @@ fn holds<'v>(condition: &Condition, value: &impl Fn(usize) -> SortValue<'v>) -> 
         Condition::And(parts) => return parts.iter().all(|part| holds(part, value)),
         Condition::Or(parts) => return parts.iter().any(|part| holds(part, value)),
         Condition::Not(part) => return !holds(part, value),
+        Condition::Prefix(column, prefix) => return value(*column).text().is_some_and(|text| text.starts_with(prefix)),
         Condition::Within(column, comparison, _, range) => {
             return matches!(value(*column), SortValue::Number(Number::Int(number)) if range.contains(&number))
                 != (*comparison == Comparison::NotEqual);

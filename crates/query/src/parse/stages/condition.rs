@@ -80,7 +80,15 @@ impl ConditionParser<'_, '_> {
             Some('"') => Literal::quoted(quoted_text(&mut arguments.cursor)?),
             None | Some('(' | ')' | '[' | '{' | '|' | '<' | '>' | '=' | '!' | '~' | '\'') => return Err(arguments.expected("a value")),
             Some(_) => match arguments.take(|character| !character.is_whitespace() && !matches!(character, '(' | ')' | '"' | '|')) {
-                (text, span) if text.contains('*') => return Err(StageProblem::Wildcard.at(span)),
+                (text, span) if text.contains('*') => {
+                    let prefix =
+                        text.strip_suffix('*').filter(|prefix| !prefix.contains('*') && matches!(self.table.column_type(column), ColumnType::Any));
+                    return match (prefix.map(|prefix| Condition::Prefix(column, prefix.to_owned())), comparison) {
+                        (Some(condition), Comparison::Equal) => Ok(condition),
+                        (Some(condition), Comparison::NotEqual) => Ok(Condition::Not(Box::new(condition))),
+                        _ => Err(StageProblem::Wildcard.at(span)),
+                    };
+                }
                 (text, _) => Literal::bare(text),
             },
         };

@@ -87,11 +87,12 @@ fn add_filter(
     if start == text.len() {
         return Err(arguments.expected("a condition"));
     }
-    let mut condition = lower::lower(parser::parse_tokens(lexer::lex_where(text, start)?, text.len())?, options)?;
+    let mut condition = lower::lower(parser::parse_tokens(lexer::lex_where(text, start)?, text.len())?, options, filter.matchers)?;
     if let Some(distances) = distances {
         *distances = distances.intersect(distance::take_range(&mut condition)?);
     }
-    let Lowered { expr, near, names, hints } = condition;
+    let Lowered { expr, near, names, hints, matchers } = condition;
+    filter.matchers = matchers;
     let is_alias = |name: &str| {
         fields.iter().any(|named| named.name == name && named.field != EntryField::of_name(name) && named.field != EntryField::Named(name.to_owned()))
     };

@@ -38,7 +38,7 @@ pub enum StageProblem {
     WithNear { stage: &'static str },
     #[error("the distance can only be compared with a number, in conditions joined by and")]
     DistanceCondition,
-    #[error("wildcards are not supported after stats")]
+    #[error("after stats, * can only end a text that is compared with = or !=")]
     Wildcard,
     #[error("more than {max} {what}")]
     TooMany { what: &'static str, max: usize },
@@ -68,7 +68,7 @@ impl StageProblem {
             Self::GroupByTimestamp => "group by a time bucket: by time(5m)".to_owned(),
             Self::WithNear { stage } => format!("near: orders entries by similarity and does not filter them; remove near: or {stage}"),
             Self::DistanceCondition => "write, for example, | where distance < 0.2; match an attribute of this name in the filter".to_owned(),
-            Self::Wildcard => "match the prefix in the filter, before stats; in double quotes * is a plain character".to_owned(),
+            Self::Wildcard => "use the wildcard in the filter, before stats; in double quotes * is a plain character".to_owned(),
             Self::TooMany { .. } => "remove some, or split the query".to_owned(),
         }
     }

@@ -1,0 +1,22 @@
+//! Evaluates a predicate on one text. Not handled here: numbers, arrays and words within prose, which the indexer adds for attributes.
+
+use crate::expr::Predicate;
+use crate::words::tokens_of;
+use std::ops::RangeBounds;
+
+impl Predicate {
+    /// Whether a tag or a namespace name matches. It is never treated as a number.
+    #[must_use]
+    pub fn matches_text(&self, text: &str) -> bool {
+        match self {
+            Self::Exists => true,
+            Self::Equals(literal) => literal.text == text,
+            Self::Prefix(prefix) => text.starts_with(prefix),
+            Self::Matches(matcher) => matcher.is_match(text),
+            Self::Span(query) => !query.find(&tokens_of(text)).is_empty(),
+            Self::Network(network) => network.contains_text(text) || network.as_str() == text,
+            Self::TextRange(lower, upper) => (lower.as_ref().map(String::as_str), upper.as_ref().map(String::as_str)).contains(&text),
+            Self::Range(..) | Self::Quantity(_) => false,
+        }
+    }
+}
