@@ -32,6 +32,45 @@ pub fn json_fields(object: &str, each: &mut dyn FnMut(&str, Value)) -> bool {
     })
 }
 
+/// Returns the scalars in a JSON array, including those in nested arrays and objects, or nothing if the text is not such an array. Each has the
+/// dotted keys of the objects around it: `[1,{"a":[2]}]` has `("", 1)` and `("a", 2)`.
+#[must_use]
+pub fn json_elements(array: &str) -> Vec<(String, Value)> {
+    let mut found = Vec::new();
+    push_elements(array.as_bytes(), "", 0, &mut found).map_or_else(Vec::new, |()| found)
+}
+
+fn push_elements(array: &[u8], path: &str, level: usize, found: &mut Vec<(String, Value)>) -> Option<()> {
+    if !matches!(array, [b'[', .., b']']) || level > FLATTENED_LEVELS_MAX {
+        return None;
+    }
+    let (mut key, mut is_valid) = (String::new(), true);
+    let mut push = |keys: &[Range<usize>], place: Range<usize>, syntax: ValueSyntax| {
+        if !ValueSyntax::JsonText.name_of(keys.iter().map(|key| &array[key.clone()]), &mut key) {
+            return;
+        }
+        let path = if path.is_empty() || key.is_empty() { [path, &key].concat() } else { format!("{path}.{key}") };
+        if syntax == ValueSyntax::JsonNested {
+            push_elements(&array[place], &path, level + 1, found);
+        } else if let Some(value) = syntax.value(&array[place]) {
+            // `[main]` is a word in brackets.
+            is_valid &= !(keys.is_empty() && syntax == ValueSyntax::JsonBare && matches!(&value, Value::Str(word) if !is_digits(word)));
+            found.push((path, value));
+        }
+    };
+    let mut walker = JsonWalker { text: array, keys: Vec::new(), each: &mut push };
+    let mut at = 0;
+    while at == 0 || array.get(at) == Some(&b',') {
+        let end = walker.value(walker.skip_space(at + 1))?;
+        at = walker.skip_space(end);
+    }
+    (is_valid && at + 1 == array.len()).then_some(())
+}
+
+fn is_digits(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 /// The candidate ranges of an entry's object: at its end, then at the end of its first line.
 pub(crate) fn object_ranges(entry: &[u8]) -> impl Iterator<Item = Range<usize>> {
     let first_line = memchr::memchr(b'\n', entry).map(|end| &entry[..end]);

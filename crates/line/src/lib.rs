@@ -17,7 +17,7 @@ pub mod severity;
 pub mod timestamp;
 mod value_syntax;
 
-pub use json::{json_fields, object_in};
+pub use json::{json_elements, json_fields, object_in};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
 pub use message::{ERROR_KEYS, LineMessage, MESSAGE_KEYS, message};
 pub use pattern::{FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate, names_of_pattern};

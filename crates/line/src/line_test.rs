@@ -300,3 +300,12 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_elements_of_an_array_have_the_keys_around_them() {
+    let elements = |text: &str| crate::json_elements(text).into_iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
+    assert_eq!(elements(r#"[ "a\"]" , 1.5,null, [true,[]], {"b":{"c":[2,{"d":"x"}]}}, {} ]"#), r#"=a"] =1.5 =true b.c=2 b.c.d=x"#);
+    for other in ["[]", "[main]", "[1,]", "[1] [2]", "[1 2]", "[\"a]", "[{]", "[", &format!("{}1{}", "[".repeat(9_000), "]".repeat(9_000))] {
+        assert_eq!(elements(other), "", "{other}");
+    }
+}

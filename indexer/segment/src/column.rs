@@ -1,6 +1,6 @@
 //! The values of one field in the rows of one chunk, dictionary-encoded. Rows are numbered by their index in the chunk, without gaps.
 
-use crate::predicate::{is_matching, is_number_matching, is_text_matching};
+use crate::predicate::{has_matching_element, is_matching, is_number_matching, is_text_matching};
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use siltstone_core::Value;
@@ -142,9 +142,10 @@ impl Column {
     /// Returns the rows whose value matches a predicate.
     pub(crate) fn matching(&self, predicate: &Predicate) -> Block {
         let is_match = |code: u16| match (self.kinds[usize::from(code)], predicate) {
-            (_, Predicate::Range(..)) | (ValueKind::Int | ValueKind::Float, Predicate::Equals(_)) => {
-                self.number(code).is_some_and(|number| is_number_matching(number, predicate))
-            }
+            (_, Predicate::Range(..)) | (ValueKind::Int | ValueKind::Float, Predicate::Equals(_)) => match self.number(code) {
+                Some(number) => is_number_matching(number, predicate),
+                None => self.text(code).is_some_and(|text| has_matching_element(text, "", predicate)),
+            },
             (ValueKind::Text, _) => self.text(code).is_some_and(|text| is_text_matching(text, predicate)),
             _ => self.value(code).is_some_and(|value| is_matching(&value, predicate)),
         };
@@ -152,6 +153,12 @@ impl Column {
             Predicate::Exists => self.present,
             _ => self.select(&self.present, &(0..self.code_count() as u16).map(is_match).collect::<Vec<_>>()),
         }
+    }
+
+    /// Returns the rows whose value is an array with an object whose member matches a predicate.
+    pub(crate) fn matching_member(&self, member: &str, predicate: &Predicate) -> Block {
+        let is_match = |code: u16| self.text(code).is_some_and(|text| has_matching_element(text, member, predicate));
+        self.select(&self.present, &(0..self.code_count() as u16).map(is_match).collect::<Vec<_>>())
     }
 
     /// Returns the memory usage in bytes.

@@ -1,6 +1,7 @@
 //! Evaluates a predicate on a single value. See [`siltstone_query::Predicate`] for the semantics.
 
 use siltstone_core::Value;
+use siltstone_line::json_elements;
 use siltstone_query::{Literal, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::Bound;
@@ -13,32 +14,45 @@ pub(crate) fn verbatim_text(predicate: &Predicate) -> Option<&str> {
     (is_plain && literal.number.is_none() && literal.truth.is_none()).then_some(&literal.text)
 }
 
-/// Matches a tag, which is never treated as a number.
-pub(crate) fn is_tag_matching(text: &str, predicate: &Predicate) -> bool {
-    match predicate {
-        Predicate::Exists => true,
-        Predicate::Equals(literal) => literal.text == text,
-        Predicate::Prefix(prefix) => text.starts_with(prefix),
-        Predicate::Range(..) => false,
-    }
+/// Objects are flattened only to this depth, so no array is further from the root.
+const PARENTS_MAX: usize = 16;
+
+/// Returns the fields whose arrays may have objects with a field, each with the rest of its name: `items` and `sku` for `items.sku`.
+pub(crate) fn parents(name: &str) -> impl Iterator<Item = (&str, &str)> {
+    name.match_indices('.').take(PARENTS_MAX).map(|(at, _)| (&name[..at], &name[at + 1..])).filter(|(_, member)| !member.is_empty())
 }
 
-/// Matches a string attribute or body field, which may contain a number.
+/// Whether a text is a JSON array in which a member of an object matches or, if `member` is empty, an element itself.
+pub(crate) fn has_matching_element(text: &str, member: &str, predicate: &Predicate) -> bool {
+    text.starts_with('[') && json_elements(text).iter().any(|(name, value)| name == member && is_scalar_matching(value, predicate))
+}
+
+/// Matches a string attribute or body field, which may contain a number or an array.
 pub(crate) fn is_text_matching(text: &str, predicate: &Predicate) -> bool {
+    is_whole_text_matching(text, predicate) || has_matching_element(text, "", predicate)
+}
+
+pub(crate) fn is_whole_text_matching(text: &str, predicate: &Predicate) -> bool {
     match predicate {
         Predicate::Range(low, high) => Number::from_text(text).is_some_and(|number| is_between(number, *low, *high)),
-        _ => is_tag_matching(text, predicate),
+        Predicate::Quantity(range) => range.contains_text(text),
+        _ => predicate.matches_text(text),
     }
 }
 
 /// Matches an attribute or body field.
-pub(crate) fn is_matching(value: &Value, predicate: &Predicate) -> bool {
+#[must_use]
+pub fn is_matching(value: &Value, predicate: &Predicate) -> bool {
+    if let Value::Str(text) = value { is_text_matching(text, predicate) } else { is_scalar_matching(value, predicate) }
+}
+
+fn is_scalar_matching(value: &Value, predicate: &Predicate) -> bool {
     match (value, predicate) {
-        (Value::Str(text), _) => is_text_matching(text, predicate),
+        (Value::Str(text), _) => is_whole_text_matching(text, predicate),
         (_, Predicate::Exists) => true,
-        (_, Predicate::Prefix(_)) => false,
+        (Value::Int(number), Predicate::Matches(matcher)) => matcher.is_match(&number.to_string()),
         (Value::Bool(truth), Predicate::Equals(Literal { truth: wanted, .. })) => *wanted == Some(*truth),
-        (Value::Bool(_), Predicate::Range(..)) => false,
+        (Value::Bool(_), _) => false,
         (Value::Float(number), _) if number.is_nan() => false,
         (Value::Int(number), _) => is_number_matching(Number::Int(*number), predicate),
         (Value::Float(number), _) => is_number_matching(Number::Float(*number), predicate),
@@ -50,7 +64,8 @@ pub(crate) fn is_number_matching(value: Number, predicate: &Predicate) -> bool {
     match predicate {
         Predicate::Equals(literal) => literal.number.is_some_and(|number| number.compare(value) == Ordering::Equal),
         Predicate::Range(low, high) => is_between(value, *low, *high),
-        Predicate::Exists | Predicate::Prefix(_) => false,
+        Predicate::Quantity(range) => range.contains_number(value),
+        _ => false,
     }
 }
 

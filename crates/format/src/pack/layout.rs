@@ -82,6 +82,9 @@ impl NumberBounds {
             && let Some(number) = str::from_utf8(value).ok().and_then(|text| text.parse::<f64>().ok())
         {
             (self.min, self.max) = (self.min.min(number), self.max.max(number));
+        } else if let [b'[', .., b']'] = value {
+            // Comparisons also apply to the elements of an array.
+            *self = Self::ANY;
         }
     }
 

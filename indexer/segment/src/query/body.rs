@@ -6,14 +6,17 @@
 use super::eval::within;
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
+use crate::column::union;
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
-use crate::predicate::verbatim_text;
+use crate::fetch::ChunkAccess;
+use crate::predicate::{parents, verbatim_text};
 use crate::source::Derived;
-use siltstone_core::bitmap::RowSetBuilder;
+use siltstone_core::bitmap::{Block, RowSetBuilder};
 use siltstone_format::pack::NumberBounds;
 use siltstone_line::FieldName;
 use siltstone_query::{Expr, Field, Number, Predicate};
+use std::cell::OnceCell;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -78,7 +81,7 @@ impl<'e> Evaluator<'_> {
         let mut named = words.iter().try_fold(PatternSet::full(universe), |found, word| with_word(word).map(|more| found.and(&more)))?;
         if let ([], Some(token)) = (words.as_slice(), tokens.first()) {
             let rows = self.row_set(&self.token(&token.to_ascii_lowercase())?.rows, RowRestriction::All)?;
-            named = PatternSet::from_sorted(super::match_set::patterns_of(&rows, self.reader)?, universe);
+            named = super::match_set::patterns_of(&rows, self.reader)?;
         }
         name.words_of_unnamed().iter().try_fold(named, |found, word| Ok(found.or(&with_word(word)?)))
     }
@@ -91,9 +94,21 @@ impl<'e> Evaluator<'_> {
         }
         candidates.patterns = candidates.patterns.or(&wanted.escaped);
         let (chunks, bounds, mut out) = (&self.reader.layout.chunks, bounds_of(wanted.predicate), RowSetBuilder::new());
+        let parents: Vec<(Arc<str>, &str)> = parents(&wanted.name).map(|(parent, member)| (parent.into(), member)).collect();
         for chunk in (0..chunks.len() as u32).filter(|chunk| self.is_wanted(*chunk, limits) && self.is_wanted(*chunk, within(&candidates))) {
-            let Some(column) = self.body_column_within(&wanted.name, chunk, bounds)? else { continue };
-            let mut rows = column.matching(wanted.predicate);
+            let fetched = OnceCell::new();
+            let stored = || match fetched.get() {
+                Some(stored) => Ok(Arc::clone(stored)),
+                None => self.stored(chunk, ChunkAccess::Columns).map(|stored| Arc::clone(fetched.get_or_init(|| stored))),
+            };
+            let column = |name| self.body_column_within(name, chunk, bounds, &stored);
+            let mut rows = column(&wanted.name)?.map_or(Block::EMPTY, |column| column.matching(wanted.predicate));
+            for (parent, member) in &parents {
+                rows = column(parent)?.map_or(rows, |column| union(&rows, &column.matching_member(member, wanted.predicate)));
+            }
+            if rows == Block::EMPTY {
+                continue;
+            }
             if self.has_gaps(chunk) {
                 rows = rows.iter().map(|row| chunks.offset_of_rank(chunk, usize::from(row))).collect();
             }

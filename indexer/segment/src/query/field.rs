@@ -3,14 +3,17 @@
 use crate::dictionary::{Dictionary, KeyEntry};
 use crate::error::SegmentError;
 use crate::key;
-use crate::predicate::is_text_matching;
+use crate::predicate::{has_matching_element, is_matching, is_whole_text_matching, parents};
 use siltstone_core::Severity;
 use siltstone_query::{Field, Number, Predicate};
 use std::cmp::Ordering;
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 
 /// 2^63 as a float: the smallest one above every `i64`.
 const ABOVE_INT: f64 = 9_223_372_036_854_775_808.0;
+
+/// A number starts with a digit, a sign or a decimal point.
+const NUMBER_STARTS: RangeInclusive<u8> = b'+'..=b'9';
 
 /// Returns the entries of all keys with a prefix.
 pub(super) fn prefixed(dictionary: &Dictionary, prefix: &[u8]) -> Result<Vec<KeyEntry>, SegmentError> {
@@ -39,8 +42,20 @@ pub(super) fn severities(dictionary: &Dictionary, first: Severity, last: Severit
     between(dictionary, &key::severity(first.number()), Some(&after))
 }
 
-/// Returns the entries for the field values that match a predicate. Their row sets are disjoint.
+/// Returns the entries for the field values that match a predicate. For a tag, their row sets are disjoint.
 pub(super) fn entries(dictionary: &Dictionary, field: &Field, predicate: &Predicate) -> Result<Vec<KeyEntry>, SegmentError> {
+    let mut found = whole_values(dictionary, field, predicate)?;
+    let Field::Attribute(name) = field else { return Ok(found) };
+    let own = (*predicate != Predicate::Exists).then_some((name.as_str(), ""));
+    for (name, member) in own.into_iter().chain(parents(name)) {
+        let is_match = |text: &str| has_matching_element(text, member, predicate);
+        add_texts(dictionary, &key::attribute(name), b'['..=b'[', &is_match, &mut found)?;
+    }
+    Ok(found)
+}
+
+fn whole_values(dictionary: &Dictionary, field: &Field, predicate: &Predicate) -> Result<Vec<KeyEntry>, SegmentError> {
+    let is_text_match = |text: &str| is_whole_text_matching(text, predicate);
     let prefix = key::field(field);
     let with = |push: &dyn Fn(&mut Vec<u8>)| {
         let mut key = prefix.clone();
@@ -80,25 +95,60 @@ pub(super) fn entries(dictionary: &Dictionary, field: &Field, predicate: &Predic
                 found.extend(between(dictionary, &low, Some(&high))?);
             }
             if let Field::Attribute(_) = field {
-                number_texts(dictionary, &with(&|key| key.push(key::STR)), predicate, &mut found)?;
+                add_texts(dictionary, &prefix, NUMBER_STARTS, &is_text_match, &mut found)?;
             }
+            Ok(found)
+        }
+        Predicate::Matches(matcher) => {
+            let mut found = numbers(dictionary, &prefix, key::INT..=key::INT, predicate)?;
+            dictionary.matching(&with(&|key| key.push(key::STR)), matcher, &mut |entry| {
+                found.push(entry);
+                Ok(())
+            })?;
+            Ok(found)
+        }
+        Predicate::Quantity(_) => {
+            let mut found = numbers(dictionary, &prefix, key::INT..=key::FLOAT, predicate)?;
+            if let Field::Attribute(_) = field {
+                add_texts(dictionary, &prefix, NUMBER_STARTS, &is_text_match, &mut found)?;
+            }
+            Ok(found)
+        }
+        Predicate::Span(_) | Predicate::Network(_) | Predicate::TextRange(..) => {
+            let mut found = Vec::new();
+            add_texts(dictionary, &prefix, 0..=u8::MAX, &is_text_match, &mut found)?;
             Ok(found)
         }
     }
 }
 
-/// Adds the entries of string values that are numbers within a range. A number starts with a digit, a sign or a decimal point.
-fn number_texts(dictionary: &Dictionary, texts: &[u8], range: &Predicate, found: &mut Vec<KeyEntry>) -> Result<(), SegmentError> {
-    let first = [texts, b"+"].concat();
-    let after = [texts, b":"].concat();
+/// Adds the entries of a field's string values that start with one of some bytes and are accepted. The empty string counts as starting with 0.
+fn add_texts(
+    dictionary: &Dictionary,
+    field: &[u8],
+    starts: RangeInclusive<u8>,
+    accepts: &dyn Fn(&str) -> bool,
+    found: &mut Vec<KeyEntry>,
+) -> Result<(), SegmentError> {
+    let mut first = [field, &[key::STR]].concat();
+    let length = first.len();
+    first.extend(Some(*starts.start()).filter(|start| *start > 0));
     let mut entries = dictionary.from(&first)?;
-    while let Some((key, entry)) = entries.next()?.filter(|(key, _)| *key < after.as_slice()) {
-        let text = key.get(texts.len()..).and_then(|text| str::from_utf8(text).ok());
-        if text.is_some_and(|text| is_text_matching(text, range)) {
-            found.push(entry);
-        }
+    while let Some((key, entry)) = entries.next()? {
+        let Some(text) = key.strip_prefix(&first[..length]).filter(|text| starts.contains(text.first().unwrap_or(&0))) else { break };
+        found.extend(str::from_utf8(text).is_ok_and(accepts).then_some(entry));
     }
     Ok(())
+}
+
+/// Returns the entries of a field's values that have one of some numeric types and match.
+fn numbers(dictionary: &Dictionary, field: &[u8], types: RangeInclusive<u8>, predicate: &Predicate) -> Result<Vec<KeyEntry>, SegmentError> {
+    let (mut entries, mut found) = (dictionary.from(&[field, &[*types.start()]].concat())?, Vec::new());
+    while let Some((key, entry)) = entries.next()? {
+        let Some(value) = key.strip_prefix(field).filter(|value| value.first().is_some_and(|kind| types.contains(kind))) else { break };
+        found.extend(key::value(value).is_some_and(|value| is_matching(&value, predicate)).then_some(entry));
+    }
+    Ok(found)
 }
 
 /// Returns the smallest key greater than this one.
