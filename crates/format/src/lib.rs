@@ -17,5 +17,7 @@ pub mod snapshot;
 pub mod vectors;
 mod wire;
 
-pub use rows::{AttributeColumn, AttributeValues, EntryRef, Pattern, Rows, RowsBuilder, RowsError, TagColumn, VectorColumn};
+pub use rows::{
+    AttributeColumn, AttributeValues, CachedRowWords, EntryRef, Pattern, RowWords, Rows, RowsBuilder, RowsError, TagColumn, VectorColumn,
+};
 pub use wire::DecodeError;

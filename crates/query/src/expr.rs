@@ -1,10 +1,13 @@
 //! The meaning of a query after parsing and analysis. The index, the scan of live rows and the brute-force reference in tests all evaluate the
 //! same expression, with the semantics defined here.
 
+use crate::matcher::{LineRegex, Matcher};
 use crate::needle::Needle;
+use crate::quantity::QuantityRange;
+use crate::span::SpanQuery;
 use serde::{Deserialize, Serialize};
-use siltstone_core::Severity;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{IpRange, Severity};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -23,7 +26,7 @@ pub enum Expr {
     Not(#[serde(deserialize_with = "crate::serial::nested")] Box<Expr>),
     /// A full-text match.
     Text(Text),
-    /// The body contains a substring. The query language has no syntax for this; it serves languages without tokens, such as LogQL.
+    /// The body contains a substring.
     Contains(Needle),
     /// A tag, an attribute or a field of the body.
     Field(Field, Predicate),
@@ -35,6 +38,31 @@ pub enum Expr {
     Patterns(#[serde(with = "crate::serial::shared")] Arc<[PatternHash]>),
     /// A predicate on the namespace name. It is folded away before an engine sees the expression.
     Namespace(Predicate),
+    /// The body has a match of a regular expression.
+    Regex(LineRegex),
+    /// The part holds, and the BM25 weights of its terms are multiplied.
+    Boost(#[serde(deserialize_with = "crate::serial::nested")] Box<Expr>, Boost),
+}
+
+/// A factor of 0 or more, in thousandths.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Boost(pub u32);
+
+impl Boost {
+    /// The factor 1.
+    pub const NONE: Self = Self(1_000);
+
+    /// Returns the product, rounded down to thousandths.
+    #[must_use]
+    pub fn times(self, other: Self) -> Self {
+        Self(u32::try_from(u64::from(self.0) * u64::from(other.0) / 1_000).unwrap_or(u32::MAX))
+    }
+
+    /// Returns the factor.
+    #[must_use]
+    pub fn factor(self) -> f64 {
+        f64::from(self.0) / 1_000.0
+    }
 }
 
 /// Tokens as `siltstone_core::analyze` produces them: lower-cased, in order and never empty.
@@ -50,6 +78,10 @@ pub enum Text {
     Phrase(Vec<String>),
     /// The entry has a token that starts with this.
     Prefix(String),
+    /// The entry has a token that matches a wildcard, a regular expression or a fuzzy word.
+    Matching(Matcher),
+    /// The entry has tokens at certain positions.
+    Span(SpanQuery),
 }
 
 /// The field that a predicate tests. Comparisons are case-sensitive and cover the whole value.
@@ -70,6 +102,9 @@ pub enum Field {
 ///
 /// For a prose attribute (see [`Text`]), a value or prefix is also matched as words within the text:
 /// `stack_trace:ConnectException`.
+///
+/// An attribute or body field whose text is a JSON array also matches if one of its elements does. The members of objects in the array `items`
+/// are values of fields such as `items.sku`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Predicate {
     /// The value equals the literal. A bare `500` equals the text "500" and the numbers 500 and 500.0; a bare `true` equals the text and the
@@ -82,6 +117,16 @@ pub enum Predicate {
     /// A number, or numeric text such as "502", is within the bounds; other values never match. Tags are never numbers, so the parser rejects a
     /// range on a tag.
     Range(Bound<Number>, Bound<Number>),
+    /// A text value, or the digits of an integer, match a wildcard, a regular expression or a fuzzy word, regardless of case and accents.
+    Matches(Matcher),
+    /// The tokens of a text value have a span.
+    Span(SpanQuery),
+    /// The value is a duration or a size within the bounds.
+    Quantity(QuantityRange),
+    /// The value is an address in the network, or the text of the network itself.
+    Network(IpRange),
+    /// A text value is within the bounds, in byte order. The parser produces this only for tags and the namespace.
+    TextRange(Bound<String>, Bound<String>),
 }
 
 /// A value as it was written in the query.

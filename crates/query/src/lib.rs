@@ -12,23 +12,30 @@ mod display;
 pub mod expr;
 mod fingerprint;
 mod function;
+mod highlight;
+mod matcher;
 pub mod names;
 mod needle;
 mod number;
 pub mod parse;
 pub mod pipeline;
 mod pipeline_text;
+mod predicate;
+mod quantity;
 mod question;
 mod repeated;
 mod reserved;
 mod semantic;
 mod serial;
 mod simplify;
+mod span;
 pub mod template;
 pub mod time;
 mod words;
 
-pub use expr::{Expr, Field, Literal, Number, Predicate, Text, TimeRange};
+pub use expr::{Boost, Expr, Field, Literal, Number, Predicate, Text, TimeRange};
+pub use highlight::{HIGHLIGHTS_MAX, ValueTest, highlight};
+pub use matcher::{CharacterSet, EDITS_MAX, LineRegex, Matcher, MatcherError, MatcherSource, MatcherState};
 pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
 pub use parse::{Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse, parse_vector_query};
@@ -36,6 +43,8 @@ pub use pipeline::{
     Aggregation, Comparison, Condition, DistanceRange, EntryField, EntryStages, Function, GroupKey, LIMIT_MAX, NamedField, Pipeline, SortKey, Stats,
     TableStage,
 };
+pub use quantity::{Quantity, QuantityKind, QuantityRange};
 pub use question::question_words;
 pub use semantic::{is_semantic_query, near_query};
+pub use span::{SLOP_MAX, SpanQuery, SpanWord, UNORDERED_PARTS_MAX};
 pub use time::{TimeError, parse_time, parse_time_span};

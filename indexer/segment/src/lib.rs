@@ -38,10 +38,12 @@ pub use fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
 pub use field_column::{BodyExtractor, ChunkVariables, ExtractedColumns, PatternRule};
 pub use footer::{SegmentBytes, SegmentFooter};
 pub use leaf::{
-    Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, RowPosition,
-    ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf, StoredColumn, TextStatistics, TimeOrder, first_by_time,
+    Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount, PatternLookup, PatternRows, Ranking,
+    RowPosition, ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf, StoredColumn, TextStatistics, TimeOrder, ValueRow,
+    first_by_time,
 };
 pub use merge::merge;
+pub use predicate::is_matching as is_value_matching;
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};
 pub use scan::scan_matches;

@@ -13,6 +13,14 @@ pub type CachedValue = Arc<dyn Any + Send + Sync>;
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct SegmentKey(pub(crate) Derived);
 
+impl SegmentKey {
+    /// Whether the value is the result of a part of a query, and of no use to other queries.
+    #[must_use]
+    pub const fn is_result(&self) -> bool {
+        matches!(self.0, Derived::Substring(..) | Derived::Id(_) | Derived::MatchingIds(_))
+    }
+}
+
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Derived {
     /// A page, by block and number.
@@ -21,18 +29,23 @@ pub(crate) enum Derived {
     CellsByPattern,
     PatternSizes,
     PatternTimes,
+    ShortestRows,
     PatternsByHash,
     ContextPatterns,
     FieldNames,
     AttributeNames,
     /// The patterns that may have a field.
     NamedPatterns(Arc<str>),
-    /// The patterns that contain a phrase.
-    PhrasePatterns(Arc<[String]>),
+    /// By the first pattern of the group.
+    PatternTokens(u32),
     /// The rows that contain a substring, and whether case is ignored.
     Substring(Arc<str>, bool),
-    /// The rows that have an id token, or one with this prefix.
-    Ids(Arc<str>, bool),
+    /// The rows that have an id token.
+    Id(Arc<str>),
+    /// The rows that have a matching id token.
+    MatchingIds(siltstone_query::SpanWord),
+    /// By the version of the deleted rows.
+    Deletions(u64),
     /// By chunk ordinal and field name.
     FieldColumn(u32, Arc<str>),
     FieldBounds(u32, Arc<str>),
@@ -53,6 +66,11 @@ pub trait SegmentSource: Send + Sync {
     /// Returns a cached value, or else that of `load`, which also returns its size in bytes. Concurrent callers may share one load.
     fn get_or_load(&self, _key: SegmentKey, load: &mut dyn FnMut() -> Option<(CachedValue, usize)>) -> Option<CachedValue> {
         load().map(|(value, _)| value)
+    }
+
+    /// Fails if the query should stop. Long loops over cached data call this, because they read nothing.
+    fn check_cancelled(&self) -> Result<(), FetchError> {
+        Ok(())
     }
 
     /// Reports that bytes from this source were corrupt, and adds their location to the error.

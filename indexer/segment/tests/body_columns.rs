@@ -49,7 +49,7 @@ fn case_of(chunks: Vec<Vec<Vec<u8>>>) -> Case {
     // Every other chunk has burned offsets.
     let chunk =
         |(id, lines): (u64, Vec<Vec<u8>>)| ChunkOfEntries { id, rows: (0..).step_by(1 + id as usize % 2).zip(lines.into_iter().map(row)).collect() };
-    Case { chunks: (0..).zip(chunks).map(chunk).collect(), expr: Expr::All, limit: 1, before: None }
+    Case { chunks: (0..).zip(chunks).map(chunk).collect(), expr: Expr::All, limit: 1, before: None, deleted: Default::default() }
 }
 
 /// Small chunks, so that their bounds differ.

@@ -110,6 +110,7 @@ fn expressions() -> Vec<Expr> {
         phrase(&["to", "connect", "10", "0"]),
         phrase(&["abc", "7"]),
         Expr::Text(Text::Prefix(String::from("1"))),
+        Expr::Text(Text::Matching(siltstone_query::Matcher::wildcard("?1*").unwrap())),
         containing("7", false),
         containing("Retr", true),
         containing("o connect 1", false),
@@ -156,7 +157,7 @@ fn ask_all(memory: &Memory, segment: Segment) {
         });
         let _ = source.explain(&expr);
         if let Ok(statistics) = source.statistics(&terms) {
-            let _ = source.top_k(&expr, &terms, &statistics, 5);
+            let _ = source.top_k(&expr, &siltstone_segment::Ranking { terms: &terms, statistics: &statistics, limit: 5, threshold: None });
         }
     }
 }
@@ -207,7 +208,9 @@ fn damage_that_is_read_by_range_is_detected_or_does_not_change_results() {
     let (segment, fetcher) = (memory.build(|_| true), Arc::new(memory.clone()));
     let run = |source: &dyn Leaf, expr: &Expr| {
         let terms = ScoringTerms::of(expr);
-        let top = source.statistics(&terms).and_then(|statistics| source.top_k(expr, &terms, &statistics, 3));
+        let top = source.statistics(&terms).and_then(|statistics| {
+            source.top_k(expr, &siltstone_segment::Ranking { terms: &terms, statistics: &statistics, limit: 3, threshold: None })
+        });
         top.and_then(|top| Ok((source.rows(expr)?, top)))
     };
     let intact = memory.source(segment.clone());

@@ -2,11 +2,13 @@
 
 use crate::common::generate::{Case, ChunkOfEntries, case, id_exprs};
 use crate::common::ranges::RangeSource;
-use crate::common::{Formats, referee};
+use crate::common::{Formats, referee, words};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
+use siltstone_core::Severity;
+use siltstone_query::Expr;
 use siltstone_segment::{
-    Leaf, OutdatedSegment, PatternCount, RowPosition, ScoredRow, ScoringTerms, SegmentLeaf, SegmentReader, TextStatistics, TimeOrder,
+    Leaf, OutdatedSegment, PatternCount, Ranking, RowPosition, ScoredRow, ScoringTerms, SegmentLeaf, SegmentReader, TextStatistics, TimeOrder,
 };
 use std::sync::Arc;
 
@@ -15,7 +17,8 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
     let memory = case.memory(formats);
     let segment = |keep: &dyn Fn(usize) -> bool| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
-        Box::new(memory.source(memory.build(|id| keep(ids.iter().position(|other| *other == id).expect("a known chunk")))))
+        let kept: Vec<_> = ids.into_iter().enumerate().filter(|(index, _)| keep(*index)).map(|(_, id)| id).collect();
+        Box::new(memory.source(memory.build(|id| kept.contains(&id))).excluding(case.deleted.within(kept)))
     };
     let merged = |moduli: usize, is_by_range: bool| -> Box<dyn Leaf> {
         let ids: Vec<_> = memory.chunks.keys().copied().collect();
@@ -24,11 +27,11 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
             .map(|piece| if is_by_range { SegmentReader::new(RangeSource::new(piece).open().unwrap()).unwrap() } else { memory.reader(piece) })
             .collect();
         let merged = siltstone_segment::merge(&pieces.iter().collect::<Vec<_>>()).expect("sound pieces");
-        Box::new(if is_by_range { memory.source_by_range(merged) } else { memory.source(merged) })
+        Box::new(if is_by_range { memory.source_by_range(merged) } else { memory.source(merged) }.excluding(case.deleted.clone()))
     };
     let (ranges, fetcher) = (RangeSource::new(memory.build(|_| true)), Arc::new(memory.clone()));
-    let by_range = || -> Box<dyn Leaf> { Box::new(SegmentLeaf::new(ranges.open().unwrap(), fetcher.clone())) };
-    let outdated: Box<dyn Leaf> = Box::new(OutdatedSegment::new(ranges.open().unwrap(), fetcher.clone()));
+    let by_range = || -> Box<dyn Leaf> { Box::new(SegmentLeaf::new(ranges.open().unwrap(), fetcher.clone()).excluding(case.deleted.clone())) };
+    let outdated: Box<dyn Leaf> = Box::new(OutdatedSegment::new(ranges.open().unwrap(), fetcher.clone()).excluding(case.deleted.clone()));
     let mut all = vec![
         ("one segment", vec![segment(&|_| true)]),
         ("one segment by range", vec![by_range()]),
@@ -43,6 +46,22 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
         all.push(("segment and live", vec![segment(&|index| index % 2 == 0), Box::new(case.scan(|index| index % 2 == 1))]));
     }
     all
+}
+
+/// Deletes none of a case's rows, or a random third of them.
+fn with_deletions() -> impl Strategy<Value = Case> {
+    (case(), prop::option::of(prop::collection::vec(prop::bool::weighted(0.3), 1..30))).prop_map(|(case, mask)| {
+        let rows = referee::all(&case).into_iter().zip(mask.iter().flatten().cycle());
+        Case { deleted: rows.filter(|(_, is_deleted)| **is_deleted).map(|(row, _)| row.position.address).collect(), ..case }
+    })
+}
+
+/// Ranks the leaves one after the other, each above the threshold of the earlier ones.
+fn top_k(sources: &[Box<dyn Leaf>], case: &Case, terms: &ScoringTerms, statistics: &TextStatistics) -> Vec<ScoredRow> {
+    sources.iter().fold(Vec::new(), |top, source| {
+        let ranking = Ranking { terms, statistics, limit: case.limit, threshold: top.get(case.limit - 1).copied() };
+        best([source.top_k(&case.expr, &ranking).expect("rows"), top].concat(), case.limit)
+    })
 }
 
 fn best<T>(mut all: Vec<T>, limit: usize) -> Vec<T>
@@ -76,7 +95,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
-    fn all_arrangements_agree_with_the_referee(case in case(), formats in Formats::any()) {
+    fn all_arrangements_agree_with_the_referee(case in with_deletions(), formats in Formats::any()) {
         let matching = referee::matching(&case);
         let terms = ScoringTerms::of(&case.expr);
         let mut scores: Option<Vec<ScoredRow>> = None;
@@ -100,7 +119,7 @@ proptest! {
             let mut statistics = TextStatistics::default();
             sources.iter().for_each(|source| statistics.add(&source.statistics(&terms).expect("statistics")));
             prop_assert_eq!(&statistics, &referee::statistics(&case, &terms), "statistics of {}: {}", name, case.expr);
-            let top = best(sources.iter().flat_map(|source| source.top_k(&case.expr, &terms, &statistics, case.limit).expect("rows")).collect(), case.limit);
+            let top = top_k(&sources, &case, &terms, &statistics);
             for row in &top {
                 let wanted = referee::score(&case, row.position, &terms, &statistics);
                 prop_assert!((f64::from(row.score) - wanted).abs() <= 1e-5 * wanted.max(1.0), "{} is not {wanted}: {}", row.score, case.expr);
@@ -131,6 +150,27 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 150, ..ProptestConfig::default() })]
 
     #[test]
+    fn skipping_by_score_bounds_finds_the_rows_of_a_scan(
+        mut case in with_deletions(),
+        exprs in prop::collection::vec(words::terms(), 12),
+        formats in Formats::any(),
+    ) {
+        // A term in an attribute makes ranking evaluate the whole filter in advance.
+        case.chunks.iter_mut().flat_map(|chunk| &mut chunk.rows).for_each(|(_, row)| row.attributes.clear());
+        let (arrangements, scan) = (arrangements(&case, formats), [Box::new(case.scan(|_| true)) as Box<dyn Leaf>]);
+        for (number, expr) in exprs.into_iter().enumerate() {
+            let filter = if number % 3 == 0 { Expr::Severity(Severity::from_number(4), Severity::from_number(18)) } else { Expr::All };
+            case.expr = Expr::And(vec![filter, expr]).simplify();
+            let terms = ScoringTerms::of(&case.expr);
+            let statistics = referee::statistics(&case, &terms);
+            let wanted = top_k(&scan, &case, &terms, &statistics);
+            for (name, sources) in &arrangements {
+                prop_assert_eq!(&top_k(sources, &case, &terms, &statistics), &wanted, "RK-1: {}: {}", name, case.expr);
+            }
+        }
+    }
+
+    #[test]
     fn ids_are_found_and_ranked_as_by_a_scan(mut case in case(), exprs in id_exprs(), formats in Formats::any()) {
         let memory = case.memory(formats);
         let (source, scan) = (memory.source_by_range(memory.build(|_| true)), case.scan(|_| true));
@@ -142,7 +182,8 @@ proptest! {
             prop_assert_eq!(source.rows(expr).expect("rows").iter().collect::<Vec<_>>(), wanted, "{}", expr);
             let statistics = scan.statistics(&terms).expect("statistics");
             prop_assert_eq!(&source.statistics(&terms).expect("statistics"), &statistics, "{}", expr);
-            let top = |source: &dyn Leaf| source.top_k(expr, &terms, &statistics, case.limit).expect("rows");
+            let ranking = Ranking { terms: &terms, statistics: &statistics, limit: case.limit, threshold: None };
+            let top = |source: &dyn Leaf| source.top_k(expr, &ranking).expect("rows");
             prop_assert_eq!(top(&source), top(&scan), "RK-1: {}", expr);
         }
     }

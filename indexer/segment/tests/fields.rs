@@ -31,7 +31,8 @@ fn sources() -> Vec<(String, Box<dyn Leaf>)> {
         },
     });
     let chunks = vec![ChunkOfEntries { id: 3, rows: (0..).zip(rows).collect() }];
-    let (case, mut sources) = (Case { chunks, expr: Expr::All, limit: 1, before: None }, Vec::<(String, Box<dyn Leaf>)>::new());
+    let (case, mut sources) =
+        (Case { chunks, expr: Expr::All, limit: 1, before: None, deleted: Default::default() }, Vec::<(String, Box<dyn Leaf>)>::new());
     for formats in Formats::ALL {
         let memory = case.memory(formats);
         sources.push((format!("{formats:?}"), Box::new(memory.source(memory.build(|_| true)))));

@@ -4,7 +4,7 @@ use crate::common::generate::{Case, ChunkOfEntries, Row};
 use crate::common::{Formats, Memory};
 use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Literal, Needle, Number, Predicate, Text};
-use siltstone_segment::{Leaf, SegmentBytes, SegmentLeaf};
+use siltstone_segment::{Leaf, Ranking, ScoringTerms, SegmentBytes, SegmentLeaf};
 use std::ops::Bound;
 use std::path::PathBuf;
 
@@ -29,7 +29,7 @@ fn chunks() -> Vec<ChunkOfEntries> {
 }
 
 fn memory(chunks: Vec<ChunkOfEntries>, formats: Formats) -> Memory {
-    Case { chunks, expr: Expr::All, limit: 1, before: None }.memory(formats)
+    Case { chunks, expr: Expr::All, limit: 1, before: None, deleted: Default::default() }.memory(formats)
 }
 
 fn golden(version: u32) -> PathBuf {
@@ -122,6 +122,21 @@ fn a_segment_of_version_3_is_read() {
         }
         assert_eq!(Vec::from_iter(source.attribute_names().expect("names").expect("a list")), ["latency_ms", "region", "stack_trace"]);
     }
+}
+
+/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
+#[test]
+fn the_impacts_of_version_3_are_read() {
+    let body = |number: i64| if number == 40 { "queue 8 8" } else { ["queue 8 is full", "queue 8 8 is full again"][number as usize % 2] };
+    let chunk = |id: u64| ChunkOfEntries { id, rows: (0..).zip((0..150).map(|index| id as i64 * 150 + index).map(|at| row(at, body(at)))).collect() };
+    let (memory, path) = (memory((0..3).map(chunk).collect(), Formats::V2), golden(3).with_file_name("segment-v3-impacts.bin"));
+    if !path.exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
+        std::fs::write(&path, memory.build(|_| true).bytes).expect("write the golden file");
+    }
+    let (source, terms) = (memory.source(SegmentBytes { bytes: std::fs::read(path).unwrap(), footer_at: 0 }), ScoringTerms::of(&term("8")));
+    let ranking = Ranking { terms: &terms, statistics: &source.statistics(&terms).unwrap(), limit: 2, threshold: None };
+    let best: Vec<u64> = source.top_k(&term("8"), &ranking).unwrap().iter().map(|row| row.position.address.as_u64()).collect();
+    assert_eq!(best, [40, 2 << 11 | 149]);
 }
 
 /// Binaries that support only storage version 1 read these bytes during an upgrade.

@@ -35,7 +35,8 @@ static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
         Row { body, timestamp_ns: row as i64, severity: 9, tags: ["", "", ""], attributes: Vec::new() }
     };
     let chunk = |id: u64| ChunkOfEntries { id, rows: (0..).zip((id * CHUNK_ROWS..(id + 1) * CHUNK_ROWS).map(row)).collect() };
-    let memory = Case { chunks: (0..CHUNKS).map(chunk).collect(), expr: Expr::All, limit: 1, before: None }.memory(Formats::V2);
+    let memory =
+        Case { chunks: (0..CHUNKS).map(chunk).collect(), expr: Expr::All, limit: 1, before: None, deleted: Default::default() }.memory(Formats::V2);
     let segment = memory.build(|_| true);
     (memory, segment)
 });

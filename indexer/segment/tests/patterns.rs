@@ -42,7 +42,7 @@ fn sample(formats: Formats) -> (SegmentLeaf, Arc<Watched>) {
         };
         ChunkOfEntries { id, rows: (0..10).map(|offset| (offset, row(offset))).collect() }
     };
-    let case = Case { chunks: (0..4).map(chunk).collect(), expr: Expr::All, limit: 1, before: None };
+    let case = Case { chunks: (0..4).map(chunk).collect(), expr: Expr::All, limit: 1, before: None, deleted: Default::default() };
     let memory = case.memory(formats);
     let reader = memory.reader(memory.build(|_| true));
     let watched = Arc::new(Watched { memory, looked_at: Mutex::default() });

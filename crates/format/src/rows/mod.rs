@@ -10,11 +10,13 @@ mod concat;
 mod intern;
 mod splitter;
 mod vectors;
+mod words;
 
 pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
 pub(crate) use splitter::BodySplitter;
 pub use vectors::VectorColumn;
+pub use words::{CachedRowWords, RowWords};
 
 use siltstone_core::pattern::{PatternHash, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
@@ -57,6 +59,8 @@ pub struct Rows {
     pub attributes: Vec<AttributeColumn>,
     /// One column for each vector field that occurs, sorted by name.
     pub vectors: Vec<VectorColumn>,
+    /// See [`words`](Self::words()).
+    pub words: CachedRowWords,
 }
 
 /// A pattern and its identity.

@@ -21,7 +21,7 @@ struct RowsWeight;
 
 impl Weighter<SliceId, Arc<Rows>> for RowsWeight {
     fn weight(&self, _: &SliceId, rows: &Arc<Rows>) -> u64 {
-        rows.memory_bytes() as u64 + 256
+        (rows.memory_bytes() + rows.words_bytes()) as u64 + 256
     }
 }
 

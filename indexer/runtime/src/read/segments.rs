@@ -99,6 +99,7 @@ impl SegmentCache {
         }
         let is_missing = |request: &PageRequest| !self.memory.contains(&CacheKey::OfSegment(record.id, request.key.clone()));
         footer.first_requests(expr, &mut requests);
+        requests.dedup_by(|one, previous| one.key == previous.key);
         requests.retain(is_missing);
         requests.truncate(PREFETCHED_PAGES_MAX);
         let pages = try_join_all(requests.iter().map(|request| self.read(place, request.range.clone(), ReadSize::Exact))).await?;
@@ -202,6 +203,10 @@ impl SegmentSource for StoredSegment {
 
     fn get_or_load(&self, key: SegmentKey, load: &mut dyn FnMut() -> Option<(CachedValue, usize)>) -> Option<CachedValue> {
         self.segments.memory.get_or_load(&CacheKey::OfSegment(self.place.id, key), load)
+    }
+
+    fn check_cancelled(&self) -> Result<(), FetchError> {
+        Ok(crate::usage::check().map_err(ReadError::from)?)
     }
 
     fn corrupt(&self, error: SegmentError) -> SegmentError {

@@ -79,5 +79,5 @@ impl<C: Collector> Round<C> {
 }
 
 fn has_substring(expr: &Expr) -> bool {
-    matches!(expr, Expr::Contains(_)) || expr.parts().iter().any(has_substring)
+    matches!(expr, Expr::Contains(_) | Expr::Regex(_)) || expr.parts().iter().any(has_substring)
 }

@@ -13,6 +13,7 @@ pub(crate) mod patterns;
 pub(crate) mod rank;
 pub(crate) mod schema;
 pub(crate) mod sort;
+pub(crate) mod values;
 
 pub(crate) use fetch::{Bitmaps, ChunkBitmap, Fetch};
 
@@ -133,7 +134,7 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
 
 /// Whether a filter may read the values of every row, instead of looking up keys.
 fn reads_values(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(_), _)) || expr.parts().iter().any(reads_values)
+    matches!(expr, Expr::Field(Field::Attribute(_), _) | Expr::Regex(_)) || expr.parts().iter().any(reads_values)
 }
 
 /// Keeps the first `limit` items of an order, sorted.

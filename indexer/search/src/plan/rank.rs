@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, Text, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{Batch, RowPosition, ScanRequest, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder, first_by_time};
+use siltstone_segment::{Batch, Ranking, RowPosition, ScanRequest, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder, first_by_time};
 use std::collections::BTreeMap;
 
 /// Collects the first `limit` rows in time order that follow `after`.
@@ -123,7 +123,8 @@ impl Collector for TopK {
         let Some(statistics) = self.statistics.get(&input.namespace) else { return Ok(()) };
         for (index, condition) in self.conditions.iter().enumerate() {
             let expr = Expr::And(vec![condition.clone(), input.expr.clone()]).simplify();
-            let rows = input.leaf.top_k(&expr, &self.terms, statistics, self.limit)?;
+            let threshold = state.get(&index).and_then(|best| best.get(self.limit.checked_sub(1)?)).map(|(_, row)| *row);
+            let rows = input.leaf.top_k(&expr, &Ranking { terms: &self.terms, statistics, limit: self.limit, threshold })?;
             self.add(state, index, rows.into_iter().map(|row| (input.namespace, row)));
         }
         Ok(())

@@ -20,6 +20,7 @@ mod similarity;
 mod stats;
 mod step;
 mod table;
+mod values;
 
 pub use changes::{Changes, FoundChange, changes};
 pub use count::{Counts, count};
@@ -45,6 +46,7 @@ pub(crate) use stats::stats;
 pub use step::choose_step_ns;
 pub(crate) use table::fetch_fields;
 pub use table::{ColumnKind, Table, TableColumn};
+pub use values::rows_with_values;
 
 pub use siltstone_vector::{IndexLayout, Metric};
 

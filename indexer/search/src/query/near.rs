@@ -131,7 +131,7 @@ impl<'a> NamespaceRanker<'a> {
         let patterns = execute(views, Plan { filter: expr.clone().into(), collector: near.totals() })?;
         let similarities = scorer.similarities(sets, &patterns)?;
         let waiting = (patterns.len() - similarities.len()) as u64;
-        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&statistics) }).with_query_outcome(near.outcome);
+        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&terms, &statistics) }).with_query_outcome(near.outcome);
         Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
     }
 

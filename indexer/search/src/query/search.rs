@@ -50,6 +50,17 @@ pub struct FoundRow {
     pub ranks: Option<Ranks>,
     /// For vector search, the distance from the query vector.
     pub distance: Option<f32>,
+    /// The bytes of the body that match the query, if the request asks for them.
+    pub highlights: Vec<std::ops::Range<usize>>,
+}
+
+impl FoundRow {
+    /// Sets the highlights for an expression that the row matches.
+    pub(crate) fn highlight(&mut self, expr: &Expr) -> Result<(), QueryError> {
+        siltstone_runtime::usage::check()?;
+        self.highlights = siltstone_query::highlight(expr, &self.entry.body, siltstone_segment::is_value_matching);
+        Ok(())
+    }
 }
 
 /// A result row whose columns have not been read yet.
@@ -80,7 +91,7 @@ impl Hit {
         let Self { namespace, address, score, ranks, distance } = *self;
         // The hits of a vector search are nearly all in different chunks.
         let (entry, flags) = if distance.is_some() { views[namespace].isolated_entry(address)? } else { views[namespace].entry(address)? };
-        Ok(FoundRow { address, entry, flags, score, ranks, distance })
+        Ok(FoundRow { address, entry, flags, score, ranks, distance, highlights: Vec::new() })
     }
 }
 
@@ -176,5 +187,5 @@ pub fn load_entry_vectors(views: &[NamespaceView], rows: &mut [FoundRow]) -> Res
 /// [`QueryError::View`] when they can't be fetched.
 pub(crate) fn found_row(view: &NamespaceView, address: RowAddress, score: f32) -> Result<FoundRow, QueryError> {
     let (entry, flags) = view.entry(address)?;
-    Ok(FoundRow { address, entry, flags, score, ranks: None, distance: None })
+    Ok(FoundRow { address, entry, flags, score, ranks: None, distance: None, highlights: Vec::new() })
 }

@@ -53,7 +53,8 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     }
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
     let rows = Grouped::occurrences(&builder.occurrences, builder.tokens.len());
-    let mut text = TextWriter::default();
+    let lengths = (builder.version > WHOLE_VERSION).then(|| sorted().map(|(_, pattern)| pattern.meta.tokens).collect());
+    let mut text = TextWriter { lengths, ..TextWriter::default() };
     let mut key = Vec::new();
     for token in builder.tokens.sorted() {
         let words = writer.put_words(text.count_words(words.of(token)), &pattern_rows);
@@ -133,6 +134,8 @@ impl Grouped<u32> {
 /// Buffers that are reused across tokens.
 #[derive(Default)]
 struct TextWriter {
+    /// The length of each pattern, if the format has impacts.
+    lengths: Option<Vec<u32>>,
     words: Vec<(u32, u32)>,
     rows: Vec<u32>,
     slots: Vec<u32>,
@@ -160,6 +163,6 @@ impl TextWriter {
             self.slots.extend(same_row.iter().map(|(_, slot)| *slot));
             self.row_slots.push(&self.slots);
         }
-        writer.put_token_rows(&self.rows, &self.row_slots, layout)
+        writer.put_token_rows(&self.rows, &self.row_slots, self.lengths.as_deref(), layout)
     }
 }

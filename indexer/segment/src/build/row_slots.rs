@@ -2,7 +2,8 @@
 
 use crate::error::SegmentError;
 use crate::layout::Layout;
-use crate::postings::{CellRows, SlotsView, put_cell_codes, put_code};
+use crate::postings::{CellRows, Impact, Impacts, SlotsView, put_cell_codes, put_code, skip_code};
+use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 
@@ -37,6 +38,21 @@ impl RowSlots {
     fn code(&self, row: usize) -> &[u8] {
         let start = if row == 0 { 0 } else { self.ends[row - 1] as usize };
         &self.codes[start..self.ends[row] as usize]
+    }
+
+    /// Encodes the impacts of each chunk of these rows, given the length of each pattern.
+    pub(crate) fn impacts(&self, rows: &[u32], lengths: &[u32], layout: &Layout) -> Result<Vec<u8>, SegmentError> {
+        let (mut encoded, mut impacts, mut codes) = (Vec::new(), Impacts::default(), Cursor::new("slots", &self.codes));
+        for group in rows.chunk_by(|left, right| left >> CHUNK_ROWS_BITS == right >> CHUNK_ROWS_BITS) {
+            let chunk = group[0] >> CHUNK_ROWS_BITS;
+            let (column, patterns) = (layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk));
+            for row in group {
+                let pattern = patterns[usize::from(column[*row as usize % CHUNK_ROWS_MAX])];
+                impacts.insert(Impact { length: lengths[pattern as usize], frequency: skip_code(&mut codes)? });
+            }
+            impacts.flush(&mut encoded);
+        }
+        Ok(encoded)
     }
 
     /// Encodes the slots stream entry for a posting of these rows.

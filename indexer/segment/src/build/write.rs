@@ -7,7 +7,7 @@ use crate::footer::{SegmentBytes, SegmentSummary};
 use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
-use crate::postings::PostingEncoder;
+use crate::postings::{PostingEncoder, SlotsView};
 use crate::wire::{BLOCKS, BlockKind, PagedBlock, PagesWriter, WHOLE_VERSION};
 use crate::{ids, key};
 use std::collections::BTreeSet;
@@ -68,12 +68,22 @@ impl SegmentWriter {
         Ok(rows)
     }
 
-    /// Writes the ascending, distinct rows of a token, with the slots of each.
-    pub(crate) fn put_token_rows(&mut self, rows: &[u32], slots: &RowSlots, layout: &Layout) -> Result<RowsRef, SegmentError> {
+    /// Writes the ascending, distinct rows of a token, with the slots of each. Impacts are written if the patterns' `lengths` are given.
+    pub(crate) fn put_token_rows(
+        &mut self,
+        rows: &[u32],
+        slots: &RowSlots,
+        lengths: Option<&[u32]>,
+        layout: &Layout,
+    ) -> Result<RowsRef, SegmentError> {
         self.scratch.clear();
         let is_flat = self.encoder.encode(rows, layout, &mut self.scratch)?;
         let posting = std::mem::take(&mut self.scratch);
-        let entry = slots.entry(rows, is_flat, layout)?;
+        let mut entry = Vec::new();
+        if let Some(lengths) = lengths.filter(|_| !is_flat) {
+            SlotsView::put_impacts(&mut entry, [slots.impacts(rows, lengths, layout)?.as_slice()].into_iter());
+        }
+        entry.append(&mut slots.entry(rows, is_flat, layout)?);
         let rows = self.put_posting(&posting, &entry);
         self.scratch = posting;
         Ok(rows)

@@ -4,6 +4,7 @@
 //! keys. For the variable tokens of real logs, mostly ids with little in common, this is 0.6 times the size of an FST with the same values, and a
 //! page opens in microseconds. See `key` for the key encoding and `postings` for the postings.
 
+mod matching;
 mod page;
 mod reader;
 mod writer;

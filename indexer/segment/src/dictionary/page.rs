@@ -4,8 +4,10 @@ use super::writer::StreamOffsets;
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_MASK, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_MASK, WORDS_ONE, WordsRef};
 use crate::error::SegmentError;
 use crate::wire::Cursor;
+use siltstone_query::CharacterSet;
 use std::cmp::Ordering;
 use std::ops::Range;
+use std::sync::OnceLock;
 
 pub(super) const BLOCK: &str = "dictionary";
 
@@ -20,6 +22,7 @@ pub(super) struct DictionaryPage {
     blocks: Vec<BlockStart>,
     /// The first eight bytes of each block's first key, which decide most comparisons.
     first_bytes: Vec<u64>,
+    characters: OnceLock<Vec<CharacterSet>>,
     keys: Range<usize>,
     heads: Range<usize>,
     single_rows: Range<usize>,
@@ -51,7 +54,7 @@ impl DictionaryPage {
         }
         let blocks = blocks(&bytes[table], count.div_ceil(BLOCK_KEYS))?;
         let slots = at..bytes.len();
-        let mut page = Self { bytes, count, blocks, first_bytes: Vec::new(), keys, heads, single_rows, numbers, slots };
+        let mut page = Self { bytes, count, blocks, first_bytes: Vec::new(), characters: OnceLock::new(), keys, heads, single_rows, numbers, slots };
         page.first_bytes = (0..page.blocks()).map(|block| Ok(first_bytes(page.first_key(block)?))).collect::<Result<_, SegmentError>>()?;
         Ok(page)
     }
@@ -67,7 +70,7 @@ impl DictionaryPage {
 
     /// Returns a cursor into a column at `start`.
     fn column(&self, column: &Range<usize>, start: u32) -> Result<Cursor<'_>, SegmentError> {
-        let bytes = self.bytes[column.clone()].get(start as usize..).ok_or(SegmentError::corrupt(BLOCK, "block outside its page"))?;
+        let bytes = self.bytes[column.clone()].get(start as usize..).ok_or_else(|| SegmentError::corrupt(BLOCK, "block outside its page"))?;
         Ok(Cursor::new(BLOCK, bytes))
     }
 
@@ -78,7 +81,7 @@ impl DictionaryPage {
     /// Reads the values of a block in order.
     pub(super) fn values(&self, block: usize, page_base: StreamOffsets) -> Result<KeyEntryReader<'_>, SegmentError> {
         let BlockStart { columns: [_, single_row, numbers, slots], base } = self.blocks[block];
-        let place = |page: u64, block: u64| page.checked_add(block).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"));
+        let place = |page: u64, block: u64| page.checked_add(block).ok_or_else(|| SegmentError::corrupt(BLOCK, "integer overflow"));
         Ok(KeyEntryReader {
             page: self,
             heads: Cursor::new(BLOCK, &self.bytes[self.heads.start + block * BLOCK_KEYS..self.heads.end]),
@@ -144,13 +147,24 @@ impl DictionaryPage {
         Ok((self.block_keys(block), false))
     }
 
-    /// Returns the front-coded keys, which contain every byte of every key.
-    pub(super) fn key_bytes(&self) -> &[u8] {
-        &self.bytes[self.keys.clone()]
+    /// Returns the characters in the keys of each block, after their kind.
+    pub(super) fn characters(&self) -> Result<&[CharacterSet], SegmentError> {
+        if let Some(known) = self.characters.get() {
+            return Ok(known);
+        }
+        let mut sets = vec![CharacterSet::default(); self.blocks()];
+        for (block, set) in sets.iter_mut().enumerate() {
+            let mut keys = self.keys(block)?;
+            for _ in 0..self.block_keys(block) {
+                let (shared, rest) = shared_and_rest(&mut keys)?;
+                set.extend(rest.get(usize::from(shared == 0)..).unwrap_or_default());
+            }
+        }
+        Ok(self.characters.get_or_init(|| sets))
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
-        self.bytes.len() + self.blocks.len() * (size_of::<BlockStart>() + 8)
+        self.bytes.len() + self.blocks.len() * (size_of::<BlockStart>() + 8 + size_of::<CharacterSet>())
     }
 }
 
@@ -176,7 +190,7 @@ fn blocks(bytes: &[u8], count: usize) -> Result<Vec<BlockStart>, SegmentError> {
     let mut columns = [0_u32; 4];
     for _ in 0..count {
         for column in &mut columns {
-            *column = column.checked_add(cursor.u32()?).ok_or(SegmentError::corrupt(BLOCK, "integer overflow"))?;
+            *column = column.checked_add(cursor.u32()?).ok_or_else(|| SegmentError::corrupt(BLOCK, "integer overflow"))?;
         }
         let base = StreamOffsets { words: cursor.varint()?, rows: cursor.varint()?, slots: cursor.varint()? };
         blocks.push(BlockStart { columns, base });
@@ -211,7 +225,7 @@ impl KeyEntryReader<'_> {
         }
         match head & ROWS_MASK {
             ROWS_ONE => {
-                let row = self.page.single_row(self.single_row).ok_or(self.numbers.corrupt("missing single row"))?;
+                let row = self.page.single_row(self.single_row).ok_or_else(|| self.numbers.corrupt("missing single row"))?;
                 self.single_row += 1;
                 entry.rows = RowsRef::One { row, slot: self.slots.u32()? };
             }
@@ -227,7 +241,7 @@ impl KeyEntryReader<'_> {
     }
 
     fn advance(&self, at: u64, bytes: u64) -> Result<u64, SegmentError> {
-        at.checked_add(bytes).ok_or(self.numbers.corrupt("integer overflow"))
+        at.checked_add(bytes).ok_or_else(|| self.numbers.corrupt("integer overflow"))
     }
 }
 

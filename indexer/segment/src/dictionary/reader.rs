@@ -11,8 +11,8 @@ use std::sync::{Arc, OnceLock};
 /// An opened dictionary. It holds the pages that it has used until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Dictionary {
-    file: Arc<SegmentFile>,
-    keys: Arc<[PageKey]>,
+    pub(super) file: Arc<SegmentFile>,
+    pub(super) keys: Arc<[PageKey]>,
     pages: Vec<OnceLock<Arc<DictionaryPage>>>,
 }
 
@@ -40,7 +40,7 @@ impl Dictionary {
     /// Returns an iterator that starts at the first key that is at least `key`.
     pub(crate) fn from(&self, key: &[u8]) -> Result<DictionaryIter<'_>, SegmentError> {
         let page = PageKey::page_of(&self.keys, key).unwrap_or(0);
-        let mut entries = DictionaryIter { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new(), texts: &[] };
+        let mut entries = DictionaryIter { dictionary: self, page, block: 0, left: 0, keys: None, key: Vec::new() };
         if page == self.pages.len() {
             return Ok(entries);
         }
@@ -57,12 +57,17 @@ impl Dictionary {
         if let Some(page) = self.pages[number].get() {
             return Ok(page);
         }
-        let page = self.file.cached(Derived::Page(BlockKind::Dictionary as u8, number as u32), || {
+        let page = self.load(number)?;
+        Ok(self.pages[number].get_or_init(|| page))
+    }
+
+    /// Returns a page without holding it.
+    pub(super) fn load(&self, number: usize) -> Result<Arc<DictionaryPage>, SegmentError> {
+        self.file.cached(Derived::Page(BlockKind::Dictionary as u8, number as u32), || {
             let page = DictionaryPage::parse(self.file.page(BlockKind::Dictionary, number)?)?;
             let bytes = page.heap_bytes();
             Ok((page, bytes))
-        })?;
-        Ok(self.pages[number].get_or_init(|| page))
+        })
     }
 }
 
@@ -75,16 +80,9 @@ pub(crate) struct DictionaryIter<'a> {
     left: usize,
     keys: Option<(Cursor<'a>, KeyEntryReader<'a>)>,
     key: Vec<u8>,
-    texts: &'a [&'a [u8]],
 }
 
-impl<'a> DictionaryIter<'a> {
-    /// Allows skipping keys that contain none of these texts.
-    pub(crate) const fn containing(mut self, texts: &'a [&'a [u8]]) -> Self {
-        self.texts = texts;
-        self
-    }
-
+impl DictionaryIter<'_> {
     /// Returns the next key. This is not an `Iterator` because the key is borrowed from `self`.
     pub(crate) fn next(&mut self) -> Result<Option<(&[u8], KeyEntry)>, SegmentError> {
         if self.left == 0 && !self.begin_block()? {
@@ -109,9 +107,7 @@ impl<'a> DictionaryIter<'a> {
                 return Ok(false);
             }
             let page = dictionary.page(self.page)?;
-            // Most pages hold only numbers, and lack some letter of a word.
-            let may_have = |text: &&[u8]| text.iter().all(|byte| memchr::memchr(*byte, page.key_bytes()).is_some());
-            if self.block < page.blocks() && (self.block > 0 || self.texts.is_empty() || self.texts.iter().any(may_have)) {
+            if self.block < page.blocks() {
                 break page;
             }
             (self.page, self.block) = (self.page + 1, 0);

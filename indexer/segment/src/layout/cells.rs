@@ -24,7 +24,7 @@ pub(crate) struct CellsByPattern {
 }
 
 impl CellsByPattern {
-    /// The cells of a pattern: (chunk, cell number), ascending by chunk.
+    /// The cells of a pattern: (chunk, cell number), starting with the chunk that has the newest row.
     pub(crate) fn of(&self, pattern: u32) -> &[(u32, u16)] {
         match self.starts.get(pattern as usize..pattern as usize + 2) {
             Some(&[start, end]) => &self.places[start as usize..end as usize],
@@ -83,7 +83,7 @@ impl Cells {
         self.starts.len() * 4 + self.patterns.len() * 6
     }
 
-    pub(crate) fn by_pattern(&self) -> CellsByPattern {
+    pub(crate) fn by_pattern(&self, newest_first: &[u32]) -> CellsByPattern {
         let patterns = self.patterns.iter().max().map_or(0, |max| *max as usize + 1);
         let mut starts = vec![0_u32; patterns + 1];
         for pattern in &self.patterns {
@@ -94,7 +94,7 @@ impl Cells {
         }
         let mut next = starts.clone();
         let mut places = vec![(0, 0); self.patterns.len()];
-        for chunk in 0..self.starts.len().saturating_sub(1) as u32 {
+        for chunk in newest_first.iter().copied() {
             for (cell, pattern) in self.patterns(chunk).iter().enumerate() {
                 let place = &mut next[*pattern as usize];
                 places[*place as usize] = (chunk, cell as u16);
@@ -146,7 +146,7 @@ impl Cells {
             let mut left = u64::from(rows);
             for _ in 0..count {
                 let rows = cursor.varint()?.saturating_add(1);
-                left = left.checked_sub(rows).ok_or(cursor.corrupt("cells have more rows than their chunk"))?;
+                left = left.checked_sub(rows).ok_or_else(|| cursor.corrupt("cells have more rows than their chunk"))?;
                 cells.counts.push(rows as u16);
             }
             if left != 0 {

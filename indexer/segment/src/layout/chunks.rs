@@ -68,6 +68,7 @@ impl ChunkTable {
     }
 
     /// Returns the rank in its chunk of the row at an offset. The row must exist.
+    #[inline]
     pub(crate) fn rank_of_offset(&self, chunk: u32, offset: u16) -> usize {
         match self.offsets.get(chunk as usize) {
             Some(Some(offsets)) => offsets.partition_point(|other| *other < offset),
@@ -117,7 +118,7 @@ impl ChunkTable {
         let mut table = Self::default();
         let (mut next_id, mut first_ns) = (0_u64, 0_i64);
         for _ in 0..count {
-            let id = next_id.checked_add(cursor.varint()?).filter(|id| *id <= CHUNK_ID_MAX).ok_or(cursor.corrupt("chunk id too large"))?;
+            let id = next_id.checked_add(cursor.varint()?).filter(|id| *id <= CHUNK_ID_MAX).ok_or_else(|| cursor.corrupt("chunk id too large"))?;
             next_id = id + 1;
             let rows = cursor.bounded(CHUNK_ROWS_MAX as u64 - 1, "chunk has too many rows")? as u32 + 1;
             let offsets = take_gaps(&mut cursor, rows)?;

@@ -36,7 +36,7 @@ impl Layout {
     /// Returns the pattern of a row, which must exist.
     pub(crate) fn pattern_of(&self, chunk: u32, offset: u16) -> Result<u32, SegmentError> {
         let cell = self.cell_of_offset(chunk)?.get(usize::from(offset)).copied().unwrap_or(BURNED);
-        self.cells.patterns(chunk).get(usize::from(cell)).copied().ok_or(SegmentError::corrupt("postings", "row out of range"))
+        self.cells.patterns(chunk).get(usize::from(cell)).copied().ok_or_else(|| SegmentError::corrupt("postings", "row out of range"))
     }
 
     /// Like [`pattern_of`](Self::pattern_of), but returns `None` if no row has the offset.
@@ -49,29 +49,28 @@ impl Layout {
 
     /// Returns the rows of the selected cells of a chunk. `is_chosen` has one element per cell.
     pub(crate) fn rows_of_cells(&self, chunk: u32, is_chosen: &[bool]) -> Result<Block, SegmentError> {
-        let mut block = Block::EMPTY;
-        let cells = self.cell_of_offset(chunk)?;
         // There are at most 2,048 cells, so burned offsets match none.
-        for (word, offsets) in block.0.iter_mut().zip(cells.chunks(64)) {
-            let mut bits = 0;
-            for (bit, cell) in offsets.iter().enumerate() {
-                bits |= u64::from(is_chosen.get(usize::from(*cell)).copied().unwrap_or(false)) << bit;
-            }
-            *word = bits;
-        }
-        Ok(block)
+        Ok(rows_where(self.cell_of_offset(chunk)?, |cell| is_chosen.get(usize::from(cell)).copied().unwrap_or(false)))
     }
 
     /// The rows of one cell.
     pub(crate) fn rows_of_cell(&self, chunk: u32, cell: u16) -> Result<Block, SegmentError> {
-        let mut block = Block::EMPTY;
-        for (word, offsets) in block.0.iter_mut().zip(self.cell_of_offset(chunk)?.chunks(64)) {
-            let mut bits = 0;
-            for (bit, other) in offsets.iter().enumerate() {
-                bits |= u64::from(*other == cell) << bit;
-            }
-            *word = bits;
-        }
-        Ok(block)
+        Ok(rows_where(self.cell_of_offset(chunk)?, |other| other == cell))
     }
+}
+
+/// Returns the offsets whose cells are accepted. Testing into bytes first lets the compiler vectorize the loop.
+#[inline]
+fn rows_where(column: &[u16], accepts: impl Fn(u16) -> bool) -> Block {
+    let word_of = |cells: &[u16; 64]| {
+        let flags = cells.map(|cell| u8::from(accepts(cell)));
+        // The product gathers the lowest bit of each byte in its highest byte.
+        flags.as_chunks().0.iter().rev().fold(0, |word, bytes| word << 8 | u64::from_le_bytes(*bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56)
+    };
+    let (mut block, (whole, rest)) = (Block::EMPTY, column.as_chunks());
+    block.0.iter_mut().zip(whole).for_each(|(word, cells)| *word = word_of(cells));
+    if let Some(word) = block.0.get_mut(whole.len()) {
+        *word = rest.iter().rev().fold(0, |word, cell| word << 1 | u64::from(accepts(*cell)));
+    }
+    block
 }

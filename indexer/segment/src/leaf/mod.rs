@@ -11,15 +11,17 @@ mod patterns;
 mod results;
 mod scan;
 mod segment;
+mod values;
 
 pub use batch::{Batch, BatchVisitor, LeafPart, ScanRequest, StoredColumn};
 pub use by_time::first_by_time;
 pub use matches::Matches;
 pub use outdated::OutdatedSegment;
 pub use patterns::{LeafPatterns, PatternLookup, PatternRows};
-pub use results::{LeafPlan, PatternCount, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
+pub use results::{LeafPlan, PatternCount, Ranking, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 pub use scan::{ScanLeaf, ScanSlice};
 pub use segment::SegmentLeaf;
+pub use values::ValueRow;
 
 use crate::error::SegmentError;
 use siltstone_core::pattern::PatternHash;
@@ -50,14 +52,17 @@ pub trait Leaf: Send + Sync {
     /// Returns the BM25 statistics. The caller sums them over all leaves of the namespace before scoring (RK-1).
     fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError>;
 
-    /// Returns the best `limit` rows by BM25, best first, given the statistics of the whole namespace.
-    fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError>;
+    /// Returns the best rows by BM25, best first.
+    fn top_k(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError>;
 
     /// Returns the patterns of the matches.
     fn patterns(&self, expr: &Expr) -> Result<LeafPatterns<'_>, SegmentError>;
 
     /// Returns the pattern of a row, or `None` if the leaf has no row at this address.
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError>;
+
+    /// Returns the rows whose attribute is a string in `values`, which must be sorted. The result can include deleted rows.
+    fn rows_with_values(&self, attribute: &str, values: &[String]) -> Result<Vec<ValueRow>, SegmentError>;
 
     /// Returns the names of all attributes, or `None` if there are thousands.
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError>;

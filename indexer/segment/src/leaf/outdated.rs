@@ -3,8 +3,8 @@
 
 use super::batch::RowsBatch;
 use super::{
-    BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, RowPosition, ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms, SegmentLeaf,
-    TextStatistics, TimeOrder,
+    BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, Ranking, RowPosition, ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms,
+    SegmentLeaf, TextStatistics, TimeOrder,
 };
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
@@ -14,8 +14,10 @@ use crate::rank::TopKHeap;
 use crate::reader::Segment;
 use crate::scan::scan_matches;
 use rustc_hash::FxHashMap;
+use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{NamespaceId, RowAddress};
+use siltstone_core::{ChunkId, NamespaceId, RowAddress};
+use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, Field};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,6 +52,18 @@ impl OutdatedSegment {
         Self { footer: Arc::clone(&segment.footer), segment: SegmentLeaf::new(segment, fetcher) }
     }
 
+    /// Returns a leaf without these rows, all of which must be rows of the segment.
+    #[must_use]
+    pub fn excluding(self, deleted: DeletedRows) -> Self {
+        Self { segment: self.segment.excluding(deleted), ..self }
+    }
+
+    /// Returns the indexes of a chunk's deleted rows.
+    fn deleted_rows(&self, chunk: ChunkId, offsets: &[u16]) -> Block {
+        let Some(deleted) = self.segment.deleted.of_chunk(chunk) else { return Block::EMPTY };
+        (0..).zip(offsets).filter(|(_, offset)| deleted.contains(**offset)).map(|(row, _)| row).collect()
+    }
+
     /// Visits the chunks that may have matching rows.
     fn scan_all<F>(&self, expr: &Expr, mut visit: F) -> Result<(), SegmentError>
     where
@@ -58,7 +72,9 @@ impl OutdatedSegment {
         for ordinal in self.segment.evaluator()?.chunks_to_scan(&ScanRequest::of(expr)) {
             let ChunkRows { rows, offsets } = self.segment.evaluator()?.rows_of_chunk(ordinal)?;
             let slice = ScanSlice { chunk: self.footer.chunks()[ordinal as usize].id, first_offset: 0, rows };
-            visit(ScannedChunk { scan: ScanLeaf::new(self.footer.namespace(), vec![slice]), offsets })?;
+            let mut deleted = DeletedRows::default();
+            deleted.insert(slice.chunk, &self.deleted_rows(slice.chunk, &offsets));
+            visit(ScannedChunk { scan: ScanLeaf::new(self.footer.namespace(), vec![slice]).excluding(deleted), offsets })?;
         }
         Ok(())
     }
@@ -68,8 +84,8 @@ impl OutdatedSegment {
 fn is_wordless(expr: &Expr) -> bool {
     match expr {
         Expr::And(parts) | Expr::Or(parts) => parts.iter().all(is_wordless),
-        Expr::Not(part) => is_wordless(part),
-        Expr::Text(_) | Expr::Contains(_) | Expr::Field(Field::Attribute(_), _) => false,
+        Expr::Not(part) | Expr::Boost(part, _) => is_wordless(part),
+        Expr::Text(_) | Expr::Regex(_) | Expr::Contains(_) | Expr::Field(Field::Attribute(_), _) => false,
         _ => true,
     }
 }
@@ -91,7 +107,8 @@ impl Leaf for OutdatedSegment {
         // Even a filter without words needs the rows, because the segment locates body fields by their words.
         for ordinal in self.segment.evaluator()?.chunks_to_scan(request) {
             let (chunk, ChunkRows { rows, offsets }) = (self.footer.chunks()[ordinal as usize], self.segment.evaluator()?.rows_of_chunk(ordinal)?);
-            let (matches, offset_of) = (scan_matches(&rows, request.expr)?, |row: u16| offsets[usize::from(row)]);
+            let matches = crate::column::difference(&scan_matches(&rows, request.expr)?, &self.deleted_rows(chunk.id, &offsets));
+            let offset_of = |row: u16| offsets[usize::from(row)];
             let batch = RowsBatch { chunk: chunk.id, rows: &rows, matches, bounds_ns: (chunk.first_ns, chunk.last_ns), offset_of: &offset_of };
             if !matches.is_empty() && !visit(&batch)? {
                 break;
@@ -121,15 +138,13 @@ impl Leaf for OutdatedSegment {
         Ok(statistics)
     }
 
-    fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
-        if terms.is_empty() {
-            // All scores are equal, so the newest rows rank first.
-            let newest = self.by_time(expr, TimeOrder::Newest, limit, None)?;
-            return Ok(newest.into_iter().map(|position| ScoredRow { score: 0.0, position }).collect());
+    fn top_k(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError> {
+        if ranking.terms.is_empty() {
+            return Ok(ranking.unscored(self.by_time(expr, TimeOrder::Newest, ranking.limit, None)?));
         }
-        let mut top = TopKHeap::new(limit);
+        let mut top = TopKHeap::above(ranking.limit, ranking.threshold);
         self.scan_all(expr, |chunk| {
-            let best = chunk.scan.top_k(expr, terms, statistics, limit)?;
+            let best = chunk.scan.top_k(expr, &Ranking { threshold: None, ..*ranking })?;
             best.into_iter().for_each(|row| top.push(ScoredRow { position: chunk.position(row.position), ..row }));
             Ok(())
         })?;
@@ -153,6 +168,10 @@ impl Leaf for OutdatedSegment {
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {
         self.segment.pattern_of(address)
+    }
+
+    fn rows_with_values(&self, attribute: &str, values: &[String]) -> Result<Vec<super::ValueRow>, SegmentError> {
+        self.segment.rows_with_values(attribute, values)
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {

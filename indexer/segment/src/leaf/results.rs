@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, pattern::PatternHash};
-use siltstone_query::{Expr, Text};
+use siltstone_query::{Boost, Expr, SpanWord, Text};
 use std::cmp::Ordering;
 use std::fmt;
 
@@ -119,41 +119,78 @@ impl PatternCount {
     }
 }
 
-/// The distinct terms of a query that contribute to the score. The words of a phrase count individually; prefixes and negated parts do not score.
+/// The distinct terms of a query that contribute to the score. The words of a phrase or a span count individually. Prefixes, wildcards, regular
+/// expressions, fuzzy words and negated parts do not score.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub struct ScoringTerms(Vec<String>);
+pub struct ScoringTerms {
+    terms: Vec<String>,
+    boosts: Vec<Boost>,
+}
 
 impl ScoringTerms {
     /// Returns the scoring terms of an expression in alphabetical order, which is the order in which scores are always summed (RK-1).
     #[must_use]
     pub fn of(expr: &Expr) -> Self {
         let mut terms = Vec::new();
-        collect(expr, false, &mut terms);
-        terms.sort_unstable();
-        terms.dedup();
-        Self(terms)
+        collect(expr, false, Boost::NONE, &mut terms);
+        terms.sort_unstable_by(|left, right| left.0.cmp(&right.0).then(right.1.0.cmp(&left.1.0)));
+        terms.dedup_by(|next, first| next.0 == first.0);
+        let (terms, boosts) = terms.into_iter().unzip();
+        Self { terms, boosts }
     }
 
     /// The words.
     #[must_use]
     pub fn terms(&self) -> &[String] {
-        &self.0
+        &self.terms
+    }
+
+    /// The boost of each word: the highest, if it occurs several times.
+    #[must_use]
+    pub fn boosts(&self) -> &[Boost] {
+        &self.boosts
     }
 
     /// Returns whether there are no scoring terms, in which case every matching row scores 0.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.terms.is_empty()
     }
 }
 
-fn collect(expr: &Expr, is_negated: bool, terms: &mut Vec<String>) {
+fn collect(expr: &Expr, is_negated: bool, boost: Boost, terms: &mut Vec<(String, Boost)>) {
     match expr {
-        Expr::And(parts) | Expr::Or(parts) => parts.iter().for_each(|part| collect(part, is_negated, terms)),
-        Expr::Not(part) => collect(part, !is_negated, terms),
-        Expr::Text(Text::Term(term)) if !is_negated => terms.push(term.clone()),
-        Expr::Text(Text::Phrase(phrase)) if !is_negated => terms.extend(phrase.iter().cloned()),
+        Expr::And(parts) | Expr::Or(parts) => parts.iter().for_each(|part| collect(part, is_negated, boost, terms)),
+        Expr::Not(part) => collect(part, !is_negated, boost, terms),
+        Expr::Boost(part, more) => collect(part, is_negated, boost.times(*more), terms),
+        _ if is_negated => {}
+        Expr::Text(Text::Term(term)) => terms.push((term.clone(), boost)),
+        Expr::Text(Text::Phrase(phrase)) => terms.extend(phrase.iter().map(|word| (word.clone(), boost))),
+        Expr::Text(Text::Span(span)) => terms.extend(span.words().into_iter().filter_map(|word| match word {
+            (SpanWord::Term(term), false) => Some((term, boost)),
+            _ => None,
+        })),
         _ => {}
+    }
+}
+
+/// The parameters of a search for the best rows.
+#[derive(Clone, Copy, Debug)]
+pub struct Ranking<'a> {
+    /// The terms that score.
+    pub terms: &'a ScoringTerms,
+    /// Their statistics in the whole namespace.
+    pub statistics: &'a TextStatistics,
+    /// The number of rows.
+    pub limit: usize,
+    /// Only better rows are returned. This is the last of the best rows of other leaves, once there are `limit` of them.
+    pub threshold: Option<ScoredRow>,
+}
+
+impl Ranking<'_> {
+    /// Returns the result for a query without scoring terms, given its newest matches. All scores are equal, so these rank first.
+    pub(crate) fn unscored(&self, newest: Vec<RowPosition>) -> Vec<ScoredRow> {
+        newest.into_iter().map(|position| ScoredRow { score: 0.0, position }).filter(|row| Some(*row) > self.threshold).collect()
     }
 }
 

@@ -1,15 +1,17 @@
 //! Evaluates queries on live rows by scanning them.
 
 use super::batch::RowsBatch;
-use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, RowPosition, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
+use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, Ranking, RowPosition, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
+use crate::column::first_rows;
 use crate::error::SegmentError;
 use crate::rank::{Bm25, TopKHeap};
-use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, scan_matches};
+use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, scan_among};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
 use siltstone_format::Rows;
+use siltstone_format::manifest::DeletedRows;
 use siltstone_query::Expr;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,6 +38,7 @@ impl ScanSlice {
 pub struct ScanLeaf {
     namespace: NamespaceId,
     slices: Vec<ScanSlice>,
+    deleted: DeletedRows,
 }
 
 impl ScanLeaf {
@@ -50,7 +53,19 @@ impl ScanLeaf {
             assert!(usize::from(slice.first_offset) + slice.rows.len() <= CHUNK_ROWS_MAX, "RA-1: a slice extends past its chunk");
         }
         slices.sort_by_key(|slice| (slice.chunk, slice.first_offset));
-        Self { namespace, slices }
+        Self { namespace, slices, deleted: DeletedRows::default() }
+    }
+
+    /// Returns a leaf without these rows.
+    #[must_use]
+    pub fn excluding(self, deleted: DeletedRows) -> Self {
+        Self { deleted, ..self }
+    }
+
+    /// Returns the indexes of a slice's rows that are not deleted.
+    fn visible(&self, slice: &ScanSlice) -> Block {
+        let Some(deleted) = self.deleted.of_chunk(slice.chunk) else { return first_rows(slice.rows.len()) };
+        (0..slice.rows.len() as u16).filter(|row| !deleted.contains(slice.first_offset + row)).collect()
     }
 
     /// Calls `each` with every slice and its matching rows.
@@ -59,7 +74,7 @@ impl ScanLeaf {
         F: FnMut(&ScanSlice, &Block),
     {
         for slice in &self.slices {
-            let found = scan_matches(&slice.rows, expr)?;
+            let found = scan_among(&slice.rows, expr, &self.visible(slice))?;
             if !found.is_empty() {
                 each(slice, &found);
             }
@@ -95,7 +110,7 @@ impl Leaf for ScanLeaf {
     }
 
     fn row_count(&self) -> u64 {
-        self.slices.iter().map(|slice| slice.rows.len() as u64).sum()
+        self.slices.iter().map(|slice| u64::from(self.visible(slice).count())).sum()
     }
 
     fn time_bounds_ns(&self) -> Option<(i64, i64)> {
@@ -110,8 +125,8 @@ impl Leaf for ScanLeaf {
         if let Some(order) = request.order {
             slices.sort_by_key(|(bounds_ns, _)| std::cmp::Reverse(order.turn_bounds(*bounds_ns).1));
         }
-        for (bounds_ns, ScanSlice { chunk, first_offset, rows }) in slices {
-            let (matches, offset_of) = (scan_matches(rows, request.expr)?, |row: u16| first_offset + row);
+        for (bounds_ns, slice @ ScanSlice { chunk, first_offset, rows }) in slices {
+            let (matches, offset_of) = (scan_among(rows, request.expr, &self.visible(slice))?, |row: u16| first_offset + row);
             if !matches.is_empty() && !visit(&RowsBatch { chunk: *chunk, rows, matches, bounds_ns, offset_of: &offset_of })? {
                 break;
             }
@@ -128,23 +143,23 @@ impl Leaf for ScanLeaf {
     fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError> {
         let mut statistics = TextStatistics { rows: self.row_count(), tokens: 0, row_frequencies: vec![0; terms.terms().len()] };
         for slice in &self.slices {
-            statistics.tokens += count_tokens(&slice.rows);
+            let visible = self.visible(slice);
+            statistics.tokens += count_tokens(&slice.rows, &visible);
             for (frequency, term) in statistics.row_frequencies.iter_mut().zip(terms.terms()) {
-                *frequency += count_bodies(&slice.rows, term);
+                *frequency += count_bodies(&slice.rows, term, &visible);
             }
         }
         Ok(statistics)
     }
 
-    fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
-        let scorer = Bm25::new(statistics);
-        let mut top = TopKHeap::new(limit);
-        let (mut text, mut counts) = (RowText::default(), Vec::new());
+    fn top_k(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError> {
+        let (terms, scorer) = (ranking.terms, Bm25::new(ranking.terms, ranking.statistics));
+        let mut top = TopKHeap::above(ranking.limit, ranking.threshold);
+        let mut text = RowText::default();
         self.for_each_match(expr, |slice, found| {
-            for row in found {
-                let length = text.count(&slice.rows, usize::from(row), terms.terms(), &mut counts);
-                top.push(ScoredRow { score: scorer.score(&counts, length), position: slice.position(row) });
-            }
+            text.count(&slice.rows, found, terms.terms(), |row, counts, length| {
+                top.push(ScoredRow { score: scorer.score(counts, length), position: slice.position(row) });
+            });
         })?;
         Ok(top.into_sorted())
     }
@@ -154,10 +169,17 @@ impl Leaf for ScanLeaf {
     }
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {
+        if self.deleted.contains(address) {
+            return Ok(None);
+        }
         let of_chunk = self.slices.partition_point(|slice| slice.chunk < address.chunk());
         let slices = self.slices[of_chunk..].iter().take_while(|slice| slice.chunk == address.chunk());
         let within = |slice: &ScanSlice| address.offset().checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len());
         Ok(slices.filter_map(|slice| Some(slice.rows.pattern(within(slice)?).hash)).next())
+    }
+
+    fn rows_with_values(&self, attribute: &str, values: &[String]) -> Result<Vec<super::ValueRow>, SegmentError> {
+        Ok(super::values::in_slices(&self.slices, attribute, values))
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {

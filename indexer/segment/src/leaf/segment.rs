@@ -1,12 +1,13 @@
 //! A leaf backed by a segment and a chunk fetcher. The segment's tables are read only if the keys of a filter do not rule out all matches.
 
-use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
+use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, Ranking, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
 use crate::error::SegmentError;
 use crate::fetch::ChunkFetcher;
-use crate::query::Evaluator;
+use crate::query::{Evaluator, SegmentDeletions};
 use crate::reader::{Segment, SegmentReader};
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{NamespaceId, RowAddress};
+use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, Text};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -14,7 +15,8 @@ use std::sync::{Arc, OnceLock};
 /// A leaf that evaluates queries on a segment.
 pub struct SegmentLeaf {
     segment: Segment,
-    reader: OnceLock<SegmentReader>,
+    reader: OnceLock<(SegmentReader, Option<Arc<SegmentDeletions>>)>,
+    pub(super) deleted: DeletedRows,
     fetcher: Arc<dyn ChunkFetcher>,
 }
 
@@ -22,12 +24,23 @@ impl SegmentLeaf {
     /// Creates a leaf for a segment's rows.
     #[must_use]
     pub fn new(segment: Segment, fetcher: Arc<dyn ChunkFetcher>) -> Self {
-        Self { segment, reader: OnceLock::new(), fetcher }
+        Self { segment, reader: OnceLock::new(), deleted: DeletedRows::default(), fetcher }
+    }
+
+    /// Returns a leaf without these rows, all of which must be rows of the segment.
+    #[must_use]
+    pub fn excluding(self, deleted: DeletedRows) -> Self {
+        Self { deleted, reader: OnceLock::new(), ..self }
     }
 
     pub(super) fn evaluator(&self) -> Result<Evaluator<'_>, SegmentError> {
-        let open = || SegmentReader::new(self.segment.clone()).map(|reader| self.reader.get_or_init(|| reader));
-        Ok(Evaluator { reader: self.reader.get().map_or_else(open, Ok)?, fetcher: &*self.fetcher, chunks: None })
+        let open = || {
+            let reader = SegmentReader::new(self.segment.clone())?;
+            let deleted = (!self.deleted.is_empty()).then(|| SegmentDeletions::of(&reader, &self.deleted)).transpose()?;
+            Ok::<_, SegmentError>(self.reader.get_or_init(|| (reader, deleted)))
+        };
+        let (reader, deleted) = self.reader.get().map_or_else(open, Ok)?;
+        Ok(Evaluator { reader, fetcher: &*self.fetcher, deleted: deleted.as_deref(), chunks: None })
     }
 
     /// Returns `None` if no row can match.
@@ -42,7 +55,7 @@ impl Leaf for SegmentLeaf {
     }
 
     fn row_count(&self) -> u64 {
-        self.segment.footer.rows
+        self.segment.footer.rows.saturating_sub(self.deleted.rows())
     }
 
     fn time_bounds_ns(&self) -> Option<(i64, i64)> {
@@ -59,14 +72,17 @@ impl Leaf for SegmentLeaf {
     }
 
     fn statistics(&self, terms: &ScoringTerms) -> Result<TextStatistics, SegmentError> {
-        let count =
-            |term: &String| self.evaluator_for(&Expr::Text(Text::Term(term.clone())))?.map_or(Ok(0), |evaluator| evaluator.count_bodies(term));
+        let count = |term: &String| {
+            let may_match = self.reader.get().is_some() || self.segment.may_match(&Expr::Text(Text::Term(term.clone())))?;
+            if may_match { self.evaluator()?.count_bodies(term) } else { Ok(0) }
+        };
         let row_frequencies = terms.terms().iter().map(count).collect::<Result<_, _>>()?;
-        Ok(TextStatistics { rows: self.row_count(), tokens: self.segment.footer.summary.tokens, row_frequencies })
+        let deleted_tokens = if self.deleted.is_empty() { 0 } else { self.evaluator()?.deleted.map_or(0, |deleted| deleted.tokens) };
+        Ok(TextStatistics { rows: self.row_count(), tokens: self.segment.footer.summary.tokens.saturating_sub(deleted_tokens), row_frequencies })
     }
 
-    fn top_k(&self, expr: &Expr, terms: &ScoringTerms, statistics: &TextStatistics, limit: usize) -> Result<Vec<ScoredRow>, SegmentError> {
-        self.evaluator_for(expr)?.map_or(Ok(Vec::new()), |evaluator| evaluator.top_k(expr, terms, statistics, limit))
+    fn top_k(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError> {
+        self.evaluator_for(expr)?.map_or(Ok(Vec::new()), |evaluator| evaluator.top_k(expr, ranking))
     }
 
     fn patterns(&self, expr: &Expr) -> Result<LeafPatterns<'_>, SegmentError> {
@@ -75,8 +91,15 @@ impl Leaf for SegmentLeaf {
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {
         let Ok(ordinal) = self.segment.footer.chunks().binary_search_by_key(&address.chunk(), |chunk| chunk.id) else { return Ok(None) };
+        if self.deleted.contains(address) {
+            return Ok(None);
+        }
         let reader = self.evaluator()?.reader;
         reader.layout.pattern_at(ordinal as u32, address.offset() as u16)?.map(|pattern| reader.patterns.hash(pattern)).transpose()
+    }
+
+    fn rows_with_values(&self, attribute: &str, values: &[String]) -> Result<Vec<super::ValueRow>, SegmentError> {
+        super::values::in_segment(&self.segment, || Ok(self.evaluator()?.reader), attribute, values)
     }
 
     fn attribute_names(&self) -> Result<Option<BTreeSet<String>>, SegmentError> {
@@ -88,6 +111,7 @@ impl Leaf for SegmentLeaf {
     }
 
     fn explain(&self, expr: &Expr) -> Result<LeafPlan, SegmentError> {
-        Ok(self.evaluator()?.plan(expr)?.explain())
+        let plan = self.evaluator()?.plan(expr)?.explain();
+        Ok(LeafPlan { is_exact: plan.is_exact && (self.deleted.is_empty() || plan.rows == 0), ..plan })
     }
 }

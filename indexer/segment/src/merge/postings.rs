@@ -4,7 +4,7 @@ use super::chunks::MergedChunks;
 use crate::build::SegmentWriter;
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
-use crate::postings::{CellRows, PostingForm, PostingWriter, SlotsView, put_cell_codes, put_code};
+use crate::postings::{CellRows, GroupRef, Impact, Impacts, PostingForm, PostingWriter, SlotsView, put_cell_codes, put_code, skip_code};
 use crate::reader::SegmentReader;
 use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
@@ -21,6 +21,7 @@ pub(super) struct MergedRows {
     /// The encoded rows of the groups.
     lowers: Vec<u8>,
     codes: Vec<u8>,
+    impacts: Vec<u8>,
     /// The slot shared by all rows so far, if any.
     constant: Option<u32>,
     has_slots: bool,
@@ -48,6 +49,7 @@ struct MergedChunkRows {
     form: PostingForm,
     lower: Range<usize>,
     codes: Range<usize>,
+    impacts: Range<usize>,
 }
 
 impl MergedRows {
@@ -57,6 +59,7 @@ impl MergedRows {
         self.groups.clear();
         self.lowers.clear();
         self.codes.clear();
+        self.impacts.clear();
         self.constant = None;
         self.has_slots = has_slots;
         self.is_constant = true;
@@ -73,7 +76,8 @@ impl MergedRows {
             }
             RowsRef::Many { at, bytes, slots_at, slots_bytes } => {
                 let posting = reader.posting(at, bytes)?;
-                let slots = if self.has_slots { reader.slots(&posting, slots_at, slots_bytes)? } else { SlotsView::Constant(0) };
+                let (mut impacts, slots) = SlotsView::split_impacts(reader.slots(slots_at, slots_bytes)?)?;
+                let slots = if self.has_slots { SlotsView::open(slots, posting.group_count())? } else { SlotsView::Constant(0) };
                 self.note_constant(slots.constant());
                 match slots {
                     SlotsView::Constant(slot) => {
@@ -82,7 +86,7 @@ impl MergedRows {
                             self.push_single(segment, row?, codes.clone(), chunks)?;
                         }
                         for group in posting.groups()? {
-                            self.push_group(chunks.ordinal(segment, group.chunk)?, group.rows, group.form, group.bytes, codes.clone());
+                            self.push_group(chunks.ordinal(segment, group.chunk)?, group, codes.clone(), &mut impacts)?;
                         }
                     }
                     SlotsView::Flat(mut codes) => {
@@ -97,7 +101,7 @@ impl MergedRows {
                             let start = self.codes.len();
                             self.codes.extend_from_slice(codes);
                             let range = start..self.codes.len();
-                            self.push_group(chunks.ordinal(segment, group.chunk)?, group.rows, group.form, group.bytes, range);
+                            self.push_group(chunks.ordinal(segment, group.chunk)?, group, range, &mut impacts)?;
                         }
                     }
                 }
@@ -120,7 +124,7 @@ impl MergedRows {
 
     fn copy_code(&mut self, codes: &mut Cursor<'_>) -> Result<(), SegmentError> {
         let before = codes.rest();
-        crate::postings::skip_code(codes)?;
+        skip_code(codes)?;
         self.codes.extend_from_slice(&before[..before.len() - codes.rest().len()]);
         Ok(())
     }
@@ -130,10 +134,17 @@ impl MergedRows {
         Ok(())
     }
 
-    fn push_group(&mut self, chunk: u32, rows: u32, form: PostingForm, bytes: &[u8], codes: Range<usize>) {
-        let start = self.lowers.len();
-        self.lowers.extend_from_slice(bytes);
-        self.groups.push(MergedChunkRows { chunk, rows, form, lower: start..self.lowers.len(), codes });
+    fn push_group(&mut self, chunk: u32, group: GroupRef<'_>, codes: Range<usize>, impacts: &mut Option<Cursor<'_>>) -> Result<(), SegmentError> {
+        let (start, impacts_start) = (self.lowers.len(), self.impacts.len());
+        self.lowers.extend_from_slice(group.bytes);
+        if let Some(impacts) = impacts {
+            let before = impacts.rest();
+            Impact::read(impacts, drop)?;
+            self.impacts.extend_from_slice(&before[..before.len() - impacts.rest().len()]);
+        }
+        let (lower, impacts) = (start..self.lowers.len(), impacts_start..self.impacts.len());
+        self.groups.push(MergedChunkRows { chunk, rows: group.rows, form: group.form, lower, codes, impacts });
+        Ok(())
     }
 
     /// Writes the key's posting.
@@ -163,6 +174,9 @@ impl MergedRows {
             self.group_singles(segments)?;
             let (lowers, codes) = (&self.lowers, &self.codes);
             self.posting.grouped(self.groups.iter().map(|group| (group.chunk, group.rows, group.form, &lowers[group.lower.clone()])));
+            if self.groups.iter().all(|group| !group.impacts.is_empty()) {
+                SlotsView::put_impacts(&mut self.slots, self.groups.iter().map(|group| &self.impacts[group.impacts.clone()]));
+            }
             match constant {
                 Some(slot) => SlotsView::put_constant(&mut self.slots, slot),
                 None => SlotsView::put_chunks(&mut self.slots, self.groups.iter().map(|group| &codes[group.codes.clone()])),
@@ -173,7 +187,7 @@ impl MergedRows {
 
     /// Groups the single rows by chunk, and sorts all groups.
     fn group_singles(&mut self, segments: &[&SegmentReader]) -> Result<(), SegmentError> {
-        let mut in_cells = Vec::new();
+        let (mut in_cells, mut impacts) = (Vec::new(), Impacts::default());
         for of_chunk in self.singles.chunk_by(|left, right| left.row >> CHUNK_ROWS_BITS == right.row >> CHUNK_ROWS_BITS) {
             let first = &of_chunk[0];
             self.offsets.clear();
@@ -188,6 +202,14 @@ impl MergedRows {
                 self.cell_rows.fill(&self.offsets, layout.cell_of_offset(first.chunk_there)?, cells)?;
                 put_cell_codes(&mut in_cells, &self.cell_rows, |place| &self.codes[of_chunk[place].codes.clone()]);
             }
+            let (reader, impacts_start) = (segments[first.segment], self.impacts.len());
+            if self.has_slots && reader.segment.footer.is_paged() {
+                for (single, offset) in of_chunk.iter().zip(&self.offsets) {
+                    let length = reader.patterns.sizes()?.tokens(reader.layout.pattern_of(first.chunk_there, *offset)?);
+                    impacts.insert(Impact { length, frequency: skip_code(&mut Cursor::new("slots", &self.codes[single.codes.clone()]))? });
+                }
+                impacts.flush(&mut self.impacts);
+            }
             let codes_start = self.codes.len();
             self.codes.extend_from_slice(&in_cells);
             self.groups.push(MergedChunkRows {
@@ -196,6 +218,7 @@ impl MergedRows {
                 form: PostingForm::List,
                 lower: start..self.lowers.len(),
                 codes: codes_start..self.codes.len(),
+                impacts: impacts_start..self.impacts.len(),
             });
         }
         self.groups.sort_unstable_by_key(|group| group.chunk);

@@ -7,12 +7,16 @@
 
 mod cell_rows;
 mod encode;
+mod frequencies;
+mod impacts;
 mod slots;
 mod token;
 mod view;
 
 pub(crate) use cell_rows::CellRows;
 pub(crate) use encode::{PostingEncoder, PostingWriter};
+pub(crate) use frequencies::TokenFrequencies;
+pub(crate) use impacts::{Impact, Impacts};
 pub(crate) use slots::{SlotsView, put_cell_codes, put_code, skip_code};
 pub(crate) use token::{TokenChunk, TokenRows};
 pub(crate) use view::{GroupRef, PostingView};

@@ -14,9 +14,11 @@ const BLOCK: &str = "slots";
 const CONSTANT: u8 = 0;
 const FLAT: u8 = 1;
 const CHUNKS: u8 = 2;
+/// Precedes the form in an entry that starts with the [impacts](super::Impact) of its chunks.
+const IMPACTS: u8 = 3;
 
 /// Marks a cell whose rows have individual codes.
-const LISTED: u8 = 0x7f;
+pub(super) const LISTED: u8 = 0x7f;
 
 /// From this count on, the number of slots follows as a varint.
 const MANY: u8 = 0x7f;
@@ -58,14 +60,15 @@ pub(super) fn take_code(codes: &mut Cursor<'_>, out: &mut Vec<u32>) -> Result<()
     Ok(())
 }
 
-/// Skips a code.
-pub(crate) fn skip_code(codes: &mut Cursor<'_>) -> Result<(), SegmentError> {
+/// Skips a code, and returns its number of slots.
+#[inline]
+pub(crate) fn skip_code(codes: &mut Cursor<'_>) -> Result<u32, SegmentError> {
     let code = codes.u8()?;
     if code < LISTED {
-        return Ok(());
+        return Ok(1);
     }
     let count = if code & 0x7f == MANY { codes.count()? } else { usize::from(code & 0x7f) };
-    (0..count).try_for_each(|_| codes.varint().map(|_| ()))
+    (0..count).try_for_each(|_| codes.varint().map(drop)).map(|()| count as u32)
 }
 
 /// The slots of a posting's rows as stored in their stream.
@@ -102,9 +105,23 @@ impl<'a> SlotsView<'a> {
         chunks.for_each(|codes| out.extend_from_slice(codes));
     }
 
+    /// Starts the entry for a grouped posting with the impacts of its chunks.
+    pub(crate) fn put_impacts<'c>(out: &mut Vec<u8>, chunks: impl Iterator<Item = &'c [u8]> + Clone) {
+        out.push(IMPACTS);
+        put_varint(out, chunks.clone().map(|impacts| impacts.len() as u64).sum());
+        chunks.for_each(|impacts| out.extend_from_slice(impacts));
+    }
+
+    /// Splits an entry into its impacts, if it has any, and the rest.
+    pub(crate) fn split_impacts(bytes: &'a [u8]) -> Result<(Option<Cursor<'a>>, &'a [u8]), SegmentError> {
+        let Some(rest) = bytes.strip_prefix(&[IMPACTS]) else { return Ok((None, bytes)) };
+        let mut cursor = Cursor::new(BLOCK, rest);
+        Ok((Some(Cursor::new(BLOCK, cursor.bytes()?)), cursor.rest()))
+    }
+
     /// Opens the entry of a posting with this many chunks (`None` for a flat posting).
     pub(crate) fn open(bytes: &'a [u8], chunks: Option<usize>) -> Result<Self, SegmentError> {
-        let mut codes = Cursor::new(BLOCK, bytes);
+        let mut codes = Cursor::new(BLOCK, Self::split_impacts(bytes)?.1);
         match (codes.u8()?, chunks) {
             (CONSTANT, _) => Ok(Self::Constant(codes.u32()?)),
             (FLAT, None) => Ok(Self::Flat(codes)),

@@ -1,7 +1,7 @@
 //! Reads the posting of a variable token: the rows that contain it, by chunk and cell, and their slots.
 
 use super::slots::{CellSlots, SlotsView, take_code};
-use super::{CellRows, GroupRef, PostingView};
+use super::{CellRows, GroupRef, Impact, Impacts, PostingView, TokenFrequencies, skip_code};
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
 use crate::layout::Layout;
@@ -9,6 +9,7 @@ use crate::reader::SegmentReader;
 use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
+use std::ops::Range;
 
 /// The opened posting of a token.
 #[derive(Default)]
@@ -17,6 +18,7 @@ pub(crate) struct TokenRows<'a> {
     flat: Vec<(u32, u32)>,
     flat_codes: Vec<u8>,
     groups: Vec<(GroupRef<'a>, GroupSlots<'a>)>,
+    impacts: Option<Cursor<'a>>,
 }
 
 #[derive(Clone, Copy)]
@@ -36,7 +38,9 @@ impl<'a> TokenRows<'a> {
             }
             RowsRef::Many { at, bytes, slots_at, slots_bytes } => {
                 let posting = reader.posting(at, bytes)?;
-                let slots = reader.slots(&posting, slots_at, slots_bytes)?;
+                let (impacts, slots) = SlotsView::split_impacts(reader.slots(slots_at, slots_bytes)?)?;
+                let slots = SlotsView::open(slots, posting.group_count())?;
+                token.impacts = impacts;
                 if posting.is_flat() {
                     token.open_flat(&posting, slots)?;
                 } else {
@@ -77,35 +81,61 @@ impl<'a> TokenRows<'a> {
         Ok(())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.flat.is_empty() && self.groups.is_empty()
+    /// Appends the impacts of each chunk that has rows to `out`, and calls `each` with the chunk and their range.
+    pub(crate) fn impacts(&self, reader: &SegmentReader, out: &mut Vec<Impact>, mut each: impl FnMut(u32, Range<u32>)) -> Result<(), SegmentError> {
+        let (mut stored, mut impacts, sizes) = (self.impacts.clone(), Impacts::default(), reader.patterns.sizes()?);
+        out.reserve(2 * self.groups.len() + self.flat.len());
+        for (group, slots) in &self.groups {
+            let start = out.len() as u32;
+            match (&mut stored, slots) {
+                _ if group.chunk as usize >= reader.chunks().len() => return Err(SegmentError::corrupt("postings", "chunk out of range")),
+                (Some(stored), _) => Impact::read(stored, |impact| out.push(impact))?,
+                (None, GroupSlots::Constant(_)) => out.push(Impact { frequency: 1, ..Impact::ANY }),
+                (None, GroupSlots::Codes(_)) => out.push(Impact::ANY),
+            }
+            each(group.chunk, start..out.len() as u32);
+        }
+        for rows in self.flat.chunk_by(|left, right| left.0 >> CHUNK_ROWS_BITS == right.0 >> CHUNK_ROWS_BITS) {
+            let (chunk, start) = (rows[0].0 >> CHUNK_ROWS_BITS, out.len() as u32);
+            for (offset, code) in self.codes_of(rows) {
+                let length = sizes.tokens(reader.layout.pattern_of(chunk, offset)?);
+                impacts.insert(Impact { length, frequency: skip_code(&mut Cursor::new("slots", code))? });
+            }
+            impacts.move_to(out);
+            each(chunk, start..out.len() as u32);
+        }
+        Ok(())
     }
 
-    /// Whether a chunk has rows.
-    pub(crate) fn has_chunk(&self, chunk: u32) -> bool {
-        !self.flat_of(chunk).is_empty() || self.groups.binary_search_by_key(&chunk, |(group, _)| group.chunk).is_ok()
+    /// Returns the offset of each of some flat rows, and the bytes from its code on.
+    fn codes_of(&self, rows: &[(u32, u32)]) -> impl Iterator<Item = (u16, &[u8])> {
+        rows.iter().map(|(row, code)| ((row % CHUNK_ROWS_MAX as u32) as u16, &self.flat_codes[*code as usize..]))
     }
 
-    /// Calls `each` with the offset and token frequency of each row in a chunk. Returns false without calling it unless they are at most `few`
-    /// flat rows.
-    pub(crate) fn few_of_chunk<F>(&self, chunk: u32, few: usize, mut each: F) -> Result<bool, SegmentError>
-    where
-        F: FnMut(u16, u32),
-    {
-        if self.groups.binary_search_by_key(&chunk, |(group, _)| group.chunk).is_ok() {
-            return Ok(false);
+    fn group_of(&self, chunk: u32) -> Option<&(GroupRef<'a>, GroupSlots<'a>)> {
+        self.groups.binary_search_by_key(&chunk, |(group, _)| group.chunk).ok().map(|place| &self.groups[place])
+    }
+
+    /// Returns the number of rows in a chunk.
+    pub(crate) fn count_in(&self, chunk: u32) -> usize {
+        self.group_of(chunk).map_or_else(|| self.flat_of(chunk).len(), |(group, _)| group.rows as usize)
+    }
+
+    /// Reads which rows of a chunk have the token.
+    pub(crate) fn read_rows(&self, chunk: u32, layout: &Layout, out: &mut TokenFrequencies) -> Result<(), SegmentError> {
+        match self.group_of(chunk) {
+            Some((group, slots)) => out.reset(group.block(layout)?, matches!(slots, GroupSlots::Constant(_))),
+            None => out.reset(self.codes_of(self.flat_of(chunk)).map(|(offset, _)| offset).collect(), false),
         }
-        let flat = self.flat_of(chunk);
-        if flat.len() > few {
-            return Ok(false);
+        Ok(())
+    }
+
+    /// Reads the frequencies of the rows from [`read_rows`](Self::read_rows).
+    pub(crate) fn read_frequencies(&self, chunk: u32, layout: &Layout, out: &mut TokenFrequencies) -> Result<(), SegmentError> {
+        match self.group_of(chunk) {
+            Some((_, GroupSlots::Codes(codes))) => out.read_cells(codes, layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len()),
+            _ => out.read_flat(self.codes_of(self.flat_of(chunk))),
         }
-        let mut slots = Vec::new();
-        for (row, codes) in flat {
-            slots.clear();
-            take_code(&mut Cursor::new("slots", &self.flat_codes[*codes as usize..]), &mut slots)?;
-            each((row & (CHUNK_ROWS_MAX as u32 - 1)) as u16, slots.len() as u32);
-        }
-        Ok(true)
     }
 
     /// Returns the flat rows of a chunk.
@@ -145,12 +175,11 @@ impl<'a> TokenRows<'a> {
             }
             return Ok(());
         }
-        let Ok(place) = self.groups.binary_search_by_key(&chunk, |(group, _)| group.chunk) else {
+        let Some((group, slots)) = self.group_of(chunk) else {
             out.rows.clear();
             return Ok(());
         };
         out.slots.clear(cells);
-        let (group, slots) = &self.groups[place];
         group.for_each(layout, |offset| out.given.push(offset))?;
         out.rows.fill(&out.given, layout.cell_of_offset(chunk)?, cells)?;
         match slots {
@@ -172,11 +201,6 @@ pub(crate) struct TokenChunk {
 }
 
 impl TokenChunk {
-    /// The offsets of the rows, ascending.
-    pub(crate) fn offsets(&self) -> &[u16] {
-        &self.given
-    }
-
     /// The cells that have rows.
     pub(crate) fn cells(&self) -> impl Iterator<Item = usize> + '_ {
         self.rows.cells().filter(|(_, range)| !range.is_empty()).map(|(cell, _)| cell)
@@ -195,17 +219,5 @@ impl TokenChunk {
     /// Returns the slots of a row by its index in the cell.
     pub(crate) fn slots_of(&self, cell: usize, place: usize) -> &[u32] {
         self.slots.of(cell, place)
-    }
-
-    /// Returns the highest token frequency among a cell's rows, or 0 if it has none.
-    pub(crate) fn count_max(&self, cell: usize) -> u32 {
-        let rows = self.rows.of(cell).len();
-        if rows == 0 {
-            return 0;
-        }
-        match self.slots.same(cell) {
-            Some(slots) => slots.len() as u32,
-            None => (0..rows).map(|place| self.slots.of(cell, place).len() as u32).max().unwrap_or(0),
-        }
     }
 }

@@ -69,7 +69,7 @@ impl<'a> PostingView<'a> {
         for _ in 0..count {
             let chunk = next + cursor.bounded(u64::from(u32::MAX), "chunk out of range")?;
             let head = cursor.varint()?;
-            let form = PostingForm::from_u8((head & 7) as u8).ok_or(corrupt("unknown form"))?;
+            let form = PostingForm::from_u8((head & 7) as u8).ok_or_else(|| corrupt("unknown form"))?;
             let rows = (head >> 3).saturating_add(1);
             if chunk > u64::from(u32::MAX) >> CHUNK_ROWS_BITS || rows > CHUNK_ROWS_MAX as u64 {
                 return Err(corrupt("chunk has too many rows"));
@@ -152,7 +152,7 @@ impl GroupRef<'_> {
         if self.form != PostingForm::Cells {
             return Ok(*self);
         }
-        let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or(corrupt("unexpected end of data"))?;
+        let (bits, rest) = self.bytes.split_at_checked(cells.len().div_ceil(8)).ok_or_else(|| corrupt("unexpected end of data"))?;
         for (cells, byte) in cells.chunks_mut(8).zip(bits).filter(|(_, byte)| **byte != 0) {
             cells.iter_mut().zip(0..).for_each(|(cell, bit)| *cell = std::hint::select_unpredictable(byte >> bit & 1 == 1, mark, *cell));
         }

@@ -2,9 +2,9 @@
 
 use super::PatternSet;
 use crate::error::SegmentError;
-use crate::pattern_tokens::{Token, TokenHash, is_slot_token, tokens_of};
+use crate::pattern_tokens::{PatternGroup, Token, is_slot_token};
 use crate::reader::SegmentReader;
-use siltstone_core::analyze::{PatternToken, tokens_of_pattern};
+use std::sync::Arc;
 
 /// The number of alignments per pattern handled in one pass, one bit each. More are rare: a numeric phrase in a line with dozens of numbers.
 const PASS_ALIGNMENTS: usize = 64;
@@ -12,7 +12,10 @@ const PASS_ALIGNMENTS: usize = 64;
 /// The alignments of a phrase in the patterns encountered so far.
 pub(super) struct Alignments<'a> {
     words: &'a [String],
-    hashes: Vec<Wanted>,
+    /// The group of the last pattern, and its number.
+    group: Option<(u32, Arc<PatternGroup>)>,
+    /// The token of each word in that group, or `None` for a slot token.
+    wanted: Vec<Option<Token>>,
     /// The patterns that contain all the words or, in later passes, those that have alignments left.
     patterns: PatternSet,
     /// The number of alignments per pattern handled by earlier passes.
@@ -22,14 +25,6 @@ pub(super) struct Alignments<'a> {
     /// For each pattern, its index in `places` plus one; 0 if not yet encountered.
     numbers: Vec<u32>,
     places: Vec<PatternAlignments>,
-    scratch: String,
-}
-
-/// What a phrase token must match in the pattern.
-#[derive(Clone, Copy)]
-enum Wanted {
-    Word(TokenHash),
-    Slot,
 }
 
 /// The alignments of one pattern, in position order. Each lists the required slot for every slot token of the phrase.
@@ -41,8 +36,7 @@ pub(super) struct PatternAlignments {
 
 impl<'a> Alignments<'a> {
     pub(super) fn new(words: &'a [String], patterns: PatternSet) -> Self {
-        let hashes = words.iter().map(|word| if is_slot_token(word) { Wanted::Slot } else { Wanted::Word(TokenHash::of(word)) }).collect();
-        Self { words, hashes, patterns, skip: 0, cut: Vec::new(), numbers: Vec::new(), places: Vec::new(), scratch: String::new() }
+        Self { words, group: None, wanted: Vec::new(), patterns, skip: 0, cut: Vec::new(), numbers: Vec::new(), places: Vec::new() }
     }
 
     /// Returns the patterns whose words contain the phrase. Only for a phrase without slot tokens.
@@ -50,7 +44,7 @@ impl<'a> Alignments<'a> {
         let mut with_phrase = Vec::new();
         let patterns = std::mem::replace(&mut self.patterns, PatternSet::empty(reader.patterns.len()));
         for pattern in patterns.iter() {
-            if self.has_place(pattern, reader)? {
+            if self.starts(pattern, reader)?.next().is_some() {
                 with_phrase.push(pattern);
             }
         }
@@ -96,67 +90,29 @@ impl<'a> Alignments<'a> {
     }
 
     fn find(&mut self, pattern: u32, reader: &SegmentReader) -> Result<PatternAlignments, SegmentError> {
-        let tokens = tokens_of(reader.patterns.bytes(pattern)?, &mut self.scratch);
-        let fits = |(token, wanted): (&Token, &Wanted)| match wanted {
-            Wanted::Slot => token.slot().is_some(),
-            Wanted::Word(hash) => token.is_word(*hash),
-        };
-        let mut starts: Vec<usize> = Vec::new();
-        for (start, window) in tokens.windows(self.hashes.len()).enumerate() {
-            if window.iter().zip(&self.hashes).all(fits) {
-                starts.push(start);
-            }
-        }
-        if !starts.is_empty() {
-            let mut is_place = vec![false; tokens.len()];
-            self.verify(reader.patterns.bytes(pattern)?, &starts, &mut is_place);
-            starts.retain(|start| is_place[*start]);
-        }
-        let mut starts = starts.split_off(self.skip.min(starts.len()));
-        if starts.len() > PASS_ALIGNMENTS {
-            self.cut.push(pattern);
-            starts.truncate(PASS_ALIGNMENTS);
-        }
-        let slots = starts.iter().flat_map(|start| tokens[*start..start + self.hashes.len()].iter().filter_map(Token::slot)).collect();
-        let slot_tokens = self.hashes.iter().filter(|wanted| matches!(wanted, Wanted::Slot)).count();
+        let (skip, slot_tokens) = (self.skip, self.words.iter().filter(|word| is_slot_token(word)).count());
+        let mut starts = self.starts(pattern, reader)?.skip(skip);
+        let slots = starts.by_ref().take(PASS_ALIGNMENTS).flatten().filter_map(|token| token.slot()).collect();
+        let has_more = starts.count() > 0;
+        self.cut.extend(has_more.then_some(pattern));
         Ok(PatternAlignments { slot_tokens, slots })
     }
 
-    fn has_place(&mut self, pattern: u32, reader: &SegmentReader) -> Result<bool, SegmentError> {
-        let tokens = tokens_of(reader.patterns.bytes(pattern)?, &mut self.scratch);
-        let fits = |(token, wanted): (&Token, &Wanted)| matches!(wanted, Wanted::Word(hash) if token.is_word(*hash));
-        let starts: Vec<usize> = tokens
-            .windows(self.hashes.len())
-            .enumerate()
-            .filter(|(_, window)| window.iter().zip(&self.hashes).all(fits))
-            .map(|(start, _)| start)
-            .collect();
-        if starts.is_empty() {
-            return Ok(false);
-        }
-        let mut is_place = vec![false; tokens.len()];
-        self.verify(reader.patterns.bytes(pattern)?, &starts, &mut is_place);
-        Ok(is_place.contains(&true))
-    }
-
-    /// Marks the `starts` at which the pattern really contains the words, to rule out hash collisions.
-    fn verify(&mut self, pattern: &[u8], starts: &[usize], is_place: &mut [bool]) {
-        starts.iter().for_each(|start| is_place[*start] = true);
-        let words = self.words;
-        if self.hashes.iter().all(|wanted| matches!(wanted, Wanted::Slot)) {
-            return;
-        }
-        let mut index = 0;
-        tokens_of_pattern(pattern, &mut self.scratch, |token| {
-            if let PatternToken::Word(word) = token {
-                let first = starts.partition_point(|start| start + words.len() <= index);
-                for start in starts[first..].iter().take_while(|start| **start <= index) {
-                    let wanted = &words[index - start];
-                    is_place[*start] &= is_slot_token(wanted) || wanted == word;
-                }
+    /// Returns the runs of a pattern's tokens that fit the phrase. The pattern must have all of its words.
+    fn starts(&mut self, pattern: u32, reader: &SegmentReader) -> Result<impl Iterator<Item = &[Token]>, SegmentError> {
+        let number = PatternGroup::number_of(pattern);
+        if self.group.as_ref().is_none_or(|(last, _)| *last != number) {
+            let group = PatternGroup::of(pattern, reader)?;
+            self.wanted.clear();
+            for word in self.words {
+                let missing = || SegmentError::corrupt("words", "a pattern lacks its word");
+                self.wanted.push(if is_slot_token(word) { None } else { Some(group.token(word).ok_or_else(missing)?) });
             }
-            index += 1;
-        });
+            self.group = Some((number, group));
+        }
+        let (tokens, wanted) = (self.group.as_ref().map_or(&[][..], |(_, group)| group.tokens(pattern)), &self.wanted);
+        let fits = |(token, wanted): (&Token, &Option<Token>)| wanted.map_or(token.slot().is_some(), |wanted| *token == wanted);
+        Ok(tokens.windows(wanted.len().max(1)).filter(move |window| window.iter().zip(wanted).all(fits)))
     }
 }
 

@@ -21,8 +21,9 @@ impl Evaluator<'_> {
     }
 
     /// Returns the timestamp of the row at `offset`, given its chunk's timestamps.
+    #[inline]
     pub(crate) fn time_of(&self, chunk: u32, offset: u16, times: &[i64]) -> Result<i64, SegmentError> {
         let rank = self.reader.layout.chunks.rank_of_offset(chunk, offset);
-        times.get(rank).copied().ok_or(SegmentError::corrupt("postings", "row out of range"))
+        times.get(rank).copied().ok_or_else(|| SegmentError::corrupt("postings", "row out of range"))
     }
 }

@@ -233,12 +233,12 @@ impl Evaluator<'_> {
         name: &Arc<str>,
         ordinal: u32,
         wanted: Option<NumberBounds>,
+        stored: &dyn Fn() -> Result<Arc<StoredChunk>, SegmentError>,
     ) -> Result<Option<Arc<Column>>, SegmentError> {
-        let (file, last) = (&self.reader.segment.file, RefCell::new(None));
+        let file = &self.reader.segment.file;
         if let Some(column) = file.get(Derived::FieldColumn(ordinal, Arc::clone(name))) {
             return Ok(Some(column));
         }
-        let stored = || last.take().map_or_else(|| self.stored(ordinal, ChunkAccess::Columns), Ok);
         let load_bounds = || {
             let chunk = stored()?;
             let bounds = match chunk.bodies().map_err(SegmentError::of_chunk(chunk.entry().chunk))?.field(name) {
@@ -246,12 +246,11 @@ impl Evaluator<'_> {
                 FieldStorage::InLines => NumberBounds::ANY,
                 FieldStorage::Column(column) => column.bounds(),
             };
-            last.replace(Some(chunk));
             Ok((bounds, size_of::<NumberBounds>()))
         };
         match wanted {
             Some(wanted) if !file.cached(Derived::FieldBounds(ordinal, Arc::clone(name)), load_bounds)?.overlaps(wanted) => Ok(None),
-            _ => self.body_column(name, ordinal, &stored).map(Some),
+            _ => self.body_column(name, ordinal, stored).map(Some),
         }
     }
 }

@@ -4,26 +4,23 @@
 //! variables: the tokens that contain that part produce candidates, which are verified against their bodies. Rows whose variables differ from
 //! their tokens, as after escapes and color codes, are always verified.
 
-use super::{Evaluator, MatchSet, PatternSet, RowRestriction, field, match_set};
-use crate::dictionary::KeyEntry;
+use super::expansion::Expansion;
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction, match_set};
 use crate::error::SegmentError;
 use crate::key;
 use crate::needle::{NeedleFinder, NeedlePart, NeedleParts, has_special};
 use crate::source::Derived;
 use memchr::memmem;
-use siltstone_core::address::CHUNK_ROWS_BITS;
-use siltstone_core::analyze::SlotContexts;
-use siltstone_core::bitmap::RowSet;
-use siltstone_query::Needle;
-use std::sync::Arc;
 
-/// The number of keys whose rows are unioned in one batch.
-const UNION_BATCH_KEYS: usize = 1 << 13;
+use siltstone_core::analyze::SlotContexts;
+use siltstone_core::bitmap::{RowSet, RowSetBuilder};
+use siltstone_query::{Expr, LineRegex, Needle, SpanWord};
+use std::sync::Arc;
 
 /// The rows that contain a needle.
 #[derive(Debug)]
 pub(crate) struct NeedleMatches {
-    pub(super) found: MatchSet,
+    pub(super) found: Arc<MatchSet>,
     /// The number of matching rows.
     pub(super) rows: u64,
 }
@@ -34,7 +31,7 @@ impl Evaluator<'_> {
         self.reader.segment.file.cached(Derived::Substring(needle.text.as_str().into(), needle.ignores_case), || {
             let found = self.find_text(needle)?;
             let bytes = needle.text.len() + found.patterns.universe() / 8 + found.rows.heap_bytes();
-            Ok((NeedleMatches { rows: found.count(self.reader)?, found }, bytes))
+            Ok((NeedleMatches { rows: found.count(self.reader)?, found: found.into() }, bytes))
         })
     }
 
@@ -117,42 +114,34 @@ impl Evaluator<'_> {
                 &parts[parts.len().saturating_sub(1)..]
             }
         };
-        let (mut found, mut matching) = (MatchSet::nothing(self.reader), Vec::<KeyEntry>::new());
-        let mut add = |entries: &mut Vec<KeyEntry>| -> Result<(), SegmentError> {
-            let more = self.eval_keys(&std::mem::take(entries), RowRestriction::All)?;
-            found = MatchSet { patterns: found.patterns.or(&more.patterns), rows: found.rows.or(&more.rows) };
-            Ok(())
-        };
+        let (mut expansion, mut ids) = (Expansion::new(*self), Vec::new());
         for part in parts {
-            let (finder, texts) = (memmem::Finder::new(&part.text), [part.text.as_bytes()]);
-            matching.extend(self.ids_containing(&part.text, &|token| part.is_in(token, &finder))?);
+            let finder = memmem::Finder::new(&part.text);
+            ids.extend(self.ids_containing(&part.text, &|token| part.is_in(token, &finder))?);
             if part.is_first {
-                matching.extend(field::prefixed(&self.reader.dictionary, &key::text(&part.text))?);
+                expansion.push_words(key::TEXT, &SpanWord::Prefix(part.text.clone()), &|_| true)?;
                 continue;
             }
-            let mut entries = self.reader.dictionary.from(&[key::TEXT])?.containing(&texts);
-            while let Some((token, entry)) = entries.next()?.and_then(|(key, entry)| Some((key.strip_prefix(&[key::TEXT])?, entry))) {
-                if token.len() >= part.text.len() && part.is_in(token, &finder) {
-                    matching.push(entry);
-                    if matching.len() >= UNION_BATCH_KEYS {
-                        add(&mut matching)?;
-                    }
-                }
-            }
+            self.reader.dictionary.containing(&[key::TEXT], part.text.as_bytes(), &mut |key, entry| {
+                if key.len() > part.text.len() && part.is_in(&key[1..], &finder) { expansion.push(entry) } else { Ok(()) }
+            })?;
         }
-        add(&mut matching)?;
-        Ok(found)
+        Ok(self.eval(&expansion.into_node(&Expr::Nothing)?, RowRestriction::All)?.or(&self.eval_keys(&ids, RowRestriction::All)?))
     }
 
     /// Filters `rows` to those whose bodies contain the needle.
     fn with_text(&self, rows: &RowSet, finder: &mut NeedleFinder) -> Result<RowSet, SegmentError> {
-        let mut found = Vec::new();
-        for (ordinal, offsets) in rows.chunks() {
-            let ranks: Vec<usize> = offsets.iter().map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset)).collect();
-            let with_text = offsets.iter().zip(self.bodies(ordinal, &ranks)?).filter(|(_, body)| finder.is_in(body));
-            found.extend(with_text.map(|(offset, _)| u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset)));
+        self.filter_rows(rows, RowRestriction::All, |ordinal, ranks| Ok(self.bodies(ordinal, ranks)?.iter().map(|body| finder.is_in(body)).collect()))
+    }
+
+    /// Returns the candidates whose bodies have a match. Rows outside `limits` may be omitted.
+    pub(super) fn eval_regex(&self, regex: &LineRegex, candidates: &MatchSet, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
+        let (mut rows, mut is_chosen) = (RowSetBuilder::new(), Vec::new());
+        for ordinal in (0..self.reader.chunks().len() as u32).filter(|ordinal| self.is_wanted(*ordinal, limits)) {
+            let block = self.block_of(candidates, ordinal, &mut is_chosen)?.unwrap_or_default();
+            rows.push_block(ordinal, &block).map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
-        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
+        self.filter_rows(&rows.finish(), limits, |ordinal, ranks| Ok(self.bodies(ordinal, ranks)?.iter().map(|body| regex.is_match(body)).collect()))
     }
 }
 

@@ -8,7 +8,7 @@ use crate::error::SegmentError;
 use crate::layout::BURNED;
 use crate::postings::PostingView;
 use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder, kernels};
-use siltstone_query::{Expr, Text};
+use siltstone_query::Expr;
 
 /// A union of more keys than this uses one bitmap per chunk.
 const UNITED_KEYS_MAX: usize = 8;
@@ -21,14 +21,19 @@ impl Evaluator<'_> {
 
     /// Returns the number of matching rows.
     pub(crate) fn count(&self, expr: &Expr) -> Result<u64, SegmentError> {
-        let node = self.plan(expr)?;
-        self.count_node(&node)
+        self.count_visible(&self.plan(expr)?)
     }
 
     /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which ignores attributes.
     pub(crate) fn count_bodies(&self, term: &str) -> Result<u64, SegmentError> {
-        let text = Text::Term(term.to_owned());
-        self.count_node(&self.plan_bodies(&Expr::Nothing, &text)?)
+        self.count_visible(&self.keys(&Expr::Nothing, vec![self.token(term)?])?)
+    }
+
+    fn count_visible(&self, node: &Node<'_>) -> Result<u64, SegmentError> {
+        let Some(deleted) = self.deleted.filter(|_| node.rows > 0) else { return self.count_node(node) };
+        let found = self.eval(node, if node.is_exact { RowRestriction::Rows(&deleted.rows) } else { RowRestriction::All })?;
+        let all = if node.is_exact { node.rows } else { found.count(self.reader)? };
+        Ok(all.saturating_sub(deleted.count_in(&found, self.reader)?))
     }
 
     fn count_node(&self, node: &Node<'_>) -> Result<u64, SegmentError> {
@@ -93,7 +98,12 @@ impl Evaluator<'_> {
             NodeKind::Time(range) => Ok(MatchSet::of_rows(self.eval_time(range, limits)?, self.reader)),
             NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
-            NodeKind::Contained(text) => Ok(text.found.clone()),
+            NodeKind::Found(found) => Ok((**found).clone()),
+            NodeKind::Ids(ids) => Ok(MatchSet::of_rows(self.eval_ids(ids, limits)?, self.reader)),
+            NodeKind::Span(span) => self.eval_span(span, limits),
+            NodeKind::Regex(regex, candidates) => {
+                Ok(MatchSet::of_rows(self.eval_regex(regex, &self.eval(candidates, limits)?, limits)?, self.reader))
+            }
             NodeKind::Shared(shared) => {
                 if shared.found.borrow().is_none() {
                     shared.found.replace(Some(self.eval(&shared.node, RowRestriction::All)?));
@@ -116,7 +126,7 @@ impl Evaluator<'_> {
         }
     }
 
-    fn all(&self) -> MatchSet {
+    pub(super) fn all(&self) -> MatchSet {
         MatchSet::of_patterns(PatternSet::full(self.reader.patterns.len()))
     }
 
@@ -148,7 +158,7 @@ impl Evaluator<'_> {
             patterns.sort_unstable();
             patterns.dedup();
         }
-        let rows = if entries.len() > UNITED_KEYS_MAX { self.unite_many(entries)? } else { self.unite_few(entries, limits)? };
+        let rows = if entries.len() > UNITED_KEYS_MAX { self.unite_many(entries, limits)? } else { self.unite_few(entries, limits)? };
         Ok(MatchSet { patterns: PatternSet::from_sorted(patterns, self.reader.patterns.len()), rows })
     }
 
@@ -165,15 +175,16 @@ impl Evaluator<'_> {
         })
     }
 
-    pub(super) fn unite_many(&self, entries: &[KeyEntry]) -> Result<RowSet, SegmentError> {
+    pub(super) fn unite_many(&self, entries: &[KeyEntry], limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
         let layout = &self.reader.layout;
         let mut blocks: Vec<Option<Box<Block>>> = vec![None; layout.chunks.len()];
         let mut insert = |row: u32| {
-            let block = blocks.get_mut((row >> 11) as usize).ok_or(SegmentError::corrupt("postings", "row out of range"))?;
+            let block = blocks.get_mut((row >> 11) as usize).ok_or_else(|| SegmentError::corrupt("postings", "row out of range"))?;
             block.get_or_insert_with(|| Box::new(Block::EMPTY)).insert((row & 0x7ff) as u16);
             Ok::<_, SegmentError>(())
         };
         let mut grouped = Vec::new();
+        let is_wanted: Vec<bool> = (0..layout.chunks.len() as u32).map(|chunk| self.is_wanted(chunk, limits)).collect();
         for entry in entries {
             match entry.rows {
                 RowsRef::None => {}
@@ -181,12 +192,12 @@ impl Evaluator<'_> {
                 RowsRef::Many { at, bytes, .. } => {
                     let posting = self.reader.posting(at, bytes)?;
                     posting.flat().try_for_each(|row| insert(row?))?;
-                    grouped.extend(posting.groups()?);
+                    grouped.extend(posting.groups()?.into_iter().filter(|group| is_wanted.get(group.chunk as usize) != Some(&false)));
                 }
             }
         }
         for group in grouped {
-            let block = blocks.get_mut(group.chunk as usize).ok_or(SegmentError::corrupt("postings", "chunk out of range"))?;
+            let block = blocks.get_mut(group.chunk as usize).ok_or_else(|| SegmentError::corrupt("postings", "chunk out of range"))?;
             let block = block.get_or_insert_with(|| Box::new(Block::EMPTY));
             group.block(layout)?.0.iter().zip(&mut block.0).for_each(|(more, word)| *word |= more);
         }

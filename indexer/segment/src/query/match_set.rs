@@ -55,6 +55,10 @@ impl MatchSet {
         Ok(Self { patterns, rows })
     }
 
+    pub(crate) fn or(&self, other: &Self) -> Self {
+        Self { patterns: self.patterns.or(&other.patterns), rows: self.rows.or(&other.rows) }
+    }
+
     pub(crate) fn and_not(&self, other: &Self, reader: &SegmentReader) -> Result<Self, SegmentError> {
         let patterns = self.patterns.and_not(&other.patterns);
         let mut rows = if other.patterns.is_empty() { self.rows.clone() } else { filter(&self.rows, &other.patterns, false, reader)? };
@@ -63,7 +67,7 @@ impl MatchSet {
             return Ok(Self { patterns, rows });
         }
         // Only the patterns that occur in the other set's rows need to be expanded to rows.
-        let hit = PatternSet::from_sorted(patterns_of(&other.rows, reader)?, reader.patterns.len()).and(&patterns);
+        let hit = patterns_of(&other.rows, reader)?.and(&patterns);
         if hit.is_empty() {
             return Ok(Self { patterns, rows });
         }
@@ -128,25 +132,22 @@ pub(crate) fn rows_of(patterns: &PatternSet, reader: &SegmentReader) -> Result<R
     Ok(out.finish())
 }
 
-/// Returns the distinct patterns of the rows, in ascending order.
-pub(crate) fn patterns_of(rows: &RowSet, reader: &SegmentReader) -> Result<Vec<u32>, SegmentError> {
-    let mut patterns = Vec::new();
+/// Returns the patterns of the rows.
+pub(crate) fn patterns_of(rows: &RowSet, reader: &SegmentReader) -> Result<PatternSet, SegmentError> {
+    let mut bits = vec![0_u64; if rows.is_empty() { 0 } else { reader.patterns.len().div_ceil(64) }];
+    let mut insert = |pattern: &u32| bits[*pattern as usize / 64] |= 1 << (pattern % 64);
     for (chunk, offsets) in rows.chunks() {
         let cells = reader.layout.cells.patterns(chunk);
         if offsets.count() == reader.layout.chunks.rows(chunk) {
-            patterns.extend_from_slice(cells);
+            cells.iter().for_each(&mut insert);
             continue;
         }
-        let mut is_hit = vec![false; cells.len()];
         let column = reader.layout.cell_of_offset(chunk)?;
         for offset in offsets {
-            *column.get(usize::from(offset)).and_then(|cell| is_hit.get_mut(usize::from(*cell))).ok_or_else(missing_row)? = true;
+            insert(column.get(usize::from(offset)).and_then(|cell| cells.get(usize::from(*cell))).ok_or_else(missing_row)?);
         }
-        patterns.extend(cells.iter().zip(is_hit).filter(|(_, is_hit)| *is_hit).map(|(pattern, _)| *pattern));
     }
-    patterns.sort_unstable();
-    patterns.dedup();
-    Ok(patterns)
+    Ok(PatternSet::from_bits(bits, reader.patterns.len()))
 }
 
 fn missing_row() -> SegmentError {

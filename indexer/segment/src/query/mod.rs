@@ -5,7 +5,9 @@ mod body;
 mod chunk_rows;
 mod columns;
 mod contained;
+mod deleted;
 mod eval;
+mod expansion;
 mod field;
 mod ids;
 mod match_set;
@@ -17,9 +19,10 @@ mod plan;
 mod prose;
 mod ranker;
 mod scan;
+mod span;
 mod time;
-mod top_k;
 
+pub(crate) use deleted::SegmentDeletions;
 pub(crate) use match_set::MatchSet;
 pub(crate) use pattern_set::PatternSet;
 use time::RowRestriction;
@@ -27,6 +30,7 @@ use time::RowRestriction;
 use crate::error::SegmentError;
 use crate::fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
 use crate::reader::SegmentReader;
+use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
 use siltstone_format::pack::StoredChunk;
 use std::sync::Arc;
 
@@ -35,6 +39,8 @@ use std::sync::Arc;
 pub(crate) struct Evaluator<'a> {
     pub(crate) reader: &'a SegmentReader,
     pub(crate) fetcher: &'a dyn ChunkFetcher,
+    /// Counts, scans, ranking and patterns remove these rows from what a plan finds.
+    pub(crate) deleted: Option<&'a SegmentDeletions>,
     /// If set, results are only valid for the chunks that are marked. Plans are built without it, because they fill caches.
     pub(crate) chunks: Option<&'a [bool]>,
 }
@@ -58,6 +64,21 @@ impl Evaluator<'_> {
         let (stored, mut line) = (self.stored(ordinal, ChunkAccess::Lines)?, Vec::new());
         let body = |row: &usize| stored.bodies()?.read(*row, &mut line).map(|()| line.clone());
         rows.iter().map(body).collect::<Result<_, _>>().map_err(SegmentError::of_chunk(stored.entry().chunk))
+    }
+
+    /// Returns the rows that `accepts` accepts, given a chunk and their ranks in it. Rows outside `limits` may be omitted.
+    fn filter_rows<F>(&self, rows: &RowSet, limits: RowRestriction<'_>, mut accepts: F) -> Result<RowSet, SegmentError>
+    where
+        F: FnMut(u32, &[usize]) -> Result<Vec<bool>, SegmentError>,
+    {
+        let mut found = RowSetBuilder::new();
+        for (ordinal, offsets) in rows.chunks().filter(|(ordinal, _)| self.is_wanted(*ordinal, limits)) {
+            self.reader.segment.file.check_cancelled()?;
+            let ranks: Vec<usize> = offsets.iter().map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset)).collect();
+            let accepted: Block = offsets.iter().zip(accepts(ordinal, &ranks)?).filter_map(|(offset, is_kept)| is_kept.then_some(offset)).collect();
+            found.push_block(ordinal, &accepted).map_err(|_| SegmentError::corrupt("postings", "chunks are not in ascending order"))?;
+        }
+        Ok(found.finish())
     }
 
     /// All rows of a chunk.

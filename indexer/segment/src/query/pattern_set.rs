@@ -14,8 +14,8 @@ enum Form {
     Bits(Vec<u64>),
 }
 
-/// A list takes 32 bits per element and a bitmap one bit per pattern. Below this density, a list is smaller and faster to iterate.
-const LIST_SHARE: usize = 32;
+/// Below this density, a list is faster to build and iterate. Above it, its binary searches for the cells of every chunk cost more than that saves.
+const LIST_SHARE: usize = 512;
 
 impl PatternSet {
     pub(crate) const fn empty(universe: usize) -> Self {
@@ -42,7 +42,7 @@ impl PatternSet {
         Self { universe, form: Form::Bits(bits) }
     }
 
-    fn from_bits(bits: Vec<u64>, universe: usize) -> Self {
+    pub(super) fn from_bits(bits: Vec<u64>, universe: usize) -> Self {
         let count: usize = bits.iter().map(|word| word.count_ones() as usize).sum();
         let set = Self { universe, form: Form::Bits(bits) };
         if count * LIST_SHARE <= universe { Self { universe, form: Form::List(set.iter().collect()) } } else { set }
@@ -192,9 +192,11 @@ mod tests {
     use std::collections::BTreeSet;
 
     proptest! {
+        #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+
         #[test]
         fn operations_agree_with_a_set_of_numbers(
-            universe in 1_usize..300,
+            universe in prop_oneof![1_usize..300, 5_000_usize..40_000],
             left in proptest::collection::btree_set(0_u32..300, 0..60),
             right in proptest::collection::btree_set(0_u32..300, 0..200),
         ) {
@@ -215,7 +217,7 @@ mod tests {
                 prop_assert_eq!(set.len(), wanted.len());
                 prop_assert_eq!(set.is_empty(), wanted.is_empty());
                 prop_assert_eq!(set.count_rows(&rows), wanted.iter().map(|pattern| u64::from(*pattern)).sum::<u64>());
-                prop_assert!((0..universe as u32).all(|pattern| set.contains(pattern) == wanted.contains(&pattern)));
+                prop_assert!((0..universe.min(400) as u32).all(|pattern| set.contains(pattern) == wanted.contains(&pattern)));
                 prop_assert_eq!(set.iter().collect::<Vec<_>>(), wanted.into_iter().collect::<Vec<_>>());
             }
         }

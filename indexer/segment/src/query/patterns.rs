@@ -32,6 +32,9 @@ struct FoundPatterns<'a> {
 impl<'a> Evaluator<'a> {
     pub(crate) fn patterns(self, expr: &Expr) -> Result<LeafPatterns<'a>, SegmentError> {
         let mut found = self.found(expr)?;
+        if let Some(deleted) = self.deleted {
+            found = found.and_not(&MatchSet::of_rows(deleted.rows.clone(), self.reader), self.reader)?;
+        }
         if !found.patterns.is_empty() && !found.rows.is_empty() {
             found.rows = super::match_set::filter(&found.rows, &found.patterns, false, self.reader)?;
         }
@@ -103,8 +106,8 @@ impl FoundPatterns<'_> {
         let Evaluator { reader, .. } = self.evaluator;
         let places = reader.cells_by_pattern()?.of(pattern);
         let places: Box<dyn Iterator<Item = &(u32, u16)>> = match order {
-            TimeOrder::Newest => Box::new(places.iter().rev()),
-            TimeOrder::Oldest => Box::new(places.iter()),
+            TimeOrder::Newest => Box::new(places.iter()),
+            TimeOrder::Oldest => Box::new(places.iter().rev()),
         };
         // After normalization, the first timestamp in the order is the greatest.
         let turn = |time_ns: i64| order.turn_bounds((time_ns, time_ns)).0;
@@ -129,7 +132,9 @@ impl FoundPatterns<'_> {
     /// The matching row of a pattern with the highest address.
     fn last_row(&self, pattern: u32) -> Result<RowAddress, SegmentError> {
         let reader = self.evaluator.reader;
-        for place in reader.cells_by_pattern()?.of(pattern).iter().rev() {
+        let mut places = reader.cells_by_pattern()?.of(pattern).to_vec();
+        places.sort_unstable();
+        for place in places.iter().rev() {
             if let Some(offset) = self.rows_of_cell(pattern, *place)?.iter().last() {
                 return Ok(RowAddress::new(reader.chunks()[place.0 as usize].id, usize::from(offset)));
             }

@@ -13,7 +13,7 @@ use crate::error::SegmentError;
 use crate::pattern_tokens::is_slot_token;
 use crate::postings::{TokenChunk, TokenRows};
 use crate::scan::RowText;
-use crate::source::Derived;
+
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::RowSet;
 
@@ -35,8 +35,7 @@ impl Evaluator<'_> {
         };
         let mut found = MatchSet::nothing(self.reader);
         if slot_tokens.is_empty() {
-            let load = || alignments()?.patterns_with_words(self.reader).map(PatternSet::with_size);
-            found.patterns = (*self.reader.segment.file.cached(Derived::PhrasePatterns(words.into()), load)?).clone();
+            found.patterns = alignments()?.patterns_with_words(self.reader)?;
         } else {
             let mut alignments = alignments()?;
             // Patterns with more alignments than one pass handles need further passes. This is rare.

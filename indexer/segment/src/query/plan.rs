@@ -1,16 +1,17 @@
 //! Query plans: an expression annotated with dictionary entries. Keys are looked up first, so that the work can be ordered by cardinality.
 
 use super::body::BodyMatch;
-use super::contained::NeedleMatches;
+use super::ids::IdFilter;
 use super::prose::ProsePhrase;
+use super::span::SpanMatch;
 use super::{Evaluator, MatchSet, PatternSet, field};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
-use crate::key;
+
 use crate::leaf::LeafPlan;
 use crate::scan::prose::text_within;
 use rustc_hash::FxHashMap;
-use siltstone_query::{Expr, Field, Text, TimeRange};
+use siltstone_query::{Expr, Field, LineRegex, SpanWord, Text, TimeRange};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -41,8 +42,13 @@ pub(crate) enum NodeKind<'e> {
     Patterns(PatternSet),
     /// A field of the body.
     Body(BodyMatch<'e>),
-    /// A substring of bodies, already evaluated.
-    Contained(Arc<NeedleMatches>),
+    /// Matches that were found while planning: of a substring, or of very many keys.
+    Found(Arc<MatchSet>),
+    /// Id tokens, which are not in the dictionary.
+    Ids(IdFilter),
+    Span(SpanMatch<'e>),
+    /// A regular expression, and the rows that have a substring that it requires.
+    Regex(&'e LineRegex, Box<Node<'e>>),
     And(Vec<Node<'e>>),
     Or(Vec<Node<'e>>),
     Not(Box<Node<'e>>),
@@ -87,17 +93,20 @@ impl<'e> Evaluator<'_> {
             Expr::All => node(NodeKind::All, total, true),
             Expr::Nothing => nothing(),
             Expr::Namespace(_) => return Err(SegmentError::Unfolded { part: "a namespace predicate" }),
-            Expr::Text(text) => self.or(expr, self.plan_bodies(expr, text)?, self.plan_prose(expr, text.clone(), None)?),
-            Expr::Contains(needle) => {
-                let text = self.containing(needle)?;
-                let rows = text.rows;
-                if rows == 0 { nothing() } else { node(NodeKind::Contained(text), rows, true) }
+            Expr::Text(text) => self.or(expr, self.plan_bodies(expr, text)?, self.plan_prose(expr, text, None)?),
+            Expr::Contains(needle) => self.plan_substring(expr, needle)?,
+            Expr::Regex(regex) => {
+                let any = regex.required().iter().map(|needle| self.plan_substring(expr, needle)).collect::<Result<Vec<_>, _>>()?;
+                let candidates = if any.is_empty() { node(NodeKind::All, total, true) } else { self.unite(expr, any) };
+                let rows = candidates.rows;
+                if rows == 0 { nothing() } else { node(NodeKind::Regex(regex, Box::new(candidates)), rows, false) }
             }
+            Expr::Boost(part, _) => self.plan_part(part, shared)?,
             Expr::Field(name, predicate) => {
                 let entries = field::entries(&self.reader.dictionary, name, predicate)?;
                 let whole = if let Field::Attribute(_) = name { self.keys(expr, entries)? } else { self.disjoint_keys(expr, entries)? };
                 let within = match (name, text_within(predicate)) {
-                    (Field::Attribute(name), Some(text)) => self.plan_prose(expr, text, Some(name))?,
+                    (Field::Attribute(name), Some(text)) => self.plan_prose(expr, &text, Some(name))?,
                     _ => None,
                 };
                 let found = self.or(expr, whole, within);
@@ -156,15 +165,23 @@ impl<'e> Evaluator<'_> {
         Ok(if is_all { node(NodeKind::All, total, true) } else { planned })
     }
 
+    fn plan_substring(&self, expr: &'e Expr, needle: &siltstone_query::Needle) -> Result<Node<'e>, SegmentError> {
+        let text = self.containing(needle)?;
+        Ok(Node {
+            expr,
+            kind: if text.rows == 0 { NodeKind::Nothing } else { NodeKind::Found(Arc::clone(&text.found)) },
+            rows: text.rows,
+            is_exact: true,
+        })
+    }
+
     /// Plans a text search in bodies.
     pub(super) fn plan_bodies(&self, expr: &'e Expr, text: &'e Text) -> Result<Node<'e>, SegmentError> {
         match text {
             Text::Term(term) => self.keys(expr, vec![self.token(term)?]),
-            Text::Prefix(prefix) => {
-                let mut entries = field::prefixed(&self.reader.dictionary, &key::text(prefix))?;
-                entries.extend(self.ids_with_prefix(prefix)?);
-                self.keys(expr, entries)
-            }
+            Text::Prefix(prefix) => self.plan_word(expr, &SpanWord::Prefix(prefix.clone())),
+            Text::Matching(matcher) => self.plan_word(expr, &SpanWord::Matching(matcher.clone())),
+            Text::Span(span) => self.plan_span(expr, span),
             Text::Phrase(words) => {
                 let entries = words.iter().map(|word| self.token(word)).collect::<Result<Vec<_>, _>>()?;
                 let mut rows = self.reader.row_count();
@@ -177,14 +194,14 @@ impl<'e> Evaluator<'_> {
         }
     }
 
-    fn or(&self, expr: &'e Expr, node: Node<'e>, other: Option<Node<'e>>) -> Node<'e> {
+    pub(super) fn or(&self, expr: &'e Expr, node: Node<'e>, other: Option<Node<'e>>) -> Node<'e> {
         match other {
             None => node,
             Some(other) => self.unite(expr, vec![node, other]),
         }
     }
 
-    fn unite(&self, expr: &'e Expr, mut nodes: Vec<Node<'e>>) -> Node<'e> {
+    pub(super) fn unite(&self, expr: &'e Expr, mut nodes: Vec<Node<'e>>) -> Node<'e> {
         nodes.retain(|node| node.rows > 0);
         let rows = nodes.iter().map(|node| node.rows).sum::<u64>().min(self.reader.row_count());
         let has_all = nodes.iter().any(|node| matches!(node.kind, NodeKind::All));
@@ -224,9 +241,9 @@ impl<'e> Evaluator<'_> {
 /// Returns whether an expression contains a substring search.
 fn contains_text(expr: &Expr) -> bool {
     match expr {
-        Expr::Contains(_) => true,
+        Expr::Contains(_) | Expr::Regex(_) => true,
         Expr::And(parts) | Expr::Or(parts) => parts.iter().any(contains_text),
-        Expr::Not(part) => contains_text(part),
+        Expr::Not(part) | Expr::Boost(part, _) => contains_text(part),
         _ => false,
     }
 }
@@ -236,7 +253,7 @@ impl Node<'_> {
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_values(),
-            NodeKind::Body(_) => true,
+            NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
             _ => false,
@@ -275,7 +292,10 @@ impl Node<'_> {
             NodeKind::Time(_) => format!("select {}: by chunk, then timestamps of chunks on the edge", self.expr),
             NodeKind::Patterns(patterns) => format!("select {} patterns", patterns.len()),
             NodeKind::Body(body) => body.explain(self.expr),
-            NodeKind::Contained(text) => format!("find {}: {} whole patterns, others by tokens", self.expr, text.found.patterns.len()),
+            NodeKind::Found(found) => format!("find {}: {} whole patterns, others by tokens", self.expr, found.patterns.len()),
+            NodeKind::Ids(_) => format!("find {}: scan the columns that may hold hexadecimal ids", self.expr),
+            NodeKind::Span(_) => format!("match {}: pattern by pattern, then rows with its words in variables", self.expr),
+            NodeKind::Regex(..) => format!("match {}: read the lines that have its substrings", self.expr),
             NodeKind::And(_) => "intersect, fewest rows first".to_owned(),
             NodeKind::Or(_) => "unite".to_owned(),
             NodeKind::Not(_) => "all rows except".to_owned(),

@@ -1,92 +1,61 @@
 //! Word search in prose attributes, with one key per word and attribute. A phrase is verified against the attributes of rows that have all its words.
 
+use super::expansion::Expansion;
 use super::plan::{Node, NodeKind};
-use super::{Evaluator, RowRestriction, field};
-use crate::dictionary::KeyEntry;
+use super::{Evaluator, RowRestriction};
 use crate::error::SegmentError;
 use crate::key;
 use crate::scan::prose::matching;
-use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::{Block, RowSet};
-use siltstone_query::{Expr, Text};
+use siltstone_query::{Expr, SpanWord, Text};
 
-/// A phrase within one attribute.
+/// A phrase or a span within one attribute.
 #[derive(Debug)]
 pub(crate) struct ProsePhrase<'e> {
     text: Text,
     /// The attribute, if the search is restricted to one.
     name: Option<&'e str>,
-    /// For each word, its dictionary entries, one per attribute.
-    words: Vec<Vec<KeyEntry>>,
+    /// Every match is in all of these.
+    required: Vec<Node<'e>>,
 }
 
 impl<'e> Evaluator<'_> {
     /// Plans a text search in all attributes, or in the named one. Returns `None` if no row can match.
-    pub(super) fn plan_prose(&self, expr: &'e Expr, text: Text, name: Option<&'e str>) -> Result<Option<Node<'e>>, SegmentError> {
+    pub(super) fn plan_prose(&self, expr: &'e Expr, text: &Text, name: Option<&'e str>) -> Result<Option<Node<'e>>, SegmentError> {
         if !self.reader.segment.footer.summary.may_have_prose {
             return Ok(None);
         }
-        let node = match &text {
-            Text::Term(word) => self.keys(expr, self.prose_keys(&key::prose(word), name)?)?,
-            Text::Prefix(prefix) => {
-                let mut first = key::prose(prefix);
-                first.pop();
-                self.keys(expr, self.prose_keys(&first, name)?)?
-            }
-            Text::Phrase(phrase) => {
-                let (mut words, mut rows) = (Vec::with_capacity(phrase.len()), self.reader.row_count());
-                for word in phrase {
-                    let node = self.keys(expr, self.prose_keys(&key::prose(word), name)?)?;
-                    rows = rows.min(node.rows);
-                    if let NodeKind::Keys(entries) = node.kind {
-                        words.push(entries);
-                    }
-                }
-                Node { expr, kind: NodeKind::Prose(ProsePhrase { text, name, words }), rows, is_exact: false }
-            }
+        let is_named = |key: &[u8]| name.is_none_or(|name| key.splitn(2, |byte| *byte == 0).nth(1) == Some(name.as_bytes()));
+        let with_any = |words: &[SpanWord]| {
+            let mut expansion = Expansion::new(*self);
+            words.iter().try_for_each(|word| expansion.push_words(key::PROSE, word, &is_named))?;
+            expansion.into_node(expr)
+        };
+        let verified = |required: Vec<Vec<SpanWord>>| {
+            let required = required.iter().map(|any| with_any(any)).collect::<Result<Vec<_>, _>>()?;
+            let rows = required.iter().map(|node| node.rows).min().unwrap_or(0);
+            Ok::<_, SegmentError>(Node { expr, kind: NodeKind::Prose(ProsePhrase { text: text.clone(), name, required }), rows, is_exact: false })
+        };
+        let node = match text {
+            Text::Term(word) => with_any(&[SpanWord::Term(word.clone())])?,
+            Text::Prefix(prefix) => with_any(&[SpanWord::Prefix(prefix.clone())])?,
+            Text::Matching(matcher) => with_any(&[SpanWord::Matching(matcher.clone())])?,
+            Text::Phrase(words) => verified(words.iter().map(|word| vec![SpanWord::Term(word.clone())]).collect())?,
+            Text::Span(span) => verified(span.required())?,
         };
         Ok((node.rows > 0).then_some(node))
     }
 
-    /// Returns the entries of the keys with a prefix, for one attribute or for all.
-    fn prose_keys(&self, prefix: &[u8], name: Option<&str>) -> Result<Vec<KeyEntry>, SegmentError> {
-        let Some(name) = name else { return field::prefixed(&self.reader.dictionary, prefix) };
-        if prefix.last() == Some(&0) {
-            return Ok(self.reader.dictionary.get(&[prefix, name.as_bytes()].concat())?.into_iter().collect());
-        }
-        let mut found = Vec::new();
-        let mut entries = self.reader.dictionary.from(prefix)?;
-        while let Some((key, entry)) = entries.next()? {
-            if !key.starts_with(prefix) {
-                break;
-            }
-            let name_at = key.iter().position(|byte| *byte == 0).map_or(key.len(), |end| end + 1);
-            if &key[name_at..] == name.as_bytes() {
-                found.push(entry);
-            }
-        }
-        Ok(found)
-    }
-
     /// The rows that have the phrase.
     pub(super) fn eval_prose(&self, phrase: &ProsePhrase<'_>, limits: RowRestriction<'_>) -> Result<RowSet, SegmentError> {
-        let mut candidates: Option<RowSet> = None;
-        for entries in &phrase.words {
-            let with_word = self.unite_few(entries, limits)?;
-            candidates = Some(match candidates {
-                None => with_word,
-                Some(candidates) => candidates.and(&with_word),
-            });
+        let mut candidates = self.all();
+        for node in &phrase.required {
+            candidates = candidates.and(&self.eval(node, limits)?, self.reader)?;
         }
-        let mut found = Vec::new();
-        for (ordinal, offsets) in candidates.unwrap_or_default().chunks() {
-            let chunk = self.rows_of_chunk(ordinal)?;
-            let ranks: Block = offsets.iter().map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset) as u16).collect();
-            for rank in &matching(&chunk.rows, &phrase.text, phrase.name, &ranks) {
-                let offset = self.reader.layout.chunks.offset_of_rank(ordinal, usize::from(rank));
-                found.push(u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset));
-            }
-        }
-        RowSet::from_sorted(found).map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
+        self.filter_rows(&candidates.rows, limits, |ordinal, ranks| {
+            let among: Block = ranks.iter().map(|rank| *rank as u16).collect();
+            let found = matching(&self.rows_of_chunk(ordinal)?.rows, &phrase.text, phrase.name, &among);
+            Ok(ranks.iter().map(|rank| found.contains(*rank as u16)).collect())
+        })
     }
 }

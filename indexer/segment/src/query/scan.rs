@@ -55,6 +55,7 @@ impl Evaluator<'_> {
                 let Some(offsets) = (if is_all { Some(all) } else { self.block_of(&found, ordinal, &mut is_chosen)? }) else { continue };
                 let in_range = if range.covers((chunk.first_ns, chunk.last_ns)) { all } else { self.block_in(ordinal, &range)? };
                 let mut matches = intersection(&offsets, &in_range);
+                self.remove_deleted(ordinal, &mut matches);
                 if self.has_gaps(ordinal) {
                     matches = matches.iter().map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset) as u16).collect();
                 }

@@ -83,6 +83,11 @@ impl SegmentFooter {
             Expr::Text(Text::Term(word) | Text::Prefix(word)) => std::slice::from_ref(word),
             Expr::Text(Text::Phrase(words)) => words,
             Expr::Severity(first, _) => return requests.extend(page_of(&key::severity(first.number()))),
+            Expr::Field(field @ Field::Attribute(_), Predicate::Equals(literal)) if literal.number.is_none() && literal.truth.is_none() => {
+                let mut key = key::field(field);
+                key::push_str(&mut key, &literal.text);
+                return requests.extend(page_of(&key));
+            }
             Expr::Field(field, _) => return requests.extend(page_of(&key::field(field))),
             _ => return expr.parts().iter().for_each(|part| self.first_requests(part, requests)),
         };
@@ -128,6 +133,15 @@ impl Segment {
         ids::look_up(&page, self.footer.chunks.len(), id_hash(token))
     }
 
+    /// Whether a prose attribute has a word.
+    pub(crate) fn has_prose(&self, dictionary: &Dictionary, word: &str) -> Result<bool, SegmentError> {
+        if !self.footer.summary.may_have_prose {
+            return Ok(false);
+        }
+        let first = key::prose(word);
+        Ok(dictionary.from(&first)?.next()?.is_some_and(|(key, _)| key.starts_with(&first)))
+    }
+
     /// Returns `false` if a key that every match must have is missing.
     pub(crate) fn may_match(&self, expr: &Expr) -> Result<bool, SegmentError> {
         let has_key_from =
@@ -137,11 +151,12 @@ impl Segment {
                 true => !self.ordinals_with_id(word)?.is_empty(),
                 false => self.dictionary().get(&key::text(word))?.is_some(),
             };
-            Ok(is_in_body || (self.footer.summary.may_have_prose && has_key_from(&key::prose(word), &|key| key.starts_with(&key::prose(word)))?))
+            Ok(is_in_body || self.has_prose(&self.dictionary(), word)?)
         };
         match expr {
             Expr::And(parts) => parts.iter().try_fold(true, |may, part| Ok(may && self.may_match(part)?)),
             Expr::Or(parts) => parts.iter().try_fold(false, |may, part| Ok(may || self.may_match(part)?)),
+            Expr::Boost(part, _) => self.may_match(part),
             Expr::Text(Text::Term(word)) => has_word(word),
             Expr::Text(Text::Phrase(words)) => words.iter().try_fold(true, |may, word| Ok(may && has_word(word)?)),
             Expr::Severity(first, last) => has_key_from(&key::severity(first.number()), &|key| key <= &key::severity(last.number())[..]),

@@ -13,7 +13,7 @@ use crate::irregular::IrregularRows;
 use crate::layout::{Cells, CellsByPattern, ForwardColumn, Layout};
 use crate::leaf::TimeOrder;
 use crate::patterns::{EncodedSizes, PatternTable};
-use crate::postings::{PostingView, SlotsView};
+use crate::postings::PostingView;
 use crate::source::Derived;
 use crate::wire::{BlockKind, Pages};
 use bytes::Bytes;
@@ -154,7 +154,7 @@ impl SegmentReader {
             return Ok(known);
         }
         let cells = self.segment.file.cached(Derived::CellsByPattern, || {
-            let cells = self.layout.cells.by_pattern();
+            let cells = self.layout.cells.by_pattern(self.chunks_by_time(TimeOrder::Newest));
             let bytes = cells.memory_bytes();
             Ok((cells, bytes))
         })?;
@@ -201,9 +201,9 @@ impl SegmentReader {
         }
     }
 
-    /// The slots of a token that has many rows.
-    pub(crate) fn slots(&self, posting: &PostingView<'_>, at: u64, bytes: u64) -> Result<SlotsView<'_>, SegmentError> {
-        SlotsView::open(self.found.get(at).map_or_else(|| self.slots.entry(at, bytes), |found| Ok(&found.slots))?, posting.group_count())
+    /// Returns the entry of the slots stream of a token that has many rows.
+    pub(crate) fn slots(&self, at: u64, bytes: u64) -> Result<&[u8], SegmentError> {
+        self.found.get(at).map_or_else(|| self.slots.entry(at, bytes), |found| Ok(&found.slots))
     }
 
     /// Returns the patterns that contain a word, with its frequency.
@@ -224,7 +224,7 @@ impl SegmentReader {
                 .pattern_rows
                 .get(*pattern as usize)
                 .map(|rows| u64::from(*rows))
-                .ok_or(SegmentError::corrupt("dictionary", "pattern out of range")),
+                .ok_or_else(|| SegmentError::corrupt("dictionary", "pattern out of range")),
             WordsRef::Many { at, bytes } => crate::words::decode_rows(self.words.entry(*at, *bytes)?),
         }
     }

@@ -1,9 +1,9 @@
-//! Exact substring search in the bodies of scanned rows.
+//! Exact substring and regular expression search in the bodies of scanned rows.
 
 use crate::needle::{NeedleFinder, NeedleParts, has_special};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
-use siltstone_query::Needle;
+use siltstone_query::{LineRegex, Needle};
 
 /// Returns the rows of `among` whose body contains the needle. Each pattern is checked once, and bodies are reconstructed only if variables may
 /// contain part of the needle.
@@ -27,4 +27,16 @@ pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
         finder.is_in(&body)
     };
     among.iter().filter(has_text).collect()
+}
+
+/// Returns the rows of `among` whose body has a match.
+pub(super) fn matching_regex(rows: &Rows, regex: &LineRegex, among: &Block) -> Block {
+    let candidates = regex.required().iter().map(|needle| matching(rows, needle, among)).reduce(|all, more| crate::column::union(&all, &more));
+    let mut body = Vec::new();
+    let is_match = |row: &u16| {
+        body.clear();
+        rows.body(usize::from(*row), &mut body);
+        regex.is_match(&body)
+    };
+    candidates.unwrap_or(*among).iter().filter(is_match).collect()
 }

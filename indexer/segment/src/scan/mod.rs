@@ -26,16 +26,21 @@ use siltstone_query::{Expr, Field, Text};
 /// # Errors
 /// [`SegmentError::Unfolded`] for a namespace predicate; [`SegmentError::Input`] for more rows than fit in a chunk.
 pub fn scan_matches(rows: &Rows, expr: &Expr) -> Result<Block, SegmentError> {
+    scan_among(rows, expr, &first_rows(rows.len().min(CHUNK_ROWS_MAX)))
+}
+
+/// Returns the rows of `among` that match.
+pub(crate) fn scan_among(rows: &Rows, expr: &Expr, among: &Block) -> Result<Block, SegmentError> {
     if rows.len() > CHUNK_ROWS_MAX {
         return Err(SegmentError::Input { chunk: ChunkId(0), reason: "too many rows for one chunk" });
     }
     let shared = expr.repeated().into_iter().map(|(part, _)| (part, None)).collect();
-    Scanner { rows, text: RowText::default(), shared }.eval(expr, &first_rows(rows.len()))
+    Scanner { rows, text: RowText::default(), shared }.eval(expr, among)
 }
 
 /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which ignores attributes.
-pub(crate) fn count_bodies(rows: &Rows, term: &str) -> u64 {
-    u64::from(RowText::default().matching(rows, &Text::Term(term.to_owned()), &first_rows(rows.len())).count())
+pub(crate) fn count_bodies(rows: &Rows, term: &str, among: &Block) -> u64 {
+    u64::from(RowText::default().matching(rows, &Text::Term(term.to_owned()), among).count())
 }
 
 /// Evaluates expressions on one block of rows.
@@ -88,6 +93,8 @@ impl<'a> Scanner<'a> {
                 self.or_within(found, text, None, among)
             }
             Expr::Contains(needle) => contained::matching(self.rows, needle, among),
+            Expr::Regex(regex) => contained::matching_regex(self.rows, regex, among),
+            Expr::Boost(part, _) => self.eval(part, among)?,
             Expr::Field(name, predicate) => {
                 let found = field::matching(self.rows, name, predicate, among);
                 match (name, prose::text_within(predicate)) {
@@ -115,9 +122,9 @@ impl<'a> Scanner<'a> {
 /// Returns whether an expression reads variables.
 fn is_costly(expr: &Expr) -> bool {
     match expr {
-        Expr::Text(_) | Expr::Contains(_) | Expr::Field(Field::Attribute(_), _) => true,
+        Expr::Text(_) | Expr::Contains(_) | Expr::Regex(_) | Expr::Field(Field::Attribute(_), _) => true,
         Expr::And(parts) | Expr::Or(parts) => parts.iter().any(is_costly),
-        Expr::Not(part) => is_costly(part),
+        Expr::Not(part) | Expr::Boost(part, _) => is_costly(part),
         _ => false,
     }
 }
@@ -125,7 +132,7 @@ fn is_costly(expr: &Expr) -> bool {
 fn check(expr: &Expr) -> Result<(), SegmentError> {
     match expr {
         Expr::And(parts) | Expr::Or(parts) => parts.iter().try_for_each(check),
-        Expr::Not(part) => check(part),
+        Expr::Not(part) | Expr::Boost(part, _) => check(part),
         Expr::Namespace(_) => Err(SegmentError::Unfolded { part: "a namespace predicate" }),
         _ => Ok(()),
     }

@@ -9,9 +9,11 @@ use siltstone_query::{Predicate, Text};
 /// Returns the text search implied by a predicate, which also matches within longer attribute values.
 pub(crate) fn text_within(predicate: &Predicate) -> Option<Text> {
     let (text, is_prefix) = match predicate {
-        Predicate::Equals(literal) => (&literal.text, false),
-        Predicate::Prefix(prefix) => (prefix, true),
-        Predicate::Exists | Predicate::Range(..) => return None,
+        Predicate::Equals(literal) => (literal.text.as_str(), false),
+        Predicate::Network(network) => (network.as_str(), false),
+        Predicate::Prefix(prefix) => (prefix.as_str(), true),
+        Predicate::Matches(matcher) => return Some(Text::Matching(matcher.clone())),
+        Predicate::Exists | Predicate::Range(..) | Predicate::Span(_) | Predicate::Quantity(_) | Predicate::TextRange(..) => return None,
     };
     let mut words = Vec::new();
     tokens(text.as_bytes(), &mut String::new(), |word, _| words.push(word.to_owned()));
@@ -49,6 +51,12 @@ fn has_text(value: &str, text: &Text, scratch: &mut String, numbers: &mut Vec<u3
     match text {
         Text::Term(term) => tokens(value, scratch, |word, _| is_found |= word == term),
         Text::Prefix(prefix) => tokens(value, scratch, |word, _| is_found |= word.starts_with(prefix.as_str())),
+        Text::Matching(matcher) => tokens(value, scratch, |word, _| is_found = is_found || matcher.is_match(word)),
+        Text::Span(span) => {
+            let mut words = Vec::new();
+            tokens(value, scratch, |word, _| words.push(word.to_owned()));
+            is_found = !span.find(&words).is_empty();
+        }
         Text::Phrase(words) => {
             numbers.clear();
             tokens(value, scratch, |word, _| numbers.push(number(word, words)));

@@ -1,11 +1,12 @@
 //! Word and phrase matching in the bodies of scanned rows.
 
+use crate::column::{difference, union};
 use crate::needle::NeedleFinder;
 use crate::pattern_tokens::is_slot_token;
-use siltstone_core::analyze::{PatternToken, SlotContexts, has_context, tokens_of_pattern, tokens_of_row};
+use siltstone_core::analyze::{SlotContexts, tokens_of_row};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
-use siltstone_query::Text;
+use siltstone_query::{Matcher, SpanQuery, SpanWord, Text};
 
 /// Matches the words of rows, reusing its buffers.
 #[derive(Default)]
@@ -17,14 +18,19 @@ pub(crate) struct RowText {
 
 const OTHER: u32 = u32::MAX;
 
-/// The result of searching a pattern for a word.
-enum PatternWordMatch {
-    /// It is among the pattern's own words.
-    Found,
-    /// It is in none of the pattern's rows.
-    Absent,
-    /// It may be in variables.
-    Open(SlotContexts),
+/// Returns the rows of `among` that have one of the patterns.
+fn rows_of_patterns<'a>(rows: &Rows, patterns: impl Iterator<Item = &'a u32>, among: &Block) -> Block {
+    let mut is_chosen = Vec::new();
+    for pattern in patterns {
+        is_chosen.resize(rows.patterns.len(), false);
+        is_chosen[*pattern as usize] = true;
+    }
+    if is_chosen.is_empty() { Block::EMPTY } else { among.iter().filter(|row| is_chosen[rows.pattern_ids[usize::from(*row)] as usize]).collect() }
+}
+
+/// Returns the rows of `among` whose variables must be tokenized to be searched.
+fn irregular_rows(rows: &Rows, among: &Block) -> Block {
+    rows.words().irregular.iter().map(|row| *row as u16).filter(|row| among.contains(*row)).collect()
 }
 
 impl RowText {
@@ -34,43 +40,74 @@ impl RowText {
             Text::Term(term) => self.matching_tokens(rows, among, term, false),
             Text::Prefix(prefix) => self.matching_tokens(rows, among, prefix, true),
             Text::Phrase(words) => self.matching_phrase(rows, words, among),
+            Text::Matching(matcher) => self.matching_automaton(rows, matcher, among),
+            Text::Span(span) => self.matching_span(rows, span, among),
         }
+    }
+
+    fn matching_automaton(&mut self, rows: &Rows, matcher: &Matcher, among: &Block) -> Block {
+        let patterns = rows.words().with_prefix("").filter(|(word, _)| matcher.is_match(word)).flat_map(|(_, patterns)| patterns);
+        let found = rows_of_patterns(rows, patterns, among);
+        let irregular = irregular_rows(rows, among);
+        // A variable of a regular row is one token.
+        let is_wanted = |variable: &[u8]| matcher.is_ascii_match(variable);
+        let regular = difference(among, &union(&found, &irregular)).iter().filter(|row| rows.variables(usize::from(*row)).any(is_wanted)).collect();
+        self.or_in_irregular_rows(rows, union(&found, &regular), among, |token| matcher.is_match(token))
+    }
+
+    /// Extends `found` with the other rows of `among` that are irregular and have an accepted token in a variable.
+    fn or_in_irregular_rows(&mut self, rows: &Rows, mut found: Block, among: &Block, accepts: impl Fn(&str) -> bool) -> Block {
+        for row in &irregular_rows(rows, &difference(among, &found)) {
+            let (index, mut is_found) = (usize::from(row), false);
+            let contexts = SlotContexts::of(&rows.pattern(index).bytes);
+            let mut reader = contexts.reader();
+            rows.variables(index).for_each(|variable| reader.tokens(variable, &mut self.scratch, |token| is_found = is_found || accepts(token)));
+            if is_found {
+                found.insert(row);
+            }
+        }
+        found
+    }
+
+    fn matching_span(&mut self, rows: &Rows, span: &SpanQuery, among: &Block) -> Block {
+        let mut left = *among;
+        for any in span.required() {
+            let with_word = |word: &SpanWord| match word {
+                SpanWord::Term(term) => self.matching_tokens(rows, &left, term, false),
+                SpanWord::Prefix(prefix) => self.matching_tokens(rows, &left, prefix, true),
+                SpanWord::Matching(matcher) => self.matching_automaton(rows, matcher, &left),
+            };
+            left = any.iter().map(with_word).fold(Block::EMPTY, |all, more| union(&all, &more));
+        }
+        left.iter().filter(|row| self.has_span(rows, usize::from(*row), span)).collect()
+    }
+
+    /// Returns whether a row's body has a span.
+    pub(crate) fn has_span(&mut self, rows: &Rows, row: usize, span: &SpanQuery) -> bool {
+        let mut tokens = Vec::new();
+        tokens_of_row(&rows.pattern(row).bytes, rows.variables(row), &mut self.scratch, |token| tokens.push(token.to_owned()));
+        !span.find(&tokens).is_empty()
     }
 
     fn matching_tokens(&mut self, rows: &Rows, among: &Block, wanted: &str, is_prefix: bool) -> Block {
         if among.is_empty() {
             return Block::EMPTY;
         }
-        let is_wanted = |token: &str| if is_prefix { token.starts_with(wanted) } else { token == wanted };
-        // In ASCII text without escapes, a token is a substring, and searching for one is much faster than tokenizing.
-        let (mut finder, may_be_word) = (NeedleFinder::of(wanted.as_bytes(), true), !is_slot_token(wanted));
-        let may_be_variable = !rows.variable_bytes.is_ascii() || finder.is_in(&rows.variable_bytes);
-        let mut of_pattern: Vec<Option<PatternWordMatch>> = (0..rows.patterns.len()).map(|_| None).collect();
-        let mut found = Block::EMPTY;
-        for row in among {
-            let index = usize::from(row);
-            let pattern = rows.pattern_ids[index] as usize;
-            let decided = of_pattern[pattern].get_or_insert_with(|| {
-                let bytes = &rows.patterns[pattern].bytes;
-                if bytes.is_ascii() && !has_context(bytes) && !(may_be_word && finder.is_in(bytes)) {
-                    return if may_be_variable { PatternWordMatch::Open(SlotContexts::default()) } else { PatternWordMatch::Absent };
-                }
-                let mut is_found = false;
-                tokens_of_pattern(bytes, &mut self.scratch, |token| {
-                    is_found |= matches!(token, PatternToken::Word(word) if is_wanted(word));
-                });
-                if is_found { PatternWordMatch::Found } else { PatternWordMatch::Open(SlotContexts::of(bytes)) }
-            });
-            let is_found = match decided {
-                PatternWordMatch::Found => true,
-                PatternWordMatch::Absent => false,
-                PatternWordMatch::Open(slots) => has_token(rows.variables(index), slots, wanted, is_prefix, &mut self.scratch),
-            };
-            if is_found {
-                found.insert(row);
-            }
-        }
-        found
+        let found = match is_prefix {
+            true => rows_of_patterns(rows, rows.words().with_prefix(wanted).flat_map(|(_, patterns)| patterns), among),
+            false => rows_of_patterns(rows, rows.words().patterns_of(wanted).iter(), among),
+        };
+        // In a regular row, a token is a substring of the variables, and searching for one is much faster than tokenizing.
+        let has_regular = (is_prefix || is_slot_token(wanted)) && NeedleFinder::of(wanted.as_bytes(), true).is_in(&rows.variable_bytes);
+        let irregular = irregular_rows(rows, among);
+        let is_wanted = |variable: &[u8]| {
+            variable
+                .split_at_checked(wanted.len())
+                .is_some_and(|(start, rest)| (is_prefix || rest.is_empty()) && start.eq_ignore_ascii_case(wanted.as_bytes()))
+        };
+        let regular = if has_regular { difference(among, &union(&found, &irregular)) } else { Block::EMPTY };
+        let found = union(&found, &regular.iter().filter(|row| rows.variables(usize::from(*row)).any(is_wanted)).collect());
+        self.or_in_irregular_rows(rows, found, among, |token| if is_prefix { token.starts_with(wanted) } else { token == wanted })
     }
 
     /// Filters cheaply to the rows that have all the words, then checks those token by token.
@@ -79,7 +116,18 @@ impl RowText {
         for word in words {
             left = self.matching_tokens(rows, &left, word, false);
         }
-        left.iter().filter(|row| self.has_phrase(rows, usize::from(*row), words)).collect()
+        // Without a slot token, the regular rows of a pattern all match or all do not.
+        let irregular = if words.iter().any(|word| is_slot_token(word)) { left } else { irregular_rows(rows, &left) };
+        let mut of_pattern = vec![None; if left.is_empty() { 0 } else { rows.patterns.len() }];
+        let is_match = |row: &u16| {
+            let (index, decided) = (usize::from(*row), &mut of_pattern[rows.pattern_ids[usize::from(*row)] as usize]);
+            if irregular.contains(*row) {
+                self.has_phrase(rows, index, words)
+            } else {
+                *decided.get_or_insert_with(|| self.has_phrase(rows, index, words))
+            }
+        };
+        left.iter().filter(is_match).collect()
     }
 
     /// Returns whether a row contains the words consecutively.
@@ -92,19 +140,32 @@ impl RowText {
         is_found
     }
 
-    /// Sets `counts` to the row's frequency of each term, and returns its token count.
-    pub(crate) fn count(&mut self, rows: &Rows, row: usize, terms: &[String], counts: &mut Vec<u32>) -> u32 {
-        counts.clear();
-        counts.resize(terms.len(), 0);
-        let mut length = 0;
-        tokens_of_row(&rows.pattern(row).bytes, rows.variables(row), &mut self.scratch, |token| {
-            length += 1;
-            // Terms are sorted.
-            if let Ok(index) = terms.binary_search_by(|term| term.as_str().cmp(token)) {
-                counts[index] += 1;
+    /// Calls `each` with every row of `among`, the frequency of each term in it, and its length in tokens.
+    pub(crate) fn count(&mut self, rows: &Rows, among: &Block, terms: &[String], mut each: impl FnMut(u16, &[u32], u32)) {
+        let (words, mut counts) = (rows.words(), vec![0; terms.len()]);
+        let mut of_pattern = vec![0; rows.patterns.len() * terms.len()];
+        for (index, term) in terms.iter().enumerate() {
+            words.patterns_of(term).iter().for_each(|pattern| of_pattern[*pattern as usize * terms.len() + index] += 1);
+        }
+        let (irregular, slot_terms) = (irregular_rows(rows, among), Vec::from_iter((0..terms.len()).filter(|index| is_slot_token(&terms[*index]))));
+        for row in among {
+            let number = usize::from(row);
+            counts.copy_from_slice(&of_pattern[rows.pattern_ids[number] as usize * terms.len()..][..terms.len()]);
+            if irregular.contains(row) {
+                counts.fill(0);
+                tokens_of_row(&rows.pattern(number).bytes, rows.variables(number), &mut self.scratch, |token| {
+                    // Terms are sorted.
+                    if let Ok(index) = terms.binary_search_by(|term| term.as_str().cmp(token)) {
+                        counts[index] += 1;
+                    }
+                });
+            } else {
+                for index in slot_terms.iter().copied() {
+                    counts[index] += rows.variables(number).filter(|variable| variable.eq_ignore_ascii_case(terms[index].as_bytes())).count() as u32;
+                }
             }
-        });
-        length
+            each(row, &counts, words.lengths[number]);
+        }
     }
 }
 
@@ -118,48 +179,8 @@ pub(super) fn is_phrase(tokens: &[u32], words: &[String]) -> bool {
     tokens.windows(words.len()).any(|window| window.iter().zip(words).all(|(token, word)| *token == number(word, words)))
 }
 
-/// Returns whether one of a row's variables has a token that equals `wanted` or, for a prefix, starts with it.
-fn has_token<'r, V>(mut variables: V, slots: &SlotContexts, wanted: &str, is_prefix: bool, scratch: &mut String) -> bool
-where
-    V: Iterator<Item = &'r [u8]>,
-{
-    let mut reader = slots.reader();
-    variables.any(|variable| {
-        if slots.are_plain() && variable.is_ascii() {
-            // The whole variable is one token.
-            let wanted = wanted.as_bytes();
-            return match variable.split_at_checked(wanted.len()) {
-                Some((start, rest)) => (is_prefix || rest.is_empty()) && start.eq_ignore_ascii_case(wanted),
-                None => false,
-            };
-        }
-        let mut is_found = false;
-        reader.tokens(variable, scratch, |token| is_found |= if is_prefix { token.starts_with(wanted) } else { token == wanted });
-        is_found
-    })
-}
-
-/// Returns the total number of tokens in all bodies.
-pub(crate) fn count_tokens(rows: &Rows) -> u64 {
-    let mut scratch = String::new();
-    let mut of_pattern = Vec::with_capacity(rows.patterns.len());
-    let mut is_plain = rows.variable_bytes.is_ascii();
-    for pattern in &rows.patterns {
-        let mut words = 0_u64;
-        tokens_of_pattern(&pattern.bytes, &mut scratch, |token| words += u64::from(matches!(token, PatternToken::Word(_))));
-        let slots = SlotContexts::of(&pattern.bytes);
-        is_plain &= slots.are_plain();
-        of_pattern.push((words, slots));
-    }
-    let words: u64 = rows.pattern_ids.iter().map(|pattern| of_pattern[*pattern as usize].0).sum();
-    if is_plain {
-        // Each variable is one token.
-        return words + rows.variable_ends.len() as u64;
-    }
-    let mut variables = 0_u64;
-    for (row, pattern) in rows.pattern_ids.iter().enumerate() {
-        let mut reader = of_pattern[*pattern as usize].1.reader();
-        rows.variables(row).for_each(|variable| reader.tokens(variable, &mut scratch, |_| variables += 1));
-    }
-    words + variables
+/// Returns the total number of tokens in the bodies of some rows.
+pub(crate) fn count_tokens(rows: &Rows, among: &Block) -> u64 {
+    let lengths = &rows.words().lengths;
+    among.iter().map(|row| u64::from(lengths[usize::from(row)])).sum()
 }

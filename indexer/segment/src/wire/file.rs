@@ -36,6 +36,10 @@ impl SegmentFile {
         &self.tables[kind as usize]
     }
 
+    pub(crate) fn check_cancelled(&self) -> Result<(), SegmentError> {
+        self.source.check_cancelled().map_err(|source| SegmentError::Read { source })
+    }
+
     /// Returns a value if it is cached.
     pub(crate) fn get<T: Send + Sync + 'static>(&self, key: Derived) -> Option<Arc<T>> {
         self.source.get(&SegmentKey(key))?.downcast().ok()

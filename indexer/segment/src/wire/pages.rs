@@ -69,9 +69,10 @@ impl Pages {
         if length == 0 {
             return Ok(&[]);
         }
-        let (page, start) = self.file.table(self.kind).locate(at).ok_or(SegmentError::corrupt(self.kind.name(), "entry outside the block"))?;
+        let (page, start) =
+            self.file.table(self.kind).locate(at).ok_or_else(|| SegmentError::corrupt(self.kind.name(), "entry outside the block"))?;
         let entry = self.page(page)?.get(start..).and_then(|rest| rest.get(..length as usize));
-        entry.ok_or(SegmentError::corrupt(self.kind.name(), "entry exceeds its page"))
+        entry.ok_or_else(|| SegmentError::corrupt(self.kind.name(), "entry exceeds its page"))
     }
 
     fn page(&self, index: usize) -> Result<&[u8], SegmentError> {

@@ -35,6 +35,7 @@ pub(crate) struct Case {
     pub expr: Expr,
     pub limit: usize,
     pub before: Option<RowPosition>,
+    pub deleted: siltstone_format::manifest::DeletedRows,
 }
 
 fn rows_of<'a>(entries: impl Iterator<Item = &'a Row>) -> Rows {
@@ -93,7 +94,7 @@ impl Case {
                 }
             }
         }
-        ScanLeaf::new(NAMESPACE, slices)
+        ScanLeaf::new(NAMESPACE, slices).excluding(self.deleted.clone())
     }
 }
 
@@ -425,6 +426,7 @@ fn expr() -> impl Strategy<Value = Expr> {
     let leaf = prop_oneof![
         8 => text().prop_map(Expr::Text),
         4 => needle(),
+        7 => super::words::expr(),
         7 => ids::expr(),
         3 => field(),
         1 => Just(Expr::All),
@@ -437,6 +439,7 @@ fn expr() -> impl Strategy<Value = Expr> {
         prop_oneof![
             3 => prop::collection::vec(inner.clone(), 1..4).prop_map(Expr::And),
             2 => prop::collection::vec(inner.clone(), 1..4).prop_map(Expr::Or),
+            1 => inner.clone().prop_map(|part| Expr::Boost(Box::new(part), siltstone_query::Boost(2_500))),
             1 => inner.prop_map(|part| Expr::Not(Box::new(part))),
         ]
     })
@@ -453,5 +456,11 @@ pub(crate) fn case() -> impl Strategy<Value = Case> {
             timestamp_ns,
             address: siltstone_core::RowAddress::new(ChunkId(chunk), offset),
         }));
-    (chunks(), expr(), 1_usize..12, before).prop_map(|(chunks, expr, limit, before)| Case { chunks, expr, limit, before })
+    (chunks(), expr(), 1_usize..12, before).prop_map(|(chunks, expr, limit, before)| Case {
+        chunks,
+        expr,
+        limit,
+        before,
+        deleted: Default::default(),
+    })
 }

@@ -21,7 +21,9 @@ pub(crate) fn all(case: &Case) -> Vec<Match<'_>> {
     for chunk in &case.chunks {
         for (offset, row) in &chunk.rows {
             let address = RowAddress::new(ChunkId(chunk.id), usize::from(*offset));
-            all.push(Match { position: RowPosition { timestamp_ns: row.timestamp_ns, address }, row });
+            if !case.deleted.contains(address) {
+                all.push(Match { position: RowPosition { timestamp_ns: row.timestamp_ns, address }, row });
+            }
         }
     }
     all
@@ -39,6 +41,8 @@ fn has_text(text: &[u8], wanted: &Text) -> bool {
         Text::Term(term) => tokens.contains(term),
         Text::Prefix(prefix) => tokens.iter().any(|token| token.starts_with(prefix.as_str())),
         Text::Phrase(phrase) => tokens.windows(phrase.len()).any(|window| window == phrase),
+        Text::Matching(matcher) => tokens.iter().any(|token| matcher.is_match(token)),
+        Text::Span(span) => !span.find(&tokens).is_empty(),
     }
 }
 
@@ -57,6 +61,8 @@ fn text_of(predicate: &Predicate) -> Option<Text> {
     let (mut words, is_prefix) = match predicate {
         Predicate::Equals(literal) => (words(literal.text.as_bytes()), false),
         Predicate::Prefix(prefix) => (words(prefix.as_bytes()), true),
+        Predicate::Network(network) => (words(network.as_str().as_bytes()), false),
+        Predicate::Matches(matcher) => return Some(Text::Matching(matcher.clone())),
         _ => return None,
     };
     match words.len() {
@@ -81,6 +87,8 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
         Expr::And(parts) => parts.iter().all(|part| is_match(part, row)),
         Expr::Or(parts) => parts.iter().any(|part| is_match(part, row)),
         Expr::Not(part) => !is_match(part, row),
+        Expr::Boost(part, _) => is_match(part, row),
+        Expr::Regex(regex) => regex.is_match(&row.body),
         Expr::Text(text) => has_text(&row.body, text) || row.attributes.iter().any(|(name, _)| has_text_within(row, name, text)),
         Expr::Contains(Needle { text, ignores_case }) => {
             let is_same = |part: &[u8]| if *ignores_case { part.eq_ignore_ascii_case(text.as_bytes()) } else { part == text.as_bytes() };
@@ -92,16 +100,14 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
             let is_tag_match = |index: usize| {
                 let tag = Some(row.tags[index]).filter(|tag| !tag.is_empty()).map(|tag| Value::Str(tag.to_owned()));
                 // A tag is never a number.
-                !matches!(predicate, Predicate::Range(..)) && tag.is_some_and(|tag| is_value_match(&tag, predicate))
+                !matches!(predicate, Predicate::Range(..) | Predicate::Quantity(_)) && tag.is_some_and(|tag| is_value_match(&tag, predicate))
             };
             match field {
                 Field::Deployment => is_tag_match(0),
                 Field::Pod => is_tag_match(1),
                 Field::Container => is_tag_match(2),
                 Field::Attribute(name) => {
-                    let is_value = |value: &Value| is_value_match(value, predicate);
-                    attribute(row, name).is_some_and(is_value)
-                        || siltstone_line::field(&row.body, name).as_ref().is_some_and(is_value)
+                    values_of(row, name).iter().any(|value| is_value_match(value, predicate))
                         || text_of(predicate).is_some_and(|text| has_text_within(row, name, &text))
                 }
             }
@@ -109,6 +115,21 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
         Expr::Patterns(hashes) => hashes.contains(&pattern_of(&row.body)),
         Expr::Namespace(_) => unreachable!("folded away before"),
     }
+}
+
+/// Returns the values of a field: the attribute, the body field, and the elements of all arrays.
+fn values_of(row: &Row, name: &str) -> Vec<Value> {
+    let mut values = Vec::new();
+    for end in name.match_indices('.').map(|(at, _)| at).chain([name.len()]) {
+        let (field, member) = (&name[..end], name.get(end + 1..).unwrap_or_default());
+        for value in attribute(row, field).cloned().into_iter().chain(siltstone_line::field(&row.body, field)) {
+            if let Value::Str(text) = &value {
+                values.extend(siltstone_line::json_elements(text).into_iter().filter(|(key, _)| key == member).map(|(_, element)| element));
+            }
+            values.extend((field == name).then_some(value));
+        }
+    }
+    values
 }
 
 fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
@@ -120,6 +141,9 @@ fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
     };
     match predicate {
         Predicate::Exists => true,
+        Predicate::Matches(matcher) => matches!(value, Value::Str(_) | Value::Int(_)) && matcher.is_match(&value.to_string()),
+        Predicate::Quantity(range) => range.contains_text(&value.to_string()),
+        Predicate::Span(_) | Predicate::Network(_) | Predicate::TextRange(..) => matches!(value, Value::Str(text) if predicate.matches_text(text)),
         Predicate::Prefix(prefix) => matches!(value, Value::Str(text) if text.starts_with(prefix.as_str())),
         Predicate::Equals(literal) => match value {
             Value::Str(text) => *text == literal.text,
@@ -176,11 +200,11 @@ pub(crate) fn score(case: &Case, position: RowPosition, terms: &ScoringTerms, st
     let rows = statistics.rows as f64;
     let mean = (statistics.tokens as f64 / rows).max(f64::MIN_POSITIVE);
     let mut score = 0.0;
-    for (term, frequency) in terms.terms().iter().zip(&statistics.row_frequencies) {
+    for ((term, boost), frequency) in terms.terms().iter().zip(terms.boosts()).zip(&statistics.row_frequencies) {
         let count = tokens.iter().filter(|token| *token == term).count() as f64;
         let inverse = (1.0 + (rows - *frequency as f64 + 0.5) / (*frequency as f64 + 0.5)).ln();
         let norm = 1.2 * (1.0 - 0.75 + 0.75 * tokens.len() as f64 / mean);
-        score += inverse * 2.2 * count / (count + norm);
+        score += boost.factor() * inverse * 2.2 * count / (count + norm);
     }
     score
 }

@@ -1,0 +1,106 @@
+//! An index of the words in a block's patterns. Live rows have no segment, and would otherwise be tokenized again by every query.
+
+use super::Rows;
+use rustc_hash::FxHashMap;
+use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
+use std::ops::Range;
+use std::sync::OnceLock;
+
+/// The words of the patterns, and the lengths of the rows.
+#[derive(Debug, Default)]
+pub struct RowWords {
+    /// The distinct words, back to back.
+    text: String,
+    /// For each word, in byte order: its range of `text` and of `patterns`.
+    words: Vec<(Range<u32>, Range<u32>)>,
+    /// The patterns of each word, once per occurrence.
+    patterns: Vec<u32>,
+    /// Per row: its number of tokens.
+    pub lengths: Vec<u32>,
+    /// The rows that may have a variable that is not one ASCII token with a digit, ascending.
+    pub irregular: Vec<u32>,
+}
+
+/// Holds the index once it is built. It is derived from the rows, so copies and comparisons ignore it.
+#[derive(Debug, Default)]
+pub struct CachedRowWords(OnceLock<Box<RowWords>>);
+
+impl Clone for CachedRowWords {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl PartialEq for CachedRowWords {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Rows {
+    /// Returns the index, which is built on first use. The rows must not change afterwards.
+    pub fn words(&self) -> &RowWords {
+        self.words.0.get_or_init(|| Box::new(RowWords::of(self)))
+    }
+
+    /// Estimates the memory of that index without building it.
+    #[must_use]
+    pub fn words_bytes(&self) -> usize {
+        4 * self.len() + 2 * self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>()
+    }
+}
+
+impl RowWords {
+    fn of(rows: &Rows) -> Self {
+        let (mut index, mut scratch) = (Self::default(), String::new());
+        let mut patterns_of: FxHashMap<Box<str>, Vec<u32>> = FxHashMap::default();
+        let mut of_pattern = Vec::with_capacity(rows.patterns.len());
+        for (number, pattern) in (0..).zip(&rows.patterns) {
+            let mut words = 0_u32;
+            tokens_of_pattern(&pattern.bytes, &mut scratch, |token| {
+                let PatternToken::Word(word) = token else { return };
+                words += 1;
+                match patterns_of.get_mut(word) {
+                    Some(patterns) => patterns.push(number),
+                    None => drop(patterns_of.insert(word.into(), vec![number])),
+                }
+            });
+            of_pattern.push((words, SlotContexts::of(&pattern.bytes)));
+        }
+        let mut sorted = Vec::from_iter(patterns_of);
+        sorted.sort_unstable();
+        for (word, patterns) in sorted {
+            let (text, first) = (index.text.len() as u32, index.patterns.len() as u32);
+            index.text.push_str(&word);
+            index.patterns.extend(patterns);
+            index.words.push((text..index.text.len() as u32, first..index.patterns.len() as u32));
+        }
+        let is_ascii = rows.variable_bytes.is_ascii();
+        for (row, pattern) in rows.pattern_ids.iter().enumerate() {
+            let (words, contexts) = &of_pattern[*pattern as usize];
+            let mut length = words + rows.pattern(row).slots;
+            if !contexts.are_plain() || !(is_ascii || rows.variables(row).all(<[u8]>::is_ascii)) {
+                let mut reader = contexts.reader();
+                length = *words;
+                rows.variables(row).for_each(|variable| reader.tokens(variable, &mut scratch, |_| length += 1));
+                index.irregular.push(row as u32);
+            }
+            index.lengths.push(length);
+        }
+        index
+    }
+
+    /// Returns the words that start with a prefix, in order, each with its patterns. A pattern is listed once per occurrence.
+    pub fn with_prefix<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a [u32])> {
+        let text = |range: &Range<u32>| &self.text[range.start as usize..range.end as usize];
+        let words = self.words[self.words.partition_point(|(word, _)| text(word) < prefix)..].iter();
+        let words = words.map(move |(word, patterns)| (text(word), &self.patterns[patterns.start as usize..patterns.end as usize]));
+        words.take_while(move |(word, _)| word.starts_with(prefix))
+    }
+
+    /// Returns the patterns of a word, ascending, once per occurrence.
+    #[must_use]
+    pub fn patterns_of<'a>(&'a self, word: &'a str) -> &'a [u32] {
+        self.with_prefix(word).next().filter(|(first, _)| *first == word).map_or(&[], |(_, patterns)| patterns)
+    }
+}
