@@ -12,7 +12,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::PeerPort;
-use siltstone_search::native::{DeleteParams, DeleteStatus, PageParams, PartSize, QueryRequest, RowsRequest, SearchEngine};
+use siltstone_search::native::{DeleteParams, DeleteStatus, ExportRequest, PageParams, PartSize, QueryRequest, RowsRequest, SearchEngine};
 use siltstone_search::query::{EntryVectorQuery, VectorSource};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{MemoryStore, ObjectStore, list_all};
@@ -252,6 +252,22 @@ async fn peers_and_later_pages_exclude_deleted_rows_before_the_purge() {
     assert_eq!(page(next).await.unwrap().found.rows.len(), 135);
     let status = engine.delete_status(&scope, Some("shop")).unwrap().pop().unwrap();
     assert_eq!((status.state, status.remaining.len()), (DeleteState::Waiting, 6));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_delete_stops_a_running_export() {
+    let bed = Bed::start(config()).await;
+    bed.fill().await;
+    let engine = engine(&bed.indexer, 1_000 * HOUR_MS);
+    // Rows this large need many parts, so the export waits for its reader.
+    let encode = Arc::new(|_: &siltstone_search::query::FoundRow, out: &mut Vec<u8>| out.resize(out.len() + 100_000, b'x'));
+    let export = ExportRequest { request: request("shop", "*"), is_oldest_first: true, limit: None };
+    let mut parts = engine.export(&reader(None), export, encode).await.unwrap().into_inner();
+    assert!(parts.recv().await.unwrap().is_ok());
+    assert_eq!(delete(&engine, SECRET).await, 30);
+    let buffered = parts.recv().await.unwrap();
+    let error = if let Err(error) = buffered { error } else { parts.recv().await.unwrap().unwrap_err() };
+    assert!(error.to_string().contains("entries were deleted"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

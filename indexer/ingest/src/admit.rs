@@ -38,9 +38,12 @@ impl AdmittedEntry {
 
     /// Whether its id is its shard's URI. It then also replaces the entries of that shard that have no id.
     pub(crate) fn is_shard_update(&self) -> bool {
-        let is_uri = |value: &Value| matches!(value, Value::Str(uri) if Some(uri.as_str()) == self.id());
-        self.entry.attributes.iter().any(|(name, value)| name == SHARD_URI_ATTRIBUTE && is_uri(value))
+        self.id().is_some_and(|id| is_shard_uri(&self.entry, id))
     }
+}
+
+fn is_shard_uri(entry: &Entry, id: &str) -> bool {
+    entry.attributes.iter().any(|(name, value)| name == SHARD_URI_ATTRIBUTE && matches!(value, Value::Str(uri) if uri == id))
 }
 
 /// An incoming entry before validation.
@@ -93,6 +96,10 @@ fn rejection_reason(scope: &CallerScope, entry: &Entry, id: &str) -> Option<Reje
     }
     if !scope.may_write(&entry.namespace) {
         return Some(RejectReason::NotAllowed(shown(&entry.namespace)));
+    }
+    // This also removes entries that were written without an id, and so without consent to be replaced.
+    if !id.is_empty() && is_shard_uri(entry, id) && !scope.may_administer(&entry.namespace) {
+        return Some(RejectReason::ReplaceNotAllowed(shown(&entry.namespace)));
     }
     if id.len() > ID_BYTES_MAX {
         return Some(RejectReason::IdTooLong(id.len()));
@@ -165,6 +172,15 @@ mod tests {
         let told: Vec<_> =
             refusals.iter().map(|refusal| (refusal.index, refusal.reason.code(), refusal.namespace.as_str(), refusal.deployment.as_str())).collect();
         assert_eq!(told, [(0, "missing_namespace", "", ""), (2, "not_allowed", "bank", "web")]);
+    }
+
+    #[test]
+    fn only_an_administrator_replaces_a_shard_by_its_uri() {
+        let writer =
+            CallerScope::from_authenticator(Principal("test".to_owned()), NamespaceSet::All, NamespaceSet::All, NamespaceSet::Only([].into()));
+        let shard = Entry { attributes: vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str("s3://logs/a".to_owned()))], ..entry("shop") };
+        let rejected = |scope: &CallerScope, id: &str| super::admit(scope, [IncomingEntry { id: id.to_owned(), ..shard.clone().into() }], 9).1.len();
+        assert_eq!([rejected(&writer, "s3://logs/a"), rejected(&writer, "a"), rejected(&scope(), "s3://logs/a")], [1, 0, 0]);
     }
 
     #[test]

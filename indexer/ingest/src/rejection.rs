@@ -63,6 +63,8 @@ pub enum RejectReason {
     IdTooLong(usize),
     /// The entry has an id, but the storage version cannot record replaced rows.
     IdUnsupported,
+    /// The id is a shard's URI, and the caller does not administer the namespace.
+    ReplaceNotAllowed(String),
 }
 
 impl RejectReason {
@@ -71,7 +73,7 @@ impl RejectReason {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::MissingNamespace => "missing_namespace",
-            Self::NotAllowed(_) => "not_allowed",
+            Self::NotAllowed(_) | Self::ReplaceNotAllowed(_) => "not_allowed",
             Self::InvalidNamespace(..) => "invalid_namespace",
             Self::UnknownNamespace(_) => "unknown_namespace",
             Self::NamespaceDropped(_) => "namespace_dropped",
@@ -94,6 +96,7 @@ impl fmt::Display for RejectReason {
                 f.write_str("the entry has no namespace: set it at the source (Kubernetes shippers do), or specify one for the whole input")
             }
             Self::NotAllowed(name) => write!(f, "permission denied: the caller cannot write to namespace {name:?}"),
+            Self::ReplaceNotAllowed(name) => write!(f, "permission denied: replacing shards by URI requires administering namespace {name:?}"),
             Self::InvalidNamespace(name, why) => write!(f, "invalid namespace name {name:?}: {why}"),
             Self::UnknownNamespace(name) => {
                 write!(f, "namespace {name:?} does not exist, and this server does not create namespaces automatically")

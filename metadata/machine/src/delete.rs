@@ -3,13 +3,16 @@
 use super::draft::{TouchedNamespaces, invalid};
 use super::{batch, namespaces, seal};
 use siltstone_core::bitmap::{Block, Run};
-use siltstone_core::{ChunkId, CommitIndex};
+use siltstone_core::{ChunkId, CommitIndex, NamespaceId};
 use siltstone_format::{
     command::{AdvanceDeletes, CommitDelete, CommitUpdates, DELETE_CHUNKS_MAX, DeleteTarget, Rejection, Reply, SliceOutcome},
     manifest::{DELETE_REQUESTS_MAX, DeleteRequest, DeleteState, DeletedRows, Manifest, NamespaceManifest, StorageVersion},
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The most unpurged requests of one namespace, so that it cannot use up the requests of all.
+const NAMESPACE_REQUESTS_MAX: usize = DELETE_REQUESTS_MAX / 10;
 
 pub(super) fn commit(draft: &mut Manifest, commit: &CommitDelete) -> Result<Reply, Rejection> {
     check_version(draft)?;
@@ -35,7 +38,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitDelete) -> Result<Repl
     let (rows, requested_at_ms) = match known {
         Some(_) if rows == 0 && !is_whole_namespace => return Ok(Reply::Done),
         Some(known) => (known.rows.saturating_add(rows), known.requested_at_ms),
-        None => make_room(draft).map(|()| (rows, draft.state_time_ms))?,
+        None => make_room(draft, commit.namespace).map(|()| (rows, draft.state_time_ms))?,
     };
     // Further rows restart the purge, which may have passed them already.
     let request = DeleteRequest {
@@ -110,7 +113,11 @@ fn check_size(chunks: usize) -> Result<(), Rejection> {
     if chunks <= DELETE_CHUNKS_MAX { Ok(()) } else { Err(invalid(format!("a command can delete rows of at most {DELETE_CHUNKS_MAX} chunks"))) }
 }
 
-fn make_room(draft: &mut Manifest) -> Result<(), Rejection> {
+fn make_room(draft: &mut Manifest, namespace: NamespaceId) -> Result<(), Rejection> {
+    let unpurged = draft.delete_requests.values().filter(|request| request.namespace == namespace && request.state != DeleteState::Purged);
+    if unpurged.count() >= NAMESPACE_REQUESTS_MAX {
+        return Err(Rejection::TooManyDeletes);
+    }
     if draft.delete_requests.size() >= DELETE_REQUESTS_MAX {
         let purged = draft.delete_requests.values().filter(|request| request.state == DeleteState::Purged);
         let oldest = purged.min_by_key(|request| request.changed_at).ok_or(Rejection::TooManyDeletes)?.id;

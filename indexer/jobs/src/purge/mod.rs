@@ -138,7 +138,7 @@ impl Purger {
         Ok(())
     }
 
-    /// Advances requests as far as [`DeleteState::Collecting`]. A failure in one namespace does not block the others.
+    /// Advances requests as far as [`DeleteState::Collecting`]. A failed rewrite does not block other namespaces, but a failed seal does.
     async fn rewrite_requested(&self, assignment: &Assignment, is_forced: bool) -> Result<(), PurgeError> {
         let _round = self.round.lock().await;
         let mut waiting = self.requests(assignment, |state| state == DeleteState::Waiting);

@@ -80,9 +80,12 @@ impl Purger {
             if objects.is_empty() {
                 return Ok(());
             }
+            // One unreadable object must not keep the deleted rows of the others in the store.
+            let mut outcome = Ok(());
             for (id, parts) in objects {
-                self.relocate(manifest, id, parts).await?;
+                outcome = outcome.and(self.relocate(manifest, id, parts).await);
             }
+            outcome?;
         }
     }
 

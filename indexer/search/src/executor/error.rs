@@ -38,6 +38,12 @@ pub enum QueryError {
         /// The items being aggregated.
         what: String,
     },
+    /// A delete negates a condition on a field that no entry has.
+    #[error("failed to delete: no entry has a field {name:?}, so its negation matches every entry; check the name, or use * to delete all")]
+    NegatedMissingField {
+        /// The field.
+        name: String,
+    },
     /// A result refers to a namespace that is not in the view. This is a bug.
     #[error("NS-2: a row from another namespace was blocked from the result; this is a bug, please report it")]
     OtherNamespace,
@@ -60,7 +66,9 @@ impl QueryError {
             Self::Source { source, .. } => source.kind(),
             Self::View(error) => error.kind(),
             Self::OtherNamespace => ErrorKind::Internal,
-            Self::EntryVectors { .. } | Self::TooManyGroups { .. } | Self::NoMemory { .. } => ErrorKind::InvalidInput,
+            Self::EntryVectors { .. } | Self::NegatedMissingField { .. } | Self::TooManyGroups { .. } | Self::NoMemory { .. } => {
+                ErrorKind::InvalidInput
+            }
         }
     }
 }

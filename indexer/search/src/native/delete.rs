@@ -62,6 +62,9 @@ pub enum DeleteError {
     /// The query does not select an exact set of entries.
     #[error("cannot delete with {what}")]
     Query { what: &'static str },
+    /// An export has outlived a delete, so its view has entries that must no longer be returned (DL-1).
+    #[error("the export was stopped, because entries were deleted while it ran; start it again")]
+    DuringExport,
     /// The namespace does not exist.
     #[error("failed to delete: there is no namespace {namespace:?}")]
     UnknownNamespace { namespace: String },
@@ -77,6 +80,7 @@ impl DeleteError {
         match self {
             Self::Permission { .. } => ErrorKind::PermissionDenied,
             Self::Query { .. } => ErrorKind::InvalidInput,
+            Self::DuringExport => ErrorKind::Conflict,
             Self::UnknownNamespace { .. } => ErrorKind::NotFound,
             Self::Metadata(error) => error.kind(),
         }
@@ -125,7 +129,7 @@ impl SearchEngine {
         let (parsed, plans, hints) = (ParsedQuery { query: Arc::new(query), range }, self.plans.clone(), Arc::new(Mutex::new(Vec::new())));
         let query_hints = hints.clone();
         let find = move |views: &[NamespaceView]| {
-            let resolved = parsed.read(views, &plans)?;
+            let resolved = parsed.read_strictly(views, &plans)?;
             *query_hints.lock() = resolved.hints;
             matching_rows(views, resolved.filter)
         };
@@ -176,7 +180,7 @@ impl SearchEngine {
     pub(super) fn has_deletes_since(&self, earlier: &Manifest, names: &[String]) -> bool {
         let newest = self.views.metadata().manifest();
         let mut requests = newest.delete_requests.values().filter(|request| request.changed_at > earlier.version && names.contains(&request.name));
-        requests.any(|request| earlier.delete_requests.get(&request.id).is_none_or(|known| known.rows != request.rows))
+        requests.any(|request| earlier.delete_requests.get(&request.id).map_or(0, |known| known.rows) != request.rows)
     }
 
     /// Returns a manifest with every acknowledged commit, and the namespace in it.
