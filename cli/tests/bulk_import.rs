@@ -94,7 +94,7 @@ async fn an_import_is_stored_once_as_packs_without_batches_and_reaches_a_tail() 
 
     settle(&server).await;
     server.kill();
-    let server = Server::start(data.path(), &["--gc-keep-ms", "0", "--gc-round-ms", "50", "--merge-fan-in", "2"]);
+    let server = Server::start(data.path(), &["--gc-keep-ms-min", "0", "--gc-round-ms", "50", "--merge-fan-in", "2"]);
     let mut admin = AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     let models = admin.list_models(ListModelsRequest {}).await.unwrap().into_inner().models;
     assert!(models[0].is_complete, "the request waits for the check of the segments that follows a start");

@@ -31,7 +31,7 @@ fn filled(lines: &[(&str, &str)]) -> (tempfile::TempDir, Server) {
     ]);
     std::fs::write(data.path().join("tokens"), tokens.to_string()).unwrap();
     let mut command = Command::new(crate::support::SILTSTONE);
-    command.args(["dev", "--listen", "127.0.0.1:0", "--data", "data", "--tokens", "tokens", "--gc-keep-ms", "0", "--gc-round-ms", "50"]);
+    command.args(["dev", "--listen", "127.0.0.1:0", "--data", "data", "--tokens", "tokens", "--gc-keep-ms-min", "0", "--gc-round-ms", "50"]);
     command.current_dir(data.path()).env("RUST_LOG", "warn,siltstone=debug");
     let server = Server::spawn(command.stderr(Stdio::from(std::fs::File::create(data.path().join("log")).unwrap())));
     import(&server, "shop", lines);

@@ -86,9 +86,10 @@ fn count_within(pattern: &str, checks_max: usize) -> Result<u64, ErrorKind> {
 
 #[test]
 fn a_literal_start_skips_most_pages_and_a_cancelled_expansion_is_an_error() {
-    assert_eq!(count_within("g?t", 8), Ok(CHUNKS * CHUNK_ROWS));
-    assert_eq!(count_within("*ot", 8), Err(ErrorKind::Exhausted));
-    assert_eq!(count_within("*ot", 100), Ok(CHUNKS * CHUNK_ROWS));
+    let pages = |pattern: &str| (0..100).step_by(2).find(|checks_max| count_within(pattern, *checks_max) != Err(ErrorKind::Exhausted)).unwrap();
+    let (few, all) = (pages("g?t"), pages("*ot"));
+    assert!(0 < few && 3 * few < 2 * all, "{few} and {all} pages");
+    assert_eq!([count_within("g?t", few), count_within("*ot", all)], [Ok(CHUNKS * CHUNK_ROWS); 2]);
 }
 
 /// Counts the chunks whose timestamps are fetched.

@@ -87,7 +87,8 @@ impl Peer {
             #[cfg(test)]
             BenchQuery::PhrasePrefix(word, prefix) => {
                 let mut query = tantivy::query::PhrasePrefixQuery::new(vec![term(word), term(prefix)]);
-                query.set_max_expansions(u32::MAX);
+                // More than the test has tokens with one prefix. tantivy allocates room for all of them.
+                query.set_max_expansions(20_000);
                 Box::new(query)
             }
         })

@@ -66,7 +66,8 @@ impl Dictionary {
             let (characters, mut block, mut next_page) = (page.characters()?, page.block_of(&target)?, number + 1);
             while block < page.blocks() {
                 block += 1;
-                if !matcher.may_match_characters(characters[block - 1]) {
+                // The last key of a page shows which of the following pages can be skipped.
+                if block < page.blocks() && !matcher.may_match_characters(characters[block - 1]) {
                     continue;
                 }
                 if !walk.visit_block(&page, block - 1, page_key, each)? {

@@ -110,6 +110,7 @@ impl DictionaryIter<'_> {
             if self.block < page.blocks() {
                 break page;
             }
+            dictionary.file.check_cancelled()?;
             (self.page, self.block) = (self.page + 1, 0);
         };
         self.keys = Some((page.keys(self.block)?, page.values(self.block, dictionary.keys[self.page].base)?));
