@@ -22,7 +22,7 @@ const BEST_CHUNK: u64 = 3;
 /// Distinct tokens with many shared prefixes, some of them accented.
 fn user(row: u64) -> String {
     let noise = (row + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 28;
-    format!("{}{row}x{noise}", ["user", "usér", "u", "guest", "ü"][(noise % 5) as usize])
+    format!("{}{row}x{noise}", ["user", "usér", "u", "guest", "é"][(noise % 5) as usize])
 }
 
 static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
@@ -45,7 +45,7 @@ fn matching(matcher: Matcher) -> Expr {
 #[test]
 fn an_expansion_finds_every_key_however_many_match() {
     let leaf = LARGE.0.source_by_range(LARGE.1.clone());
-    let wildcards = ["*x*", "user1*", "user?x*", "*99x*", "u1234x*", "g*00", "??2*"].map(Matcher::wildcard);
+    let wildcards = ["*x*", "user1*", "user?x*", "*99x*", "u1234x*", "g*00", "??2*", "e1*", "*e2*"].map(Matcher::wildcard);
     let regexes = ["u(ser)?2[0-4]+x.*", "guest(17|29)[0-9]x.*"].map(Matcher::regex);
     let fuzzy = [0, 7_777, 29_999].map(|row| Matcher::fuzzy(&user(row).replace('x', "yy"), 2));
     let mut most = 0;
