@@ -1,7 +1,7 @@
 //! Bulk imports of log shards, which a writer stores directly as packs.
 
 use crate::support::vectors::{npy, number_of, numbers, status_of};
-use crate::support::{PATIENCE, Process, SILTSTONE, Server, count, rows, settle, spec, wait_until};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, count, rows, settle, spec, wait_until};
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::{ListModelsRequest, NamespaceStatus, Order, TailRequest};
 use std::ops::Range;
@@ -70,7 +70,7 @@ async fn an_import_is_stored_once_as_packs_without_batches_and_reaches_a_tail() 
     let mut tailed = Vec::new();
     let mut read_tail = async |total: usize| {
         while tailed.len() < total {
-            let frame = tokio::time::timeout(PATIENCE, tail.message()).await.expect("rows arrive").unwrap().unwrap();
+            let frame = tokio::time::timeout(WAIT_TIMEOUT, tail.message()).await.expect("rows arrive").unwrap().unwrap();
             tailed.extend(frame.rows.iter().map(number_of));
         }
         tailed.sort_unstable();

@@ -3,7 +3,7 @@
 
 use crate::support::indexers::Indexers;
 use crate::support::vectors::{distance, import, nearest, number_of, numbers, spec};
-use crate::support::{PATIENCE, cli_with, settle, text, wait_until};
+use crate::support::{WAIT_TIMEOUT, cli_with, settle, text, wait_until};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::{AnswerInfo, ExplainRequest, QuerySpec, SearchWay};
 use std::ops::Range;
@@ -105,7 +105,7 @@ impl Bed {
                 if said.starts_with(expected) {
                     break;
                 }
-                assert!(begun.elapsed() < 2 * PATIENCE, "waited for {expected:?}, and it says {said:?}");
+                assert!(begun.elapsed() < 2 * WAIT_TIMEOUT, "waited for {expected:?}, and it says {said:?}");
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
@@ -146,7 +146,7 @@ async fn check_day(layout: &str) {
 
     // Budget blocks are returned when there is no worker. A block lost in an election is never returned, so the wait is bounded.
     let begun = Instant::now();
-    wait_until("blocks come back", || bed.ledger()[1] == 0 || begun.elapsed() > PATIENCE / 2);
+    wait_until("blocks come back", || bed.ledger()[1] == 0 || begun.elapsed() > WAIT_TIMEOUT / 2);
     let cap = bed.ledger().iter().sum::<u64>() / MILLION + 40;
     bed.set(ALL_DAY, cap, 0);
     let second = bed.indexers.add(&WORKER);

@@ -1,6 +1,6 @@
 //! The Loki HTTP API of a real server, as Grafana and push clients use it.
 
-use crate::support::{PATIENCE, Server, get, post, settle, text};
+use crate::support::{Server, WAIT_TIMEOUT, get, post, settle, text};
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_testkit::{shared_data, skip};
@@ -198,7 +198,7 @@ async fn a_live_tail_shows_new_lines() {
                 }
             }
         };
-        let told = tokio::time::timeout(PATIENCE, told).await.expect("a frame");
+        let told = tokio::time::timeout(WAIT_TIMEOUT, told).await.expect("a frame");
         assert!(told.starts_with(r#"{"streams":[{"stream":{"#) && told.contains(wanted) && !told.contains("hello"), "{told}");
         let lines = json!([{"stream": {"namespace": "shop"}, "values": [[SystemClock.now_ns().to_string(), "news"]]}]);
         assert_eq!(push(&server, "", &lines).0, 204);

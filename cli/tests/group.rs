@@ -2,7 +2,7 @@
 
 use crate::support;
 use crate::support::group::Group;
-use crate::support::{PATIENCE, Process, SILTSTONE, Server, count, ready, text};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, count, ready, text};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{CountRequest, LogEntry, QuerySpec, WriteRequest, WriteResponse};
 use std::io::{BufRead, BufReader};
@@ -81,7 +81,7 @@ impl Till {
     /// Waits until `more` further entries are acknowledged.
     async fn progress(&mut self, more: u64) {
         let wanted = *self.acknowledged.borrow() + more;
-        tokio::time::timeout(PATIENCE, self.acknowledged.wait_for(|acknowledged| *acknowledged >= wanted)).await.expect("writes go on").unwrap();
+        tokio::time::timeout(WAIT_TIMEOUT, self.acknowledged.wait_for(|acknowledged| *acknowledged >= wanted)).await.expect("writes go on").unwrap();
     }
 
     /// Stops, and returns the last acknowledged entry and its commit token.
@@ -130,7 +130,7 @@ async fn without_its_group_an_indexer_answers_questions_refuses_entries_and_says
     let mut search = indexer.search().await;
     let shop = ["shop".to_owned()];
     for _ in 0..2 {
-        let refused = tokio::time::timeout(PATIENCE, write(&indexer, 11)).await.expect("an answer").unwrap_err();
+        let refused = tokio::time::timeout(WAIT_TIMEOUT, write(&indexer, 11)).await.expect("an answer").unwrap_err();
         assert_eq!(refused.code(), tonic::Code::Unavailable);
         assert_eq!(count(&mut search, &shop, "order").await, 10, "the view of before");
     }
@@ -140,7 +140,7 @@ async fn without_its_group_an_indexer_answers_questions_refuses_entries_and_says
         if status.contains("the metadata group is not responding") {
             break status;
         }
-        assert!(begun.elapsed() < PATIENCE, "{status}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "{status}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
     assert!(status.contains(&group.addresses()), "it says where to look: {status}");
@@ -149,7 +149,7 @@ async fn without_its_group_an_indexer_answers_questions_refuses_entries_and_says
     group.spawn_all();
     let begun = Instant::now();
     while let Err(status) = write(&indexer, 11).await {
-        assert!(begun.elapsed() < PATIENCE, "{status}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "{status}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert_eq!(count(&mut search, &shop, "order").await, 11);

@@ -2,7 +2,7 @@
 
 use crate::support;
 use crate::support::group::Group;
-use crate::support::{PATIENCE, Server, cli_with, count, http, text, wait_until};
+use crate::support::{Server, WAIT_TIMEOUT, cli_with, count, http, text, wait_until};
 use serde_json::Value;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, WriteRequest};
@@ -58,7 +58,7 @@ async fn a_probe_that_names_no_service_passes_only_once_the_member_has_its_group
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, serving).await.unwrap();
+    tokio::time::timeout(WAIT_TIMEOUT, serving).await.unwrap();
 }
 
 async fn wait_for_writes(server: &Server, wanted: ServingStatus) {
@@ -67,7 +67,7 @@ async fn wait_for_writes(server: &Server, wanted: ServingStatus) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, wait).await.unwrap_or_else(|_| panic!("health does not become {wanted:?}"));
+    tokio::time::timeout(WAIT_TIMEOUT, wait).await.unwrap_or_else(|_| panic!("health does not become {wanted:?}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@
 
 use crate::isolation::percent_encoded;
 use crate::support::group::Group;
-use crate::support::{PATIENCE, Process, SILTSTONE, Server, get, settle, spec, wait_until};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, get, settle, spec, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use siltstone_format::manifest::StorageVersion;
@@ -107,7 +107,7 @@ impl Cluster {
             let response = loop {
                 match ingest.write(request.clone()).await {
                     Ok(response) => break response.into_inner(),
-                    Err(status) => assert!(status.code() == tonic::Code::Unavailable && begun.elapsed() < PATIENCE, "{status}"),
+                    Err(status) => assert!(status.code() == tonic::Code::Unavailable && begun.elapsed() < WAIT_TIMEOUT, "{status}"),
                 }
                 tokio::time::sleep(Duration::from_millis(50)).await;
             };
@@ -213,7 +213,7 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
         cluster.upgrade_next(&new);
         let begun = Instant::now();
         while cluster.upgraded == INDEXERS && cluster.versions().await != (StorageVersion::V2, 3, 3) {
-            assert!(begun.elapsed() < PATIENCE, "timed out waiting for the rewrite: {:?}", cluster.versions().await);
+            assert!(begun.elapsed() < WAIT_TIMEOUT, "timed out waiting for the rewrite: {:?}", cluster.versions().await);
             cluster.assert_all_return(&expected).await;
         }
         cluster.assert_all_return(&expected).await;

@@ -1,6 +1,6 @@
 //! A node with a disk cache on a real S3 server that is slow, fails requests, or is down.
 
-use crate::support::{PATIENCE, Server, get, rows, settle};
+use crate::support::{Server, WAIT_TIMEOUT, get, rows, settle};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, Order, WriteRequest};
 use siltstone_store::SeaweedServer;
@@ -86,7 +86,7 @@ async fn a_slow_or_failing_store_fails_no_call_and_what_is_cached_is_read_while_
         let back = Instant::now();
         requests += 1;
         while let Err(status) = write(&server, requests).await {
-            assert!(status.code() == Code::Unavailable && back.elapsed() < PATIENCE, "{status}");
+            assert!(status.code() == Code::Unavailable && back.elapsed() < WAIT_TIMEOUT, "{status}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         println!("{outage:?} for {:.1?}: a write is acknowledged {:.1?} after the store is back", back - gone, back.elapsed());

@@ -31,7 +31,7 @@ const TOKENS: &str = r#"[{"token": "writer-writer-writer", "principal": "agent",
     {"token": "reader-reader-reader", "principal": "alice", "read": ["shop"]}]"#;
 
 /// Anything that takes longer than this is considered hung.
-const PATIENCE: Duration = Duration::from_secs(120);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 const BODIES: [&str; 6] = [
     "connection refused by 10.0.0.{}, the database is down",
@@ -310,5 +310,5 @@ async fn one_search_has_one_answer_whoever_carries_it() {
         asked.served.await.unwrap().unwrap();
         asked.node.shutdown().await;
     };
-    tokio::time::timeout(PATIENCE, test).await.expect("it ends");
+    tokio::time::timeout(WAIT_TIMEOUT, test).await.expect("it ends");
 }

@@ -1,6 +1,6 @@
 //! Interactive CLI use: messages, context lines, typos and server restarts.
 
-use crate::support::{PATIENCE, Process, SILTSTONE, Server, cli_with, text};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, cli_with, text};
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::Path;
@@ -102,7 +102,7 @@ fn a_tail_goes_on_behind_a_restart_and_misses_nothing() {
     let (lines, shown) = mpsc::channel();
     let stdout = BufReader::new(tail.0.stdout.take().unwrap());
     let reader = std::thread::spawn(move || stdout.lines().map_while(Result::ok).try_for_each(|line| lines.send(line)));
-    let next = || shown.recv_timeout(PATIENCE).expect("a line arrives");
+    let next = || shown.recv_timeout(WAIT_TIMEOUT).expect("a line arrives");
     assert_eq!(next(), "one");
     server.kill();
     let server = serve(data.path(), &address.to_string());

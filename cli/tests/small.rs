@@ -1,7 +1,7 @@
 //! A server in a container with little memory: excess requests wait or are rejected, and the process is never OOM-killed.
 
 use crate::changes::import_day;
-use crate::support::{PATIENCE, SILTSTONE, Server, get, settle, spec};
+use crate::support::{SILTSTONE, Server, WAIT_TIMEOUT, get, settle, spec};
 use siltstone_loggen::{AttributeValue, Config, Generator, LogEntry as Line};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::value::Kind;
@@ -114,7 +114,7 @@ async fn write(server: Arc<Server>, number: u64, until: Instant, seen: Arc<Seen>
                 }
                 Err(status) => {
                     assert!(matches!(status.code(), Code::ResourceExhausted | Code::Unavailable), "{status}");
-                    assert!(Instant::now() < until + PATIENCE, "it is refused for ever: {status}");
+                    assert!(Instant::now() < until + WAIT_TIMEOUT, "it is refused for ever: {status}");
                     seen.told_to_wait.fetch_add(1, Ordering::Relaxed);
                     tokio::time::sleep(Duration::from_millis(100)).await;
                 }

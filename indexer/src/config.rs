@@ -49,7 +49,7 @@ pub struct IndexerConfig {
     pub cache: CacheConfig,
     pub live: LiveConfig,
     /// The retry policy of background jobs. The writer has its own.
-    pub patience: RetryPolicy,
+    pub retry_policy: RetryPolicy,
 }
 
 impl IndexerConfig {

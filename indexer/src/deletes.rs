@@ -8,7 +8,7 @@ use siltstone_runtime::Runtime;
 /// Follows the delete requests until the metadata client shuts down.
 pub(crate) fn follow(runtime: &Runtime, ingest: Option<Ingest>) -> impl Future<Output = ()> + use<> {
     let (metadata, readers, problems) = (runtime.metadata.clone(), runtime.readers.clone(), runtime.problems.clone());
-    let (writer, pause) = (runtime.cluster.id().map(writer_of), runtime.patience.retry());
+    let (writer, pause) = (runtime.cluster.id().map(writer_of), runtime.retry_policy.retry());
     async move {
         let (mut manifests, mut evicted_at) = (metadata.watch(), CommitIndex(0));
         loop {

@@ -118,16 +118,16 @@ impl Indexer {
         // Start before joining the cluster, so that a worker without a device never receives work.
         let batcher = if roles.has(Role::Gpu) { Some(GpuBatcher::start(config.gpu_backend).await?) } else { None };
         let cluster = match peers {
-            Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.patience, &mut tasks).await?,
+            Some(port) => Cluster::join(port, roles, metadata.clone(), keeper.clone(), config.retry_policy, &mut tasks).await?,
             None => Cluster::default(),
         };
         // Before any job starts, so that new data is not first written in an older format.
         StorageUpgrade::start(config.upgrade, cluster.id(), metadata.clone(), keeper.clone(), &mut tasks).await;
         let views = Views::with_cache(config.view, metadata.clone(), reads, cache, live.clone());
-        let (models, problems, patience) = (Arc::<ModelCache>::default(), BackgroundErrors::default(), config.patience);
+        let (models, problems, retry_policy) = (Arc::<ModelCache>::default(), BackgroundErrors::default(), config.retry_policy);
         let (call_metrics, ingest_metrics, job_metrics) = (Arc::default(), Arc::default(), JobMetrics::default());
         let rivals = DuplicateWriterDetector::new(problems.clone());
-        let runtime = Runtime { store, storage, readers: views.readers(), metadata, keeper, cluster, problems, rivals, usage, patience, clock };
+        let runtime = Runtime { store, storage, readers: views.readers(), metadata, keeper, cluster, problems, rivals, usage, retry_policy, clock };
         if runtime.cluster.id().is_some() {
             receive_slices(&runtime.cluster, &live);
             tasks.spawn(live.sweep(runtime.metadata.watch()));

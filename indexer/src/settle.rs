@@ -52,7 +52,7 @@ struct SettleRequest {
 pub(crate) struct Settler {
     cluster: Cluster,
     metadata: Arc<dyn MetadataClient>,
-    patience: RetryPolicy,
+    retry_policy: RetryPolicy,
     usage: UsageTracker,
     ingest: Option<Ingest>,
     build: Option<Arc<BuildJobs>>,
@@ -62,7 +62,7 @@ pub(crate) struct Settler {
 impl Settler {
     pub(crate) fn start(runtime: &Runtime, ingest: Option<Ingest>, build: Option<Arc<BuildJobs>>, embedder: Option<Arc<EmbedJob>>) -> Arc<Self> {
         let (cluster, metadata) = (runtime.cluster.clone(), runtime.metadata.clone());
-        let settler = Arc::new(Self { cluster, metadata, patience: runtime.patience, usage: runtime.usage.clone(), ingest, build, embedder });
+        let settler = Arc::new(Self { cluster, metadata, retry_policy: runtime.retry_policy, usage: runtime.usage.clone(), ingest, build, embedder });
         serve_with(&runtime.cluster, PeerMethod::Settle, &settler, |settler, request| async move {
             settler.answer(cluster::decode(&request)?).await.map_err(|error| refused(error.kind(), &error))?;
             Ok(Bytes::new())
@@ -82,10 +82,10 @@ impl Settler {
             let mut first_failure = None;
             while let Err(error) = self.run_everywhere(step).await {
                 let is_passing = error.kind().is_retryable() || error.kind() == ErrorKind::Fenced;
-                if !is_passing || first_failure.get_or_insert_with(Instant::now).elapsed() >= self.patience.unknown_outcome_max() {
+                if !is_passing || first_failure.get_or_insert_with(Instant::now).elapsed() >= self.retry_policy.unknown_outcome_max() {
                     return Err(error);
                 }
-                tokio::time::sleep(self.patience.retry()).await;
+                tokio::time::sleep(self.retry_policy.retry()).await;
             }
         }
         Ok(self.metadata.linearizable_manifest().await?.token())

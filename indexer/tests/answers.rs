@@ -35,8 +35,8 @@ impl Bed {
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
-        config.ingest.writer.patience = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
-        config.patience = config.ingest.writer.patience;
+        config.ingest.writer.retry_policy = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
+        config.retry_policy = config.ingest.writer.retry_policy;
         let group = Arc::new(LocalMetadata::new(Incarnation(7), clock.clone()));
         let indexer = Indexer::start(Roles::ALL, config, Arc::new(MemoryStore::new()), group, clock.clone()).await.unwrap();
         let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone());

@@ -88,7 +88,7 @@ fn config() -> IndexerConfig {
     let mut config = IndexerConfig::default();
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;
-    config.patience = RetryPolicy { retry_ms: 1, ..RetryPolicy::default() };
+    config.retry_policy = RetryPolicy { retry_ms: 1, ..RetryPolicy::default() };
     // Ensure that everything is sealed or embedded by a single command.
     config.seal.wait_ms_max = 1_000_000;
     config.merge.fan_in = 2;

@@ -38,8 +38,8 @@ impl Bed {
         let mut config = IndexerConfig::default();
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.flush_interval_ms = 1;
-        config.ingest.writer.patience = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
-        config.patience = config.ingest.writer.patience;
+        config.ingest.writer.retry_policy = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
+        config.retry_policy = config.ingest.writer.retry_policy;
         // Merge the days, so that packs and segments have both expired and unexpired chunks.
         config.merge.fan_in = 2;
         config.expire.unit_chunks_max = 1;

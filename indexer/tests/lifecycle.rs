@@ -44,8 +44,8 @@ fn config() -> IndexerConfig {
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;
     config.ingest.writer.chunk_age_ms_max = 200;
-    config.ingest.writer.patience = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
-    config.patience = config.ingest.writer.patience;
+    config.ingest.writer.retry_policy = RetryPolicy { unknown_outcome_ms_max: 10, retry_ms: 1, failure_ms: 1 };
+    config.retry_policy = config.ingest.writer.retry_policy;
     config.seal.wait_ms_max = 1;
     config.gc.keep_ms = 0;
     config.gc.round_ms = 1_000_000;

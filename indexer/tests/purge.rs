@@ -37,7 +37,7 @@ struct Bed {
 fn config() -> IndexerConfig {
     let mut config = IndexerConfig::default();
     (config.ingest.auto_create_namespaces, config.ingest.writer.flush_interval_ms, config.seal.wait_ms_max) = (true, 1, 10);
-    (config.patience.failure_ms, config.merge.fan_in, config.merge.garbage_bytes_min) = (20, 2, u64::MAX);
+    (config.retry_policy.failure_ms, config.merge.fan_in, config.merge.garbage_bytes_min) = (20, 2, u64::MAX);
     // Only a purge deletes objects and evicts the disk cache within the test's time.
     config.gc.round_ms = 1_000_000_000;
     config.gc.keep_ms = 0;

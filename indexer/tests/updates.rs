@@ -40,7 +40,7 @@ impl Bed {
         config.ingest.auto_create_namespaces = true;
         config.ingest.writer.writer = WriterId(writer);
         config.ingest.writer.flush_interval_ms = 1;
-        config.ingest.writer.patience.retry_ms = 1;
+        config.ingest.writer.retry_policy.retry_ms = 1;
         let clock = Arc::new(ManualClock::at_ns(NOW_NS));
         (Indexer::start(roles.parse().unwrap(), config, store.clone(), self.group.clone(), clock).await.unwrap(), store)
     }

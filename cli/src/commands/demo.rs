@@ -120,8 +120,8 @@ async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Sc
     let (source, progress) = opened.map_err(|error| Failure::failed(error.to_string()))?;
     let started = std::time::Instant::now();
     let mut sent = WriteTotals::default();
-    let patience = ImportRetryPolicy(SERVER_WAIT_TIMEOUT);
-    let way = SendOptions { client: client.clone(), in_flight: 32, patience, stop: StopSignal::default(), replaces_shards: false };
+    let retry_policy = ImportRetryPolicy(SERVER_WAIT_TIMEOUT);
+    let way = SendOptions { client: client.clone(), in_flight: 32, retry_policy, stop: StopSignal::default(), replaces_shards: false };
     let SourceResult { read: summary, failure, .. } = send_source(&way, source, None, progress, &mut sent).await;
     if let Some(failure) = failure {
         return Err(failure);

@@ -93,8 +93,8 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.gc.round_ms, tuning.gc_round_ms);
     set(&mut indexer.gc.rounds_per_list, tuning.gc_round_ms.map(|_| 1));
     set(&mut indexer.upgrade.wait_ms, tuning.upgrade_wait_ms);
-    set(&mut indexer.ingest.writer.patience.unknown_outcome_ms_max, tuning.group_patience_ms);
-    set(&mut indexer.patience.unknown_outcome_ms_max, tuning.group_patience_ms);
+    set(&mut indexer.ingest.writer.retry_policy.unknown_outcome_ms_max, tuning.group_patience_ms);
+    set(&mut indexer.retry_policy.unknown_outcome_ms_max, tuning.group_patience_ms);
     set(&mut config.group_ready_ms_max, tuning.group_patience_ms);
     set(&mut config.metadata.snapshot_entries, tuning.snapshot_entries);
     set(&mut config.metadata.log_entries_kept, tuning.snapshot_entries.map(|entries| entries / 4));

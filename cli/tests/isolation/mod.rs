@@ -9,7 +9,7 @@ mod client;
 mod data;
 mod requests;
 
-use crate::support::PATIENCE;
+use crate::support::WAIT_TIMEOUT;
 use client::Client;
 pub(crate) use client::percent_encoded;
 use data::{ADMIN_TOKEN, NAMESPACES, READERS, start_server};
@@ -42,7 +42,7 @@ async fn run_caller(reader: usize, seed: u64, queries: usize, mut shared: Client
         let forbidden = (0..NAMESPACES.len()).filter(|index| !readable.contains(index)).map(|index| NAMESPACES[index].1);
         let secrets: Vec<_> = forbidden.filter(|marker| !sent.contains(marker)).collect();
         let has_secret = |text: &str| secrets.iter().any(|marker| text.contains(marker));
-        let send = async |client: &mut Client, token| tokio::time::timeout(PATIENCE, client.send(token, &request)).await.expect(&sent);
+        let send = async |client: &mut Client, token| tokio::time::timeout(WAIT_TIMEOUT, client.send(token, &request)).await.expect(&sent);
 
         // This fills the plan cache and all other caches with what a privileged caller sees.
         if generator.random.once_in(2) && has_secret(&send(&mut shared, ADMIN_TOKEN).await.raw) {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 async fn published(group: &Group, member: u64, index: u64) {
     let begun = Instant::now();
     while group.status(member).await.is_none_or(|status| status.published_index < index) {
-        assert!(begun.elapsed() < support::PATIENCE, "member {member} does not publish: {}", group.log(member));
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "member {member} does not publish: {}", group.log(member));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -58,7 +58,7 @@ async fn a_group_publishes_and_keeps_backups_whoever_leads_until_it_is_supersede
             Err(refused) if refused.message().contains("superseded") => break refused.message().to_owned(),
             Err(_) => {}
         }
-        assert!(begun.elapsed() < support::PATIENCE, "it goes on: {}", group.log(next));
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "it goes on: {}", group.log(next));
         tokio::time::sleep(Duration::from_millis(50)).await;
     };
     assert!(reason.contains("owns"), "{reason}");
@@ -80,7 +80,7 @@ async fn a_group_without_a_store_goes_on_and_says_that_it_takes_no_backups() {
     let group = Group::start(&[1], &["--store", file.to_str().unwrap()]).await;
     let begun = Instant::now();
     while group.status(1).await.is_none_or(|status| status.publish_failure.is_empty()) {
-        assert!(begun.elapsed() < support::PATIENCE, "it says nothing: {}", group.log(1));
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "it says nothing: {}", group.log(1));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     group.put_at_leader("still", b"v").await;

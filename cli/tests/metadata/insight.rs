@@ -44,7 +44,7 @@ async fn metrics_health_status_and_dump_tell_of_the_same_group() {
 
     let begun = Instant::now();
     while !get(&addr, "/healthz").await.contains("200 OK") {
-        assert!(begun.elapsed() < support::PATIENCE, "it is never ready");
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "it is never ready");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     let text = get(&addr, "/metrics").await;

@@ -15,7 +15,7 @@ async fn vote(group: &Group, voters: &str) -> String {
         if done {
             return text;
         }
-        assert!(begun.elapsed() < support::PATIENCE, "{text}");
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "{text}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }

@@ -91,7 +91,7 @@ async fn a_lost_group_lives_again_from_a_backup_and_the_old_one_is_superseded() 
                 break 'superseded;
             }
         }
-        assert!(begun.elapsed() < support::PATIENCE, "the old group goes on: {}", group.log(1));
+        assert!(begun.elapsed() < support::WAIT_TIMEOUT, "the old group goes on: {}", group.log(1));
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     group.members.extend(new_members);

@@ -3,7 +3,7 @@
 use super::{RULES, tool};
 use crate::grafana::ask_with;
 use crate::support::vectors::npy;
-use crate::support::{PATIENCE, Process, SILTSTONE, Server, cli_with, get, text};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, cli_with, get, text};
 use serde_json::Value;
 use siltstone_core::{Clock, SystemClock};
 use siltstone_logql::Query;
@@ -171,7 +171,7 @@ fn panels_and_rules_ask_for_metrics_that_are_served() {
     let (begun, mut waiting) = (Instant::now(), queries("prometheus"));
     assert!(waiting.len() > 5, "{waiting:?}");
     while !waiting.is_empty() {
-        assert!(begun.elapsed() < PATIENCE, "no data for {waiting:#?}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "no data for {waiting:#?}");
         use_it(&server);
         waiting.retain(|asked| !has_number(address, &asked.query));
         std::thread::sleep(Duration::from_millis(200));

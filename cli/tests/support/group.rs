@@ -1,6 +1,6 @@
 //! A metadata group of three processes.
 
-use super::{PATIENCE, SILTSTONE};
+use super::{SILTSTONE, WAIT_TIMEOUT};
 use siltstone_proto::metadata::v1::StatusRequest;
 use siltstone_proto::metadata::v1::group_client::GroupClient;
 use std::collections::BTreeMap;
@@ -91,7 +91,7 @@ impl Group {
                     return *id;
                 }
             }
-            assert!(begun.elapsed() < PATIENCE, "the group has no leader");
+            assert!(begun.elapsed() < WAIT_TIMEOUT, "the group has no leader");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     }

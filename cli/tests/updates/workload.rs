@@ -2,7 +2,7 @@
 //!
 //! An entry's body is its id and its version. Each updater has its own ids, whose versions it knows, and all race for the shared ids.
 
-use crate::support::{PATIENCE, spec};
+use crate::support::{WAIT_TIMEOUT, spec};
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
@@ -65,7 +65,10 @@ impl Workload {
         let (begun, before) = (Instant::now(), self.shared.rounds.each_ref().map(|rounds| rounds.load(Ordering::Relaxed)));
         for (task, (rounds, before)) in self.shared.rounds.iter().zip(before).enumerate() {
             while rounds.load(Ordering::Relaxed) < before + if task == UPDATERS { 2 } else { 8 } {
-                assert!(begun.elapsed() < PATIENCE && !self.tasks.iter().any(JoinHandle::is_finished), "task {task} is stuck, or a task has failed");
+                assert!(
+                    begun.elapsed() < WAIT_TIMEOUT && !self.tasks.iter().any(JoinHandle::is_finished),
+                    "task {task} is stuck, or a task has failed"
+                );
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }
@@ -218,7 +221,7 @@ async fn retry<T, F: Future<Output = Result<T, Status>>>(call: impl Fn() -> F) -
             Ok(response) => return response,
             Err(status) => {
                 let is_transient = matches!(status.code(), Code::Unavailable | Code::Unknown | Code::Cancelled);
-                assert!(is_transient && begun.elapsed() < PATIENCE, "{status}");
+                assert!(is_transient && begun.elapsed() < WAIT_TIMEOUT, "{status}");
             }
         }
         tokio::time::sleep(Duration::from_millis(10)).await;

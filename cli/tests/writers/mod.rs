@@ -6,7 +6,7 @@
 mod oracle;
 
 use crate::support::indexers::Indexers;
-use crate::support::{PATIENCE, Server, spec, wait_until};
+use crate::support::{Server, WAIT_TIMEOUT, spec, wait_until};
 use oracle::Client;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -62,7 +62,7 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut(u64) -> bool) {
         if holds(round).await {
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "in vain: {what}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "in vain: {what}");
         sleep(Duration::from_millis(100)).await;
     }
 }

@@ -1,7 +1,7 @@
 //! Clients that write through several indexers, and track how many copies of each request may be found.
 
 use super::{count_at, names, request, write};
-use crate::support::{PATIENCE, Server, rows, text};
+use crate::support::{Server, WAIT_TIMEOUT, rows, text};
 use siltstone_proto::v1::Order;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -71,12 +71,12 @@ impl Client {
     pub(super) async fn progress(&self) {
         let mut acknowledged = self.acknowledged.clone();
         let wanted = *acknowledged.borrow() + 2;
-        timeout(PATIENCE, acknowledged.wait_for(|acknowledged| *acknowledged >= wanted)).await.expect("writes go on").unwrap();
+        timeout(WAIT_TIMEOUT, acknowledged.wait_for(|acknowledged| *acknowledged >= wanted)).await.expect("writes go on").unwrap();
     }
 
     pub(super) async fn end(self) -> Oracle {
         self.stop.store(true, Ordering::Relaxed);
-        Oracle { name: self.name, copies: timeout(PATIENCE, self.task).await.expect("its last request ends").unwrap() }
+        Oracle { name: self.name, copies: timeout(WAIT_TIMEOUT, self.task).await.expect("its last request ends").unwrap() }
     }
 }
 

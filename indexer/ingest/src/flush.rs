@@ -33,7 +33,7 @@ pub(super) struct Flusher {
     pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) live: Arc<LiveRows>,
     pub(super) pusher: SlicePusher,
-    pub(super) patience: RetryPolicy,
+    pub(super) retry_policy: RetryPolicy,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
     pub(super) ids: IdResolver,
@@ -144,7 +144,7 @@ impl Flusher {
 
     /// Builds and uploads the packs and segments of whole chunks.
     async fn upload_sealed(&self, manifest: &Manifest, epoch: Epoch, chunks: BulkChunks) -> Result<CommitSeal, IngestError> {
-        let first_id = self.patience.repeat(|| self.metadata.allocate_ids(epoch, chunks.ids_needed())).await?;
+        let first_id = self.retry_policy.repeat(|| self.metadata.allocate_ids(epoch, chunks.ids_needed())).await?;
         let version = manifest.storage_version();
         let built = usage::spawn_blocking(move || chunks.build(epoch, first_id, version)).await.map_err(|error| IngestError::Task(error.into()))?;
         let (bytes, seal) = built.map_err(|error| IngestError::Restarted { cause: error.to_string(), kind: error.kind() })?;
@@ -195,7 +195,7 @@ impl Flusher {
             let parts = match self.ids.resolve(updates, &commit.slices, deadline).await {
                 Err(error) if error.kind().is_retryable() && tokio::time::Instant::now() < deadline => {
                     tracing::warn!(batch = commit.batch.id.0, %error, "retrying the lookup");
-                    tokio::time::sleep(self.patience.retry()).await;
+                    tokio::time::sleep(self.retry_policy.retry()).await;
                     continue;
                 }
                 parts => parts?,
@@ -206,7 +206,7 @@ impl Flusher {
                 Err(ClientError::Rejected(Rejection::UpdateConflict { .. } | Rejection::StaleView { .. }))
                     if tokio::time::Instant::now() < deadline =>
                 {
-                    drop(self.patience.repeat(|| self.metadata.linearizable_manifest()).await?);
+                    drop(self.retry_policy.repeat(|| self.metadata.linearizable_manifest()).await?);
                 }
                 // The command changed nothing, and no copy of it can be accepted later, because namespace ids are never reused.
                 Err(ClientError::Rejected(Rejection::UnknownNamespace { namespace })) => {
@@ -243,11 +243,11 @@ impl Flusher {
             self.group.learn(&outcome);
             may_be_taken_in |= matches!(outcome, Err(ClientError::UnknownOutcome { .. }));
             // If no attempt can have been accepted, fail definitively before the senders time out.
-            let is_hopeless = !may_be_taken_in && started.elapsed() >= self.patience.waited_out();
+            let is_hopeless = !may_be_taken_in && started.elapsed() >= self.retry_policy.waited_out();
             match outcome {
-                Err(error) if !is_hopeless && self.patience.should_retry(&error, started) => {
+                Err(error) if !is_hopeless && self.retry_policy.should_retry(&error, started) => {
                     tracing::warn!(batch = commit.batch.id.0, %error, "retrying the commit");
-                    tokio::time::sleep(self.patience.retry()).await;
+                    tokio::time::sleep(self.retry_policy.retry()).await;
                 }
                 Err(ClientError::Unavailable { reason }) if may_be_taken_in => return Err(ClientError::UnknownOutcome { reason }),
                 outcome => return outcome,

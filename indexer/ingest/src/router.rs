@@ -84,7 +84,7 @@ impl WriteRouter {
         let until = until + self.inbox.answer_max;
         loop {
             match self.inbox.write(AdmittedRequest { batches: batches.clone(), is_urgent: false, until: Some(until) }, None).await {
-                Err(error) if is_passing(&error) && Instant::now() < until => tokio::time::sleep(self.forwarder.patience.retry()).await,
+                Err(error) if is_passing(&error) && Instant::now() < until => tokio::time::sleep(self.forwarder.retry_policy.retry()).await,
                 outcome => return outcome,
             }
         }

@@ -115,16 +115,24 @@ impl Ingest {
         config.writer.writer = cluster.id().map_or(config.writer.writer, writer_of);
         let (store, metadata, keeper, live) = (store.clone(), metadata.clone(), keeper.clone(), readers.live.clone());
         let (rivals, clock) = (rivals.clone(), clock.clone());
-        let patience = config.writer.patience;
-        let held = keeper.hold(patience.repeat(|| metadata.register_writer(config.writer.writer)).await?);
+        let retry_policy = config.writer.retry_policy;
+        let held = keeper.hold(retry_policy.repeat(|| metadata.register_writer(config.writer.writer)).await?);
         let epoch = held.epoch();
-        let spare = BatchId(patience.repeat(|| metadata.allocate_ids(epoch, 1)).await?);
+        let spare = BatchId(retry_policy.repeat(|| metadata.allocate_ids(epoch, 1)).await?);
         let spare_key = keys::of_batch(&metadata.manifest(), epoch, spare);
-        let group = GroupHealth::new(patience.waited_out());
+        let group = GroupHealth::new(retry_policy.waited_out());
         let pusher = SlicePusher::new(cluster.clone());
-        let ids = IdResolver { finder, metadata: metadata.clone(), patience };
-        let flusher =
-            Flusher { store, metadata: metadata.clone(), live, pusher, patience, storage: storage.clone(), group: group.clone(), ids: ids.clone() };
+        let ids = IdResolver { finder, metadata: metadata.clone(), retry_policy };
+        let flusher = Flusher {
+            store,
+            metadata: metadata.clone(),
+            live,
+            pusher,
+            retry_policy,
+            storage: storage.clone(),
+            group: group.clone(),
+            ids: ids.clone(),
+        };
         let (messages, inbox) = mpsc::channel(INBOX_LEN);
         let parts = WriterParts {
             flusher,
@@ -159,7 +167,8 @@ impl Ingest {
             answer_max: Duration::from_millis(config.answer_ms_max),
         });
         forward::serve(cluster, inbox.clone(), metadata.clone());
-        let forwarder = Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), patience, retired_kept, named_batches: Default::default() };
+        let forwarder =
+            Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), retry_policy, retired_kept, named_batches: Default::default() };
         let router = WriteRouter::new(inbox.clone(), forwarder, counters.clone());
         Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }

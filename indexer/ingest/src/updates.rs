@@ -63,13 +63,13 @@ type Versions<'a> = FxHashMap<&'a str, Vec<RowAddress>>;
 pub(super) struct IdResolver {
     pub(super) finder: Arc<dyn RowFinder>,
     pub(super) metadata: Arc<dyn MetadataClient>,
-    pub(super) patience: RetryPolicy,
+    pub(super) retry_policy: RetryPolicy,
 }
 
 impl IdResolver {
     /// When a request or a flush that starts now stops looking up ids.
     pub(super) fn deadline(&self) -> Instant {
-        Instant::now() + self.patience.unknown_outcome_max()
+        Instant::now() + self.retry_policy.unknown_outcome_max()
     }
 
     /// The first lookup. Estimates the number of chunks in which the batches replace rows.

@@ -42,12 +42,18 @@ pub struct WriterConfig {
     /// A chunk is closed at this age even if it is not full.
     pub chunk_age_ms_max: u64,
     /// The retry policy. When it is exhausted, the writer restarts in a new epoch.
-    pub patience: RetryPolicy,
+    pub retry_policy: RetryPolicy,
 }
 
 impl Default for WriterConfig {
     fn default() -> Self {
-        Self { writer: WriterId(1), flush_interval_ms: 500, flush_bytes: 4 << 20, chunk_age_ms_max: 24 * 3_600_000, patience: RetryPolicy::default() }
+        Self {
+            writer: WriterId(1),
+            flush_interval_ms: 500,
+            flush_bytes: 4 << 20,
+            chunk_age_ms_max: 24 * 3_600_000,
+            retry_policy: RetryPolicy::default(),
+        }
     }
 }
 
@@ -341,7 +347,8 @@ impl Writer {
         if self.appender.chunk_ids_left() < needed {
             let count = ID_BLOCK.max(u32::try_from(needed).unwrap_or(u32::MAX));
             let first =
-                retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_chunk_ids(self.held.epoch(), count)).await?;
+                retried(&self.config.retry_policy, &self.flusher.group, || self.flusher.metadata.allocate_chunk_ids(self.held.epoch(), count))
+                    .await?;
             self.appender.add_chunk_ids(first, count);
         }
         Ok(())
@@ -351,7 +358,7 @@ impl Writer {
     async fn provide_batch_id(&mut self) -> Result<(), IngestError> {
         if self.batch_ids.is_empty() {
             let first =
-                retried(&self.config.patience, &self.flusher.group, || self.flusher.metadata.allocate_ids(self.held.epoch(), ID_BLOCK)).await?;
+                retried(&self.config.retry_policy, &self.flusher.group, || self.flusher.metadata.allocate_ids(self.held.epoch(), ID_BLOCK)).await?;
             self.batch_ids = first..first + u64::from(ID_BLOCK);
         }
         Ok(())
@@ -434,7 +441,7 @@ fn written(counts: &[(NamespaceId, u64)], key: Option<&ClientKey>, flushed: &Flu
 }
 
 /// Retries an id allocation. This is safe because ids lost to an unknown outcome are never used.
-async fn retried<T, F, Fut>(patience: &RetryPolicy, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
+async fn retried<T, F, Fut>(retry_policy: &RetryPolicy, group: &GroupHealth, mut ask: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<T, ClientError>>,
@@ -444,7 +451,7 @@ where
         let outcome = ask().await;
         group.learn(&outcome);
         match outcome {
-            Err(error) if error.kind().is_retryable() && !error.is_final() => tokio::time::sleep(patience.retry()).await,
+            Err(error) if error.kind().is_retryable() && !error.is_final() => tokio::time::sleep(retry_policy.retry()).await,
             outcome => return outcome,
         }
     }

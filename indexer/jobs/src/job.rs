@@ -27,7 +27,7 @@ pub struct JobSession {
     /// Includes the member id if the process is in a cluster, so that members never fence each other's jobs.
     name: String,
     assignment: Assignment,
-    patience: RetryPolicy,
+    retry_policy: RetryPolicy,
     rivals: DuplicateWriterDetector,
     commits: IntCounter,
     state: Mutex<State>,
@@ -43,12 +43,13 @@ struct State {
 impl JobSession {
     /// Registers a new epoch for a job of a role. The keeper renews its lease.
     pub async fn begin(runtime: &Runtime, metrics: &JobMetrics, role: Role, job: &str) -> Result<Arc<Self>, ClientError> {
-        let (metadata, keeper, rivals, patience) = (runtime.metadata.clone(), runtime.keeper.clone(), runtime.rivals.clone(), runtime.patience);
+        let (metadata, keeper, rivals, retry_policy) =
+            (runtime.metadata.clone(), runtime.keeper.clone(), runtime.rivals.clone(), runtime.retry_policy);
         let name = runtime.cluster.id().map_or_else(|| job.to_owned(), |member| format!("{job}@{}", member.0));
-        let held = keeper.hold(patience.repeat(|| metadata.register_job(&name)).await?);
+        let held = keeper.hold(retry_policy.repeat(|| metadata.register_job(&name)).await?);
         let state = Mutex::new(State { held, ids: 0..0, is_in_doubt: false });
         let assignment = Assignment::Placed(runtime.cluster.clone(), role);
-        Ok(Arc::new(Self { metadata, keeper, name, assignment, patience, rivals, commits: metrics.of_job(job), state }))
+        Ok(Arc::new(Self { metadata, keeper, name, assignment, retry_policy, rivals, commits: metrics.of_job(job), state }))
     }
 
     /// The namespaces that the job processes in the background.
@@ -89,8 +90,8 @@ impl JobSession {
 
     /// The retry policy of the job.
     #[must_use]
-    pub fn patience(&self) -> &RetryPolicy {
-        &self.patience
+    pub fn retry_policy(&self) -> &RetryPolicy {
+        &self.retry_policy
     }
 
     /// Returns the current epoch and `count` ids allocated under it.

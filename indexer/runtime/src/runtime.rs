@@ -23,6 +23,6 @@ pub struct Runtime {
     pub problems: BackgroundErrors,
     pub rivals: DuplicateWriterDetector,
     pub usage: UsageTracker,
-    pub patience: RetryPolicy,
+    pub retry_policy: RetryPolicy,
     pub clock: Arc<dyn Clock>,
 }

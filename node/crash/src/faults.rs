@@ -175,13 +175,13 @@ async fn end(life: RunningIndexer) -> Result<(), Violation> {
     wait_until_gone(|| handle.strong_count()).await
 }
 
-fn eager(patience: RetryPolicy) -> IndexerConfig {
+fn eager(retry_policy: RetryPolicy) -> IndexerConfig {
     let mut config = IndexerConfig::default();
     config.ingest.auto_create_namespaces = true;
     config.ingest.writer.flush_interval_ms = 1;
     config.ingest.writer.flush_bytes = 4_000;
     config.ingest.writer.chunk_age_ms_max = 200;
-    config.ingest.writer.patience = patience;
+    config.ingest.writer.retry_policy = retry_policy;
     config.seal.body_bytes_min = 1_000;
     config.seal.wait_ms_max = 3;
     config.seal.body_bytes_max = 20_000;
@@ -190,6 +190,6 @@ fn eager(patience: RetryPolicy) -> IndexerConfig {
     config.gc.keep_ms = GC_KEEP_MS;
     config.gc.round_ms = 4;
     config.gc.rounds_per_list = 2;
-    config.patience = patience;
+    config.retry_policy = retry_policy;
     config
 }

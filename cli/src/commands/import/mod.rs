@@ -97,9 +97,9 @@ async fn import_with(
         let work = async {
             let client = connect_with_retries(&args.server).await?;
             is_connected.set(true);
-            let patience = ImportRetryPolicy(if args.follow { Duration::MAX } else { SERVER_WAIT_TIMEOUT });
+            let retry_policy = ImportRetryPolicy(if args.follow { Duration::MAX } else { SERVER_WAIT_TIMEOUT });
             let replaces_shards = shards.is_some_and(|shards| shards.replace);
-            let way = SendOptions { client: client.clone(), in_flight: args.in_flight as usize, patience, stop: stop.clone(), replaces_shards };
+            let way = SendOptions { client: client.clone(), in_flight: args.in_flight as usize, retry_policy, stop: stop.clone(), replaces_shards };
             let importer = Importer::new(way, options, run, stdin_id, args.follow);
             if let Some(shards) = shards {
                 shards::import_shards(&importer, shards, &mut outcome).await?;

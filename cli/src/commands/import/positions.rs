@@ -17,13 +17,13 @@ pub(super) struct StoredPositions {
 
 impl StoredPositions {
     /// Fetches the positions. Returns `None` if the server is too old to store them.
-    pub(super) async fn ask(client: &Client, patience: &ImportRetryPolicy, log: &str) -> Result<Option<Self>, Failure> {
+    pub(super) async fn ask(client: &Client, retry_policy: &ImportRetryPolicy, log: &str) -> Result<Option<Self>, Failure> {
         let request = GetReadPositionsRequest { source: log.to_owned() };
         let call = || {
             let (mut ingest, request) = (client.ingest(), request.clone());
             async move { ingest.get_read_positions(request).await }
         };
-        match patience.until_answered(call).await {
+        match retry_policy.until_answered(call).await {
             Ok(answer) => Ok(Some(Self { log: log.to_owned(), positions: answer.positions })),
             Err(status) if status.code() == Code::Unimplemented => Ok(None),
             Err(status) => Err(Failure::from_status(&status)),
@@ -86,7 +86,7 @@ impl PositionWriter {
     }
 
     /// Records batches as read. Call this before sending them.
-    pub(super) async fn read(&mut self, client: &Client, patience: &ImportRetryPolicy, batches: &[Batch]) -> Result<PositionWrite, Failure> {
+    pub(super) async fn read(&mut self, client: &Client, retry_policy: &ImportRetryPolicy, batches: &[Batch]) -> Result<PositionWrite, Failure> {
         let mut is_new = false;
         for batch in batches {
             is_new |= self.ledger.read(batch);
@@ -96,17 +96,22 @@ impl PositionWriter {
                 }
             }
         }
-        if is_new { self.write(client, patience, self.ledger.encode()).await } else { Ok(PositionWrite::Yes) }
+        if is_new { self.write(client, retry_policy, self.ledger.encode()).await } else { Ok(PositionWrite::Yes) }
     }
 
     /// Writes the final position. Call this after every request has been answered.
-    pub(super) async fn finish(&mut self, client: &Client, patience: &ImportRetryPolicy, was_all_refused: bool) -> Result<PositionWrite, Failure> {
+    pub(super) async fn finish(
+        &mut self,
+        client: &Client,
+        retry_policy: &ImportRetryPolicy,
+        was_all_refused: bool,
+    ) -> Result<PositionWrite, Failure> {
         // Rejected entries may be accepted later, once a namespace is created or a permission granted. Nothing was stored, so reset the position.
         let value = if was_all_refused { self.first_value.clone() } else { self.ledger.encode() };
-        if value == self.value || self.namespaces.is_empty() { Ok(PositionWrite::Yes) } else { self.write(client, patience, value).await }
+        if value == self.value || self.namespaces.is_empty() { Ok(PositionWrite::Yes) } else { self.write(client, retry_policy, value).await }
     }
 
-    async fn write(&mut self, client: &Client, patience: &ImportRetryPolicy, value: Vec<u8>) -> Result<PositionWrite, Failure> {
+    async fn write(&mut self, client: &Client, retry_policy: &ImportRetryPolicy, value: Vec<u8>) -> Result<PositionWrite, Failure> {
         let request = PutReadPositionRequest {
             source: self.log.clone(),
             file: self.file.clone(),
@@ -118,7 +123,7 @@ impl PositionWriter {
             let (mut ingest, request) = (client.ingest(), request.clone());
             async move { ingest.put_read_position(request).await }
         };
-        match patience.until_answered(call).await {
+        match retry_policy.until_answered(call).await {
             Ok(answer) => {
                 self.version = answer.version;
                 self.forgotten += answer.forgotten;
@@ -127,7 +132,7 @@ impl PositionWriter {
             Err(status) if status.code() == Code::PermissionDenied => return Ok(PositionWrite::Yes),
             // The conflict may be with this same write, if its response was lost.
             Err(status) if status.code() == Code::Aborted => {
-                let known = StoredPositions::ask(client, patience, &self.log).await?;
+                let known = StoredPositions::ask(client, retry_policy, &self.log).await?;
                 let own = known.and_then(|known| known.positions.into_iter().find(|known| known.file == self.file));
                 match own.filter(|own| own.position == value) {
                     Some(own) => self.version = own.version,

@@ -36,7 +36,7 @@ pub(crate) struct SendOptions {
     pub client: Client,
     /// Maximum number of concurrent requests.
     pub in_flight: usize,
-    pub patience: ImportRetryPolicy,
+    pub retry_policy: ImportRetryPolicy,
     /// Set when reading should stop.
     pub stop: StopSignal,
     /// Whether a shard's URI is sent as its id.
@@ -154,12 +154,12 @@ pub(crate) async fn send_source(
     };
     let was_all_refused = sent.taken() == taken && sent.refused_by_server() > refused;
     let delivered = match (delivered, keeper) {
-        (Ok(PositionWrite::Yes), Some(keeper)) => keeper.finish(&way.client, &way.patience, was_all_refused).await,
+        (Ok(PositionWrite::Yes), Some(keeper)) => keeper.finish(&way.client, &way.retry_policy, was_all_refused).await,
         (delivered, _) => delivered,
     };
     // After a failed delivery, the reader may be blocked indefinitely on an idle stream.
-    let patience = if matches!(delivered, Ok(PositionWrite::Yes)) { Duration::MAX } else { READER_EXIT_TIMEOUT };
-    let (read, broken) = match tokio::time::timeout(patience, reader).await {
+    let retry_policy = if matches!(delivered, Ok(PositionWrite::Yes)) { Duration::MAX } else { READER_EXIT_TIMEOUT };
+    let (read, broken) = match tokio::time::timeout(retry_policy, reader).await {
         Ok(Ok(outcome)) => outcome,
         Ok(Err(error)) => (SourceSummary::default(), Some(Failure::failed(format!("failed to read the source: {error}")))),
         Err(_) => (SourceSummary::default(), None),
@@ -200,7 +200,7 @@ impl Sender<'_> {
                 self.note(done, &mut keeper)?;
             }
             if let Some(keeper) = &mut keeper
-                && keeper.read(&self.way.client, &self.way.patience, &group).await? == PositionWrite::ByOther
+                && keeper.read(&self.way.client, &self.way.retry_policy, &group).await? == PositionWrite::ByOther
             {
                 return Ok(PositionWrite::ByOther);
             }
@@ -229,8 +229,8 @@ impl Sender<'_> {
         let id_of = |entry: &Entry| self.way.replaces_shards.then(|| shard_uri(entry)).flatten().unwrap_or_default();
         let entries = batch.entries.into_iter().map(|entry| LogEntry { id: id_of(&entry), ..wire_entry(entry) }).collect();
         let request = WriteRequest { producer: self.producer.clone(), sequence, entries, flush: last == Some(sequence), in_order: true };
-        let (client, patience) = (self.way.client.clone(), self.way.patience);
-        self.requests.running.spawn(async move { (sequence, deliver(&client, &patience, request).await) });
+        let (client, retry_policy) = (self.way.client.clone(), self.way.retry_policy);
+        self.requests.running.spawn(async move { (sequence, deliver(&client, &retry_policy, request).await) });
     }
 
     /// Waits for one response.
@@ -321,12 +321,12 @@ fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop
 }
 
 /// Sends one request, retrying until it gets a response. The idempotency key makes retries safe.
-async fn deliver(client: &Client, patience: &ImportRetryPolicy, request: WriteRequest) -> Result<WriteResponse, Failure> {
+async fn deliver(client: &Client, retry_policy: &ImportRetryPolicy, request: WriteRequest) -> Result<WriteResponse, Failure> {
     let call = || {
         let (mut ingest, request) = (client.ingest(), request.clone());
         async move { ingest.write(request).await }
     };
-    patience.until_taken(call).await.map_err(|status| {
+    retry_policy.until_taken(call).await.map_err(|status| {
         let failure = Failure::from_status(&status);
         Failure::failed(format!(
             "failed to write entries: {}\n  help: acknowledged entries are stored; fix the cause and repeat the import, which creates no duplicates",

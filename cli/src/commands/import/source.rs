@@ -105,7 +105,7 @@ impl Importer {
             }
             AnySource::Log(log) => log,
         };
-        let Some(known) = StoredPositions::ask(&self.way.client, &self.way.patience, log.key()).await? else {
+        let Some(known) = StoredPositions::ask(&self.way.client, &self.way.retry_policy, log.key()).await? else {
             if self.follows {
                 return Err(Failure::failed("--follow requires a newer server: this one does not store read positions"));
             }
@@ -209,7 +209,7 @@ impl Importer {
             let (mut ingest, request) = (self.way.client.ingest(), request.clone());
             async move { ingest.get_producer(request).await }
         };
-        match self.way.patience.until_answered(call).await {
+        match self.way.retry_policy.until_answered(call).await {
             Ok(answer) => Ok(Some(answer)),
             Err(status) if status.code() == Code::Unimplemented => Ok(None),
             Err(status) => Err(Failure::from_status(&status)),

@@ -1,6 +1,6 @@
 //! A write load, and a check that no acknowledged write was lost.
 
-use super::{Group, PATIENCE, client_of, put};
+use super::{Group, WAIT_TIMEOUT, client_of, put};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -57,7 +57,7 @@ impl Load {
     pub async fn progress(&self) -> Duration {
         let (before, begun) = (self.newest().await, Instant::now());
         while self.newest().await <= before {
-            assert!(begun.elapsed() < PATIENCE, "nothing is acknowledged any more");
+            assert!(begun.elapsed() < WAIT_TIMEOUT, "nothing is acknowledged any more");
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
         begun.elapsed()

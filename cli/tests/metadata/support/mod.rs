@@ -23,7 +23,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 /// A generous timeout for loaded machines. No test passes by waiting this long.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A group of processes. Members connect to each other through proxies, if there are any; clients connect directly.
 pub struct Group {
@@ -164,7 +164,7 @@ impl Group {
 
     /// Waits for a member's process to exit, and returns its exit code.
     pub async fn ended(&mut self, id: u64) -> Option<i32> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             let child = self.members.get_mut(&id).unwrap().child.as_mut().expect("the member ran");
             if let Some(status) = child.try_wait().unwrap() {
@@ -196,7 +196,7 @@ impl Group {
 
     /// Returns a leader that is confirmed by a quorum.
     pub async fn leader(&self, except: Option<u64>) -> u64 {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             for id in self.running() {
                 if Some(id) != except
@@ -223,7 +223,7 @@ impl Group {
 
     /// Puts a setting through the current leader, retrying until it is acknowledged.
     pub async fn put_at_leader(&self, key: &str, value: &[u8]) -> u64 {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             for id in self.running() {
                 if let Ok(index) = self.put(id, key, value).await {
@@ -240,7 +240,7 @@ impl Group {
     pub async fn changed_at(&self, key: &str) -> u64 {
         let body = CommandBody::PutSetting { key: key.to_owned(), value: None, expected: Some(CommitIndex(u64::MAX)) };
         let request = pb::ProposeRequest { command: body.encode().unwrap().into() };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             for id in self.running() {
                 let Some(mut client) = self.client(id).await else { continue };
@@ -262,7 +262,7 @@ impl Group {
 
     /// Makes these members the voters, once the new ones have caught up.
     pub async fn vote(&self, voters: &str) -> String {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         loop {
             let mut args = vec!["members", "vote"];
             args.extend(voters.split(' '));
@@ -277,7 +277,7 @@ impl Group {
 
     /// Waits until a member has applied a log position.
     pub async fn applied(&self, id: u64, index: u64) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         while self.status(id).await.is_none_or(|status| status.applied_index < index) {
             assert!(Instant::now() < deadline, "member {id} does not apply {index}: {}", self.log(id));
             tokio::time::sleep(Duration::from_millis(20)).await;

@@ -65,7 +65,7 @@ impl ForwardError {
 pub(super) struct Forwarder {
     pub(super) cluster: Cluster,
     pub(super) metadata: Arc<dyn MetadataClient>,
-    pub(super) patience: RetryPolicy,
+    pub(super) retry_policy: RetryPolicy,
     /// How long the manifest retains a batch after its rows are sealed.
     pub(super) retired_kept: Duration,
     /// The last batch that each writer reported. Entries sent later cannot be in an earlier batch.
@@ -77,7 +77,7 @@ impl Forwarder {
         if delivery.has_key() {
             return self.forward_keyed(to, delivery).await;
         }
-        let outcome = timeout(self.patience.unknown_outcome_max(), self.forward_unkeyed(to, delivery)).await;
+        let outcome = timeout(self.retry_policy.unknown_outcome_max(), self.forward_unkeyed(to, delivery)).await;
         outcome.unwrap_or_else(|_| Err(ForwardError::unknown("timed out waiting for the metadata group to report their outcome")))
     }
 
@@ -88,7 +88,7 @@ impl Forwarder {
     async fn forward_keyed(&self, to: &Member, delivery: &AdmittedRequest) -> Result<WriteOutcome, ForwardError> {
         let written: WriteOutcome = self.call(to, delivery, None).await.and_then(|answer| cluster::decode(&answer)).map_err(ForwardError::resend)?;
         // Wait for the commit to be visible here, for the same read-your-writes guarantee as with the local writer.
-        let known = timeout(self.patience.waited_out(), self.metadata.wait_for_commit(written.token)).await;
+        let known = timeout(self.retry_policy.waited_out(), self.metadata.wait_for_commit(written.token)).await;
         known.map_err(ForwardError::resend)?.map_err(ForwardError::resend)?;
         Ok(written)
     }
@@ -145,7 +145,7 @@ impl Forwarder {
     /// Fences an epoch. The returned manifest contains everything that the epoch will ever commit.
     async fn fence(&self, epoch: Epoch) -> Result<Manifest, ClientError> {
         if !self.metadata.manifest().is_fenced(epoch) {
-            self.patience.repeat(|| self.metadata.fence_epoch(epoch)).await?;
+            self.retry_policy.repeat(|| self.metadata.fence_epoch(epoch)).await?;
         }
         Ok(self.metadata.manifest())
     }

@@ -64,11 +64,11 @@ impl Writer {
                 Err(error) => {
                     tracing::warn!(%error, "failed to register the writer");
                     // In-doubt requests do not wait forever.
-                    if begun.elapsed() >= self.config.patience.unknown_outcome_max() {
+                    if begun.elapsed() >= self.config.retry_policy.unknown_outcome_max() {
                         refuse(std::mem::take(&mut doubted), &unknown);
                     }
                     self.reject_queued();
-                    tokio::time::sleep(self.config.patience.retry()).await;
+                    tokio::time::sleep(self.config.retry_policy.retry()).await;
                 }
             }
         }

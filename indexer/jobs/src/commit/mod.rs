@@ -110,7 +110,7 @@ impl Committer {
         while !parts.is_empty() {
             let command = P::command(manifest, epoch, record, parts.clone());
             let metadata = self.job.metadata();
-            let outcome = repeated(self.job.patience(), || metadata.apply(command.clone())).await;
+            let outcome = repeated(self.job.retry_policy(), || metadata.apply(command.clone())).await;
             self.job.renew_if_fenced(&outcome).await?;
             match outcome {
                 Ok(_) => {
@@ -143,7 +143,7 @@ fn is_purged<P: ObjectPart>(manifest: &Manifest, parts: &[P]) -> bool {
 }
 
 /// Retries the same command while its outcome is unknown, up to the timeout. Returns the outcome of the last attempt.
-async fn repeated<T, F, Fut>(patience: &RetryPolicy, mut propose: F) -> Result<T, ClientError>
+async fn repeated<T, F, Fut>(retry_policy: &RetryPolicy, mut propose: F) -> Result<T, ClientError>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<T, ClientError>>,
@@ -151,7 +151,7 @@ where
     let started = tokio::time::Instant::now();
     loop {
         match propose().await {
-            Err(error) if patience.should_retry(&error, started) => tokio::time::sleep(patience.retry()).await,
+            Err(error) if retry_policy.should_retry(&error, started) => tokio::time::sleep(retry_policy.retry()).await,
             outcome => return outcome,
         }
     }

@@ -201,7 +201,7 @@ impl EmbedJob {
                 },
                 Err(error) => {
                     problems.note(&error);
-                    tokio::time::sleep(self.job.patience().failure()).await;
+                    tokio::time::sleep(self.job.retry_policy().failure()).await;
                     if manifests.has_changed().is_err() {
                         return;
                     }

@@ -70,7 +70,7 @@ impl Merger {
                 Ok(false) => {}
                 Err(error) => {
                     problems.note(&format_args!("failed to merge: {error}"));
-                    tokio::time::sleep(self.job.patience().failure()).await;
+                    tokio::time::sleep(self.job.retry_policy().failure()).await;
                 }
             }
             if std::mem::take(&mut is_compacting) {

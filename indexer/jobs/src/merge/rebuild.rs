@@ -94,7 +94,7 @@ impl Rebuilder {
                 Ok(false) => {}
                 Err(error) => {
                     problems.note(&format_args!("failed to rebuild outdated segments: {error}"));
-                    tokio::time::sleep(self.job.patience().failure()).await;
+                    tokio::time::sleep(self.job.retry_policy().failure()).await;
                 }
             }
             tokio::select! {

@@ -122,11 +122,11 @@ impl Purger {
             for request in unfinished.iter().filter(|request| request.deadline_ms < self.clock.now_ms()).take(1) {
                 problems.note(&format_args!("delete request {} has missed its purge deadline and is still {}", request.id, request.state.as_str()));
             }
-            tokio::time::sleep(if is_idle { pause } else { pause.max(self.job.patience().failure()) }).await;
+            tokio::time::sleep(if is_idle { pause } else { pause.max(self.job.retry_policy().failure()) }).await;
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
-                () = tokio::time::sleep(self.job.patience().failure()), if !unfinished.is_empty() || !is_idle => {}
+                () = tokio::time::sleep(self.job.retry_policy().failure()), if !unfinished.is_empty() || !is_idle => {}
             }
         }
     }

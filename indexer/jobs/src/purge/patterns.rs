@@ -21,7 +21,7 @@ impl Purger {
     pub(super) async fn remove_unused_patterns(&self, id: NamespaceId) -> Result<(), PurgeError> {
         // A concurrent merge of sets may have carried unused patterns into a new one.
         while !self.try_remove_unused_patterns(id).await? {
-            tokio::time::sleep(self.job.patience().retry()).await;
+            tokio::time::sleep(self.job.retry_policy().retry()).await;
         }
         Ok(())
     }

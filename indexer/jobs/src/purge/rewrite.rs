@@ -66,7 +66,7 @@ impl Purger {
         while let Some(first) = wanted.first().copied() {
             match usage::charge(&namespace.name, self.rewrite(id, first)).await? {
                 Some(purged) => wanted.retain(|chunk| *chunk != first && purged.of_chunk(*chunk).is_none()),
-                None => tokio::time::sleep(self.job.patience().retry()).await,
+                None => tokio::time::sleep(self.job.retry_policy().retry()).await,
             }
         }
         Ok(())

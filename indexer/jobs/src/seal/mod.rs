@@ -86,7 +86,7 @@ impl Sealer {
                 waiting_since = None;
                 if let Err(error) = self.seal_round(self.job.assignment()).await {
                     problems.note(&error);
-                    tokio::time::sleep(self.job.patience().failure()).await;
+                    tokio::time::sleep(self.job.retry_policy().failure()).await;
                 }
                 continue;
             }

@@ -76,11 +76,11 @@ impl Cluster {
         roles: Roles,
         metadata: Arc<dyn MetadataClient>,
         keeper: Arc<EpochKeeper>,
-        patience: RetryPolicy,
+        retry_policy: RetryPolicy,
         tasks: &mut JoinSet<()>,
     ) -> Result<Self, ClientError> {
         let name = member::job_name(roles, &port.address);
-        let held = keeper.hold(patience.repeat(|| metadata.register_job(&name)).await?);
+        let held = keeper.hold(retry_policy.repeat(|| metadata.register_job(&name)).await?);
         let changes = watch::Sender::default();
         let joined = Arc::new(ClusterMembership {
             incarnation: metadata.incarnation(),
