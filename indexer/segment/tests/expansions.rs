@@ -124,3 +124,20 @@ fn ranking_reads_only_the_chunk_with_the_best_bound_and_none_below_the_threshold
         assert_eq!(fetcher.0.load(Ordering::Relaxed), 1);
     }
 }
+
+#[test]
+fn thousands_of_terms_on_thousands_of_patterns_rank_as_a_scan_does() {
+    let word = |number: u64| number.to_string().bytes().map(|digit| char::from(digit - b'0' + b'g')).collect::<String>();
+    let row = |row: u64| {
+        let body = format!("{} {} got 7", word(row), word(row % 50)).into_bytes();
+        Row { body, timestamp_ns: row as i64, severity: 9, tags: ["", "", ""], attributes: Vec::new() }
+    };
+    let chunk = |id: u64| ChunkOfEntries { id, rows: (0..).zip((id * CHUNK_ROWS..(id + 1) * CHUNK_ROWS).map(row)).collect() };
+    let expr = Expr::Or((0..4_000).map(|number| Expr::Text(Text::Term(word(2 * number)))).collect());
+    let case = Case { chunks: (0..3).map(chunk).collect(), expr, limit: 10, before: None, deleted: Default::default() };
+    let (memory, terms) = (case.memory(Formats::V2), ScoringTerms::of(&case.expr));
+    let segment = memory.source_by_range(memory.build(|_| true));
+    let ranking = Ranking { terms: &terms, statistics: &segment.statistics(&terms).unwrap(), limit: case.limit, threshold: None };
+    let best = segment.top_k(&case.expr, &ranking).unwrap();
+    assert_eq!((best.len(), &best), (10, &memory.scan().top_k(&case.expr, &ranking).unwrap()));
+}

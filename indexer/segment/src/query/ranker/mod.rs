@@ -13,13 +13,17 @@ mod terms;
 
 use super::Evaluator;
 use crate::error::SegmentError;
-use crate::leaf::{Ranking, ScoredRow, TimeOrder, first_by_time};
+use crate::leaf::{BatchVisitor, Ranking, RowPosition, ScanRequest, ScoredRow, TimeOrder, first_by_time};
 use crate::rank::{Bm25, TopKHeap};
+use crate::scan::RowText;
 use lengths::RowLengths;
 use rows::ChunkTerms;
 use siltstone_query::Expr;
 use std::collections::BinaryHeap;
 use terms::{RankedFilter, VariableTerm, WordFrequencies};
+
+/// The tables of frequencies and bounds have four bytes for each term and pattern. If they could exceed 64 MiB, the matches are scanned instead.
+const TABLE_ENTRIES_MAX: usize = 16 << 20;
 
 /// Rows that may be among the best. The greatest is visited first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,12 +56,15 @@ struct Ranker<'a> {
 impl Evaluator<'_> {
     pub(crate) fn top_k(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError> {
         if ranking.terms.is_empty() {
-            let scan = |request: &crate::leaf::ScanRequest<'_>, visit: &mut crate::leaf::BatchVisitor<'_>| self.scan(request, visit);
+            let scan = |request: &ScanRequest<'_>, visit: &mut BatchVisitor<'_>| self.scan(request, visit);
             return Ok(ranking.unscored(first_by_time(expr, TimeOrder::Newest, ranking.limit, None, scan, |batch| Ok(*batch.matches()))?));
         }
         let filter = RankedFilter::new(*self, expr, ranking.terms.terms())?;
         if filter.entries.is_empty() || ranking.limit == 0 {
             return Ok(Vec::new());
+        }
+        if filter.entries.len() * (self.reader.patterns.len() + 2 * self.reader.chunks().len()) > TABLE_ENTRIES_MAX {
+            return self.top_k_by_scan(expr, ranking);
         }
         let mut ranker = Ranker {
             evaluator: *self,
@@ -73,6 +80,22 @@ impl Evaluator<'_> {
         };
         ranker.run()?;
         Ok(ranker.top.into_sorted())
+    }
+
+    /// Reads and scores every match, one chunk at a time.
+    fn top_k_by_scan(&self, expr: &Expr, ranking: &Ranking<'_>) -> Result<Vec<ScoredRow>, SegmentError> {
+        let (scorer, mut text) = (Bm25::new(ranking.terms, ranking.statistics), RowText::default());
+        let mut top = TopKHeap::above(ranking.limit, ranking.threshold);
+        self.scan(&ScanRequest::of(expr), &mut |batch| {
+            self.reader.segment.file.check_cancelled()?;
+            let rows = batch.all_rows()?;
+            text.count(&rows, batch.matches(), ranking.terms.terms(), |row, counts, length| {
+                let position = RowPosition { timestamp_ns: rows.timestamps_ns[usize::from(row)], address: batch.address(row) };
+                top.push(ScoredRow { score: scorer.score(counts, length), position });
+            });
+            Ok(true)
+        })?;
+        Ok(top.into_sorted())
     }
 }
 
