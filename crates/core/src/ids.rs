@@ -60,6 +60,10 @@ id!(
     VectorIndexId(u64)
 );
 id!(
+    /// One version of a named index: the log position at which it was defined. Changing the index gives it a new id.
+    IndexId(u64)
+);
+id!(
     /// A position in the metadata group's log.
     CommitIndex(u64)
 );

@@ -5,7 +5,7 @@
 //! the same state. Not handled here: computing the cutoff, and splitting packs so that they expire as a whole (`siltstone-indexer`, `expire`).
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::{purge, retire};
+use super::{parts, purge, retire};
 use siltstone_core::{ChunkId, CommitIndex, ObjectId};
 use siltstone_format::{
     command::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry, Rejection, Reply},
@@ -75,13 +75,10 @@ fn remove_segments(
     released: &mut Vec<ObjectId>,
 ) -> Result<(), Rejection> {
     for &id in &part.segments {
-        let segment = namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?;
+        let segment = parts::remove_segment(namespace, id, released)?;
         if let Some(chunk) = segment.chunks.iter().find(|chunk| !removed.contains(chunk)) {
             return Err(invalid(format!("segment {id} is removed, but its chunk {chunk} is not")));
         }
-        namespace.segments.remove_mut(&id);
-        namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
-        released.push(segment.object);
     }
     check_none_stays(namespace.segments.values().flat_map(|segment| segment.chunks.iter()), removed)
 }

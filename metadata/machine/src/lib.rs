@@ -13,6 +13,7 @@ mod incarnation;
 mod indexes;
 mod merge;
 mod models;
+mod named_indexes;
 mod namespaces;
 mod parts;
 mod purge;
@@ -68,6 +69,7 @@ impl Machine {
         self.skip(index);
         let mut draft = self.manifest.clone();
         draft.state_time_ms = state_time_ms(&self.manifest, command.proposed_at_ms);
+        draft.recent_requests.expire(draft.state_time_ms);
         match apply(&mut draft, &command.body) {
             Ok(reply) => {
                 draft.pin = draft.pin.next(draft.state_time_ms);
@@ -144,6 +146,8 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::CommitUpdates(commit) => delete::commit_updates(draft, commit),
         CommandBody::CommitPurge(commit) => purge::commit(draft, commit),
         CommandBody::AdvanceDeletes(advance) => delete::advance(draft, advance),
+        CommandBody::PutIndex { name, definition, expected } => named_indexes::put(draft, name, definition.as_ref(), *expected),
+        CommandBody::CommitCoverage(commit) => named_indexes::commit(draft, commit),
         CommandBody::PutSetting { key, value, expected } => settings::put(draft, key, value.as_deref(), *expected),
         // The Raft layer enforces which command versions the log may contain.
         CommandBody::RaiseVersion { version } => {

@@ -59,16 +59,8 @@ fn replace_packs(namespace: &mut NamespaceManifest, part: &NamespaceMerge, relea
 }
 
 fn replace_segments(namespace: &mut NamespaceManifest, part: &NamespaceMerge, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
-    let mut gone = Vec::<Arc<SegmentRecord>>::new();
-    for &id in &part.segments_in {
-        gone.push(namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?);
-        namespace.segments.remove_mut(&id);
-    }
+    let gone = part.segments_in.iter().map(|id| parts::remove_segment(namespace, *id, released)).collect::<Result<Vec<_>, _>>()?;
     check_cover(namespace, part, &gone)?;
-    for segment in gone {
-        namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
-        released.push(segment.object);
-    }
     for segment in &part.segments_out {
         namespace.totals.add_segment(segment);
         namespace.segments.insert_mut(segment.id, Arc::new(segment.clone()));

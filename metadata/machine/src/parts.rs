@@ -2,15 +2,19 @@
 
 use super::draft::{self, TouchedNamespaces, check_footer, check_range, invalid};
 use super::retire;
-use siltstone_core::{BatchId, Epoch, NamespaceId, ObjectId};
+use siltstone_core::{BatchId, Epoch, NamespaceId, ObjectId, SegmentId};
 use siltstone_format::{
     command::{Rejection, Reply},
-    manifest::{EpochRecord, Manifest, NamespaceManifest, ObjectRecord, ObjectState, PackRecord, SegmentRecord, VectorIndexRecord, VectorSetRecord},
+    manifest::{
+        EpochRecord, Manifest, ManifestTotals, NamespaceManifest, ObjectRecord, ObjectState, PackRecord, SegmentRecord, VectorIndexRecord,
+        VectorSetRecord,
+    },
 };
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Returns whether this command was already applied. Only one command ever commits an object, so the object id identifies the command.
-fn is_repeat(draft: &Manifest, epoch: Epoch, object: &ObjectRecord) -> Result<bool, Rejection> {
+pub(super) fn is_repeat(draft: &Manifest, epoch: Epoch, object: &ObjectRecord) -> Result<bool, Rejection> {
     match draft.objects.get(&object.id) {
         None => Ok(false),
         Some(known) if known.record == *object && object.epoch == epoch => Ok(true),
@@ -110,6 +114,30 @@ where
     released.batches.into_iter().for_each(|batch| retire::release_batch(draft, batch));
     released.objects.into_iter().for_each(|object| retire::release_object(draft, object));
     Ok(Reply::Done)
+}
+
+/// Records a new object whose only part is a segment.
+pub(super) fn commit_segment_object(draft: &mut Manifest, epoch: Epoch, object: &ObjectRecord, segment: &SegmentRecord) -> Result<(), Rejection> {
+    let mut owner = draft::epoch(draft, epoch)?;
+    take_object(&mut owner, epoch, object)?;
+    take_segment(&mut owner, object, segment)?;
+    draft::put_epoch(draft, epoch, owner);
+    put_object(draft, *object, 1)
+}
+
+/// Removes a default segment together with the segments that named indexes have for it (IX-1).
+pub(super) fn remove_segment(
+    namespace: &mut NamespaceManifest,
+    id: SegmentId,
+    released: &mut Vec<ObjectId>,
+) -> Result<Arc<SegmentRecord>, Rejection> {
+    let segment = namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?;
+    namespace.segments.remove_mut(&id);
+    namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
+    released.push(segment.object);
+    released.extend(namespace.index_coverage.get(&id).iter().flat_map(|coverage| &coverage.segments).map(|built| built.segment.object));
+    namespace.index_coverage.remove_mut(&id);
+    Ok(segment)
 }
 
 /// Records an object that contains `parts` packs, segments and vector sets.

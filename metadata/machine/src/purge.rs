@@ -127,11 +127,7 @@ fn replace_packs(
 fn replace_segments(namespace: &mut NamespaceManifest, part: &NamespacePurge, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
     let mut before = BTreeSet::new();
     for &id in &part.merge.segments_in {
-        let segment = namespace.segments.get(&id).cloned().ok_or(Rejection::SegmentConflict { segment: id })?;
-        before.extend(segment.chunks.iter());
-        namespace.segments.remove_mut(&id);
-        namespace.totals.subtract(&ManifestTotals::of_segment(&segment));
-        released.push(segment.object);
+        before.extend(parts::remove_segment(namespace, id, released)?.chunks.iter());
     }
     if let Some(chunk) = namespace.segments.values().flat_map(|segment| segment.chunks.iter()).find(|chunk| part.rows.of_chunk(*chunk).is_some()) {
         return Err(Rejection::CoverConflict { chunk });

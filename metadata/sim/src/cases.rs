@@ -6,7 +6,7 @@ use crate::event;
 use crate::faults::{Faults, calm};
 use crate::plan::Plan;
 use crate::rng::{Rng, Stream};
-use crate::workload::{Client, Holder, burst, spend_budget};
+use crate::workload::{Client, Holder, burst, change_indexes, spend_budget};
 use crate::world::World;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::MetadataClient;
@@ -54,11 +54,13 @@ pub enum Case {
     EachOperation,
     /// The GPU budget is spent during faults. No cap may be exceeded.
     Budget,
+    /// The storage version is raised, and named indexes are changed and built during faults. No index may lose or repeat a chunk.
+    NamedIndexes,
 }
 
 impl Case {
     /// All cases.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::Random,
         Self::Bridge,
         Self::DeafLeader,
@@ -74,6 +76,7 @@ impl Case {
         Self::Leases,
         Self::EachOperation,
         Self::Budget,
+        Self::NamedIndexes,
     ];
 
     /// Its name on the command line.
@@ -95,6 +98,7 @@ impl Case {
             Self::Leases => "leases",
             Self::EachOperation => "each-operation",
             Self::Budget => "budget",
+            Self::NamedIndexes => "named-indexes",
         }
     }
 
@@ -110,8 +114,8 @@ impl Case {
     /// Adapts a seed's plan to this case.
     #[must_use]
     pub fn plan(self, mut plan: Plan) -> Plan {
-        if self == Self::Budget {
-            // The oldest binaries do not support settings.
+        if matches!(self, Self::Budget | Self::NamedIndexes) {
+            // The oldest binaries support neither settings nor indexes.
             plan.old_ids.clear();
         }
         if self == Self::Leases { plan.with_leases() } else { plan }
@@ -125,6 +129,10 @@ impl Case {
         }
         if self == Self::Budget {
             world.require(spend_budget(world).await);
+            return;
+        }
+        if self == Self::NamedIndexes {
+            world.require(change_indexes(world).await);
             return;
         }
         let mut stage = CaseContext { world: world.clone(), rng: Rng::new(world.seed, Stream::Faults, 1), client: Client::new(world, 1_000) };
@@ -142,7 +150,7 @@ impl Case {
         }
         let Some(leader) = stage.boot().await else { return };
         match self {
-            Self::Random | Self::Leases | Self::EachOperation | Self::Budget => {}
+            Self::Random | Self::Leases | Self::EachOperation | Self::Budget | Self::NamedIndexes => {}
             Self::Bridge => stage.bridge(leader).await,
             Self::DeafLeader => stage.one_way(leader, false).await,
             Self::MuteLeader => stage.one_way(leader, true).await,

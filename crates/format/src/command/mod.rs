@@ -13,6 +13,7 @@ mod batch;
 mod delete;
 mod expiry;
 mod indexes;
+mod named_indexes;
 mod reply;
 mod seal;
 mod vectors;
@@ -23,13 +24,15 @@ pub use delete::{
 };
 pub use expiry::{CommitExpiry, EXPIRY_AGE_MS_MIN, NamespaceExpiry};
 pub use indexes::{CommitIndexes, NamespaceIndexChange};
+pub use named_indexes::{BaseCommit, CommitCoverage, CoverageChange};
 pub use reply::{Rejection, Reply, SliceOutcome};
 pub use seal::{ChunkEnd, CommitMerge, CommitSeal, NamespaceMerge, NamespaceSeal};
 pub use vectors::{CommitVectors, NamespaceVectorChange};
 
 use crate::envelope::{EnvelopeError, EnvelopeKind};
+use crate::manifest::{IndexDefinition, IndexName};
 use serde::{Deserialize, Serialize};
-use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
+use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, IndexId, ModelId, NamespaceId, ObjectId, WriterId};
 
 /// The newest command version that this binary reads. 1: all up to `CommitIndexes`; 2: `PutSetting`, `RaiseVersion`; 3: `CommitExpiry`;
 /// 4: storage version 2.
@@ -202,6 +205,18 @@ pub enum CommandBody {
     },
     /// Records the progress of purges. → [`Reply::Done`]
     AdvanceDeletes(AdvanceDeletes),
+    /// Creates, changes or drops a named index. The segments of a changed or dropped index are removed. An equal definition changes nothing. →
+    /// [`Reply::Done`]
+    PutIndex {
+        /// Its name.
+        name: IndexName,
+        /// Its definition; `None` drops it.
+        definition: Option<IndexDefinition>,
+        /// The id that the index must have, or 0 if it must not exist. The proposer's permission depends on the replaced definition.
+        expected: IndexId,
+    },
+    /// Adds segments of named indexes: a compare-and-swap. → [`Reply::Done`]
+    CommitCoverage(CommitCoverage),
 }
 
 impl CommandBody {
@@ -226,6 +241,7 @@ impl CommandBody {
                 ..
             }
             | Self::AdvanceDeletes(AdvanceDeletes { epoch, .. })
+            | Self::CommitCoverage(CommitCoverage { epoch, .. })
             | Self::CommitExpiry(CommitExpiry { epoch, .. }) => Some(*epoch),
             Self::FoundGroup { .. }
             | Self::RegisterWriter { .. }
@@ -239,6 +255,7 @@ impl CommandBody {
             | Self::DeclareVectorField { .. }
             | Self::PutSetting { .. }
             | Self::CommitDelete(_)
+            | Self::PutIndex { .. }
             | Self::RaiseVersion { .. } => None,
         }
     }
@@ -274,7 +291,9 @@ impl CommandBody {
             | Self::CommitUpdates(_)
             | Self::CommitPurge(_)
             | Self::CommitDerived { .. }
-            | Self::AdvanceDeletes(_) => 4,
+            | Self::AdvanceDeletes(_)
+            | Self::PutIndex { .. }
+            | Self::CommitCoverage(_) => 4,
             Self::RaiseVersion { version } => match *version {
                 // The command itself was introduced in version 2.
                 0..2 => 2,
@@ -297,8 +316,8 @@ impl CommandBody {
             Self::DropNamespace { .. } => "drop_namespace",
             Self::CommitBatch(_) => "commit_batch",
             Self::CloseChunks { .. } => "close_chunks",
-            Self::CommitSeal(_) => "commit_seal",
-            Self::CommitMerge(_) => "commit_merge",
+            Self::CommitSeal(_) | Self::CommitCoverage(CommitCoverage { base: Some(BaseCommit::Seal(_)), .. }) => "commit_seal",
+            Self::CommitMerge(_) | Self::CommitCoverage(CommitCoverage { base: Some(BaseCommit::Merge(_)), .. }) => "commit_merge",
             Self::ForgetRetired { .. } => "forget_retired",
             Self::CommitVectors(_) | Self::CommitDerived { commit: DerivedCommit::Vectors(_), .. } => "commit_vectors",
             Self::AddModel { .. } => "add_model",
@@ -314,6 +333,8 @@ impl CommandBody {
             Self::CommitUpdates(_) => "commit_updates",
             Self::CommitPurge(_) => "commit_purge",
             Self::AdvanceDeletes(_) => "advance_deletes",
+            Self::PutIndex { .. } => "put_index",
+            Self::CommitCoverage(_) => "commit_coverage",
         }
     }
 }

@@ -216,7 +216,7 @@ pub enum Rejection {
         life: u32,
     },
     /// The command requires a newer storage version (SV-1).
-    #[error("deletes and updates require storage version 2; upgrade all metadata members and indexers, which raises it")]
+    #[error("deletes, updates and named indexes require storage version 2; upgrade all metadata members and indexers, which raises it")]
     StorageVersionTooOld,
     /// Compare-and-swap failure: another batch with entry ids was committed.
     #[error("failed to commit updates: namespace {namespace} was updated concurrently; look up the replaced entries again")]
@@ -233,6 +233,18 @@ pub enum Rejection {
     /// Too many delete requests are not purged yet.
     #[error("failed to delete: too many earlier deletes are not purged yet; check siltstone delete status and retry later")]
     TooManyDeletes,
+    /// Compare-and-swap failure: the named index was created, changed or dropped concurrently.
+    #[error("failed to change index {name:?}: it was changed concurrently; retry")]
+    DefinitionConflict {
+        /// Its name.
+        name: String,
+    },
+    /// The cluster or the owning namespace has too many named indexes.
+    #[error("failed to create an index: the limit of {limit} indexes is reached; drop one first")]
+    TooManyIndexes {
+        /// The limit.
+        limit: u32,
+    },
 }
 
 impl Rejection {
@@ -256,8 +268,9 @@ impl Rejection {
             | Self::SettingConflict { .. }
             | Self::UpdateConflict { .. }
             | Self::StaleView { .. }
+            | Self::DefinitionConflict { .. }
             | Self::StillNamed { .. } => ErrorKind::Conflict,
-            Self::LifeUsedUp { .. } | Self::TooManyDeletes => ErrorKind::Exhausted,
+            Self::LifeUsedUp { .. } | Self::TooManyDeletes | Self::TooManyIndexes { .. } => ErrorKind::Exhausted,
             Self::StorageVersionTooOld => ErrorKind::Unsupported,
             Self::NamespaceName { .. } | Self::WrongNamespace { .. } | Self::IdNotAllocated { .. } | Self::Invalid { .. } => ErrorKind::InvalidInput,
         }

@@ -11,11 +11,13 @@ mod deleted;
 mod entry_vectors;
 mod epoch;
 mod incarnation;
+mod index;
 mod namespace;
 mod pack;
 mod pin;
 mod producer;
 mod read_position;
+mod recent_requests;
 mod records;
 mod retention;
 mod retired;
@@ -24,6 +26,7 @@ mod setting;
 mod small_map;
 mod storage_version;
 mod vectors;
+mod write_limit;
 
 pub use backup::{BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupPins, BackupRecord, BackupRoot, backup_key, is_backup_name};
 pub use chunk::{ChunkRecord, ChunkState, SliceList, SliceRef};
@@ -32,11 +35,17 @@ pub use deleted::{DeletedRows, DeletedRowsError, RowChanges};
 pub use entry_vectors::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord};
 pub use epoch::{EpochOwner, EpochRecord, IdBlocks};
 pub use incarnation::{FormerIncarnation, INCARNATIONS_MAX, IdCounters, IdLane, IncarnationHistory, NAMESPACES_PER_INCARNATION};
+pub use index::{
+    Analyzer, BODY_FIELD, DEFAULT_INDEX, DefinitionError, FieldCounts, FieldKind, INDEXES_MAX, IndexCatalog, IndexCoverage, IndexDefinition,
+    IndexField, IndexName, IndexRecord, IndexSegment, IndexStatus, KeyPrefix, Language, OWNED_INDEXES_MAX, SegmentCoverage, TEXT_FIELDS_MAX,
+    TextOptions, VectorIndexRole, VectorLayout, VectorMetric, VectorVariant,
+};
 pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
 pub use pin::ManifestPin;
 pub use producer::{ProducerKey, ProducerState, SEQUENCE_WINDOW};
 pub use read_position::{FileFingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};
+pub use recent_requests::{RECENT_REQUEST_MS, RECENT_REQUESTS_MAX, RecentRequest, RecentRequests};
 pub use records::{BatchRecord, BatchState, ByteRange, CheckedRange, GcStatus, ObjectRecord, ObjectState};
 pub use retention::{RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, RetentionError, RetentionSetting, retention_key};
 pub use retired::{RetiredBatch, RetiredBatches};
@@ -45,6 +54,7 @@ pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, Sett
 pub use small_map::SmallMap;
 pub use storage_version::StorageVersion;
 pub use vectors::{ModelRecord, ModelState, VectorSetRecord};
+pub use write_limit::{LimitLevel, LimitOwner, LimitPolicy, LimitTarget, LimitTargetError, WRITE_LIMIT_KEY_PREFIX, WriteLimit};
 
 use siltstone_core::{BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, ModelId, NamespaceId, ObjectId, WriterId};
 use std::sync::Arc;
@@ -96,6 +106,10 @@ pub struct Manifest {
     pub settings: Map<Arc<str>, Arc<SettingRecord>>,
     /// Delete requests by id.
     pub delete_requests: Map<u64, Arc<DeleteRequest>>,
+    /// Recently stored requests that are identified by a digest.
+    pub recent_requests: RecentRequests,
+    /// Named indexes.
+    pub indexes: IndexCatalog,
     /// Totals over all namespaces.
     pub totals: ManifestTotals,
     /// Registers this version as held by this process.

@@ -1,7 +1,7 @@
 //! One namespace: its chunks, packs, segments, producers and totals.
 
 use super::{
-    ChunkRecord, ChunkState, DeletedRows, Map, PackChunk, PackRecord, ProducerKey, ProducerState, RowChanges, SegmentRecord, SmallMap,
+    ChunkRecord, ChunkState, DeletedRows, IndexCoverage, Map, PackChunk, PackRecord, ProducerKey, ProducerState, RowChanges, SegmentRecord, SmallMap,
     VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
@@ -26,6 +26,8 @@ pub struct NamespaceManifest {
     pub packs: SmallMap<PackId, Arc<PackRecord>>,
     /// Segments.
     pub segments: SmallMap<SegmentId, Arc<SegmentRecord>>,
+    /// The segments of named indexes, by the segment that they belong to.
+    pub index_coverage: Map<SegmentId, Arc<IndexCoverage>>,
     /// Sets of pattern vectors.
     pub vectors: SmallMap<VectorSetId, Arc<VectorSetRecord>>,
     /// Entry vector fields, by name.
@@ -53,6 +55,7 @@ impl NamespaceManifest {
             chunks: Map::new_sync(),
             packs: SmallMap::default(),
             segments: SmallMap::default(),
+index_coverage: Map::new_sync(),
             vectors: SmallMap::default(),
             vector_fields: Map::new_sync(),
             vector_indexes: Map::new_sync(),
@@ -88,13 +91,19 @@ impl NamespaceManifest {
     #[must_use]
     pub fn stored_bytes(&self) -> u64 {
         let totals = &self.totals;
-        totals.pack_bytes + totals.segment_bytes + totals.slice_bytes + totals.vector_bytes + self.vector_index_bytes()
+        totals.pack_bytes + totals.segment_bytes + totals.slice_bytes + totals.vector_bytes + self.vector_index_bytes() + self.named_index_bytes()
+    }
+
+    /// The bytes of the segments of named indexes.
+    #[must_use]
+    pub fn named_index_bytes(&self) -> u64 {
+        self.index_segments().map(|built| u64::from(built.segment.range.len)).sum()
     }
 
     /// The bytes of its vector indexes, including their row addresses.
     #[must_use]
     pub fn vector_index_bytes(&self) -> u64 {
-        self.vector_indexes.values().map(|index| u64::from(index.range.len) + u64::from(index.addresses.len)).sum()
+        self.vector_indexes.values().map(|index| index.bytes()).sum()
     }
 
     /// Recomputes the totals from the records. The result must equal `totals`.

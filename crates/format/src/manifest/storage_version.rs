@@ -14,7 +14,7 @@ pub enum StorageVersion {
     /// Segment 2, pack 1 and 2, pattern vectors 1.
     #[default]
     V1 = 1,
-    /// Segment 3, pack 3, pattern vectors 2, vector index 2, batches that are committed sealed, deletes and updates.
+    /// Segment 3, pack 3, pattern vectors 2, vector index 2, batches that are committed sealed, deletes, updates and named indexes.
     V2 = 2,
 }
 

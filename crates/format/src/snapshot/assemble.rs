@@ -5,14 +5,14 @@ use super::encode::namespace_shard;
 use super::stored::{
     StoredBatch, StoredChunk, StoredEntryVectors, StoredEpoch, StoredNamespace, StoredObject, StoredRetired, StoredRoot, StoredShard,
 };
-use super::{ID_SHARD_BITS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
+use super::{ID_SHARD_BITS, OBJECT_SHARD_BITS, RECENT_REQUEST_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
 use crate::manifest::{
-    BatchState, ChunkRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, Manifest, Map,
-    ModelRecord, ModelState, NamespaceManifest, ObjectState, RetiredBatch, RowChanges, SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord,
-    VectorSetRecord, is_namespace_name,
+    BatchState, ChunkRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, EpochRecord, IdBlocks, IncarnationHistory, IndexCatalog,
+    IndexCoverage, IndexRecord, Manifest, Map, ModelRecord, ModelState, NamespaceManifest, ObjectState, RecentRequest, RetiredBatch, RowChanges,
+    SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SettingRecord, VectorSetRecord, is_namespace_name,
 };
 use crate::vectors::DIMENSION_MAX;
-use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, address::CHUNK_ID_MAX};
+use siltstone_core::{BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, SegmentId, address::CHUNK_ID_MAX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -58,6 +58,13 @@ pub fn assemble<'a>(root: &SnapshotRoot, shards: impl IntoIterator<Item = &'a [u
             }
             (ShardContent::DeleteRequests, StoredShard::DeleteRequests(list)) => {
                 list.into_iter().try_for_each(|request| builder.delete_request(reference, request))?
+            }
+            (ShardContent::RecentRequests, StoredShard::RecentRequests(list)) => {
+                list.into_iter().try_for_each(|request| builder.recent_request(reference, request))?
+            }
+            (ShardContent::Indexes, StoredShard::Indexes(list)) => builder.indexes(reference, list)?,
+            (ShardContent::IndexCoverage, StoredShard::IndexCoverage(list)) => {
+                list.into_iter().try_for_each(|(id, coverage)| builder.index_coverage(reference, id, coverage))?;
             }
             (ShardContent::Directories, StoredShard::Directory(directory)) => {
                 let described = described.get(&reference.number).map(|bytes| skim::namespaces(bytes)).transpose()?.unwrap_or_default();
@@ -250,7 +257,7 @@ impl ManifestAssembler {
             self.part(index.object, index.id.0)?;
             let is_of_field = namespace.vector_fields.get(index.field.as_str()).is_some_and(|field| field.dimension == index.dimension);
             let is_new = index.id.0 < self.manifest.counters.id && !namespace.vector_indexes.contains_key(&index.id);
-            let is_first = index.chunks.iter().all(|chunk| covered.insert((index.field.clone(), chunk)));
+            let is_first = index.chunks.iter().all(|chunk| covered.insert((index.field.clone(), index.role.declared(), chunk)));
             ensure(is_new && is_of_field && is_first && index.vectors != 0, bad)?;
             namespace.vector_indexes.insert_mut(index.id, Arc::new(index));
         }
@@ -271,10 +278,44 @@ impl ManifestAssembler {
         Ok(())
     }
 
+    fn recent_request(&mut self, shard: &ShardRef, request: RecentRequest) -> Result<(), SnapshotError> {
+        let recent = &mut self.manifest.recent_requests;
+        let is_next = recent.iter().next_back().is_none_or(|last| last.number < request.number);
+        let is_valid = is_next && request.number >> RECENT_REQUEST_SHARD_BITS == shard.number && recent.restore(request);
+        ensure(is_valid, || format!("recent request {} is invalid in shard {shard}", request.number))
+    }
+
     fn delete_request(&mut self, shard: &ShardRef, request: DeleteRequest) -> Result<(), SnapshotError> {
         let is_new = !self.manifest.delete_requests.contains_key(&request.id) && shard.number == 0;
         ensure(is_new && request.changed_at <= self.manifest.version, || format!("delete request {} is invalid in shard {shard}", request.id))?;
         self.manifest.delete_requests.insert_mut(request.id, Arc::new(request));
+        Ok(())
+    }
+
+    fn indexes(&mut self, shard: &ShardRef, list: Vec<IndexRecord>) -> Result<(), SnapshotError> {
+        let ids: BTreeSet<_> = list.iter().map(|index| index.id).filter(|id| (1..=self.manifest.version.0).contains(&id.0)).collect();
+        let are_valid =
+            list.is_sorted_by(|left, right| left.name < right.name) && list.iter().all(|index| index.name.check(&index.definition).is_ok());
+        ensure(are_valid && ids.len() == list.len() && shard.number == 0, || format!("the indexes of shard {shard} are invalid"))?;
+        self.manifest.indexes = IndexCatalog::new(list.into_iter().map(Arc::new));
+        Ok(())
+    }
+
+    /// Call after all namespaces, objects and indexes were added.
+    fn index_coverage(&mut self, shard: &ShardRef, id: NamespaceId, list: Vec<(SegmentId, IndexCoverage)>) -> Result<(), SnapshotError> {
+        let bad = || format!("IX-1: the index segments of namespace {id} are invalid in shard {shard}");
+        let namespace = self.manifest.namespaces.get(&id).filter(|_| namespace_shard(id) == shard.number && !list.is_empty());
+        let mut namespace = NamespaceManifest::clone(namespace.ok_or_else(|| SnapshotError::Inconsistent { detail: bad() })?);
+        for (segment, coverage) in list {
+            let is_new = namespace.segments.contains_key(&segment) && !namespace.index_coverage.contains_key(&segment);
+            ensure(is_new && coverage.as_of <= self.manifest.version && coverage.segments.is_sorted_by(|left, right| left.index < right.index), bad)?;
+            for built in &coverage.segments {
+                ensure(built.index.0 <= coverage.as_of.0 && self.manifest.indexes.by_id(built.index).is_some(), bad)?;
+                self.part(built.segment.object, built.segment.id.0)?;
+            }
+            namespace.index_coverage.insert_mut(segment, Arc::new(coverage));
+        }
+        self.manifest.namespaces.insert_mut(id, Arc::new(namespace));
         Ok(())
     }
 

@@ -4,10 +4,12 @@ use super::directory::{DIRECTORY_NAMESPACES_MIN, StoredDirectory};
 use super::stored::{
     StoredBatch, StoredChunk, StoredEntryVectors, StoredEpoch, StoredNamespace, StoredObject, StoredRetired, StoredRoot, StoredShard,
 };
-use super::{ID_SHARD_BITS, NAMESPACE_SHARDS, OBJECT_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim};
+use super::{
+    ID_SHARD_BITS, NAMESPACE_SHARDS, OBJECT_SHARD_BITS, RECENT_REQUEST_SHARD_BITS, SHARD, ShardContent, ShardRef, SnapshotError, SnapshotRoot, skim,
+};
 use crate::manifest::{
-    BatchState, DeleteRequest, IdBlocks, Manifest, ModelRecord, NamespaceManifest, ObjectState, RetiredBatch, RetiredBatches, RowChanges,
-    SettingRecord,
+    BatchState, DeleteRequest, IdBlocks, IndexCatalog, Manifest, ModelRecord, NamespaceManifest, ObjectState, RecentRequest, RetiredBatch,
+    RetiredBatches, RowChanges, SettingRecord,
 };
 use siltstone_core::NamespaceId;
 use std::collections::BTreeMap;
@@ -59,6 +61,9 @@ enum ShardMembers<'a> {
     Settings(Vec<&'a Arc<SettingRecord>>),
     DeletedRows(Vec<&'a Arc<NamespaceManifest>>),
     DeleteRequests(Vec<&'a Arc<DeleteRequest>>),
+    Indexes(&'a IndexCatalog),
+    IndexCoverage(Vec<&'a Arc<NamespaceManifest>>),
+    RecentRequests(Vec<RecentRequest>),
 }
 
 fn encode_shards(manifest: &Manifest, earlier: Option<(&Manifest, &SnapshotRoot)>) -> Result<EncodedSnapshot, SnapshotError> {
@@ -141,6 +146,12 @@ fn members(manifest: &Manifest) -> BTreeMap<Key, ShardMembers<'_>> {
                 list.push(namespace);
             }
         }
+        if !namespace.index_coverage.is_empty() {
+            let place = members.entry((ShardContent::IndexCoverage, namespace_shard(id)));
+            if let ShardMembers::IndexCoverage(list) = place.or_insert_with(|| ShardMembers::IndexCoverage(Vec::new())) {
+                list.push(namespace);
+            }
+        }
         if !namespace.vector_fields.is_empty() {
             let place = members.entry((ShardContent::EntryVectors, namespace_shard(id)));
             if let ShardMembers::EntryVectors(list) = place.or_insert_with(|| ShardMembers::EntryVectors(Vec::new())) {
@@ -154,8 +165,17 @@ fn members(manifest: &Manifest) -> BTreeMap<Key, ShardMembers<'_>> {
     if !manifest.delete_requests.is_empty() {
         members.insert((ShardContent::DeleteRequests, 0), ShardMembers::DeleteRequests(manifest.delete_requests.values().collect()));
     }
+    if !manifest.indexes.is_empty() {
+        members.insert((ShardContent::Indexes, 0), ShardMembers::Indexes(&manifest.indexes));
+    }
     if !manifest.settings.is_empty() {
         members.insert((ShardContent::Settings, 0), ShardMembers::Settings(manifest.settings.values().collect()));
+    }
+    for request in manifest.recent_requests.iter() {
+        let place = members.entry((ShardContent::RecentRequests, request.number >> RECENT_REQUEST_SHARD_BITS));
+        if let ShardMembers::RecentRequests(list) = place.or_insert_with(|| ShardMembers::RecentRequests(Vec::new())) {
+            list.push(*request);
+        }
     }
     for (id, batch) in &manifest.batches {
         let number = id.0 >> ID_SHARD_BITS;
@@ -186,6 +206,7 @@ impl ShardMembers<'_> {
             (Self::Namespaces(left), Self::Namespaces(right))
             | (Self::Vectors(left), Self::Vectors(right))
             | (Self::DeletedRows(left), Self::DeletedRows(right))
+            | (Self::IndexCoverage(left), Self::IndexCoverage(right))
             | (Self::EntryVectors(left), Self::EntryVectors(right)) => {
                 left.len() == right.len() && left.iter().zip(right).all(|(left, right)| Arc::ptr_eq(left, right))
             }
@@ -194,7 +215,9 @@ impl ShardMembers<'_> {
                 same && left_number == right_number && left_retired.is_same_in_range(right_retired, ID_SHARD_BITS, *left_number)
             }
             (Self::Objects(left), Self::Objects(right)) => left == right,
+            (Self::RecentRequests(left), Self::RecentRequests(right)) => left == right,
             (Self::Models(left), Self::Models(right)) => left == right,
+            (Self::Indexes(left), Self::Indexes(right)) => left == right,
             (Self::DeleteRequests(left), Self::DeleteRequests(right)) => left == right,
             (Self::Settings(left), Self::Settings(right)) => {
                 left.len() == right.len() && left.iter().zip(right).all(|(left, right)| Arc::ptr_eq(left, right))
@@ -215,6 +238,13 @@ impl ShardMembers<'_> {
                 list.iter().map(|namespace| (namespace.id, namespace.deleted.clone(), namespace.row_changes.clone())).collect(),
             ),
             Self::DeleteRequests(list) => StoredShard::DeleteRequests(list.iter().map(|request| request.as_ref().clone()).collect()),
+            Self::RecentRequests(list) => StoredShard::RecentRequests(list.clone()),
+            Self::Indexes(catalog) => StoredShard::Indexes(catalog.iter().map(|index| index.as_ref().clone()).collect()),
+            Self::IndexCoverage(list) => {
+                let of =
+                    |namespace: &NamespaceManifest| namespace.index_coverage.iter().map(|(id, coverage)| (*id, coverage.as_ref().clone())).collect();
+                StoredShard::IndexCoverage(list.iter().map(|namespace| (namespace.id, of(namespace))).collect())
+            }
             Self::Models(list) => StoredShard::Models(list.iter().map(|model| model.as_ref().clone()).collect()),
             Self::Settings(list) => StoredShard::Settings(list.iter().map(|setting| setting.as_ref().clone()).collect()),
             Self::Batches(live, retired, number) => {

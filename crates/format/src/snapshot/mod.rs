@@ -37,6 +37,9 @@ pub const ID_SHARD_BITS: u32 = 14;
 /// between consecutive objects. Version 1 used [`ID_SHARD_BITS`], which put nearly every object in its own shard.
 pub const OBJECT_SHARD_BITS: u32 = 22;
 
+/// Recent requests whose numbers differ only in this many low bits share a shard, so that only the first and the last shard change.
+const RECENT_REQUEST_SHARD_BITS: u32 = 12;
+
 /// Version 1 had no directories and sharded objects by [`ID_SHARD_BITS`]. Version 2 had no former incarnations. Version 3 had no storage
 /// version.
 const ROOT: EnvelopeKind = EnvelopeKind { what: "snapshot root", magic: *b"SLsr", version: 4 };
@@ -86,6 +89,12 @@ pub enum ShardContent {
     DeletedRows,
     /// Delete requests.
     DeleteRequests,
+    /// The definitions of named indexes.
+    Indexes,
+    /// The segments of named indexes, by namespace.
+    IndexCoverage,
+    /// The digests of recent requests.
+    RecentRequests,
 }
 
 impl ShardRef {
@@ -118,6 +127,9 @@ impl fmt::Display for ShardRef {
             ShardContent::Directories => "directory",
             ShardContent::DeletedRows => "deleted-rows",
             ShardContent::DeleteRequests => "delete-requests",
+            ShardContent::Indexes => "indexes",
+            ShardContent::IndexCoverage => "index-coverage",
+            ShardContent::RecentRequests => "recent-requests",
         };
         write!(f, "{content} {} ({})", self.number, self.name())
     }

@@ -3,12 +3,12 @@
 use super::ShardRef;
 use super::directory::StoredDirectory;
 use crate::manifest::{
-    BatchRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, FormerIncarnation, IdCounters, ModelRecord, ObjectRecord, PackRecord,
-    ProducerKey, ProducerState, RowChanges, SegmentRecord, SettingRecord, SliceRef, StorageVersion, VectorFieldRecord, VectorIndexRecord,
-    VectorSetRecord,
+    BatchRecord, ChunkState, DeleteRequest, DeletedRows, EpochOwner, FormerIncarnation, IdCounters, IndexCoverage, IndexRecord, ModelRecord,
+    ObjectRecord, PackRecord, ProducerKey, ProducerState, RecentRequest, RowChanges, SegmentRecord, SettingRecord, SliceRef, StorageVersion,
+    VectorFieldRecord, VectorIndexRecord, VectorSetRecord,
 };
 use serde::{Deserialize, Serialize};
-use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, WriterId};
+use siltstone_core::{BatchId, ChunkId, CommitIndex, Epoch, Incarnation, NamespaceId, SegmentId, WriterId};
 
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct StoredRoot {
@@ -85,6 +85,12 @@ pub(super) enum StoredShard {
     DeletedRows(Vec<(NamespaceId, DeletedRows, RowChanges)>),
     /// In id order.
     DeleteRequests(Vec<DeleteRequest>),
+    /// In name order.
+    Indexes(Vec<IndexRecord>),
+    /// In namespace order, then in segment order; namespaces without coverage are omitted.
+    IndexCoverage(Vec<(NamespaceId, Vec<(SegmentId, IndexCoverage)>)>),
+    /// Oldest first.
+    RecentRequests(Vec<RecentRequest>),
 }
 
 impl StoredShard {

@@ -6,6 +6,7 @@ mod deletes;
 mod expiry;
 mod incarnations;
 mod indexes;
+mod named_indexes;
 mod published;
 mod read_positions;
 mod retention;

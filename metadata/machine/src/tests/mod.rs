@@ -8,6 +8,7 @@ mod group_lives;
 mod indexes;
 mod lives;
 mod models;
+mod named_indexes;
 mod sealed_batches;
 mod seals;
 mod settings;

@@ -146,7 +146,9 @@ impl Naive {
             | CommandBody::CommitUpdates(_)
             | CommandBody::CommitPurge(_)
             | CommandBody::CommitDerived { .. }
-            | CommandBody::AdvanceDeletes(_) => {
+            | CommandBody::AdvanceDeletes(_)
+            | CommandBody::PutIndex { .. }
+            | CommandBody::CommitCoverage(_) => {
                 unreachable!("histories have none; the machine's own tests have examples")
             }
             CommandBody::ForgetRetired { batches, objects, .. } => {

@@ -3,6 +3,7 @@
 mod budget;
 mod burst;
 mod holder;
+mod indexes;
 mod settings;
 
 use crate::checks::InvariantViolation;
@@ -35,6 +36,7 @@ const IDS: u32 = 3;
 pub use budget::spend_budget;
 pub use burst::burst;
 pub use holder::Holder;
+pub use indexes::change_indexes;
 
 /// One client.
 pub struct Client {
