@@ -18,7 +18,7 @@ const FOOTER_MAGIC: [u8; 8] = *b"SLTSFOOT";
 /// The checksum, the footer's length, and the magic.
 const TRAILER_BYTES: usize = 16;
 
-/// The id of the built-in index, which is the only one so far.
+/// Reserved for segments with other keys than those of the default index. The segments of named indexes have the same ones.
 const DEFAULT_INDEX: u64 = 0;
 
 const HAS_PROSE: u8 = 1;

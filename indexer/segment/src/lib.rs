@@ -18,6 +18,7 @@ mod key;
 mod layout;
 mod leaf;
 mod merge;
+mod named;
 mod needle;
 mod pattern_tokens;
 mod patterns;
@@ -43,6 +44,7 @@ pub use leaf::{
     first_by_time,
 };
 pub use merge::merge;
+pub use named::{BuiltIndexSegment, IndexLeaf, IndexMapping, IndexSegmentBuilder, WordSearch};
 pub use predicate::is_matching as is_value_matching;
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};

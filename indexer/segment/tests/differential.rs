@@ -49,7 +49,7 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
 }
 
 /// Deletes none of a case's rows, or a random third of them.
-fn with_deletions() -> impl Strategy<Value = Case> {
+pub(crate) fn with_deletions() -> impl Strategy<Value = Case> {
     (case(), prop::option::of(prop::collection::vec(prop::bool::weighted(0.3), 1..30))).prop_map(|(case, mask)| {
         let rows = referee::all(&case).into_iter().zip(mask.iter().flatten().cycle());
         Case { deleted: rows.filter(|(_, is_deleted)| **is_deleted).map(|(row, _)| row.position.address).collect(), ..case }
@@ -57,7 +57,7 @@ fn with_deletions() -> impl Strategy<Value = Case> {
 }
 
 /// Ranks the leaves one after the other, each above the threshold of the earlier ones.
-fn top_k(sources: &[Box<dyn Leaf>], case: &Case, terms: &ScoringTerms, statistics: &TextStatistics) -> Vec<ScoredRow> {
+pub(crate) fn top_k(sources: &[Box<dyn Leaf>], case: &Case, terms: &ScoringTerms, statistics: &TextStatistics) -> Vec<ScoredRow> {
     sources.iter().fold(Vec::new(), |top, source| {
         let ranking = Ranking { terms, statistics, limit: case.limit, threshold: top.get(case.limit - 1).copied() };
         best([source.top_k(&case.expr, &ranking).expect("rows"), top].concat(), case.limit)
@@ -73,7 +73,7 @@ where
     all
 }
 
-fn joined(sources: &[Box<dyn Leaf>], case: &Case) -> Vec<PatternCount> {
+pub(crate) fn joined(sources: &[Box<dyn Leaf>], case: &Case) -> Vec<PatternCount> {
     let mut all: Vec<PatternCount> = Vec::new();
     for source in sources {
         let found = source.patterns(&case.expr).expect("patterns");

@@ -11,6 +11,7 @@ mod expansions;
 mod fields;
 mod golden;
 mod lines;
+mod named;
 mod partial_reads;
 mod patterns;
 mod predicates;

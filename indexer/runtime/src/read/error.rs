@@ -46,6 +46,18 @@ pub enum ReadError {
         /// The limit.
         bytes_max: u64,
     },
+    /// No queried namespace has the requested index.
+    #[error("no index {name:?} covers the queried namespaces; run siltstone index list to see their indexes")]
+    UnknownIndex {
+        /// Its name.
+        name: String,
+    },
+    /// The index ignores every word of the query.
+    #[error("the query has only stop words of index {index:?}; add another word, or search the default index")]
+    OnlyStopWords {
+        /// Its name.
+        index: String,
+    },
     /// The query was stopped.
     #[error(transparent)]
     Limit(#[from] LimitError),
@@ -240,6 +252,8 @@ impl ReadError {
             Self::Metadata(error) => error.kind(),
             Self::Task(error) => error.kind(),
             Self::Behind { .. } => ErrorKind::Unavailable,
+Self::UnknownIndex { .. } => ErrorKind::NotFound,
+Self::OnlyStopWords { .. } => ErrorKind::InvalidInput,
             Self::TooLarge { .. } | Self::LongAnswer { .. } => ErrorKind::Exhausted,
             Self::Limit(error) => error.kind(),
             Self::Busy { .. } | Self::ManyAnswers { .. } => ErrorKind::Throttled,

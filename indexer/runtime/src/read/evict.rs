@@ -14,6 +14,7 @@ impl Readers {
         let mut parts = FxHashSet::default();
         for namespace in manifest.namespaces.values() {
             parts.extend(namespace.packs.keys().map(|id| id.0).chain(namespace.segments.keys().map(|id| id.0)));
+            parts.extend(namespace.index_segments().map(|built| built.segment.id.0));
             parts.extend(namespace.vectors.keys().map(|id| id.0).chain(namespace.vector_indexes.keys().map(|id| id.0)));
         }
         self.packs.memory.forget(|key| {

@@ -92,7 +92,10 @@ fn run<C: Collector>(
     let mut waiting = tasks_of(views, &plan.filter, select);
     let (timer, leaves) = (StageTimer::start("manifest"), waiting.len());
     waiting.retain(|LeafTask { namespace, leaf }| {
-        !(namespace.expr == Expr::All && namespace.range.covers(leaf.bounds_ns) && collector.collect_whole(namespace.id, leaf.rows, &mut state))
+        !(namespace.expr == Expr::All
+            && leaf.is_whole()
+            && namespace.range.covers(leaf.bounds_ns)
+            && collector.collect_whole(namespace.id, leaf.rows, &mut state))
     });
     // While the state is empty, the first result replaces it, which saves merging a large one.
     let mut is_empty = waiting.len() == leaves;

@@ -85,7 +85,13 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
     let shares =
         segments.iter().map(|(namespace, records)| (namespace.name.to_string(), records.iter().map(|(record, _)| record.rows).sum())).collect();
     let part = async {
-        let namespaces = views.open_segments(&manifest, &segments).await?;
+        let mut namespaces = views.open_segments(&manifest, &segments).await?;
+        for view in &mut namespaces {
+            if let Some((index, word_search)) = request.indexes.get(&view.id()).and_then(|(id, search)| Some((manifest.indexes.by_id(*id)?, *search)))
+            {
+                view.use_index(index, word_search);
+            }
+        }
         usage::spawn_blocking(move || handler(&namespaces, &request.plan, request.state_bytes_max)).await.map_err(ReadError::from)
     };
     usage.run_part(shares, part).await.map_err(ReadError::from).flatten().map_err(|error| rejected(error.kind(), &error))?
@@ -93,6 +99,7 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
 
 /// Each segment is looked up only within its namespace (NS-1).
 fn find(manifest: &Manifest, request: &PeerRequest) -> Option<Vec<NamespaceSegments>> {
+    request.indexes.values().try_for_each(|(index, _)| manifest.indexes.by_id(*index).map(drop))?;
     let namespaces = request.segments.iter().map(|(namespace, ids)| {
         let namespace = manifest.namespaces.get(namespace)?;
         Some((

@@ -9,13 +9,14 @@ use crate::view::{Placement, ViewContext, ViewSize};
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
 use serde::{Deserialize, Serialize};
-use siltstone_core::{CommitIndex, Epoch, NamespaceId, SegmentId};
+use siltstone_core::{CommitIndex, Epoch, IndexId, NamespaceId, SegmentId};
 use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
+use siltstone_segment::WordSearch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,6 +36,8 @@ pub(super) struct PeerRequest {
     /// The sender's manifest version. A peer that is behind it may not know the segments yet.
     pub(super) version: CommitIndex,
     pub(super) segments: BTreeMap<NamespaceId, Vec<(SegmentId, DeletedRows)>>,
+    /// The named index of each namespace that is not searched in the default index.
+    pub(super) indexes: BTreeMap<NamespaceId, (IndexId, WordSearch)>,
     /// The memory limit of the state, which the sender must be able to receive from all its peers together.
     pub(super) state_bytes_max: u64,
     /// The [`Collector::NAME`] of the plan.
@@ -161,10 +164,12 @@ async fn request(placement: &Placement, peer: &Member, context: &ViewContext, ta
         version: context.manifest.version,
         state_bytes_max,
         segments: BTreeMap::new(),
+        indexes: BTreeMap::new(),
         collector: collector.to_owned(),
         plan: plan.into(),
     };
     for LeafTask { namespace, leaf } in tasks {
+        request.indexes.extend(leaf.index().map(|index| (namespace.id, (index.record().id, index.word_search()))));
         request.segments.entry(namespace.id).or_default().extend(leaf.segment().map(|segment| (segment.id, leaf.deleted.clone())));
     }
     let response = placement.cluster.call(peer, PeerMethod::Plan, encode(&request).ok()?).await;

@@ -124,7 +124,7 @@ impl<'a> NamespaceRanker<'a> {
         sets: &[VectorSet],
         scorer: &mut PatternScorer<'_>,
     ) -> Result<Self, QueryError> {
-        let terms = ScoringTerms::of(&near.words);
+        let terms = view.scoring_terms(&near.words);
         let views = std::slice::from_ref(view);
         let statistics = execute_on(views, Plan { filter: Expr::All.into(), collector: Statistics(terms.clone()) }, &|_, _| !terms.is_empty())?;
         let statistics = statistics.into_values().next().unwrap_or_default();

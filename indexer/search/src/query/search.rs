@@ -56,9 +56,10 @@ pub struct FoundRow {
 
 impl FoundRow {
     /// Sets the highlights for an expression that the row matches.
-    pub(crate) fn highlight(&mut self, expr: &Expr) -> Result<(), QueryError> {
+    pub(crate) fn highlight(&mut self, expr: &Expr, view: &NamespaceView) -> Result<(), QueryError> {
         siltstone_runtime::usage::check()?;
-        self.highlights = siltstone_query::highlight(expr, &self.entry.body, siltstone_segment::is_value_matching);
+        let analyzed = view.index().map(|index| index.highlight_expr(expr, &self.entry.body));
+        self.highlights = siltstone_query::highlight(analyzed.as_ref().unwrap_or(expr), &self.entry.body, siltstone_segment::is_value_matching);
         Ok(())
     }
 }
@@ -111,7 +112,9 @@ pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: 
 
 /// Finds the first `limit` rows in the order, except those of earlier pages. A time order continues after the last of them, even if rows were added.
 pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<ResumePoint>) -> Result<Vec<Hit>, QueryError> {
-    let (terms, skipped) = (ScoringTerms::of(&filter.expr), given.map_or(0, |given| given.rows));
+    // In a named index, a condition on a text field scores too.
+    let mut indexed = views.iter().filter_map(NamespaceView::index).map(|index| index.scoring_terms(&filter.expr));
+    let (terms, skipped) = (indexed.find(|terms| !terms.is_empty()).unwrap_or_else(|| ScoringTerms::of(&filter.expr)), given.map_or(0, |given| given.rows));
     if let Some(order) = order.by_time(&terms) {
         let collector = ByTime { order, limit: limit.saturating_sub(skipped), after: given.map(|given| given.last), stages: None };
         return Ok(first_rows(views, filter, collector)?.into_iter().map(|(place, row)| Hit::new(place, row.address, 0.0)).collect());
@@ -126,7 +129,7 @@ pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: us
     let terms_in = |view: &NamespaceView| {
         Some(filter.for_namespace(view.name()))
             .filter(|expr| *expr != Expr::Nothing && view.leaves().iter().any(|leaf| range.overlaps(leaf.bounds_ns)))
-            .map(|expr| ScoringTerms::of(&expr))
+            .map(|expr| view.scoring_terms(&expr))
     };
     let (of_views, place_of, mut found) = (views.iter().map(terms_in).collect::<Vec<_>>(), namespace_places(views), Vec::new());
     for (place, terms) in of_views.iter().enumerate().filter_map(|(place, terms)| Some((place, terms.as_ref()?))) {

@@ -2,6 +2,7 @@
 
 use super::Views;
 use super::chunks::SealedChunks;
+use super::index::LeafIndex;
 use super::pins::{PinId, PinnedMemory};
 use super::placement::{Placement, ViewSize};
 use parking_lot::Mutex;
@@ -11,7 +12,7 @@ use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::{self, ReadError, SegmentCache, VectorIndexCache};
 use siltstone_runtime::usage::WorkContext;
-use siltstone_segment::{Leaf, OutdatedSegment, SegmentLeaf};
+use siltstone_segment::{IndexLeaf, IndexMapping, Leaf, OutdatedSegment, SegmentLeaf};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub(crate) struct LeafRef {
     pub(crate) deleted: DeletedRows,
     /// The first and the last timestamp.
     pub(crate) bounds_ns: (i64, i64),
+    pub(super) index: Option<LeafIndex>,
     pub(super) data: LeafData,
 }
 
@@ -40,6 +42,16 @@ pub(super) enum LeafData {
 }
 
 impl LeafRef {
+    /// The named index through which it is searched.
+    pub(crate) fn index(&self) -> Option<&IndexMapping> {
+        self.index.as_ref().map(|index| &*index.mapping)
+    }
+
+    /// Whether all of its rows are entries of the selected index.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.index().is_none_or(|index| *index.membership() == siltstone_query::Expr::All)
+    }
+
     /// Returns the segment's record, or `None` for live rows.
     pub(crate) fn segment(&self) -> Option<&SegmentRecord> {
         match &self.data {
@@ -102,18 +114,29 @@ impl ViewContext {
 
     /// Opens a leaf, waiting for memory if necessary. It excludes the rows that are deleted in this view (DL-1).
     pub(crate) async fn open(&self, leaf: &LeafRef) -> Result<OpenLeaf, ReadError> {
+        let scanned =
+            |rows: Arc<dyn Leaf>| leaf.index.iter().fold(rows, |rows, index| Arc::new(IndexLeaf::scanning(Arc::clone(&index.mapping), rows)));
         let (inner, (record, chunks)) = match &leaf.data {
-            LeafData::Live(live) => return Ok(OpenLeaf { leaf: Arc::clone(live), _pin: None }),
+            LeafData::Live(live) => return Ok(OpenLeaf { leaf: scanned(Arc::clone(live)), _pin: None }),
             LeafData::Segment(record, chunks) => (&self.views.inner, (record, chunks)),
         };
         // A search reads only a part of a large segment, unless its footer is the whole segment.
         let limit = inner.config.query_bytes_max.min(WorkContext::current().memory_bytes_max());
-        let bytes = SegmentCache::memory_bytes(record).min((limit / PIN_SHARE).max(2 * u64::from(record.footer.len)));
-        let pin = inner.pins.pin(vec![(PinId::Segment(record.id), bytes)], Duration::from_millis(inner.config.min_commit_wait_ms)).await?;
+        let built = leaf.index.as_ref().and_then(|index| Some((&index.mapping, index.segment.as_ref()?)));
+        let pin_of = |record: &Arc<SegmentRecord>| {
+            (PinId::Segment(record.id), SegmentCache::memory_bytes(record).min((limit / PIN_SHARE).max(2 * u64::from(record.footer.len))))
+        };
+        let wanted = [record].into_iter().chain(built.map(|(_, record)| record)).map(pin_of).collect();
+        let pin = inner.pins.pin(wanted, Duration::from_millis(inner.config.min_commit_wait_ms)).await?;
         let segment = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
-        let leaf: Arc<dyn Leaf> = match segment.footer().analyzer_version() {
-            ANALYZER_VERSION => Arc::new(SegmentLeaf::new(segment, chunks.clone()).excluding(leaf.deleted.clone())),
-            _ => Arc::new(OutdatedSegment::new(segment, chunks.clone()).excluding(leaf.deleted.clone())),
+        let current = |segment| SegmentLeaf::new(segment, chunks.clone()).excluding(leaf.deleted.clone());
+        let leaf: Arc<dyn Leaf> = match (segment.footer().analyzer_version(), built) {
+            (ANALYZER_VERSION, Some((mapping, record))) => {
+                let own = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
+                Arc::new(IndexLeaf::new(Arc::clone(mapping), current(segment), own))
+            }
+            (ANALYZER_VERSION, None) => scanned(Arc::new(current(segment))),
+            _ => scanned(Arc::new(OutdatedSegment::new(segment, chunks.clone()).excluding(leaf.deleted.clone()))),
         };
         Ok(OpenLeaf { leaf, _pin: Some(pin) })
     }
@@ -144,7 +167,13 @@ impl Views {
                 self.inner.bounds_ns.insert(record.id, bounds_ns);
                 bounds_ns
             });
-            LeafRef { rows: record.rows.saturating_sub(deleted.rows()), deleted, bounds_ns, data: LeafData::Segment(record.clone(), chunks.clone()) }
+            LeafRef {
+                rows: record.rows.saturating_sub(deleted.rows()),
+                deleted,
+                bounds_ns,
+                index: None,
+                data: LeafData::Segment(record.clone(), chunks.clone()),
+            }
         };
         records.map(leaf).collect()
     }

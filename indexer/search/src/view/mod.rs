@@ -8,6 +8,7 @@ mod chunks;
 mod entry_vectors;
 mod follow;
 mod hedge;
+mod index;
 mod leaves;
 mod namespace;
 mod pins;

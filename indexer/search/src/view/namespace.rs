@@ -9,7 +9,7 @@ use siltstone_format::Rows;
 use siltstone_format::manifest::{DeleteState, DeletedRows, Manifest, NamespaceManifest, SegmentRecord, SliceRef};
 use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
-use siltstone_segment::{Leaf, ScanLeaf, ScanSlice};
+use siltstone_segment::{IndexLeaf, IndexMapping, Leaf, ScanLeaf, ScanSlice};
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
@@ -20,7 +20,8 @@ const SLICES_AT_ONCE: usize = 64;
 pub struct NamespaceView {
     manifest: Arc<NamespaceManifest>,
     /// Built on first use, because a vector search in hundreds of namespaces may need none.
-    leaves: OnceLock<Vec<LeafRef>>,
+    pub(super) leaves: OnceLock<Vec<LeafRef>>,
+    pub(super) index: Option<Arc<IndexMapping>>,
     live: BTreeMap<ChunkId, Vec<ScanSlice>>,
     chunks: Arc<SealedChunks>,
     /// The number of rows that are not sealed yet.
@@ -64,9 +65,10 @@ impl NamespaceView {
     }
 
     /// Returns a leaf over some of this namespace's rows, without those that are deleted (DL-1).
-    pub(crate) fn scan_leaf(&self, slices: Vec<ScanSlice>) -> ScanLeaf {
+    pub(crate) fn scan_leaf(&self, slices: Vec<ScanSlice>) -> Arc<dyn Leaf> {
         let deleted = self.manifest.deleted.within(slices.iter().map(|slice| slice.chunk));
-        ScanLeaf::new(self.id(), slices).excluding(deleted)
+        let leaf: Arc<dyn Leaf> = Arc::new(ScanLeaf::new(self.id(), slices).excluding(deleted));
+        self.index.iter().fold(leaf, |leaf, index| Arc::new(IndexLeaf::scanning(Arc::clone(index), leaf)))
     }
 
     pub(crate) fn manifest(&self) -> &Arc<NamespaceManifest> {
@@ -151,7 +153,7 @@ impl Views {
         let leaves = only.map_or_else(OnceLock::new, |records| {
             self.leaves_of(namespace, &chunks, records.iter().map(|(record, deleted)| (record, deleted.clone()))).into()
         });
-        NamespaceView { manifest: namespace.clone(), leaves, live: BTreeMap::new(), chunks, live_rows: 0, context: context.clone() }
+        NamespaceView { manifest: namespace.clone(), leaves, index: None, live: BTreeMap::new(), chunks, live_rows: 0, context: context.clone() }
     }
 
     /// Adds the rows that no segment has.
@@ -167,7 +169,7 @@ impl Views {
         view.live_rows = view.live_rows.saturating_sub(namespace.deleted.within(view.live.keys().copied()).rows());
         let live = view.scan_leaf(scanned);
         if let Some(bounds_ns) = live.time_bounds_ns() {
-            leaves.push(LeafRef { rows: live.row_count(), deleted: DeletedRows::default(), bounds_ns, data: LeafData::Live(Arc::new(live)) });
+            leaves.push(LeafRef { rows: live.row_count(), deleted: DeletedRows::default(), bounds_ns, index: None, data: LeafData::Live(live) });
         }
         view.leaves = leaves.into();
         Ok(())

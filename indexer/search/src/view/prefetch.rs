@@ -59,6 +59,10 @@ impl ViewContext {
     async fn prefetch_leaf(&self, leaf: &LeafRef, expr: &Expr, packs: PackReads) -> Result<(), ReadError> {
         let LeafData::Segment(record, chunks) = &leaf.data else { return Ok(()) };
         let segments = &self.views.inner.segments;
+        if let Some(own) = leaf.index.as_ref().and_then(|index| index.segment.as_ref()) {
+            // Its terms differ from the words of the filter, so only its footer and tables are known to be needed.
+            segments.prefetch(&self.manifest, chunks.namespace(), own, &Expr::All).await?;
+        }
         let needs_packs = self.has_disk_cache() && required_id(expr).is_none();
         let first = match packs {
             PackReads::First(_) if !needs_packs || self.is_open(leaf) => None,

@@ -17,6 +17,7 @@ pub use batch::{Batch, BatchVisitor, LeafPart, ScanRequest, StoredColumn};
 pub use by_time::first_by_time;
 pub use matches::Matches;
 pub use outdated::OutdatedSegment;
+pub(crate) use patterns::ScannedPatterns;
 pub use patterns::{LeafPatterns, PatternLookup, PatternRows};
 pub use results::{LeafPlan, PatternCount, Ranking, RowPosition, ScoredRow, ScoringTerms, TextStatistics, TimeOrder};
 pub use scan::{ScanLeaf, ScanSlice};

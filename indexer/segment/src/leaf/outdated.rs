@@ -3,7 +3,7 @@
 
 use super::batch::RowsBatch;
 use super::{
-    BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, Ranking, RowPosition, ScanLeaf, ScanRequest, ScanSlice, ScoredRow, ScoringTerms,
+    BatchVisitor, Leaf, LeafPatterns, LeafPlan, Ranking, RowPosition, ScanLeaf, ScanRequest, ScanSlice, ScannedPatterns, ScoredRow, ScoringTerms,
     SegmentLeaf, TextStatistics, TimeOrder,
 };
 use crate::error::SegmentError;
@@ -13,7 +13,6 @@ use crate::footer::SegmentFooter;
 use crate::rank::TopKHeap;
 use crate::reader::Segment;
 use crate::scan::scan_matches;
-use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{ChunkId, NamespaceId, RowAddress};
@@ -155,15 +154,12 @@ impl Leaf for OutdatedSegment {
         if is_wordless(expr) {
             return self.segment.patterns(expr);
         }
-        let mut by_hash: FxHashMap<PatternHash, PatternCount> = FxHashMap::default();
-        self.scan_all(expr, |chunk| {
-            for mut pattern in chunk.scan.count_patterns(expr)? {
-                pattern.example = chunk.address(pattern.example);
-                by_hash.entry(pattern.hash).and_modify(|known| known.join(&pattern)).or_insert(pattern);
-            }
-            Ok(())
+        let mut patterns = ScannedPatterns::default();
+        self.scan(&ScanRequest::of(expr), &mut |batch| {
+            patterns.add(&*batch.all_rows()?, batch.matches(), |row| batch.address(row));
+            Ok(true)
         })?;
-        Ok(LeafPatterns::of_scan(by_hash.into_values().collect()))
+        Ok(patterns.finish())
     }
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {

@@ -2,8 +2,12 @@
 
 use super::PatternCount;
 use crate::error::SegmentError;
+use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
+use siltstone_core::RowAddress;
+use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
+use siltstone_format::Rows;
 
 /// The number of matching rows of a source that have a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -57,10 +61,22 @@ impl PatternLookup for Scanned {
     }
 }
 
-impl LeafPatterns<'_> {
-    pub(super) fn of_scan(patterns: Vec<PatternCount>) -> Self {
-        let rows = (0..).zip(&patterns);
-        let rows = rows.map(|(number, of)| PatternRows { hash: of.hash, rows: of.count, latest_ns: of.last_ns, number }).collect();
-        Self { rows, lookup: Box::new(Scanned(patterns)) }
+/// Counts the patterns of scanned rows.
+#[derive(Default)]
+pub(crate) struct ScannedPatterns(FxHashMap<PatternHash, PatternCount>);
+
+impl ScannedPatterns {
+    pub(crate) fn add(&mut self, rows: &Rows, matches: &Block, address_of: impl Fn(u16) -> RowAddress) {
+        for row in matches {
+            let (pattern, time_ns, example) = (rows.pattern(usize::from(row)), rows.timestamps_ns[usize::from(row)], address_of(row));
+            let none = || PatternCount { hash: pattern.hash, bytes: pattern.bytes.clone(), count: 0, first_ns: time_ns, last_ns: time_ns, example };
+            self.0.entry(pattern.hash).or_insert_with(none).add(time_ns, example);
+        }
+    }
+
+    pub(crate) fn finish(self) -> LeafPatterns<'static> {
+        let patterns: Vec<_> = self.0.into_values().collect();
+        let rows = (0..).zip(&patterns).map(|(number, of)| PatternRows { hash: of.hash, rows: of.count, latest_ns: of.last_ns, number }).collect();
+        LeafPatterns { rows, lookup: Box::new(Scanned(patterns)) }
     }
 }

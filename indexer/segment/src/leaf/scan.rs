@@ -1,12 +1,13 @@
 //! Evaluates queries on live rows by scanning them.
 
 use super::batch::RowsBatch;
-use super::{BatchVisitor, Leaf, LeafPatterns, LeafPlan, PatternCount, Ranking, RowPosition, ScanRequest, ScoredRow, ScoringTerms, TextStatistics};
+use super::{
+    BatchVisitor, Leaf, LeafPatterns, LeafPlan, Ranking, RowPosition, ScanRequest, ScannedPatterns, ScoredRow, ScoringTerms, TextStatistics,
+};
 use crate::column::first_rows;
 use crate::error::SegmentError;
 use crate::rank::{Bm25, TopKHeap};
 use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, scan_among};
-use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
@@ -81,27 +82,6 @@ impl ScanLeaf {
         }
         Ok(())
     }
-
-    /// Returns the patterns of the matching rows, in unspecified order.
-    pub(super) fn count_patterns(&self, expr: &Expr) -> Result<Vec<PatternCount>, SegmentError> {
-        let mut by_hash: FxHashMap<PatternHash, PatternCount> = FxHashMap::default();
-        self.for_each_match(expr, |slice, found| {
-            for row in found {
-                let RowPosition { timestamp_ns, address } = slice.position(row);
-                let pattern = slice.rows.pattern(usize::from(row));
-                let one = || PatternCount {
-                    hash: pattern.hash,
-                    bytes: pattern.bytes.clone(),
-                    count: 0,
-                    first_ns: timestamp_ns,
-                    last_ns: timestamp_ns,
-                    example: address,
-                };
-                by_hash.entry(pattern.hash).or_insert_with(one).add(timestamp_ns, address);
-            }
-        })?;
-        Ok(by_hash.into_values().collect())
-    }
 }
 
 impl Leaf for ScanLeaf {
@@ -165,7 +145,9 @@ impl Leaf for ScanLeaf {
     }
 
     fn patterns(&self, expr: &Expr) -> Result<LeafPatterns<'_>, SegmentError> {
-        Ok(LeafPatterns::of_scan(self.count_patterns(expr)?))
+        let mut patterns = ScannedPatterns::default();
+        self.for_each_match(expr, |slice, found| patterns.add(&slice.rows, found, |row| slice.position(row).address))?;
+        Ok(patterns.finish())
     }
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {

@@ -16,8 +16,8 @@ use std::sync::{Arc, OnceLock};
 pub struct SegmentLeaf {
     segment: Segment,
     reader: OnceLock<(SegmentReader, Option<Arc<SegmentDeletions>>)>,
-    pub(super) deleted: DeletedRows,
-    fetcher: Arc<dyn ChunkFetcher>,
+    pub(crate) deleted: DeletedRows,
+    pub(crate) fetcher: Arc<dyn ChunkFetcher>,
 }
 
 impl SegmentLeaf {
@@ -33,18 +33,18 @@ impl SegmentLeaf {
         Self { deleted, reader: OnceLock::new(), ..self }
     }
 
-    pub(super) fn evaluator(&self) -> Result<Evaluator<'_>, SegmentError> {
+    pub(crate) fn evaluator(&self) -> Result<Evaluator<'_>, SegmentError> {
         let open = || {
             let reader = SegmentReader::new(self.segment.clone())?;
             let deleted = (!self.deleted.is_empty()).then(|| SegmentDeletions::of(&reader, &self.deleted)).transpose()?;
             Ok::<_, SegmentError>(self.reader.get_or_init(|| (reader, deleted)))
         };
         let (reader, deleted) = self.reader.get().map_or_else(open, Ok)?;
-        Ok(Evaluator { reader, fetcher: &*self.fetcher, deleted: deleted.as_deref(), chunks: None })
+        Ok(Evaluator { reader, fetcher: &*self.fetcher, deleted: deleted.as_deref(), chunks: None, within: None })
     }
 
     /// Returns `None` if no row can match.
-    fn evaluator_for(&self, expr: &Expr) -> Result<Option<Evaluator<'_>>, SegmentError> {
+    pub(crate) fn evaluator_for(&self, expr: &Expr) -> Result<Option<Evaluator<'_>>, SegmentError> {
         (self.reader.get().is_some() || self.segment.may_match(expr)?).then(|| self.evaluator()).transpose()
     }
 }
@@ -86,7 +86,8 @@ impl Leaf for SegmentLeaf {
     }
 
     fn patterns(&self, expr: &Expr) -> Result<LeafPatterns<'_>, SegmentError> {
-        self.evaluator_for(expr)?.map_or_else(|| Ok(LeafPatterns::of_scan(Vec::new())), |evaluator| evaluator.patterns(expr))
+        self.evaluator_for(expr)?
+            .map_or_else(|| Ok(super::ScannedPatterns::default().finish()), |evaluator| evaluator.patterns(evaluator.found(expr)?))
     }
 
     fn pattern_of(&self, address: RowAddress) -> Result<Option<PatternHash>, SegmentError> {

@@ -18,6 +18,7 @@ mod phrase;
 mod plan;
 mod prose;
 mod ranker;
+mod restriction;
 mod scan;
 mod span;
 mod time;
@@ -25,6 +26,7 @@ mod time;
 pub(crate) use deleted::SegmentDeletions;
 pub(crate) use match_set::MatchSet;
 pub(crate) use pattern_set::PatternSet;
+pub(crate) use restriction::ChunkOffsets;
 use time::RowRestriction;
 
 use crate::error::SegmentError;
@@ -43,6 +45,8 @@ pub(crate) struct Evaluator<'a> {
     pub(crate) deleted: Option<&'a SegmentDeletions>,
     /// If set, results are only valid for the chunks that are marked. Plans are built without it, because they fill caches.
     pub(crate) chunks: Option<&'a [bool]>,
+    /// If set, every plan matches only these rows.
+    pub(crate) within: Option<&'a Arc<MatchSet>>,
 }
 
 impl Evaluator<'_> {

@@ -8,7 +8,6 @@ use crate::leaf::{LeafPatterns, PatternCount, PatternLookup, PatternRows, TimeOr
 use siltstone_core::RowAddress;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
-use siltstone_query::Expr;
 
 /// If at least one in this many patterns matches, the hashes of all patterns are computed together and cached for later queries.
 const HASHED_SHARE: usize = 32;
@@ -30,8 +29,7 @@ struct FoundPatterns<'a> {
 }
 
 impl<'a> Evaluator<'a> {
-    pub(crate) fn patterns(self, expr: &Expr) -> Result<LeafPatterns<'a>, SegmentError> {
-        let mut found = self.found(expr)?;
+    pub(crate) fn patterns(self, mut found: MatchSet) -> Result<LeafPatterns<'a>, SegmentError> {
         if let Some(deleted) = self.deleted {
             found = found.and_not(&MatchSet::of_rows(deleted.rows.clone(), self.reader), self.reader)?;
         }

@@ -69,7 +69,7 @@ type SharedNodes<'e> = FxHashMap<&'e Expr, Option<Rc<SharedNode<'e>>>>;
 impl<'e> Evaluator<'_> {
     /// Plans an expression by looking up its keys.
     pub(crate) fn plan(&self, expr: &'e Expr) -> Result<Node<'e>, SegmentError> {
-        self.plan_part(expr, &mut expr.repeated().into_iter().map(|(part, _)| (part, None)).collect())
+        self.plan_part(expr, &mut expr.repeated().into_iter().map(|(part, _)| (part, None)).collect()).map(|node| self.restrict(node))
     }
 
     fn plan_part(&self, expr: &'e Expr, shared: &mut SharedNodes<'e>) -> Result<Node<'e>, SegmentError> {

@@ -47,7 +47,7 @@ fn has_text(text: &[u8], wanted: &Text) -> bool {
 }
 
 /// Returns an attribute's value; the last one if the name is repeated.
-fn attribute<'a>(row: &'a Row, name: &str) -> Option<&'a Value> {
+pub(crate) fn attribute<'a>(row: &'a Row, name: &str) -> Option<&'a Value> {
     row.attributes.iter().rev().find(|(other, _)| other == name).map(|(_, value)| value)
 }
 
@@ -57,7 +57,7 @@ fn has_text_within(row: &Row, name: &str, wanted: &Text) -> bool {
 }
 
 /// Returns the text search that an attribute comparison implies for longer values.
-fn text_of(predicate: &Predicate) -> Option<Text> {
+pub(crate) fn text_of(predicate: &Predicate) -> Option<Text> {
     let (mut words, is_prefix) = match predicate {
         Predicate::Equals(literal) => (words(literal.text.as_bytes()), false),
         Predicate::Prefix(prefix) => (words(prefix.as_bytes()), true),
@@ -118,7 +118,7 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
 }
 
 /// Returns the values of a field: the attribute, the body field, and the elements of all arrays.
-fn values_of(row: &Row, name: &str) -> Vec<Value> {
+pub(crate) fn values_of(row: &Row, name: &str) -> Vec<Value> {
     let mut values = Vec::new();
     for end in name.match_indices('.').map(|(at, _)| at).chain([name.len()]) {
         let (field, member) = (&name[..end], name.get(end + 1..).unwrap_or_default());
@@ -132,7 +132,7 @@ fn values_of(row: &Row, name: &str) -> Vec<Value> {
     values
 }
 
-fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
+pub(crate) fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
     let number = match value {
         Value::Int(int) => Some(Number::Int(*int)),
         Value::Float(float) if !float.is_nan() => Some(Number::Float(*float)),

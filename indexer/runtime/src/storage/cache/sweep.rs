@@ -67,7 +67,12 @@ fn container_of(block: &CacheBlock) -> Option<Container> {
 fn parts_of(namespace: &NamespaceManifest) -> impl Iterator<Item = (Container, ByteRange)> {
     let slices = namespace.chunks.values().flat_map(|chunk| chunk.slices.iter()).map(|slice| (Container::Batch(slice.batch), slice.range.range()));
     let packs = namespace.packs.values().map(|pack| (pack.object, pack.range));
-    let segments = namespace.segments.values().map(|segment| (segment.object, segment.range));
+    let segments = namespace
+        .segments
+        .values()
+        .map(|segment| &**segment)
+        .chain(namespace.index_segments().map(|built| &built.segment))
+        .map(|segment| (segment.object, segment.range));
     let sets = namespace.vectors.values().map(|set| (set.object, set.byte_range()));
     let indexes = namespace.vector_indexes.values().flat_map(|index| [(index.object, index.range), (index.object, index.addresses.range())]);
     slices.chain(packs.chain(segments).chain(sets).chain(indexes).map(|(object, range)| (Container::Object(object), range)))

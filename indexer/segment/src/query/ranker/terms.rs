@@ -76,7 +76,7 @@ impl RankedFilter {
         }
         let found = if by_terms.is_some() {
             let rest: Vec<Expr> = parts.iter().filter(is_indexed).cloned().collect();
-            (!rest.is_empty()).then(|| evaluator.found(&Expr::And(rest))).transpose()?
+            (!rest.is_empty() || evaluator.within.is_some()).then(|| evaluator.found(&Expr::And(rest))).transpose()?
         } else {
             terms.truncate(scoring.len());
             Some(evaluator.found(expr)?)

@@ -1,0 +1,92 @@
+//! Restricts a view to a named index. Plans need no knowledge of it: its leaves evaluate their filters as the index defines them.
+
+use super::leaves::{LeafData, LeafRef};
+use super::{NamespaceView, View};
+use siltstone_format::manifest::{DEFAULT_INDEX, IndexRecord, NamespaceManifest, SegmentCoverage, SegmentRecord};
+use siltstone_query::Expr;
+use siltstone_runtime::read::ReadError;
+use siltstone_segment::{IndexMapping, ScoringTerms, WordSearch};
+use std::sync::Arc;
+
+/// The most characters of an unknown name that an error repeats.
+const NAME_ECHO_MAX: usize = 256;
+
+/// The named index through which a leaf is searched.
+#[derive(Clone)]
+pub(crate) struct LeafIndex {
+    pub(super) mapping: Arc<IndexMapping>,
+    /// The index's segment for the leaf. Without one, the rows are scanned.
+    pub(super) segment: Option<Arc<SegmentRecord>>,
+}
+
+impl View {
+    /// Makes all plans use a named index, and removes the namespaces that it does not subscribe to. The empty name is the default index.
+    pub fn select_index(&mut self, name: &str) -> Result<(), ReadError> {
+        self.select(name, WordSearch::Declared)
+    }
+
+    /// Like [`select_index`](Self::select_index), but words are matched as in the default index, which LogQL relies on.
+    pub fn select_index_entries(&mut self, name: &str) -> Result<(), ReadError> {
+        self.select(name, WordSearch::Default)
+    }
+
+    fn select(&mut self, name: &str, word_search: WordSearch) -> Result<(), ReadError> {
+        if name.is_empty() || name == DEFAULT_INDEX {
+            return Ok(());
+        }
+        let (catalog, is_empty) = (&self.manifest.indexes, self.namespaces.is_empty() && self.unknown.is_empty());
+        self.namespaces.retain_mut(|view| catalog.resolve(view.name(), name).map(|index| view.use_index(index, word_search)).is_some());
+        if is_empty || !self.namespaces.is_empty() || self.unknown.iter().any(|namespace| catalog.resolve(namespace, name).is_some()) {
+            return Ok(());
+        }
+        Err(ReadError::UnknownIndex { name: name.chars().take(NAME_ECHO_MAX).collect() })
+    }
+
+    /// The number of sealed entries that are scanned because the backfill of the selected index has not reached them.
+    #[must_use]
+    pub fn unindexed_entries(&self) -> u64 {
+        let indexed = self.namespaces.iter().filter(|view| view.index().is_some_and(|index| index.record().definition.has_segments()));
+        let leaves = indexed.flat_map(NamespaceView::leaves).filter(|leaf| leaf.segment().is_some());
+        leaves.filter(|leaf| leaf.index.as_ref().is_some_and(|index| index.segment.is_none())).map(|leaf| leaf.rows).sum()
+    }
+
+    /// Rejects a query that has only stop words, because it would match every entry (RQ-1).
+    pub fn check_words(&self, expr: &Expr) -> Result<(), ReadError> {
+        match self.namespaces.iter().filter_map(NamespaceView::index).find(|index| index.has_only_stop_words(expr)) {
+            Some(index) => Err(ReadError::OnlyStopWords { index: index.record().name.name.clone() }),
+            None => Ok(()),
+        }
+    }
+}
+
+impl NamespaceView {
+    pub(crate) fn use_index(&mut self, index: &Arc<IndexRecord>, word_search: WordSearch) {
+        let mapping = Arc::new(IndexMapping::new(Arc::clone(index), self.name(), word_search));
+        let leaves: Vec<_> = self.leaves().iter().filter_map(|leaf| indexed(leaf, self.manifest(), &mapping)).collect();
+        (self.leaves, self.index) = (leaves.into(), Some(mapping));
+    }
+
+    /// The selected index, unless it is the default one.
+    #[must_use]
+    pub const fn index(&self) -> Option<&Arc<IndexMapping>> {
+        self.index.as_ref()
+    }
+
+    /// Returns the terms that score in this namespace's leaves.
+    pub(crate) fn scoring_terms(&self, expr: &Expr) -> ScoringTerms {
+        self.index().map_or_else(|| ScoringTerms::of(expr), |index| index.scoring_terms(expr))
+    }
+}
+
+/// Returns `None` for a segment without entries of the index.
+fn indexed(leaf: &LeafRef, namespace: &NamespaceManifest, mapping: &Arc<IndexMapping>) -> Option<LeafRef> {
+    let segment = match &leaf.data {
+        LeafData::Segment(record, _) if mapping.record().definition.has_segments() => match namespace.coverage_of(record.id, mapping.record().id) {
+            SegmentCoverage::Empty => return None,
+            SegmentCoverage::Queued => None,
+            SegmentCoverage::Built(built) => Some(Arc::new(built.segment.clone())),
+        },
+        _ => None,
+    };
+    Some(LeafRef { index: Some(LeafIndex { mapping: Arc::clone(mapping), segment }), ..leaf.clone() })
+}
