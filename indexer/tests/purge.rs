@@ -2,6 +2,7 @@
 
 use crate::answers::{MONDAY_NS, reader};
 use crate::cold::until;
+use crate::named_indexes;
 use crate::vector_search::{entry_of, vector_of};
 use siltstone_core::{Entry, Incarnation, ObjectId, SystemClock, Value};
 use siltstone_disk::RealDisk;
@@ -150,6 +151,7 @@ impl Bed {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_purge_leaves_no_trace_in_the_store_the_pattern_vectors_or_the_disk_cache() {
     let bed = Bed::start(config()).await;
+    named_indexes::create(&bed.group, "prose", "shop/").await;
     bed.fill().await;
     let engine = engine(&bed.indexer, HOUR_MS);
     assert_eq!(engine.search(&reader(None), RowsRequest { limit: 100, ..request("shop", SECRET).into() }).await.unwrap().found.len(), 30);
@@ -169,6 +171,7 @@ async fn a_purge_leaves_no_trace_in_the_store_the_pattern_vectors_or_the_disk_ca
     assert_eq!((status.rows, status.remaining, status.backups), (30, vec![], vec![]));
     assert_eq!((bed.keys_with_secret().await, is_in_files(bed.cache.path())), (vec![], false));
     bed.indexer.settle().await.unwrap();
+    assert_eq!(named_indexes::status(&bed.group, "prose").entries, 270, "IX-1");
     assert!(patterns() == 2 && bed.group.manifest().namespace_by_name("shop").unwrap().deleted.is_empty());
     for (namespace, rows) in [("shop", 270), ("bank", 300)] {
         let entry_vectors = Some(EntryVectorQuery::nearest(VectorSource::Vector(vector_of(1, 8))));

@@ -29,7 +29,8 @@ pub(crate) struct BulkDetector {
 
 impl BulkDetector {
     pub(crate) fn is_bulk(&mut self, manifest: &Manifest, batch: &ClientBatch) -> bool {
-        let Some(key) = batch.key.as_ref().filter(|_| manifest.storage_version() >= StorageVersion::V2) else { return false };
+        let of_producer = batch.key.as_ref().filter(|key| key.digest().is_none());
+        let Some(key) = of_producer.filter(|_| manifest.storage_version() >= StorageVersion::V2) else { return false };
         if !batch.entries.iter().all(|admitted| admitted.entry.attributes.iter().any(|(name, _)| name == SHARD_URI_ATTRIBUTE)) {
             return false;
         }
@@ -85,7 +86,7 @@ impl BulkChunks {
         let (id, mut writer, mut parts) = (ObjectId(first_id), ObjectWriter::new(ObjectKind::Object), Vec::new());
         for ((namespace, chunks), next_id) in self.0.into_iter().zip((first_id + 1..).step_by(2)) {
             let inputs = chunks.iter().map(|(chunk, _)| ChunkEnd { chunk: chunk.chunk, end_offset: chunk.end_offset }).collect();
-            let (pack, segment) = build_unit((namespace, version), chunks, id, PackId(next_id), SegmentId(next_id + 1))?.place(&mut writer);
+            let (pack, segment) = build_unit((namespace, version), chunks, id, PackId(next_id), SegmentId(next_id + 1), &mut |_, _, _| {})?.place(&mut writer);
             parts.push(NamespaceSeal { namespace, inputs, packs: vec![pack], segments: vec![segment] });
         }
         let finished = writer.finish();

@@ -7,6 +7,7 @@ use crate::gc::{GarbageCollector, GcConfig};
 use crate::job::JobSession;
 use crate::merge::{MergeConfig, Merger, Rebuilder};
 use crate::metrics::JobMetrics;
+use crate::named_index::Backfiller;
 use crate::purge::{PurgeConfig, PurgeError, Purger};
 use crate::seal::{SealConfig, SealError, Sealer};
 use crate::vector_index::{IndexConfig, IndexError, VectorIndexer};
@@ -18,6 +19,12 @@ use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use std::sync::Arc;
 use tokio::task::JoinSet;
+
+/// The size of the build pool: the number of segments that are sealed, and that are backfilled, concurrently.
+#[must_use]
+pub fn build_threads() -> usize {
+    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
+}
 
 /// Settings of the build role's jobs.
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +68,7 @@ pub struct BuildJobs {
     sealer: Arc<Sealer>,
     merger: Arc<Merger>,
     rebuilder: Arc<Rebuilder>,
+    backfiller: Arc<Backfiller>,
     expirer: Arc<Expirer>,
     vector_indexer: Arc<VectorIndexer>,
     purger: Arc<Purger>,
@@ -78,6 +86,7 @@ impl BuildJobs {
         let (packs, segments) = (readers.packs.clone(), readers.segments.clone());
         let rebuilder = Arc::new(Rebuilder::new(config.merge.rebuild_chunks_max, merge_job.clone(), store.clone(), packs, segments));
         let merger = Arc::new(Merger::new(config.merge, merge_job.clone(), store.clone(), readers.packs.clone(), readers.segments.clone()));
+        let backfiller = Arc::new(Backfiller::new(config.merge.rebuild_chunks_max, merge_job.clone(), store.clone(), readers.packs.clone()));
         let expirer = Arc::new(Expirer::new(config.expire, expire_job, store.clone(), readers, merger.clone(), clock.clone()));
         let (packs, indexes) = (readers.packs.clone(), readers.indexes.clone());
         let vector_indexer = Arc::new(VectorIndexer::new(config.index, index_job, store.clone(), packs, indexes));
@@ -87,10 +96,11 @@ impl BuildJobs {
         tasks.spawn(usage.background(WorkKind::Seal).scope(sealer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Merge).scope(merger.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Merge).scope(rebuilder.clone().run(problems.clone())));
+        tasks.spawn(usage.background(WorkKind::Index).scope(backfiller.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Expire).scope(expirer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Index).scope(vector_indexer.clone().run(problems.clone())));
         tasks.spawn(usage.background(WorkKind::Gc).scope(collector.clone().run(problems.clone())));
-        Ok(Self { sealer, merger, rebuilder, expirer, vector_indexer, purger, collector })
+        Ok(Self { sealer, merger, rebuilder, backfiller, expirer, vector_indexer, purger, collector })
     }
 
     /// Seals all chunks of the assigned namespaces, removes expired and deleted data, rebuilds outdated segments, then merges and indexes the rest.
@@ -99,6 +109,7 @@ impl BuildJobs {
         usage.background(WorkKind::Expire).scope(self.expirer.expire_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.purger.rewrite_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.rebuilder.rebuild_all(assignment)).await?;
+        usage.background(WorkKind::Index).scope(self.backfiller.backfill_all(assignment)).await?;
         usage.background(WorkKind::Merge).scope(self.merger.merge_all(assignment)).await?;
         usage.background(WorkKind::Index).scope(self.vector_indexer.index_all(assignment)).await?;
         Ok(())

@@ -3,6 +3,7 @@
 //! Not handled here: the jobs themselves (`seal`, `merge`, `gc`) and committing objects (`commit`).
 
 use crate::metrics::JobMetrics;
+use crate::named_index::IndexMetrics;
 use prometheus::IntCounter;
 use siltstone_core::{Epoch, ErrorKind};
 use siltstone_format::command::CommandBody;
@@ -30,6 +31,7 @@ pub struct JobSession {
     retry_policy: RetryPolicy,
     rivals: DuplicateWriterDetector,
     commits: IntCounter,
+    index_metrics: IndexMetrics,
     state: Mutex<State>,
 }
 
@@ -49,7 +51,17 @@ impl JobSession {
         let held = keeper.hold(retry_policy.repeat(|| metadata.register_job(&name)).await?);
         let state = Mutex::new(State { held, ids: 0..0, is_in_doubt: false });
         let assignment = Assignment::Placed(runtime.cluster.clone(), role);
-        Ok(Arc::new(Self { metadata, keeper, name, assignment, retry_policy, rivals, commits: metrics.of_job(job), state }))
+        Ok(Arc::new(Self {
+            metadata,
+            keeper,
+            name,
+            assignment,
+            retry_policy,
+            rivals,
+            commits: metrics.of_job(job),
+            index_metrics: metrics.indexes.clone(),
+            state,
+        }))
     }
 
     /// The namespaces that the job processes in the background.
@@ -86,6 +98,10 @@ impl JobSession {
     /// Counts an object that the job has committed.
     pub(crate) fn note_commit(&self) {
         self.commits.inc();
+    }
+
+    pub(crate) const fn index_metrics(&self) -> &IndexMetrics {
+        &self.index_metrics
     }
 
     /// The retry policy of the job.

@@ -1,4 +1,4 @@
-//! Background jobs, in the order in which data passes them: `seal`, `merge`, `vector_index` and `embed`, then `expire`, `purge` and `gc`.
+//! Background jobs, in the order in which data passes them: `seal`, `merge`, `named_index`, `vector_index` and `embed`, then `expire`, `purge` and `gc`.
 //!
 //! Each job runs under an epoch (`job`) and commits its objects through `commit`. [`BuildJobs`] runs all of them except `embed`, which is a role of
 //! its own.
@@ -11,9 +11,10 @@ pub mod gc;
 mod job;
 pub mod merge;
 mod metrics;
+mod named_index;
 pub mod purge;
 pub mod seal;
 pub mod vector_index;
 
-pub use build::{BuildConfig, BuildError, BuildJobs};
+pub use build::{BuildConfig, BuildError, BuildJobs, build_threads};
 pub use metrics::JobMetrics;

@@ -1,19 +1,21 @@
 //! Metrics of background jobs.
 
+use crate::named_index::IndexMetrics;
 use prometheus::core::Collector;
 use prometheus::{IntCounter, IntCounterVec, Opts};
 use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::PREFIX;
 
-/// Commit counts by job.
+/// Commit counts by job, and the work for each named index.
 pub struct JobMetrics {
     commits: IntCounterVec,
+    pub(crate) indexes: IndexMetrics,
 }
 
 impl Default for JobMetrics {
     fn default() -> Self {
         let commits = Opts::new(format!("{PREFIX}_job_commits_total"), "Objects written and committed by background jobs.");
-        Self { commits: IntCounterVec::new(commits, &["job"]).expect("the name and label are constants") }
+        Self { commits: IntCounterVec::new(commits, &["job"]).expect("the name and label are constants"), indexes: IndexMetrics::default() }
     }
 }
 
@@ -24,6 +26,6 @@ impl JobMetrics {
 
     #[must_use]
     pub fn collect(&self) -> Vec<MetricFamily> {
-        self.commits.collect()
+        [self.commits.collect(), self.indexes.collect()].concat()
     }
 }

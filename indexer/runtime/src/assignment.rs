@@ -6,7 +6,7 @@
 use crate::cluster::{Cluster, Member};
 use crate::roles::Role;
 use rustc_hash::FxHashSet;
-use siltstone_core::NamespaceId;
+use siltstone_core::{NamespaceId, SegmentId};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,6 +28,14 @@ impl Assignment {
         match self {
             Self::Placed(cluster, role) => cluster.is_first(*role, u64::from(namespace.0)),
             Self::Listed(namespaces) => namespaces.contains(&namespace),
+        }
+    }
+
+    /// Like [`contains`](Self::contains), for work that is divided by segment instead of by namespace.
+    pub fn contains_segment(&self, namespace: NamespaceId, segment: SegmentId) -> bool {
+        match self {
+            Self::Placed(cluster, role) => cluster.is_first(*role, segment.0),
+            Self::Listed(_) => self.contains(namespace),
         }
     }
 

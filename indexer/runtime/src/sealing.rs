@@ -82,13 +82,14 @@ impl UnplacedPack {
     }
 }
 
-/// Builds the pack and the segment of some chunks, which must be in ascending order.
+/// Builds the pack and the segment of some chunks, which must be in ascending order. `also` receives each chunk's rows and offsets.
 pub fn build_unit(
     (namespace, version): (NamespaceId, StorageVersion),
     chunks: Vec<ChunkSlices>,
     object: ObjectId,
     pack: PackId,
     segment: SegmentId,
+    also: &mut dyn FnMut(ChunkId, &Rows, &[u16]),
 ) -> Result<BuiltUnit, SealingError> {
     let mut writer = PackWriter::new(namespace, version);
     let mut index = SegmentBuilder::new(namespace, version);
@@ -114,6 +115,7 @@ pub fn build_unit(
         }
         writer.add_chunk(*id, rows, &offsets)?;
         index.add(*id, rows, &offsets)?;
+        also(*id, rows, &offsets);
         sealed.push(*record);
         rows_total += u64::from(record.rows);
     }

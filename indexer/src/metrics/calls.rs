@@ -8,11 +8,13 @@ use std::time::Duration;
 use tonic::Code;
 
 /// Maps path suffixes to values of the `call` label. All other paths are `other`.
-const KINDS: [(&str, &str); 18] = [
+const KINDS: [(&str, &str); 20] = [
     ("siltstone.v1.Ingest/Write", "write"),
     ("LogsService/Export", "otlp"),
     ("/v1/logs", "otlp"),
     ("/loki/api/v1/push", "loki_push"),
+    ("/api/prom/push", "loki_push"),
+    ("/_bulk", "bulk"),
     ("/loki/api/v1/query", "logql"),
     ("/loki/api/v1/query_range", "logql"),
     ("/loki/api/v1/tail", "tail"),

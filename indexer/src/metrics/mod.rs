@@ -4,4 +4,4 @@ mod calls;
 mod state;
 
 pub use calls::CallMetrics;
-pub(crate) use state::{memory_families, row_families};
+pub(crate) use state::{index_families, memory_families, row_families};

@@ -1,7 +1,7 @@
 //! Gauges computed from existing state at scrape time: unsealed rows and memory usage.
 
 use siltstone_core::CHUNK_ROWS_MAX;
-use siltstone_format::manifest::{ChunkState, Manifest};
+use siltstone_format::manifest::{ChunkState, IndexStatus, Manifest};
 use siltstone_metrics::MetricFamilies;
 use siltstone_runtime::read::MemoryUsage;
 
@@ -57,4 +57,17 @@ pub(crate) fn memory_families(families: &mut MetricFamilies, held: &[(&'static s
     let values = |of: fn(&MemoryUsage) -> u64| held.iter().map(move |(name, held)| (*name, of(held) as f64));
     families.gauges("held_bytes", "Bytes held in memory, by purpose. For queries, the data that they hold open.", "of", values(|held| held.bytes));
     families.gauges("held_bytes_max", "Limit on the bytes held in memory, by purpose.", "of", values(|held| held.bytes_max));
+}
+
+/// Adds the cluster-wide gauges of named indexes and of the build pool.
+pub(crate) fn index_families(families: &mut MetricFamilies, manifest: &Manifest) {
+    let statuses: Vec<_> = manifest.indexes.iter().map(|index| (index.name.to_string(), manifest.index_status(index, |_| true))).collect();
+    let values = |of: fn(&IndexStatus) -> u64| statuses.iter().map(move |(name, status)| (name.as_str(), of(status) as f64));
+    let help = "Sealed entries that the backfill of a named index has yet to examine.";
+    families.gauges("index_queued_entries", help, "index", values(|status| status.queued_entries));
+    families.gauges("index_bytes", "Bytes of a named index in the object store.", "index", values(|status| status.bytes));
+    let closed: u64 = manifest.sealable().map(|(.., chunk)| u64::from(chunk.rows)).sum();
+    let queued = statuses.iter().map(|(_, status)| status.queued_entries).fold(closed, u64::saturating_add);
+    families.gauge("build_queue_entries", "Entries of the cluster that wait to be sealed or backfilled.", queued as f64);
+    families.gauge("build_threads", "Size of this process's build pool.", siltstone_jobs::build_threads() as f64);
 }

@@ -15,7 +15,7 @@ pub(crate) use part::ObjectPart;
 
 use crate::job::JobSession;
 use siltstone_core::{Epoch, ErrorKind, NamespaceId, ObjectId};
-use siltstone_format::command::Rejection;
+use siltstone_format::command::{CommandBody, CommitCoverage, CoverageChange, Rejection};
 use siltstone_format::container::{ObjectKind, ObjectWriter, SectionKind};
 use siltstone_format::manifest::{CheckedRange, Manifest, ObjectRecord};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -98,22 +98,52 @@ impl Committer {
     }
 
     /// Uploads an object and commits its changes to each namespace. Returns false if nothing was committed because its inputs no longer exist.
-    pub(crate) async fn commit<P>(&self, manifest: &Manifest, object: NewObject, mut parts: Vec<P>) -> Result<bool, CommitError>
-    where
-        P: ObjectPart,
-    {
-        let NewObject { epoch, id, writer, .. } = object;
-        let finished = writer.finish();
+    pub(crate) async fn commit<P: ObjectPart>(&self, manifest: &Manifest, object: NewObject, parts: Vec<P>) -> Result<bool, CommitError> {
+        self.commit_covered(manifest, object, parts, Vec::new()).await
+    }
+
+    /// Stores an object. It must be readable before any command references it (MF-1).
+    pub(crate) async fn upload(&self, manifest: &Manifest, object: NewObject) -> Result<ObjectRecord, CommitError> {
+        let (epoch, id, finished) = (object.epoch, object.id, object.writer.finish());
         let record = ObjectRecord { id, epoch, len_bytes: finished.bytes.len() as u64, footer: finished.footer };
-        // MF-1: the object is readable before any command references it.
         self.store.put(&keys::of_object(manifest, epoch, id), finished.bytes.into()).await?;
+        Ok(record)
+    }
+
+    /// Commits a backfill whose segments are uploaded. Nothing is committed if its default segment has changed or the job has a new epoch.
+    pub(crate) async fn commit_coverage(&self, change: CoverageChange) -> Result<(), CommitError> {
+        let epoch = self.job.epoch().await?;
+        if !is_of_epoch(&change, epoch) {
+            return Ok(());
+        }
+        match self.apply(CommandBody::CommitCoverage(CommitCoverage { epoch, base: None, parts: vec![change] })).await? {
+            Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::NotFound | ErrorKind::Fenced) => Ok(()),
+            outcome => Ok(outcome?),
+        }
+    }
+
+    /// Returns the outcome of a command, or fails if the job needs a new epoch and cannot register one.
+    async fn apply(&self, command: CommandBody) -> Result<Result<(), ClientError>, CommitError> {
+        let outcome = repeated(self.job.retry_policy(), || self.job.metadata().apply(command.clone())).await;
+        self.job.renew_if_fenced(&outcome).await?;
+        Ok(outcome.map(drop))
+    }
+
+    /// Like [`commit`](Self::commit), and commits the uploaded segments that named indexes have for the new segments in the same step.
+    pub(crate) async fn commit_covered<P: ObjectPart>(
+        &self,
+        manifest: &Manifest,
+        object: NewObject,
+        mut parts: Vec<P>,
+        mut coverage: Vec<CoverageChange>,
+    ) -> Result<bool, CommitError> {
+        let (record, metadata) = (self.upload(manifest, object).await?, self.job.metadata());
+        let (id, epoch) = (record.id, record.epoch);
         while !parts.is_empty() {
-            let command = P::command(manifest, epoch, record, parts.clone());
-            let metadata = self.job.metadata();
-            let outcome = repeated(self.job.retry_policy(), || metadata.apply(command.clone())).await;
-            self.job.renew_if_fenced(&outcome).await?;
+            coverage.retain(|change| is_of_epoch(change, epoch) && parts.iter().any(|part| part.namespace() == change.namespace));
+            let outcome = self.apply(part::covered(P::command(manifest, epoch, record, parts.clone()), &coverage)).await?;
             match outcome {
-                Ok(_) => {
+                Ok(()) => {
                     self.job.note_commit();
                     return Ok(true);
                 }
@@ -134,6 +164,10 @@ impl Committer {
         }
         Ok(false)
     }
+}
+
+fn is_of_epoch(change: &CoverageChange, epoch: Epoch) -> bool {
+    change.added.iter().all(|(object, _)| object.epoch == epoch)
 }
 
 /// Whether a delete request has removed the namespace of one of the parts.

@@ -2,10 +2,15 @@
 
 use siltstone_core::{Epoch, NamespaceId};
 use siltstone_format::command::{
-    CommandBody, CommitIndexes, CommitMerge, CommitPurge, CommitSeal, CommitVectors, DerivedCommit, NamespaceIndexChange, NamespaceMerge,
-    NamespacePurge, NamespaceSeal, NamespaceVectorChange,
+    BaseCommit, CommandBody, CommitCoverage, CommitIndexes, CommitMerge, CommitPurge, CommitSeal, CommitVectors, CoverageChange, DerivedCommit,
+    NamespaceIndexChange, NamespaceMerge, NamespacePurge, NamespaceSeal, NamespaceVectorChange,
 };
 use siltstone_format::manifest::{Manifest, ObjectRecord, StorageVersion};
+
+/// An upper bound on the encoded size of a change or of an index's segment, without its chunk list.
+const RECORD_BYTES: usize = 160;
+/// The share of a command that named indexes may take. The log accepts 4 MB.
+const COVERAGE_BYTES_MAX: usize = 512 << 10;
 
 /// The changes that an object makes to one namespace.
 pub(crate) trait ObjectPart: Clone + Send + Sync {
@@ -57,4 +62,21 @@ fn guarded(view: &Manifest, command: CommandBody) -> CommandBody {
         _ => return command,
     };
     CommandBody::CommitDerived { view: view.version, commit }
+}
+
+/// Adds the segments of named indexes to a seal or a merge.
+pub(super) fn covered(command: CommandBody, coverage: &[CoverageChange]) -> CommandBody {
+    let (epoch, base) = match command {
+        _ if coverage.is_empty() => return command,
+        CommandBody::CommitSeal(seal) => (seal.epoch, BaseCommit::Seal(seal)),
+        CommandBody::CommitMerge(merge) => (merge.epoch, BaseCommit::Merge(merge)),
+        _ => return command,
+    };
+    // The backfill builds what does not fit.
+    let mut bytes = 0;
+    let fitting = coverage.iter().take_while(|change| {
+        bytes += change.added.iter().fold(RECORD_BYTES, |sum, (_, built)| sum + RECORD_BYTES + built.segment.chunks.len_bytes());
+        bytes <= COVERAGE_BYTES_MAX
+    });
+    CommandBody::CommitCoverage(CommitCoverage { epoch, base: Some(base), parts: fitting.cloned().collect() })
 }

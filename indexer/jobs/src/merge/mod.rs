@@ -17,10 +17,11 @@ pub(crate) use segment::{chunks_of, write_segment};
 
 use crate::commit::Committer;
 use crate::job::JobSession;
+use crate::named_index::{CoverageWriter, is_covered, merge_coverage};
 use crate::seal::SealError;
 use siltstone_core::NamespaceId;
 use siltstone_format::command::NamespaceMerge;
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{Manifest, NamespaceManifest};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, SegmentCache};
@@ -44,6 +45,7 @@ pub struct Merger {
     config: MergeConfig,
     job: Arc<JobSession>,
     committer: Committer,
+    coverage: CoverageWriter,
     packs: Arc<PackCache>,
     segments: Arc<SegmentCache>,
     round: Mutex<()>,
@@ -53,8 +55,8 @@ impl Merger {
     /// Creates a merger.
     #[must_use]
     pub fn new(config: MergeConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, segments: Arc<SegmentCache>) -> Self {
-        let committer = Committer::new(job.clone(), store);
-        Self { config, job, committer, packs, segments, round: Mutex::new(()) }
+        let (coverage, committer) = (CoverageWriter::new(&job, &store), Committer::new(job.clone(), store));
+        Self { config, job, committer, coverage, packs, segments, round: Mutex::new(()) }
     }
 
     /// Merges segments as they arrive, until the metadata client shuts down.
@@ -102,7 +104,11 @@ impl Merger {
         let _round = self.round.lock().await;
         let manifest = &self.job.metadata().manifest();
         let version = definition_version(manifest.storage_version());
-        let mut planned = assignment.of(manifest).map(|namespace| (namespace.id, MergePlan::of(namespace, &self.config, version)));
+        // Segments that wait for a backfill are not merged, because that would discard its work.
+        let plan = |namespace: &NamespaceManifest| {
+            MergePlan::of(namespace, &self.config, &|segment| segment.definition_version == version && is_covered(manifest, namespace, segment.id))
+        };
+        let mut planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
         let plans = match planned.find(|(_, plan)| !plan.is_empty()) {
             Some((namespace, plan)) => BTreeMap::from([(namespace, vec![plan])]),
             None if may_compact => compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace)),
@@ -126,7 +132,7 @@ impl Merger {
         if outputs == 0 {
             return Ok(());
         }
-        let (mut object, mut parts) = (self.committer.begin(outputs).await?, Vec::new());
+        let (mut object, mut parts, mut coverage) = (self.committer.begin(outputs).await?, Vec::new(), Vec::new());
         for (&namespace, plans) in plans.iter().filter(|(_, plans)| plans.iter().any(|plan| has_inputs(&plan))) {
             let mut part = empty_merge(namespace);
             for plan in plans.iter().filter(has_inputs) {
@@ -135,14 +141,21 @@ impl Merger {
                     part.packs_out.push(pack::join_packs(&self.packs, manifest, namespace, &plan.packs, &mut object).await?);
                 } else {
                     part.segments_in.extend(plan.segments.iter().map(|segment| segment.id));
-                    part.segments_out.push(segment::join_segments(&self.segments, manifest, namespace, &plan.segments, &mut object).await?);
+                    let merged = segment::join_segments(&self.segments, manifest, namespace, &plan.segments, &mut object).await?;
+                    match merge_coverage(&self.segments, manifest, namespace, &plan.segments, merged.id).await {
+                        Ok(Some(covered)) => coverage.push(self.coverage.upload(manifest, covered).await?),
+                        Err(error) if error.kind().is_retryable() => return Err(error),
+                        // The backfill replaces a corrupt segment of a named index.
+                        Ok(None) | Err(_) => {}
+                    }
+                    part.segments_out.push(merged);
                 }
             }
             parts.push(part);
         }
         let segments: Vec<_> = parts.iter().flat_map(|part| part.segments_in.clone()).collect();
         let packs: Vec<_> = parts.iter().flat_map(|part| part.packs_in.clone()).collect();
-        if self.committer.commit(manifest, object, parts).await? {
+        if self.committer.commit_covered(manifest, object, parts, coverage).await? {
             self.segments.forget(&segments);
             self.packs.forget(&packs);
         }

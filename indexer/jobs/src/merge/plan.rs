@@ -46,12 +46,14 @@ pub struct MergePlan {
 }
 
 impl MergePlan {
-    /// Plans a merge of the namespace's smallest full tier. Only segments of the given version are merged.
+    /// Plans a merge of the namespace's smallest full tier. Only segments that `is_current` accepts are merged.
     #[must_use]
-    pub fn of(namespace: &NamespaceManifest, config: &MergeConfig, definition_version: u32) -> Self {
+    pub fn of(namespace: &NamespaceManifest, config: &MergeConfig, is_current: &dyn Fn(&SegmentRecord) -> bool) -> Self {
         let may_grow = |segment: &&Arc<SegmentRecord>| {
             let is_small = segment.rows < config.segment_rows_max && u64::from(segment.range.len) < config.segment_bytes_max;
-            is_small && segment.definition_version == definition_version
+            // The inputs of a merge are in memory, and so are those of each named index in turn.
+            let mut named = namespace.index_coverage.get(&segment.id).into_iter().flat_map(|coverage| &coverage.segments);
+            is_small && is_current(segment) && named.all(|built| u64::from(built.segment.range.len) < config.segment_bytes_max)
         };
         let segments = full_tier(namespace.segments.values().filter(may_grow), |segment| segment.rows, config);
         let packs = full_tier(

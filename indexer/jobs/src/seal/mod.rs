@@ -8,9 +8,10 @@ pub use plan::{SealConfig, SealPlan, SealUnit};
 
 use crate::commit::{CommitError, Committer, NewObject};
 use crate::job::JobSession;
+use crate::named_index::{CoverageWriter, IndexBuilders};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
-use siltstone_format::command::{ChunkEnd, NamespaceSeal};
+use siltstone_format::command::{ChunkEnd, CoverageChange, NamespaceSeal};
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
@@ -26,6 +27,9 @@ use tokio::time::Instant;
 
 /// The number of slices read concurrently. A member that takes over a namespace may have none in memory, and a slowly filled chunk has hundreds.
 const SLICES_AT_ONCE: usize = 16;
+
+/// The chunks that the named indexes of one unit hold together. Four indexes can then be built without an intermediate merge.
+const INDEXED_CHUNKS_MAX: usize = 256;
 
 /// A failure to build packs and segments while sealing, merging or expiring.
 #[derive(Debug, thiserror::Error)]
@@ -58,6 +62,7 @@ pub struct Sealer {
     config: SealConfig,
     job: Arc<JobSession>,
     committer: Committer,
+    coverage: CoverageWriter,
     packs: Arc<PackCache>,
     live: Arc<LiveRows>,
     threads: usize,
@@ -68,9 +73,9 @@ impl Sealer {
     /// Creates a sealer.
     #[must_use]
     pub fn new(config: SealConfig, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>, live: Arc<LiveRows>) -> Self {
-        let threads = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let (threads, coverage) = (crate::build_threads(), CoverageWriter::new(&job, &store));
         let committer = Committer::new(job.clone(), store);
-        Self { config, job, committer, packs, live, threads, round: Mutex::new(()) }
+        Self { config, job, committer, coverage, packs, live, threads, round: Mutex::new(()) }
     }
 
     /// Seals chunks as they are closed, until the metadata client shuts down.
@@ -125,15 +130,22 @@ impl Sealer {
         let units: Vec<_> = plan.units.iter().map(|unit| (unit, PackId(object.next_id()), SegmentId(object.next_id()))).collect();
         let build = |(unit, pack, segment)| async move { self.build(manifest, unit, id, pack, segment).await };
         let builds: Vec<_> = units.into_iter().map(build).collect();
-        let built: Vec<BuiltUnit> = stream::iter(builds).buffered(self.threads).try_collect().await?;
+        let (built, coverage): (Vec<BuiltUnit>, Vec<_>) = stream::iter(builds).buffered(self.threads).try_collect().await?;
         let parts = place(&mut object, &plan, built);
-        if self.committer.commit(manifest, object, parts).await? {
+        if self.committer.commit_covered(manifest, object, parts, coverage.into_iter().flatten().collect()).await? {
             self.forget_live(&plan);
         }
         Ok(())
     }
 
-    async fn build(&self, manifest: &Manifest, unit: &SealUnit, object: ObjectId, pack: PackId, segment: SegmentId) -> Result<BuiltUnit, SealError> {
+    async fn build(
+        &self,
+        manifest: &Manifest,
+        unit: &SealUnit,
+        object: ObjectId,
+        pack: PackId,
+        segment: SegmentId,
+    ) -> Result<(BuiltUnit, Option<CoverageChange>), SealError> {
         let mut chunks = Vec::with_capacity(unit.chunks.len());
         for (id, record) in &unit.chunks {
             let read = |slice: SliceRef| async move {
@@ -144,7 +156,18 @@ impl Sealer {
             chunks.push((record.sealed(*id), slices));
         }
         let target = (unit.namespace, manifest.storage_version());
-        Ok(usage::spawn_blocking(move || build_unit(target, chunks, object, pack, segment)).await.map_err(ReadError::from)??)
+        let mut indexes = IndexBuilders::new(manifest, unit.namespace, segment, INDEXED_CHUNKS_MAX);
+        // A named index that cannot be built must not stop sealing. The backfill tries again, and reports the error.
+        let build = move || {
+            let built = build_unit(target, chunks, object, pack, segment, &mut |chunk, rows, offsets| {
+                indexes.take_if(|indexes| indexes.add(chunk, rows, offsets).is_err());
+            });
+            built.map(|built| (built, indexes.and_then(|indexes| indexes.finish().ok())))
+        };
+        Ok(match usage::spawn_blocking(build).await.map_err(ReadError::from)?? {
+            (built, Some(coverage)) => (built, Some(self.coverage.upload(manifest, coverage).await?)),
+            (built, None) => (built, None),
+        })
     }
 
     fn forget_live(&self, plan: &SealPlan) {
