@@ -42,23 +42,34 @@ use parts::VectorStorage;
 ///
 /// Valid edge cases: an empty index; a limit of 0; a filter with rows that are not in the index; a distance threshold that no row is below.
 pub trait VectorIndex: Send + Sync {
+    /// Returns the codes and full vectors.
+    fn storage(&self) -> &VectorStorage;
+
     /// Returns the vector space.
-    fn space(&self) -> &VectorSpace;
+    fn space(&self) -> &VectorSpace {
+        &self.storage().space
+    }
 
     /// Returns the number of rows, which are numbered from 0.
-    fn rows(&self) -> u32;
+    fn rows(&self) -> u32 {
+        self.storage().rows
+    }
 
     /// Returns the kind of index.
     fn kind(&self) -> IndexKind;
 
     /// Returns the precision of the stored full vectors.
-    fn precision(&self) -> Precision;
+    fn precision(&self) -> Precision {
+        self.storage().precision
+    }
 
     /// Returns the memory usage in bytes.
     fn memory_bytes(&self) -> usize;
 
     /// The codes of all rows, if they are in memory.
-    fn code_table(&self) -> Option<CodeTable<'_>>;
+    fn code_table(&self) -> Option<CodeTable<'_>> {
+        self.storage().codes.as_ref().map(CodeTable)
+    }
 
     /// Plans a request and starts the search.
     ///
@@ -67,13 +78,17 @@ pub trait VectorIndex: Send + Sync {
     fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError>;
 
     /// Returns the byte range that holds a row's vector, if it must be fetched.
-    fn vector_range(&self, row: u32) -> Option<ByteRange>;
+    fn vector_range(&self, row: u32) -> Option<ByteRange> {
+        self.storage().vector_range(row)
+    }
 
     /// Returns a row's vector. `fetched` holds the bytes of [`VectorIndex::vector_range`], if that returned a range.
     ///
     /// # Errors
     /// [`VectorError::Request`] if the row does not exist; [`VectorError::Corrupt`] or [`VectorError::Fetched`] for wrong bytes.
-    fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError>;
+    fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError> {
+        self.storage().vector(row, fetched)
+    }
 
     /// Returns the vectors without any graph.
     fn into_storage(self: Box<Self>) -> VectorStorage;

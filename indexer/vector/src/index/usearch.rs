@@ -5,13 +5,11 @@ use super::parts::VectorStorage;
 use crate::codes::CodedQuery;
 use crate::error::VectorError;
 use crate::filter::ResolvedFilter;
-use crate::format::{ByteRange, IndexKind};
-use crate::full::Precision;
+use crate::format::IndexKind;
 use crate::request::VectorIndexRequest;
-use crate::search::{self, Candidate, CodeTable, GraphSearch, Search};
-use crate::space::{Metric, VectorSpace};
+use crate::search::{self, Candidate, GraphSearch, Search};
+use crate::space::Metric;
 use crate::threads::Threads;
-use bytes::Bytes;
 use std::sync::{Condvar, Mutex, PoisonError};
 use usearch::{Index, IndexOptions, MetricKind, ScalarKind};
 
@@ -66,40 +64,20 @@ impl GraphSearch for UsearchIndex {
 }
 
 impl VectorIndex for UsearchIndex {
-    fn space(&self) -> &VectorSpace {
-        &self.parts.space
-    }
-
-    fn rows(&self) -> u32 {
-        self.parts.rows
+    fn storage(&self) -> &VectorStorage {
+        &self.parts
     }
 
     fn kind(&self) -> IndexKind {
         IndexKind::Hnsw
     }
 
-    fn precision(&self) -> Precision {
-        self.parts.precision
-    }
-
     fn memory_bytes(&self) -> usize {
         self.parts.memory_bytes() + self.graph.memory_usage()
     }
 
-    fn code_table(&self) -> Option<CodeTable<'_>> {
-        self.parts.codes.as_ref().map(CodeTable)
-    }
-
     fn search<'a>(&'a self, request: &VectorIndexRequest<'_>) -> Result<Box<dyn Search + 'a>, VectorError> {
         search::begin(self.parts.view(), Some(self), request)
-    }
-
-    fn vector_range(&self, row: u32) -> Option<ByteRange> {
-        self.parts.vector_range(row)
-    }
-
-    fn vector(&self, row: u32, fetched: Option<&Bytes>) -> Result<Vec<f32>, VectorError> {
-        self.parts.vector(row, fetched)
     }
 
     fn into_storage(self: Box<Self>) -> VectorStorage {
