@@ -22,7 +22,7 @@ use tokio::net::TcpListener;
 
 const DIMENSION: usize = 16;
 const LIMIT: usize = 10;
-const WRITER_ROLES: &str = "ingest,build,search";
+pub(crate) const WRITER_ROLES: &str = "ingest,build,search";
 
 /// The vector of a row, from SplitMix64.
 pub(crate) fn vector_of(row: usize, dimension: usize) -> Vec<f32> {
@@ -67,20 +67,20 @@ fn request(namespaces: Range<usize>, filter: &str, like: usize) -> QueryRequest 
 }
 
 /// Namespaces of equal size, whose rows are numbered consecutively.
-struct Bed {
+pub(crate) struct Bed {
     clock: Arc<ManualClock>,
-    group: Arc<LocalMetadata>,
+    pub(crate) group: Arc<LocalMetadata>,
     store: Arc<MemoryStore>,
     namespace_rows: usize,
 }
 
 impl Bed {
-    fn new(namespace_rows: usize) -> Self {
+    pub(crate) fn new(namespace_rows: usize) -> Self {
         let clock = Arc::new(ManualClock::at_ns(MONDAY_NS + SECOND_NS));
         Self { group: Arc::new(LocalMetadata::new(Incarnation(7), clock.clone())), clock, store: Arc::new(MemoryStore::new()), namespace_rows }
     }
 
-    async fn start(&self, roles: &str, port: Option<PeerPort>, tune: impl FnOnce(&mut IndexerConfig)) -> Indexer {
+    pub(crate) async fn start(&self, roles: &str, port: Option<PeerPort>, tune: impl FnOnce(&mut IndexerConfig)) -> Indexer {
         let mut config = IndexerConfig::default();
         (config.ingest.auto_create_namespaces, config.ingest.writer.flush_interval_ms) = (true, 1);
         tune(&mut config);
@@ -88,7 +88,7 @@ impl Bed {
         Indexer::start_with_peers(port, None, roles.parse().unwrap(), config, store, group, clock).await.unwrap()
     }
 
-    async fn searchers(&self, count: usize, cache_bytes_max: u64) -> Vec<Indexer> {
+    pub(crate) async fn searchers(&self, count: usize, cache_bytes_max: u64) -> Vec<Indexer> {
         let mut all = Vec::new();
         for _ in 0..count {
             let listener = Arc::new(TcpListener::bind("127.0.0.1:0").await.unwrap());
@@ -111,7 +111,7 @@ impl Bed {
         writer.settle().await.unwrap();
     }
 
-    fn engine(&self, at: &Indexer) -> SearchEngine {
+    pub(crate) fn engine(&self, at: &Indexer) -> SearchEngine {
         SearchEngine::new(at.views().clone(), at.models().clone(), self.clock.clone())
     }
 

@@ -1,12 +1,14 @@
-//! Declares vector fields, and adds and merges vector indexes by compare-and-swap. A chunk has at most one index per field, and a merge never
-//! loses a chunk.
+//! Declares vector fields, and adds and merges vector indexes by compare-and-swap. A chunk has at most one index per field and declared variant,
+//! and a merge never loses a chunk.
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::{parts, purge};
+use super::{delete, parts, purge};
 use siltstone_core::{ChunkId, CommitIndex, NamespaceId, ObjectId};
 use siltstone_format::{
     command::{CommitIndexes, NamespaceIndexChange, Rejection, Reply},
-    manifest::{Manifest, NamespaceManifest, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord},
+    manifest::{
+        IndexCatalog, Manifest, NamespaceManifest, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX, VectorFieldRecord, VectorIndexRecord, VectorVariant,
+    },
     vectors::DIMENSION_MAX,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +36,10 @@ pub(super) fn declare(draft: &mut Manifest, namespace: NamespaceId, field: &str,
 }
 
 pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes, view: CommitIndex) -> Result<Reply, Rejection> {
+    if commit.parts.iter().flat_map(|part| &part.indexes_out).any(|index| index.role.variant().is_some()) {
+        delete::check_version(draft)?;
+    }
+    let catalog = draft.indexes.clone();
     parts::commit(
         draft,
         commit.epoch,
@@ -46,26 +52,48 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitIndexes, view: CommitI
                 parts::take_index(owner, &commit.object, index)?;
             }
             replace(namespace, part, &mut released.objects)?;
+            remove_undeclared(namespace, &catalog, &mut released.objects);
             Ok(part.indexes_out.len())
         },
     )
 }
 
+/// Removes the vector indexes of variants that no named index declares, or that the default index now has.
+pub(super) fn remove_undeclared(namespace: &mut NamespaceManifest, catalog: &IndexCatalog, released: &mut Vec<ObjectId>) {
+    let declared = namespace.declared_variants(catalog);
+    for index in namespace.vector_indexes.clone().values() {
+        if index.role.declared().is_some_and(|variant| !declared.contains(&(&index.field, variant))) {
+            namespace.vector_indexes.remove_mut(&index.id);
+            released.push(index.object);
+        }
+    }
+}
+
+/// A field and its declared variant. The indexes of a series do not overlap.
+type IndexSeries<'a> = (&'a str, Option<VectorVariant>);
+
+fn series_of(index: &VectorIndexRecord) -> IndexSeries<'_> {
+    (&index.field, index.role.declared())
+}
+
 fn replace(namespace: &mut NamespaceManifest, part: &NamespaceIndexChange, released: &mut Vec<ObjectId>) -> Result<(), Rejection> {
-    let mut before = BTreeSet::<(String, ChunkId)>::new();
-    let mut vectors = BTreeMap::<String, u64>::new();
+    let mut before = BTreeSet::<(IndexSeries<'_>, ChunkId)>::new();
+    let mut vectors = BTreeMap::<IndexSeries<'_>, u64>::new();
+    let mut inputs = Vec::new();
     for &id in &part.indexes_in {
-        let index = namespace.vector_indexes.get(&id).cloned().ok_or(Rejection::IndexConflict { index: id })?;
+        inputs.push(namespace.vector_indexes.get(&id).cloned().ok_or(Rejection::IndexConflict { index: id })?);
         namespace.vector_indexes.remove_mut(&id);
-        before.extend(index.chunks.iter().map(|chunk| (index.field.clone(), chunk)));
-        *vectors.entry(index.field.clone()).or_default() += u64::from(index.vectors);
+    }
+    for index in &inputs {
+        before.extend(index.chunks.iter().map(|chunk| (series_of(index), chunk)));
+        *vectors.entry(series_of(index)).or_default() += u64::from(index.vectors);
         released.push(index.object);
     }
-    let mut covered: BTreeSet<(&str, ChunkId)> = BTreeSet::new();
+    let mut covered = BTreeSet::new();
     for index in namespace.vector_indexes.values() {
-        covered.extend(index.chunks.iter().map(|chunk| (index.field.as_str(), chunk)));
+        covered.extend(index.chunks.iter().map(|chunk| (series_of(index), chunk)));
     }
-    let mut after = part.indexes_out.iter().flat_map(|index| index.chunks.iter().map(|chunk| (index.field.clone(), chunk)));
+    let mut after = part.indexes_out.iter().flat_map(|index| index.chunks.iter().map(|chunk| (series_of(index), chunk)));
     // A plain merge skips the packs: its chunks were checked when the input indexes were committed.
     let sealed: BTreeSet<ChunkId> = match after.all(|chunk| before.contains(&chunk)) {
         true => BTreeSet::new(),
@@ -76,12 +104,12 @@ fn replace(namespace: &mut NamespaceManifest, part: &NamespaceIndexChange, relea
             return Err(invalid(format!("index {} is for a field that is undeclared or has another dimension", index.id)));
         }
         for chunk in index.chunks.iter() {
-            let is_known = before.remove(&(index.field.clone(), chunk));
-            if !covered.insert((&index.field, chunk)) || !(is_known || sealed.contains(&chunk)) {
+            let is_known = before.remove(&(series_of(index), chunk));
+            if !covered.insert((series_of(index), chunk)) || !(is_known || sealed.contains(&chunk)) {
                 return Err(Rejection::CoverConflict { chunk });
             }
         }
-        vectors.entry(index.field.clone()).and_modify(|left| *left = left.saturating_sub(u64::from(index.vectors)));
+        vectors.entry(series_of(index)).and_modify(|left| *left = left.saturating_sub(u64::from(index.vectors)));
     }
     if !before.is_empty() || vectors.values().any(|left| *left != 0) {
         return Err(invalid("the new indexes must cover every chunk and vector of the replaced ones"));

@@ -1,6 +1,6 @@
 //! Entry vectors: the vector fields of a namespace and their indexes.
 
-use super::{ByteRange, CheckedRange, ChunkList};
+use super::{ByteRange, CheckedRange, ChunkList, VectorIndexRole};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{ObjectId, VectorIndexId};
 
@@ -20,8 +20,9 @@ pub struct VectorFieldRecord {
 }
 
 /// An index over one vector field in sealed chunks of one namespace (NS-1), stored as a byte range of an object. A chunk is in at most one index
-/// per field. Row addresses never change, so the underlying packs can be merged without affecting the index.
+/// per field and declared variant. Row addresses never change, so the underlying packs can be merged without affecting the index.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(try_from = "StoredVectorIndex", into = "StoredVectorIndex")]
 pub struct VectorIndexRecord {
     /// Its id, from a block allocated to its object's epoch.
     pub id: VectorIndexId,
@@ -31,6 +32,8 @@ pub struct VectorIndexRecord {
     pub field: String,
     /// The field's vector dimension.
     pub dimension: u16,
+    /// Why it exists, and its metric and layout.
+    pub role: VectorIndexRole,
     /// Number of vectors.
     pub vectors: u32,
     /// The location of its vectors' row addresses.
@@ -39,4 +42,41 @@ pub struct VectorIndexRecord {
     pub range: ByteRange,
     /// The chunks it covers, some of which may have no vectors.
     pub chunks: ChunkList,
+}
+
+impl VectorIndexRecord {
+    /// Its size, including its row addresses.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        u64::from(self.range.len) + u64::from(self.addresses.len)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredVectorIndex {
+    id: VectorIndexId,
+    object: ObjectId,
+    field: String,
+    /// The role is above the low 16 bits. Numbers are varints, so a record without a role has the bytes of storage version 1.
+    role_and_dimension: u32,
+    vectors: u32,
+    addresses: CheckedRange,
+    range: ByteRange,
+    chunks: ChunkList,
+}
+
+impl From<VectorIndexRecord> for StoredVectorIndex {
+    fn from(VectorIndexRecord { id, object, field, dimension, role, vectors, addresses, range, chunks }: VectorIndexRecord) -> Self {
+        Self { id, object, field, role_and_dimension: u32::from(role.number()) << 16 | u32::from(dimension), vectors, addresses, range, chunks }
+    }
+}
+
+impl TryFrom<StoredVectorIndex> for VectorIndexRecord {
+    type Error = &'static str;
+
+    fn try_from(stored: StoredVectorIndex) -> Result<Self, Self::Error> {
+        let StoredVectorIndex { id, object, field, role_and_dimension, vectors, addresses, range, chunks } = stored;
+        let role = VectorIndexRole::from_number((role_and_dimension >> 16) as u16).ok_or("unknown role of a vector index")?;
+        Ok(Self { id, object, field, dimension: role_and_dimension as u16, role, vectors, addresses, range, chunks })
+    }
 }

@@ -5,10 +5,11 @@ use crate::metadata::{
     snapshot_lines,
 };
 use proptest::prelude::*;
-use siltstone_core::{ChunkId, Epoch, NamespaceId, ObjectId, VectorIndexId};
-use siltstone_format::command::{Command, CommandBody, CommitIndexes, NamespaceIndexChange, Rejection, Reply};
+use siltstone_core::{ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, VectorIndexId};
+use siltstone_format::command::{Command, CommandBody, CommitIndexes, DerivedCommit, NamespaceIndexChange, Rejection, Reply};
 use siltstone_format::manifest::{
     ByteRange, CheckedRange, ChunkList, Manifest, NamespaceManifest, ObjectRecord, ObjectState, VectorFieldRecord, VectorIndexRecord,
+    VectorIndexRole, VectorLayout, VectorMetric, VectorVariant,
 };
 use siltstone_format::snapshot::{SnapshotRoot, assemble, decode_blob, encode, encode_blob, encode_changed};
 use std::sync::Arc;
@@ -25,6 +26,7 @@ fn index(id: u64, object: u64, field: &str, dimension: u16, chunks: &[u64]) -> V
         object: ObjectId(object),
         field: field.to_owned(),
         dimension,
+        role: Default::default(),
         vectors: 90_000,
         addresses: CheckedRange { offset: 16, len: 3_000, crc32c: 0xcafe },
         range: ByteRange { offset: 3_016, len: 50_000 },
@@ -78,6 +80,19 @@ fn commands_replies_and_snapshots_of_vector_fields_have_the_bytes_of_their_versi
     let root = SnapshotRoot::decode(&lines[0].1).unwrap();
     assert_eq!(assemble(&root, lines[1..].iter().map(|(_, bytes)| bytes.as_slice())).unwrap(), manifest());
     assert_eq!(decode_blob(&encode_blob(&manifest()).unwrap()).unwrap(), manifest());
+}
+
+#[test]
+fn every_role_of_a_vector_index_has_the_bytes_of_version_4() {
+    let layouts = [VectorLayout::Clustered, VectorLayout::Graph, VectorLayout::Usearch];
+    let metrics = [VectorMetric::Cosine, VectorMetric::InnerProduct, VectorMetric::L2];
+    let declared = metrics.into_iter().flat_map(|metric| layouts.map(|layout| VectorIndexRole::Declared(VectorVariant::new(metric, layout))));
+    let roles = layouts.map(VectorIndexRole::Default).into_iter().chain(declared);
+    let indexes_out = roles.map(|role| VectorIndexRecord { role, ..index(721, 720, "text", 4_096, &[1]) }).collect();
+    let parts = vec![NamespaceIndexChange { namespace: NamespaceId(1), indexes_in: vec![], indexes_out }];
+    let commit = DerivedCommit::Indexes(CommitIndexes { epoch: Epoch(4), object: object(720), parts });
+    let body = CommandBody::CommitDerived { view: CommitIndex(9), commit };
+    check_commands("command-vector-roles-v4.hex", &[Command { proposed_at_ms: 1_700_000_000_000, body }]);
 }
 
 #[test]

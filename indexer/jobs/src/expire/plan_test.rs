@@ -41,7 +41,8 @@ fn namespace(packs: &[&[(u64, i64)]], segments: &[&[u64]], indexes: &[&[u64]]) -
     }
     for (id, chunks) in (300..).zip(indexes) {
         let (id, field) = (VectorIndexId(id), "text".to_owned());
-        let index = VectorIndexRecord { id, object, field, dimension: 8, vectors: 9, addresses: footer, range, chunks: list(chunks) };
+        let role = Default::default();
+        let index = VectorIndexRecord { id, object, field, dimension: 8, role, vectors: 9, addresses: footer, range, chunks: list(chunks) };
         namespace.vector_indexes.insert_mut(id, index.into());
     }
     namespace

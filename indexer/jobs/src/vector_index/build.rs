@@ -1,13 +1,13 @@
-//! Builds an index of the configured layout from the vectors in packs.
+//! Builds an index of the planned layout and metric from the vectors in packs.
 
-use super::{IndexError, IndexPlan};
+use super::{IndexError, IndexPlan, IndexTarget};
 use futures::TryStreamExt;
 use siltstone_core::{NamespaceId, RowAddress};
 use siltstone_format::manifest::Manifest;
-use siltstone_runtime::read::{PackCache, ReadError};
+use siltstone_runtime::read::{PackCache, ReadError, stored_metric};
 use siltstone_runtime::usage;
 use siltstone_vector::clustered::ClusteredBuilder;
-use siltstone_vector::{BuildOptions, IndexLayout, Metric, Threads, VectorError, VectorSpace, Vectors};
+use siltstone_vector::{BuildOptions, IndexLayout, Threads, VectorError, VectorSpace, Vectors};
 
 enum Builder {
     Clustered(ClusteredBuilder),
@@ -37,15 +37,15 @@ pub(super) async fn build(
     manifest: &Manifest,
     namespace: NamespaceId,
     plan: &IndexPlan,
-    layout: IndexLayout,
 ) -> Result<Option<(Vec<RowAddress>, Vec<u8>)>, IndexError> {
-    let space = VectorSpace::new(namespace, &plan.field.name, plan.field.dimension.into(), Metric::Cosine)?;
+    let IndexTarget { ref field, role, layout } = plan.target;
+    let space = VectorSpace::new(namespace, &field.name, field.dimension.into(), stored_metric(role))?;
     let mut builder = match layout {
         IndexLayout::Clustered => Builder::Clustered(ClusteredBuilder::new(space, plan.vectors as usize)),
         IndexLayout::Graph | IndexLayout::Usearch => Builder::Rows(Vectors::new(space)),
     };
     let (mut addresses, chunks) = (Vec::new(), plan.chunks.clone().into_iter().collect());
-    let mut parts = std::pin::pin!(packs.field_vectors(manifest, namespace, (&plan.field.name, plan.field.dimension), chunks));
+    let mut parts = std::pin::pin!(packs.field_vectors(manifest, namespace, (&field.name, field.dimension), chunks));
     while let Some(part) = parts.try_next().await? {
         addresses.extend_from_slice(&part.addresses);
         builder = usage::spawn_blocking(move || builder.extend(part.values()).map(|()| builder)).await.map_err(ReadError::from)??;

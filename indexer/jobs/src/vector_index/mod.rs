@@ -8,7 +8,7 @@ mod build;
 mod pause;
 mod plan;
 
-pub use plan::{IndexConfig, IndexPlan};
+pub use plan::{IndexConfig, IndexPlan, IndexTarget};
 
 use crate::commit::{CommitError, Committer};
 use crate::job::JobSession;
@@ -19,7 +19,7 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, ErrorKind, NamespaceId, VectorInde
 use siltstone_format::addresses::encode_addresses;
 use siltstone_format::command::NamespaceIndexChange;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, StorageVersion, VectorIndexRecord};
+use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, ReadError, VectorIndexCache};
@@ -76,7 +76,9 @@ pub struct VectorIndexer {
 #[derive(Default)]
 struct RoundState {
     pauses: PauseTracker,
-    /// The layout of each index, or `None` if its version is unreadable. The manifest does not record it.
+    /// The position of the target that a namespace tries first. Targets take turns, so that steady writes do not starve the later ones.
+    next_targets: FxHashMap<NamespaceId, usize>,
+    /// The layout of each default index, or `None` if its version is unreadable. Older records do not have it.
     layouts: FxHashMap<VectorIndexId, Option<IndexLayout>>,
 }
 
@@ -146,27 +148,26 @@ impl VectorIndexer {
         let manifest = self.job.metadata().manifest();
         let damaged = self.indexes.damaged();
         damaged.retain_existing(&manifest);
-        let layout = match self.indexes.layout() {
-            IndexLayout::Clustered if manifest.storage_version() < StorageVersion::V2 => IndexLayout::Graph,
-            layout => layout,
-        };
-        let (is_clustered, mut failed, mut next_due) = (layout == IndexLayout::Clustered, Ok(()), None::<Instant>);
+        let (mut failed, mut next_due) = (Ok(()), None::<Instant>);
         for namespace in manifest.namespaces.values() {
+            let targets = if namespace.vector_fields.is_empty() { Vec::new() } else { IndexTarget::all(&manifest, namespace, self.indexes.layout()) };
             let is_assigned = !namespace.vector_fields.is_empty() && assignment.contains(namespace.id);
             if is_assigned {
                 failed = failed.and(self.read_layouts(&manifest, namespace, &mut state).await);
             }
             let mut is_waiting = false;
-            for field in namespace.vector_fields.values() {
+            let first = state.next_targets.remove(&namespace.id).unwrap_or(0);
+            for (at, target) in targets.iter().enumerate().cycle().skip(first).take(targets.len()) {
+                let (field, layout) = (&target.field, target.layout);
                 let is_barren = |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
                 // An index keeps its layout if the other one needs more memory than a build has.
-                let vectors_max = self.config.vectors_in_memory(field.dimension, is_clustered) + CHUNK_ROWS_MAX as u64;
+                let vectors_max = self.config.vectors_in_memory(field.dimension, target.is_clustered()) + CHUNK_ROWS_MAX as u64;
                 let fits = |index| namespace.vector_indexes.get(&index).is_some_and(|record| u64::from(record.vectors) <= vectors_max);
                 let has_other_layout =
                     |index| state.layouts.get(&index).copied().flatten().is_some_and(|built| !layout.accepts(built)) && fits(index);
                 // The member that found a corrupt index rebuilds it, because the namespace's owner may never read that index.
-                let plan = IndexPlan::rebuilt(namespace, field, &|index| damaged.must_be_rebuilt(index) || (is_assigned && has_other_layout(index)));
-                let plan = plan.or_else(|| is_assigned.then(|| IndexPlan::of(namespace, field, &is_barren, &self.config, (is_clustered, all)))?);
+                let plan = IndexPlan::rebuilt(namespace, target, &|index| damaged.must_be_rebuilt(index) || (is_assigned && has_other_layout(index)));
+                let plan = plan.or_else(|| is_assigned.then(|| IndexPlan::of(namespace, target, &is_barren, &self.config, all))?);
                 let Some(plan) = plan else { continue };
                 let due = state.pauses.due_at(namespace.id, namespace.totals.chunks_sealed, &self.config, Instant::now());
                 if !all && !plan.is_full && Instant::now() < due {
@@ -174,12 +175,13 @@ impl VectorIndexer {
                     continue;
                 }
                 plan.replaced.iter().for_each(|index| _ = state.layouts.remove(&index.id));
-                match usage::charge(&namespace.name, self.index(&manifest, namespace, plan, layout)).await {
+                match usage::charge(&namespace.name, self.index(&manifest, namespace, plan)).await {
                     Ok(()) => {
-                        // Other fields of the namespace stay due.
-                        if namespace.vector_fields.last().is_some_and(|(_, last)| last == field) {
+                        // The later targets of the namespace stay due.
+                        if at + 1 == targets.len() {
                             state.pauses.forget(namespace.id);
                         }
+                        state.next_targets.insert(namespace.id, at + 1);
                         return Ok(IndexProgress::Built);
                     }
                     // Unreadable vectors must not block other fields.
@@ -194,7 +196,7 @@ impl VectorIndexer {
     }
 
     async fn read_layouts(&self, manifest: &Manifest, namespace: &NamespaceManifest, state: &mut RoundState) -> Result<(), IndexError> {
-        for record in namespace.vector_indexes.values() {
+        for record in namespace.vector_indexes.values().filter(|record| record.role.declared().is_none()) {
             if let Entry::Vacant(unknown) = state.layouts.entry(record.id) {
                 unknown.insert(match self.indexes.layout_of(manifest, record).await {
                     Ok(layout) => Some(layout),
@@ -208,9 +210,9 @@ impl VectorIndexer {
     }
 
     /// Losing the compare-and-swap to a concurrent commit is not an error.
-    async fn index(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: IndexPlan, layout: IndexLayout) -> Result<(), IndexError> {
-        let Some((addresses, bytes)) = build::build(&self.packs, manifest, namespace.id, &plan, layout).await? else {
-            let chunks = plan.chunks.keys().map(|chunk| (namespace.id, plan.field.name.clone(), *chunk));
+    async fn index(&self, manifest: &Manifest, namespace: &NamespaceManifest, plan: IndexPlan) -> Result<(), IndexError> {
+        let Some((addresses, bytes)) = build::build(&self.packs, manifest, namespace.id, &plan).await? else {
+            let chunks = plan.chunks.keys().map(|chunk| (namespace.id, plan.target.field.name.clone(), *chunk));
             self.barren.lock().extend(chunks);
             return Ok(());
         };
@@ -223,8 +225,9 @@ impl VectorIndexer {
         let index = VectorIndexRecord {
             id: VectorIndexId(object.next_id()),
             object: object.id(),
-            field: plan.field.name.clone(),
-            dimension: plan.field.dimension,
+            field: plan.target.field.name.clone(),
+            dimension: plan.target.field.dimension,
+            role: plan.target.role,
             vectors,
             addresses: stored_addresses,
             range: stored_index.range(),

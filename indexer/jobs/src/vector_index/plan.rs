@@ -4,7 +4,10 @@
 //! namespace has few indexes. Fewer, larger indexes need less effort for the same recall.
 
 use siltstone_core::{ChunkId, VectorIndexId};
-use siltstone_format::manifest::{NamespaceManifest, PackRecord, VectorFieldRecord, VectorIndexRecord};
+use siltstone_format::manifest::{
+    Manifest, NamespaceManifest, PackRecord, StorageVersion, VectorFieldRecord, VectorIndexRecord, VectorIndexRole, VectorLayout, VectorVariant,
+};
+use siltstone_vector::IndexLayout;
 use siltstone_vector::clustered::ClusteredBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -49,11 +52,58 @@ impl Default for IndexConfig {
     }
 }
 
+/// A field, and what its indexes are built for.
+#[derive(Clone, Debug)]
+pub struct IndexTarget {
+    /// The field.
+    pub field: Arc<VectorFieldRecord>,
+    /// The role of new indexes.
+    pub role: VectorIndexRole,
+    /// Their layout.
+    pub layout: IndexLayout,
+}
+
+impl IndexTarget {
+    /// Returns the fields of the default index, whose layout is `configured`, and then the declared variants.
+    #[must_use]
+    pub fn all(manifest: &Manifest, namespace: &NamespaceManifest, configured: IndexLayout) -> Vec<Self> {
+        let (role, layout) = match configured {
+            IndexLayout::Usearch if manifest.storage_version() < StorageVersion::V2 => (VectorIndexRole::Unlabelled, configured),
+            _ if manifest.storage_version() < StorageVersion::V2 => (VectorIndexRole::Unlabelled, IndexLayout::Graph),
+            IndexLayout::Clustered => (VectorIndexRole::Default(VectorLayout::Clustered), configured),
+            IndexLayout::Graph => (VectorIndexRole::Default(VectorLayout::Graph), configured),
+            IndexLayout::Usearch => (VectorIndexRole::Default(VectorLayout::Usearch), configured),
+        };
+        let declared = namespace.declared_variants(&manifest.indexes).into_iter().filter_map(|(field, variant)| {
+            let will_be_shared = role.variant() == Some(variant) && namespace.vector_indexes_of(field, None).next().is_none();
+            Some(Self::declared(namespace.vector_fields.get(field).filter(|_| !will_be_shared)?, variant))
+        });
+        namespace.vector_fields.values().map(|field| Self { field: field.clone(), role, layout }).chain(declared).collect()
+    }
+
+    fn declared(field: &Arc<VectorFieldRecord>, variant: VectorVariant) -> Self {
+        let layout = match variant.layout() {
+            VectorLayout::Clustered => IndexLayout::Clustered,
+            VectorLayout::Graph => IndexLayout::Graph,
+            VectorLayout::Usearch => IndexLayout::Usearch,
+        };
+        Self { field: field.clone(), role: VectorIndexRole::Declared(variant), layout }
+    }
+
+    pub(super) fn is_clustered(&self) -> bool {
+        self.layout == IndexLayout::Clustered
+    }
+
+    fn indexes<'a>(&'a self, namespace: &'a NamespaceManifest) -> impl Iterator<Item = &'a Arc<VectorIndexRecord>> {
+        namespace.vector_indexes_of(&self.field.name, self.role.declared())
+    }
+}
+
 /// The inputs of one index.
 #[derive(Clone, Debug)]
 pub struct IndexPlan {
-    /// The field.
-    pub field: Arc<VectorFieldRecord>,
+    /// What it is built for.
+    pub target: IndexTarget,
     /// The chunks and the pack of each.
     pub chunks: BTreeMap<ChunkId, Arc<PackRecord>>,
     /// Indexes that it replaces.
@@ -67,12 +117,12 @@ pub struct IndexPlan {
 impl IndexPlan {
     /// Plans to rebuild an index that is corrupt or has another layout, from the same chunks.
     #[must_use]
-    pub fn rebuilt(namespace: &NamespaceManifest, field: &Arc<VectorFieldRecord>, is_damaged: &dyn Fn(VectorIndexId) -> bool) -> Option<Self> {
-        let index = namespace.vector_indexes.values().find(|index| index.field == field.name && is_damaged(index.id))?;
+    pub fn rebuilt(namespace: &NamespaceManifest, target: &IndexTarget, is_damaged: &dyn Fn(VectorIndexId) -> bool) -> Option<Self> {
+        let index = target.indexes(namespace).find(|index| is_damaged(index.id))?;
         let chunks: BTreeSet<ChunkId> = index.chunks.iter().collect();
         let places = namespace.packs.values().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone())));
         let chunks = places.filter(|(chunk, _)| chunks.contains(chunk)).collect();
-        Some(Self { field: field.clone(), chunks, replaced: vec![index.clone()], vectors: index.vectors.into(), is_full: true })
+        Some(Self { target: target.clone(), chunks, replaced: vec![index.clone()], vectors: index.vectors.into(), is_full: true })
     }
 
     /// Plans the next index for a field. `is_barren` identifies chunks known to have no vectors for it. With `all`, everything is merged into one
@@ -80,13 +130,13 @@ impl IndexPlan {
     #[must_use]
     pub fn of(
         namespace: &NamespaceManifest,
-        field: &Arc<VectorFieldRecord>,
+        target: &IndexTarget,
         is_barren: &dyn Fn(ChunkId) -> bool,
         config: &IndexConfig,
-        (is_clustered, all): (bool, bool),
+        all: bool,
     ) -> Option<Self> {
-        let vectors_max = config.vectors_max.min(config.vectors_in_memory(field.dimension, is_clustered));
-        let mut indexes: Vec<_> = namespace.vector_indexes.values().filter(|index| index.field == field.name).collect();
+        let vectors_max = config.vectors_max.min(config.vectors_in_memory(target.field.dimension, target.is_clustered()));
+        let mut indexes: Vec<_> = target.indexes(namespace).collect();
         if !all && indexes.iter().map(|index| index.chunks.len() as u64).sum::<u64>() == namespace.totals.chunks_sealed {
             return None;
         }
@@ -104,7 +154,9 @@ impl IndexPlan {
                 }
             }
         }
-        let (rows_min, is_full) = (if is_clustered || all { 1 } else { config.rows_min.min(vectors_max) }, rows >= vectors_max);
+        // The queue of a named index must become empty.
+        let is_eager = target.is_clustered() || target.role.declared().is_some();
+        let (rows_min, is_full) = (if is_eager || all { 1 } else { config.rows_min.min(vectors_max) }, rows >= vectors_max);
         if rows < rows_min && !(all && indexes.len() > 1) {
             return None;
         }
@@ -122,7 +174,7 @@ impl IndexPlan {
         }
         // Replacing one index with itself gains nothing.
         let is_gain = replaced.len() > 1 || chunks.keys().any(|chunk| !covered.contains(chunk));
-        is_gain.then(|| Self { field: field.clone(), chunks, replaced, vectors: rows, is_full })
+        is_gain.then(|| Self { target: target.clone(), chunks, replaced, vectors: rows, is_full })
     }
 }
 

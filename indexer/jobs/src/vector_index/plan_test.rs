@@ -4,8 +4,8 @@ use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, PackChunk, 
 
 const CONFIG: IndexConfig = IndexConfig { rows_min: 100, vectors_max: 1_000, bytes_max: 1 << 30, growth: 2, pause_ms: 0, wait_ms_max: 0 };
 
-fn field() -> Arc<VectorFieldRecord> {
-    Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 })
+fn target(layout: IndexLayout) -> IndexTarget {
+    IndexTarget { field: Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 }), role: VectorIndexRole::Unlabelled, layout }
 }
 
 /// A namespace with one pack, whose chunks have these row counts and ids from 1, and with indexes over the given chunks.
@@ -29,6 +29,7 @@ fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
             object: ObjectId(8),
             field: "text".into(),
             dimension: 8,
+            role: Default::default(),
             vectors: chunks.iter().map(|chunk| u32::from(rows[*chunk as usize - 1])).sum(),
             addresses: footer,
             range,
@@ -42,7 +43,7 @@ fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
 
 /// The chunks of a plan and the ids of the indexes that it replaces.
 fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec<u64>, Vec<u64>)> {
-    let plan = IndexPlan::of(namespace, &field(), &|chunk| barren.contains(&chunk.0), &CONFIG, (false, all))?;
+    let plan = IndexPlan::of(namespace, &target(IndexLayout::Graph), &|chunk| barren.contains(&chunk.0), &CONFIG, all)?;
     Some((plan.chunks.keys().map(|chunk| chunk.0).collect(), plan.replaced.iter().map(|index| index.id.0).collect()))
 }
 
@@ -50,7 +51,7 @@ fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec
 fn a_build_stays_within_its_memory() {
     let namespace = namespace(&[100, 100, 100, 100], &[]);
     let config = IndexConfig { bytes_max: ClusteredBuilder::row_bytes(8) as u64 * 150, ..CONFIG };
-    let plan = IndexPlan::of(&namespace, &field(), &|_| false, &config, (true, true)).unwrap();
+    let plan = IndexPlan::of(&namespace, &target(IndexLayout::Clustered), &|_| false, &config, true).unwrap();
     assert_eq!(plan.chunks.keys().map(|chunk| chunk.0).collect::<Vec<_>>(), [1, 2], "the chunk that reaches the bound is the last one");
 }
 

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use siltstone_core::{ChunkId, NamespaceId, VectorIndexId};
 use siltstone_format::addresses::{AddressRuns, decode_addresses};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord, VectorIndexRole, VectorLayout, VectorMetric};
 use siltstone_store::ObjectKey;
 use siltstone_vector::clustered::{ClusteredIndex, SharedRouter};
 use siltstone_vector::{
@@ -23,6 +23,22 @@ use siltstone_vector::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// Converts a metric of the manifest.
+#[must_use]
+pub const fn metric_of(metric: VectorMetric) -> Metric {
+    match metric {
+        VectorMetric::Cosine => Metric::Cosine,
+        VectorMetric::InnerProduct => Metric::InnerProduct,
+        VectorMetric::L2 => Metric::L2,
+    }
+}
+
+/// Returns the metric that the indexes of a role are built with.
+#[must_use]
+pub fn stored_metric(role: VectorIndexRole) -> Metric {
+    role.variant().map_or(Metric::Cosine, |variant| metric_of(variant.metric()))
+}
 
 /// An index whose header has been read.
 pub struct OpenedIndex {
@@ -89,7 +105,7 @@ impl VectorIndexCache {
         self.memory.held(CacheKind::VectorIndexes)
     }
 
-    /// The layout that this process builds.
+    /// The layout that this process builds for the default index.
     pub const fn layout(&self) -> IndexLayout {
         self.layout
     }
@@ -109,7 +125,7 @@ impl VectorIndexCache {
         if let Some(text) = self.damaged.text_of(record.id) {
             return Err(ReadError::DamagedIndex { text });
         }
-        let opened = if self.layout == IndexLayout::Usearch {
+        let opened = if self.uses_usearch(record) {
             // Building the graph may outlast this query, and must still complete for later ones.
             let (cache, manifest, record) = (self.clone(), manifest.clone(), record.clone());
             let read = async move { cache.memory.get_or_read(CacheKey::VectorIndex(record.id), cache.read(&manifest, &record)).await };
@@ -225,9 +241,21 @@ impl VectorIndexCache {
             (index.rows(), index.memory_bytes(), IndexData::Rows(index))
         };
         let (bytes, opened) = (bytes + addresses.memory_bytes(), OpenedIndex { record: record.clone(), data, addresses, key });
-        // An index with a different field or rows means that the manifest is corrupt.
+        // An index with a different field, metric or rows means that the manifest is corrupt.
         let is_of_field = opened.space().source() == record.field && opened.space().dimension() == usize::from(record.dimension);
-        if is_of_field && rows as usize == count && rows == record.vectors { Ok((opened, bytes)) } else { Err(opened.mismatch()) }
+        if is_of_field && opened.space().metric() == stored_metric(record.role) && rows as usize == count && rows == record.vectors {
+            Ok((opened, bytes))
+        } else {
+            Err(opened.mismatch())
+        }
+    }
+
+    /// A binary without usearch scans an index that is declared with it.
+    fn uses_usearch(&self, record: &VectorIndexRecord) -> bool {
+        match record.role.declared() {
+            Some(variant) => variant.layout() == VectorLayout::Usearch && IndexLayout::HAS_USEARCH,
+            None => self.layout == IndexLayout::Usearch,
+        }
     }
 
     async fn read_rows(&self, record: &VectorIndexRecord, key: &ObjectKey) -> Result<Box<dyn VectorIndex>, ReadError> {
@@ -245,7 +273,7 @@ impl VectorIndexCache {
             }
         };
         // A graph that would be evicted and built again for each query is slower than a scan.
-        if self.layout != IndexLayout::Usearch || !is_whole || (index.rows() as usize) < GRAPH_ROWS_MIN {
+        if !self.uses_usearch(record) || !is_whole || (index.rows() as usize) < GRAPH_ROWS_MIN {
             return Ok(index);
         }
         let threads = Threads { count: std::thread::available_parallelism().map_or(1, usize::from), run: usage::on_threads };

@@ -45,10 +45,11 @@ impl GpuWorker {
         encode(&self.batcher.search(scan.index, codes, query).await.map_err(|error| refused(error.kind(), &error))?)
     }
 
-    /// Preloads the indexes placed on this worker, largest first, until half of the memory is used. Others are loaded on demand.
+    /// Preloads the default indexes placed on this worker, largest first, until half of the memory is used. Others are loaded on demand.
     async fn warm_up(self, cluster: Cluster) {
         let manifest = self.metadata.manifest();
         let mut records: Vec<_> = manifest.namespaces.values().flat_map(|of| of.vector_indexes.values().map(move |record| (of, record))).collect();
+        records.retain(|(_, record)| record.role.declared().is_none());
         records.sort_by_key(|(_, record)| std::cmp::Reverse(record.vectors));
         for (namespace, record) in records {
             let held = self.indexes.held();

@@ -1,12 +1,24 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
-use super::NamespaceView;
+use super::{NamespaceView, View};
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
 use siltstone_format::VectorColumn;
-use siltstone_format::manifest::VectorIndexRecord;
+use siltstone_format::manifest::{VectorIndexRecord, VectorLayout, VectorMetric, VectorVariant};
+use siltstone_query::Expr;
 use siltstone_runtime::read::ReadError;
+
+impl View {
+    /// The number of vectors that a search in a field, or in the declared one, scans because the backfill has not reached them.
+    pub(crate) fn queued_vectors(&self, field: Option<&str>) -> u64 {
+        let of_view = |view: &NamespaceView| {
+            let fields = view.vector_fields().filter(|name| field.is_none_or(|field| field == *name));
+            fields.map(|name| view.manifest().queued_vectors(name, view.vector_variant(name))).sum::<u64>()
+        };
+        self.namespaces.iter().filter(|view| view.index().is_some()).map(of_view).sum()
+    }
+}
 
 impl NamespaceView {
     /// The names of the vector fields.
@@ -20,6 +32,16 @@ impl NamespaceView {
         self.manifest().vector_fields.get(field).map(|record| usize::from(record.dimension))
     }
 
+    /// The metric and layout of a vector field, if the selected index declares it.
+    pub(crate) fn declared_vector_field(&self, field: &str) -> Option<(VectorMetric, VectorLayout)> {
+        self.index()?.record().definition.vector_fields().find(|(name, ..)| *name == field).map(|(_, metric, layout)| (metric, layout))
+    }
+
+    /// Whether the selected index has only some entries of the namespace. Vector indexes have all of them.
+    pub(crate) fn has_partial_index(&self) -> bool {
+        self.index().is_some_and(|index| *index.membership() != Expr::All)
+    }
+
     /// Whether a chunk belongs to this namespace.
     #[must_use]
     pub fn has_chunk(&self, chunk: ChunkId) -> bool {
@@ -30,6 +52,18 @@ impl NamespaceView {
     pub fn entry_vectors_of(&self, address: RowAddress) -> Result<Vec<EntryVector>, ReadError> {
         if self.manifest().deleted.contains(address) {
             return Err(ReadError::NoRow { address });
+        }
+        if let Some(index) = self.index().filter(|_| self.has_partial_index()) {
+            let (entry, _) = self.isolated_entry(address)?;
+            if !index
+                .record()
+                .definition
+                .prefixes
+                .iter()
+                .any(|prefix| prefix.matches(&[self.name(), &entry.deployment, &entry.pod, &entry.container]))
+            {
+                return Err(ReadError::NoRow { address });
+            }
         }
         if !self.live_slices_of(address.chunk()).is_empty() {
             return Ok(self.entry(address)?.0.vectors);
@@ -42,16 +76,22 @@ impl NamespaceView {
         Ok(self.chunks().row_vectors(address, Some(field)).await?.pop().map(|vector| vector.values))
     }
 
-    /// The manifest records of a field's indexes.
+    /// The manifest records of a field's indexes, in the variant that the selected index declares.
     pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &VectorIndexRecord> {
-        self.manifest().vector_indexes.values().filter(move |record| record.field == field).map(AsRef::as_ref)
+        self.manifest().vector_indexes_of(field, self.vector_variant(field)).map(AsRef::as_ref)
+    }
+
+    /// `None` if the field uses the vector indexes of the default index.
+    fn vector_variant(&self, field: &str) -> Option<VectorVariant> {
+        let (metric, layout) = self.declared_vector_field(field)?;
+        self.manifest().unshared_variant(field, VectorVariant::new(metric, layout))
     }
 
     /// Returns the chunks that no used index of a field covers, each with its number of rows.
     pub(crate) fn chunks_outside(&self, field: &str, is_used: impl Fn(&VectorIndexRecord) -> bool) -> Vec<(ChunkId, u64)> {
         let rows_of = |chunk| self.live_slices_of(chunk).iter().map(|slice| slice.rows.len() as u64).sum();
         let mut chunks: Vec<_> = self.live_chunks().map(|chunk| (chunk, rows_of(chunk))).collect();
-        // An index covers only sealed chunks, and a chunk is in at most one index of a field.
+        // An index covers only sealed chunks, and a chunk is in at most one of these indexes.
         let indexes = || self.vector_index_records(field).filter(|record| is_used(record));
         if indexes().map(|record| record.chunks.len() as u64).sum::<u64>() != self.manifest().totals.chunks_sealed {
             let covered: FxHashSet<ChunkId> = indexes().flat_map(|record| record.chunks.iter()).collect();

@@ -16,6 +16,9 @@ pub enum IndexLayout {
 }
 
 impl IndexLayout {
+    /// Whether this binary contains usearch.
+    pub const HAS_USEARCH: bool = cfg!(feature = "usearch");
+
     /// Whether an index that was built with another layout serves this one. usearch ignores a stored graph.
     #[must_use]
     pub fn accepts(self, built: Self) -> bool {
@@ -30,7 +33,7 @@ impl FromStr for IndexLayout {
         match name {
             "clustered" => Ok(Self::Clustered),
             "graph" => Ok(Self::Graph),
-            "usearch" if cfg!(feature = "usearch") => Ok(Self::Usearch),
+            "usearch" if Self::HAS_USEARCH => Ok(Self::Usearch),
             "usearch" => Err(VectorError::Layout { reason: "this binary was built without usearch" }),
             _ => Err(VectorError::Layout { reason: "expected clustered, graph or usearch" }),
         }

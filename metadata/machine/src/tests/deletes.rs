@@ -5,7 +5,9 @@ use siltstone_core::RowAddress;
 use siltstone_format::command::{
     AdvanceDeletes, CommitDelete, CommitExpiry, CommitPurge, CommitUpdates, DeleteTarget, NamespaceExpiry, NamespacePurge, NamespaceUpdate,
 };
-use siltstone_format::manifest::{DeleteRequest, DeleteState, DeletedRows, NamespaceManifest, PackChunk};
+use siltstone_format::manifest::{
+    DeleteRequest, DeleteState, DeletedRows, NamespaceManifest, PackChunk, VectorIndexRole, VectorLayout, VectorMetric, VectorVariant,
+};
 
 /// A namespace with sealed chunks of 5 and 7 rows in one pack and segment, and an open chunk of 3.
 struct Shop {
@@ -171,6 +173,10 @@ fn a_purge_removes_vector_indexes_and_rejects_vectors_that_were_computed_before_
     shop.group.add_model("ours", 8);
     let [kept, removed, late] = [0, 1, 1].map(|chunk| shop.group.indexes(shop.job, shop.id, &[], &[shop.chunks[chunk]], 5));
     [kept.clone(), removed].into_iter().for_each(|index| assert_eq!(shop.group.apply(CommandBody::CommitIndexes(index)), Reply::Done));
+    shop.group.put_vector_index("near", Some((VectorMetric::L2, VectorLayout::Graph)));
+    let declared = VectorIndexRole::Declared(VectorVariant::new(VectorMetric::L2, VectorLayout::Graph));
+    shop.group.commit_role(shop.job, shop.id, shop.chunks[1], declared);
+    assert_eq!(shop.namespace().vector_indexes.size(), 3);
     shop.delete(1, &[(1, 2)]);
     let (purge, vectors, view) = (shop.purge(&[(1, 2)], [5, 6]), shop.group.vectors(shop.job, &[(shop.id, "ours", 3)]), shop.version());
     assert_eq!(shop.group.apply(CommandBody::CommitPurge(purge)), Reply::Done);

@@ -29,6 +29,7 @@ impl Sealed {
             object: object.id,
             field: "text".into(),
             dimension: 8,
+            role: Default::default(),
             vectors: 12,
             addresses: CheckedRange { offset: 16, len: 50, crc32c: 2 },
             range: ByteRange { offset: 66, len: 500 },

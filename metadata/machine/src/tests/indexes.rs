@@ -1,6 +1,10 @@
 //! Declaring vector fields, and adding and merging vector indexes.
 
 use super::*;
+use siltstone_core::IndexId;
+use siltstone_format::manifest::{
+    FieldKind, IndexDefinition, IndexField, IndexName, KeyPrefix, VectorIndexRole, VectorLayout, VectorMetric, VectorVariant,
+};
 
 const FIELD: &str = "text";
 
@@ -37,6 +41,7 @@ impl Group {
             object: object.id,
             field: FIELD.to_owned(),
             dimension: 8,
+            role: Default::default(),
             vectors,
             addresses: CheckedRange { offset: 16, len: 50, crc32c: 2 },
             range: ByteRange { offset: 66, len: 500 },
@@ -120,4 +125,54 @@ fn an_index_that_is_not_as_it_says_is_refused() {
         is_invalid(group.apply(CommandBody::CommitIndexes(commit)), what);
     }
     assert_eq!(group.apply(CommandBody::CommitIndexes(good)), Reply::Done);
+}
+
+impl Group {
+    /// Defines or drops a cluster index that declares the vector field.
+    pub(super) fn put_vector_index(&mut self, name: &str, declared: Option<(VectorMetric, VectorLayout)>) {
+        let definition = declared.map(|(metric, layout)| IndexDefinition {
+            prefixes: vec![KeyPrefix::parse("shop/", None)],
+            fields: vec![IndexField { name: FIELD.to_owned(), kind: FieldKind::Vector { metric, layout } }],
+        });
+        let name = IndexName { owner: None, name: name.to_owned() };
+        let expected = self.machine.manifest().indexes.get(&name).map_or(IndexId(0), |record| record.id);
+        assert_eq!(self.apply(CommandBody::PutIndex { name, definition, expected }), Reply::Done);
+    }
+
+    /// Commits an index with a role, and returns the reply and the object.
+    pub(super) fn commit_role(&mut self, job: Epoch, namespace: NamespaceId, chunk: ChunkId, role: VectorIndexRole) -> (Reply, ObjectId) {
+        let mut commit = self.indexes(job, namespace, &[], &[chunk], 5);
+        commit.parts[0].indexes_out[0].role = role;
+        let (view, object) = (self.machine.manifest().version, commit.object.id);
+        (self.apply(CommandBody::CommitDerived { view, commit: DerivedCommit::Indexes(commit) }), object)
+    }
+}
+
+#[test]
+fn a_declared_variant_exists_while_an_index_declares_it_and_the_default_index_lacks_it() {
+    let (mut group, shop, [one, two, _], job) = group();
+    let (l2, cosine) = ((VectorMetric::L2, VectorLayout::Graph), (VectorMetric::Cosine, VectorLayout::Graph));
+    let declared = |(metric, layout)| VectorIndexRole::Declared(VectorVariant::new(metric, layout));
+    let is_retired = |group: &Group, object| matches!(group.machine.manifest().object_fate(job, object), GcStatus::Retired { .. });
+    assert_eq!(group.commit_role(job, shop, one, declared(l2)).0, Reply::Rejected(Rejection::StorageVersionTooOld));
+    group.apply(CommandBody::RaiseVersion { version: 4 });
+    let (reply, late) = group.commit_role(job, shop, one, declared(l2));
+    assert!(reply == Reply::Done && is_retired(&group, late), "no index declares it");
+
+    [("a", l2), ("b", l2), ("c", cosine)].into_iter().for_each(|(name, declared)| group.put_vector_index(name, Some(declared)));
+    let [of_l2, of_cosine] = [l2, cosine].map(|variant| group.commit_role(job, shop, one, declared(variant)).1);
+    assert!(!is_retired(&group, of_l2) && !is_retired(&group, of_cosine));
+    assert_eq!(group.commit_role(job, shop, one, declared(l2)).0, Reply::Rejected(Rejection::CoverConflict { chunk: one }));
+
+    let [default, _] = [one, two].map(|chunk| group.commit_role(job, shop, chunk, VectorIndexRole::Default(VectorLayout::Graph)).1);
+    assert!(is_retired(&group, of_cosine), "the default index has this variant");
+    let manifest = group.machine.manifest();
+    let statuses = manifest.indexes.iter().map(|index| manifest.index_status(index, |_| true));
+    assert!(statuses.map(|status| (status.queued_entries, status.fields.vector, status.bytes)).eq([(5, 5, 550), (5, 5, 550), (0, 10, 0)]));
+
+    group.put_vector_index("a", None);
+    assert!(!is_retired(&group, of_l2), "another index declares it");
+    group.put_vector_index("b", Some((VectorMetric::InnerProduct, VectorLayout::Graph)));
+    group.put_vector_index("c", None);
+    assert!(is_retired(&group, of_l2) && !is_retired(&group, default));
 }

@@ -73,6 +73,7 @@ fn index_field(
                 object,
                 field: field.name.clone(),
                 dimension: field.dimension,
+                role: Default::default(),
                 vectors,
                 addresses: CheckedRange { offset: 16, len: rng.random_range(1..100), crc32c: 3 },
                 range: ByteRange { offset: 200, len: rng.random_range(1..700) },

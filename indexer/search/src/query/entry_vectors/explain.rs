@@ -47,7 +47,7 @@ pub fn explain_entry_vectors(
 
 fn explain_cost(scope: &SearchScope<'_>, cost: &SearchCost, pool: &GpuPool) -> String {
     let load = pool.queries_per_core();
-    let verdict = pool.policy().filter(|_| scope.asked.is_nearest_by_cosine()).map(|policy| match cost.is_hard(load, policy.hard_query_ms) {
+    let verdict = pool.policy().filter(|_| scope.asked.can_use_gpu()).map(|policy| match cost.is_hard(load, policy.hard_query_ms) {
         true => {
             format!("; hard: at peak hours they run on the GPU pool, for {} at most", Money::for_time(cost.worker_time_max(), policy.price_per_hour))
         }

@@ -3,7 +3,7 @@
 use super::indexes::{FilteredIndex, IndexRef, SearchProgress, SearchScope};
 use super::{clustered, routing, row_index};
 use crate::gpu::GpuPool;
-use siltstone_runtime::read::{IndexData, ReadError};
+use siltstone_runtime::read::{IndexData, ReadError, stored_metric};
 
 /// Searches those of the indexes that can serve the request. The caller scans the rows of the others.
 pub(super) fn search(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>], pool: &GpuPool, progress: &mut SearchProgress) -> Result<(), ReadError> {
@@ -35,6 +35,7 @@ pub(super) fn search(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>], pool: &G
 
 /// Returns the clustered indexes, and the indexes over rows that can serve the request.
 pub(super) fn by_layout(scope: &SearchScope<'_>, mut indexes: Vec<FilteredIndex>) -> (Vec<FilteredIndex>, Vec<FilteredIndex>) {
-    let over_rows: Vec<_> = indexes.extract_if(.., |index| index.opened.clustered().is_none()).collect();
-    (indexes, if scope.asked.is_nearest_by_cosine() { over_rows } else { Vec::new() })
+    let mut over_rows: Vec<_> = indexes.extract_if(.., |index| index.opened.clustered().is_none()).collect();
+    over_rows.retain(|index| scope.asked.is_nearest_by(stored_metric(index.opened.record.role)));
+    (indexes, over_rows)
 }

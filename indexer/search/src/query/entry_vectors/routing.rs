@@ -74,7 +74,7 @@ fn admit<'p>(
     cost: impl FnOnce() -> Result<SearchCost, ReadError>,
     progress: &mut SearchProgress,
 ) -> Result<Option<GpuPermit<'p>>, ReadError> {
-    let Some(policy) = pool.policy().filter(|_| scope.asked.is_nearest_by_cosine()) else { return Ok(None) };
+    let Some(policy) = pool.policy().filter(|_| scope.asked.can_use_gpu()) else { return Ok(None) };
     let cost = cost()?;
     if !cost.is_hard(pool.queries_per_core(), policy.hard_query_ms) {
         return Ok(None);

@@ -6,7 +6,7 @@ use super::request::VectorSearchMode;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::{self, StageTimer};
 use siltstone_vector::plan::{PlanInput, effort, plan};
-use siltstone_vector::{ByteRange, Filter, IndexKind, Strategy, VectorError, VectorIndex, VectorIndexRequest, VectorPlan, run};
+use siltstone_vector::{ByteRange, Filter, IndexKind, Metric, Strategy, VectorError, VectorIndex, VectorIndexRequest, VectorPlan, run};
 
 /// The number of candidates to request. An index rounds differently, so extra candidates cover reordering near the limit.
 const fn candidates(limit: usize) -> usize {
@@ -18,7 +18,8 @@ pub(super) fn search(scope: &SearchScope<'_>, of: &FilteredIndex, index: &dyn Ve
     let (SearchScope { context, asked, limit, .. }, opened, timer) = (*scope, &of.opened, StageTimer::start("vector rows"));
     let request = VectorIndexRequest {
         filter: of.filter.as_deref().map_or(Filter::All, Filter::Bits),
-        within: asked.index_within(),
+        // The rounding error of other metrics grows with the lengths of the vectors. The collector applies the bound.
+        within: asked.index_within().filter(|_| asked.target.metric() == Metric::Cosine),
         strategy: forced(scope, of, index),
         ..VectorIndexRequest::nearest(asked.target.values(), candidates(limit))
     };

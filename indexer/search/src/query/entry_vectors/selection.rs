@@ -35,15 +35,15 @@ pub(super) enum SelectedRows {
 }
 
 impl Selection {
-    /// Evaluates the filter in the namespaces that have a vector field.
+    /// Evaluates the filter, and the prefixes of the selected index, in the namespaces that have a vector field.
     pub(super) fn of(views: &[NamespaceView], filter: &RowFilter, field: &str) -> Result<Self, QueryError> {
         let is_unfiltered = filter.expr == Expr::All && filter.range == TimeRange::ALL;
         let rows_of = |view: &NamespaceView| match view.vector_dimension(field) {
             None => SelectedRows::None,
-            Some(_) if is_unfiltered => SelectedRows::All,
+            Some(_) if is_unfiltered && !view.has_partial_index() => SelectedRows::All,
             Some(_) => match filter.for_namespace(view.name()).split_time() {
                 (Expr::Nothing, _) => SelectedRows::None,
-                (Expr::All, range) if view.leaves().iter().all(|leaf| range.covers(leaf.bounds_ns)) => SelectedRows::All,
+                (Expr::All, range) if !view.has_partial_index() && view.leaves().iter().all(|leaf| range.covers(leaf.bounds_ns)) => SelectedRows::All,
                 _ => SelectedRows::Some,
             },
         };
