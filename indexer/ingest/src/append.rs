@@ -71,6 +71,17 @@ impl ClientBatch {
     }
 }
 
+/// Gives the batches of a request the key for its digest, if it has one. The key depends on the number of entries, so that a repeat is not
+/// dropped if it includes entries that were rejected the first time.
+pub(crate) fn with_digest(mut batches: Vec<ClientBatch>, digest: Option<u128>) -> Vec<ClientBatch> {
+    if let Some(digest) = digest {
+        let entries: usize = batches.iter().map(|batch| batch.entries.len()).sum();
+        let key = ClientKey::of_digest(digest ^ ((entries as u128) << 64));
+        batches.iter_mut().for_each(|batch| batch.key = Some(key.clone()));
+    }
+    batches
+}
+
 struct OpenChunk {
     id: ChunkId,
     next_offset: u16,

@@ -7,6 +7,7 @@ use siltstone_format::{
     command::{ClientKey, CommitBatch, NAME_LEN_MAX, Rejection, Reply, SliceCommit, SliceOutcome},
     manifest::{
         BatchState, ChunkRecord, ChunkState, EpochOwner, EpochRecord, Manifest, NamespaceManifest, ProducerKey, ProducerState, SliceList, SliceRef,
+        StorageVersion,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,7 +37,7 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitBatch) -> Result<Reply
         chunk.next_offset += slice.rows;
         let outcome = match &slice.key {
             None => SliceOutcome::Accepted,
-            Some(key) => *decided.entry((slice.namespace, key)).or_insert_with(|| decide(namespace, key, draft.state_time_ms)),
+            Some(key) => *decided.entry((slice.namespace, key)).or_insert_with(|| decide(draft, namespace, key)),
         };
         if outcome == SliceOutcome::Accepted {
             append(namespace, commit, slice);
@@ -175,7 +176,13 @@ fn empty_chunk(writer: WriterId, epoch: Epoch, now_ms: i64) -> ChunkRecord {
 }
 
 /// AK-2: decides whether a client batch is new, and records it if so.
-fn decide(namespace: &mut NamespaceManifest, key: &ClientKey, now_ms: i64) -> SliceOutcome {
+fn decide(draft: &mut Manifest, namespace: &mut NamespaceManifest, key: &ClientKey) -> SliceOutcome {
+    let now_ms = draft.state_time_ms;
+    // Before version 2, a member may run a binary that treats every key as a producer's.
+    if let Some(digest) = key.digest().filter(|_| draft.storage_version() >= StorageVersion::V2) {
+        let is_new = draft.recent_requests.record((digest ^ u128::from(namespace.id.0)).to_be_bytes(), now_ms);
+        return if is_new { SliceOutcome::Accepted } else { SliceOutcome::Duplicate };
+    }
     let producer = ProducerKey { principal: key.principal.clone(), producer: key.producer.clone() };
     match namespace.producers.get_mut(&producer) {
         Some(state) if state.is_duplicate(key.sequence) => return SliceOutcome::Duplicate,

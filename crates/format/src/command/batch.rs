@@ -60,3 +60,21 @@ pub struct ClientKey {
     /// [`SEQUENCE_WINDOW`](crate::manifest::SEQUENCE_WINDOW) of them un-acknowledged.
     pub sequence: u64,
 }
+
+impl ClientKey {
+    /// Marks a key as a digest. No caller has this name.
+    const DIGEST_PRINCIPAL: &str = "\0";
+
+    /// The key of a request that is identified by its content. It requires storage version 2, and is remembered only for
+    /// [`RECENT_REQUEST_MS`](crate::manifest::RECENT_REQUEST_MS).
+    #[must_use]
+    pub fn of_digest(digest: u128) -> Self {
+        Self { principal: Self::DIGEST_PRINCIPAL.to_owned(), producer: format!("{digest:032x}"), sequence: 1 }
+    }
+
+    /// The digest of a key from [`of_digest`](Self::of_digest).
+    #[must_use]
+    pub fn digest(&self) -> Option<u128> {
+        (self.principal == Self::DIGEST_PRINCIPAL).then(|| u128::from_str_radix(&self.producer, 16).ok())?
+    }
+}

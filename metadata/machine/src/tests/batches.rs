@@ -124,3 +124,23 @@ fn ids_are_used_once_and_only_by_whom_they_were_given_to() {
     let by_job = group.batch(job, vec![slice(shop, chunk, 0, 1)]);
     assert!(matches!(group.apply(CommandBody::CommitBatch(by_job)), Reply::Rejected(Rejection::Invalid { .. })), "a job writes no rows");
 }
+
+#[test]
+fn a_digest_is_a_duplicate_for_ten_minutes_in_its_namespace_and_leaves_producers_alone() {
+    let mut group = Group::new();
+    group.apply(CommandBody::RaiseVersion { version: 4 });
+    let (writer, shop, bank) = (group.writer(1), group.namespace("shop"), group.namespace("bank"));
+    let is_stored = |group: &mut Group, namespace, key: &ClientKey| {
+        let chunk = group.chunk(writer);
+        group.commit(writer, vec![SliceCommit { key: Some(key.clone()), ..slice(namespace, chunk, 0, 1) }]).1 == accepted(1)
+    };
+    let (digest, producer) = (ClientKey::of_digest(7), ClientKey { principal: "ann".into(), producer: "till".into(), sequence: 1 });
+    assert!(is_stored(&mut group, shop, &producer) && is_stored(&mut group, shop, &digest) && is_stored(&mut group, bank, &digest));
+    group.now_ms += 599_000;
+    assert!(!is_stored(&mut group, shop, &digest));
+    group.now_ms += 1_000;
+    assert!(!is_stored(&mut group, shop, &producer));
+    assert_eq!(group.machine.manifest().recent_requests.iter().count(), 0);
+    assert!(is_stored(&mut group, shop, &digest));
+    assert_eq!(group.machine.manifest().namespace(shop).unwrap().producers.size(), 1);
+}
