@@ -141,7 +141,6 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
         ("GET", ANN, "shop|bank", "", "", 403, "permission denied"),
         ("POST", ROOT, "", all, "", 400, "missing parameter start"),
         ("POST", ROOT, "", all, "start=2&end=1", 400, "time range"),
-        ("POST", ROOT, "bank", all, start, 400, "exactly one namespace"),
         ("POST", ROOT, "shop|bank", r#"{pod="cart"}"#, start, 400, "exactly one namespace"),
         ("POST", ROOT, "", r#"{namespace=~"s.+"}"#, start, 400, "exactly one namespace"),
         ("POST", ROOT, "shop", r#"{pod="cart"} | logfmt | key > 5"#, start, 400, "line filters"),

@@ -4,7 +4,7 @@ use crate::descriptors;
 use crate::report::Reporting;
 use crate::{FatalNodeError, Node, NodeConfig, NodeError, NodeParts, PeerConfig};
 use siltstone_api::{
-    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
+    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
 };
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
@@ -39,6 +39,8 @@ pub struct ProcessConfig {
     pub access: Option<Arc<dyn Authenticator>>,
     /// How OTLP resources are mapped to tags.
     pub mapping: OtlpMapping,
+    /// How the entries of shippers are assigned to namespaces.
+    pub namespaces: NamespacePolicy,
     /// Additional HTTP handlers, such as the web UI.
     pub gateway: Option<Gateway>,
 }
@@ -57,6 +59,7 @@ impl ProcessConfig {
             tokens: None,
             access: None,
             mapping: OtlpMapping::default(),
+            namespaces: NamespacePolicy::default(),
             gateway: None,
         }
     }
@@ -198,7 +201,7 @@ impl Process {
     /// Nothing is left running after an error.
     pub async fn start(config: ProcessConfig) -> Result<Self, ProcessError> {
         let mut signals = Signals::hear()?;
-        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, gateway } = config;
+        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, namespaces, gateway } = config;
         let listen_http = match listen_http {
             Some(addr) => addr,
             None => SocketAddr::new(listen.ip(), port_after(listen)?),
@@ -236,7 +239,7 @@ impl Process {
             }),
         };
         let (stop, stopped) = watch::channel(false);
-        let config = ServeConfig { grpc, http, tls, authenticator, mapping, gateway, connections_max: descriptors::connections_max(descriptors) };
+        let config = ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, gateway, connections_max: descriptors::connections_max(descriptors) };
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
         let node = tokio::select! {
             node = Node::start(node, parts) => node.map_err(|error| ProcessError::from(Box::new(error))),

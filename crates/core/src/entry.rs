@@ -7,6 +7,10 @@ use std::fmt;
 /// The attribute that stores an entry's id. Setting it like any other attribute replaces no entry.
 pub const ID_ATTRIBUTE: &str = "siltstone.id";
 
+/// The attribute that stores an entry's Loki tenant, if that differs from its namespace. Filters on attributes also match the fields of a body, so
+/// no such field may have this name, and the name has no dot, which would also match the members of an array.
+pub const TENANT_ATTRIBUTE: &str = "__loki_tenant__";
+
 /// The attribute that makes an entry a log shard.
 pub const SHARD_URI_ATTRIBUTE: &str = "shard.uri";
 

@@ -19,8 +19,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::{Code, Status};
 
-/// Bodies sent to this path are usually compressed without a header that says so.
-pub(super) const LOKI_PUSH: &str = "/loki/api/v1/push";
+/// Loki's current and former push routes. Their bodies are usually compressed without a header that says so.
+pub(super) const LOKI_PUSH: [&str; 2] = ["/loki/api/v1/push", "/api/prom/push"];
 
 /// The memory used per body byte until its entries become rows: the byte itself, the decoded message, and the entry.
 const MEMORY_PER_BYTE: usize = 3;
@@ -50,7 +50,7 @@ impl RequestMeter {
 pub(super) async fn measure(State(meter): State<RequestMeter>, request: Request, next: Next) -> Response {
     let (begun, path) = (Instant::now(), request.uri().path().to_owned());
     // Loki clients compress without setting a header.
-    let a_byte = if is_packed(request.headers()) || path == LOKI_PUSH { MEMORY_PER_BYTE * UNPACKED } else { MEMORY_PER_BYTE };
+    let a_byte = if is_packed(request.headers()) || LOKI_PUSH.contains(&path.as_str()) { MEMORY_PER_BYTE * UNPACKED } else { MEMORY_PER_BYTE };
     // Held until the response, because the entries stay in memory until then.
     let held = BodyReservation::default();
     let request = request.map(|body| Body::new(CountedBody { body, meter: meter.clone(), held: held.clone(), a_byte, waiting: None }));

@@ -1,14 +1,116 @@
-//! Loki's tenant header, which both the Loki and the OTLP routes read.
+//! Loki's tenant header, and the rules that assign a shipper's entries to namespaces.
 
+use crate::otlp::RequestFailure;
 use axum::http::HeaderMap;
+use siltstone_core::entry::TENANT_ATTRIBUTE;
+use siltstone_core::{Entry, Value};
+use siltstone_format::manifest::{NAMESPACE_NAME_LEN_MAX, is_namespace_name};
 
-/// Loki's tenant header. Tenants map to namespaces.
+/// Loki's tenant header.
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
+
+/// The attribute that retains a namespace which is not a valid name, such as `AWS/EC2`.
+const REPLACED_NAMESPACE: &str = "namespace_extracted";
+
+/// How entries from OTLP, Loki's push and `_bulk` are assigned to namespaces.
+#[derive(Clone, Debug, Default)]
+pub struct NamespacePolicy {
+    /// Whether a request with a tenant writes to `TENANT/NAMESPACE`, so that tenants can have different permissions and retention.
+    pub prefix_with_tenant: bool,
+    /// The namespace of entries that have no valid one. Default: they are rejected.
+    pub default_namespace: Option<String>,
+}
+
+impl NamespacePolicy {
+    /// Sets the namespace of an entry and records its tenant, which is empty if the request has none.
+    pub(crate) fn assign(&self, entry: &mut Entry, tenant: &str) {
+        // Only the header sets the tenant.
+        entry.attributes.retain(|(name, _)| name != TENANT_ATTRIBUTE);
+        let default = self.default_namespace.as_deref();
+        if entry.namespace.is_empty() {
+            entry.namespace.push_str(default.filter(|_| !is_namespace_name(tenant)).unwrap_or(tenant));
+        } else {
+            if let Some(default) = default.filter(|_| !is_namespace_name(&entry.namespace)) {
+                let invalid = std::mem::replace(&mut entry.namespace, default.to_owned());
+                entry.attributes.push((REPLACED_NAMESPACE.to_owned(), Value::Str(invalid)));
+            }
+            if self.prefix_with_tenant && !tenant.is_empty() {
+                entry.namespace = format!("{tenant}/{}", entry.namespace);
+            }
+        }
+        if !tenant.is_empty() && entry.namespace != tenant {
+            // First, so that it is retained if the entry has too many attributes.
+            entry.attributes.insert(0, (TENANT_ATTRIBUTE.to_owned(), Value::Str(tenant.to_owned())));
+        }
+    }
+}
 
 /// Returns the tenants that a request specifies. `None` means no restriction.
 pub(crate) fn tenants_of(headers: &HeaderMap) -> Option<Vec<String>> {
-    // A header that is not valid text still restricts the request, to names that match no namespace.
+    // A header that is not valid text still restricts the request.
     let header = String::from_utf8_lossy(headers.get(TENANT_HEADER)?.as_bytes()).into_owned();
     let tenants: Vec<String> = header.split('|').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect();
     (!tenants.is_empty()).then_some(tenants)
+}
+
+/// Returns the tenant of a write, or an empty string if it has none.
+pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
+    match tenants_of(headers).unwrap_or_default().as_slice() {
+        [] => Ok(String::new()),
+        // Each entry gets a copy of it.
+        [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
+            Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
+        }
+        [tenant] => Ok(tenant.clone()),
+        _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
+    }
+}
+
+/// What a request states besides its entries.
+#[derive(Debug, Default)]
+pub(crate) struct WriteOrigin {
+    /// The tenant, or empty.
+    pub(crate) tenant: String,
+    /// Identifies the request if a repeat of it is to be stored once.
+    pub(crate) digest: Option<u128>,
+}
+
+impl WriteOrigin {
+    /// The origin of a request to one of Loki's routes. As in Loki, repeating it does not duplicate its lines.
+    pub(crate) fn of_loki(tenant: String, body: &[u8]) -> Self {
+        let mut digest = [0; 16];
+        // A header cannot contain the separator.
+        blake3::Hasher::new().update(tenant.as_bytes()).update(b"\n").update(body).finalize_xof().fill(&mut digest);
+        Self { tenant, digest: Some(u128::from_be_bytes(digest)) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_namespace_comes_from_the_entry_the_tenant_or_the_default() {
+        for (prefix_with_tenant, default, namespace, tenant, expected) in [
+            (false, None, "", "", ""),
+            (false, None, "shop", "", "shop"),
+            (false, None, "shop", "shop", "shop"),
+            (false, None, "", "eu", "eu"),
+            (false, None, "shop", "eu", "shop __loki_tenant__=eu"),
+            (false, None, "AWS/EC2", "", "AWS/EC2"),
+            (false, Some("rest"), "", "", "rest"),
+            (false, Some("rest"), "", "eu", "eu"),
+            (false, Some("rest"), "", "Team_A", "rest __loki_tenant__=Team_A"),
+            (false, Some("rest"), "AWS/EC2", "", "rest namespace_extracted=AWS/EC2"),
+            (true, None, "shop", "eu", "eu/shop __loki_tenant__=eu"),
+            (true, None, "shop", "", "shop"),
+            (true, None, "", "eu", "eu"),
+        ] {
+            let claimed = vec![(TENANT_ATTRIBUTE.to_owned(), Value::Str("other".to_owned()))];
+            let mut entry = Entry { namespace: namespace.to_owned(), attributes: claimed, ..Entry::default() };
+            NamespacePolicy { prefix_with_tenant, default_namespace: default.map(str::to_owned) }.assign(&mut entry, tenant);
+            let found = entry.attributes.iter().fold(entry.namespace.clone(), |text, (name, value)| format!("{text} {name}={value}"));
+            assert_eq!(found, expected, "{prefix_with_tenant} {default:?} {namespace:?} {tenant:?}");
+        }
+    }
 }

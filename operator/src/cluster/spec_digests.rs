@@ -44,6 +44,14 @@ struct Indexer<'a> {
     cache_size: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     purge_deadline: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    default_namespace: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    tenant_namespaces: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logql_series: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    logql_lines: Option<i32>,
 }
 
 impl SpecDigests {
@@ -64,6 +72,10 @@ impl SpecDigests {
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
             purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),
+            default_namespace: spec.indexers.as_ref().and_then(|indexers| indexers.default_namespace.as_deref()),
+            tenant_namespaces: spec.indexers.as_ref().and_then(|indexers| indexers.tenant_namespaces).filter(|is_set| *is_set),
+            logql_series: spec.indexers.as_ref().and_then(|indexers| indexers.logql_series),
+            logql_lines: spec.indexers.as_ref().and_then(|indexers| indexers.logql_lines),
         };
         Self {
             member: digest(&common(spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()))),
@@ -113,5 +125,8 @@ mod tests {
         let cache = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"cacheSize": "9Gi"}}));
         assert!(cache.member == before.member && cache.indexer != before.indexer);
         assert_ne!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"purgeDeadline": "72h"}})).indexer, before.indexer);
+        for limit in ["logqlSeries", "logqlLines"] {
+            assert_ne!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {limit: 9}})).indexer, before.indexer);
+        }
     }
 }

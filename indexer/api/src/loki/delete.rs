@@ -9,8 +9,11 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
+use siltstone_access::{AccessTarget, Permission};
+use siltstone_core::ErrorKind;
 use siltstone_logql::{Selector, TextTest};
 use siltstone_search::native::DeleteStatus;
+use std::collections::BTreeSet;
 
 /// `POST` and `PUT`: deletes the matching lines.
 pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Result<Response, LokiError> {
@@ -19,20 +22,28 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
         return Err(LokiError::DeleteFromBrowser);
     }
     let query = call.log_query()?;
-    let namespace = namespace_of(call.tenants(), &query.selector)?;
     // A default range would delete lines that the caller did not specify.
     let start_ns = call.params.time_ns("start")?.ok_or(LokiError::Missing { name: "start", expected: "the time of the first line to delete" })?;
     let last_ns = call.params.time_ns("end")?.unwrap_or_else(|| loki.clock.now_ns());
     if last_ns < start_ns {
         return Err(LokiError::Time);
     }
-    let scope = administer_scope(&call.caller, Some(&namespace), &loki.metadata.manifest()).await?;
     // Loki includes the end in a delete, but not in a query.
-    let outcome = loki.logql.delete(&scope, &namespace, query, start_ns, last_ns.saturating_add(1)).await?;
-    Ok((StatusCode::NO_CONTENT, [("x-delete-request-id", outcome.id.unwrap_or_default().to_string())]).into_response())
+    let end_ns = last_ns.saturating_add(1);
+    let namespaces = namespaces_of(&loki, &call, &query.selector, start_ns, end_ns).await?;
+    let scope = call.caller.scope(Permission::Administer, AccessTarget::Namespaces(&namespaces)).await?;
+    // Start with the namespaces that the caller may not administer, so that the request fails before it deletes anything.
+    let mut namespaces = Vec::from_iter(namespaces);
+    namespaces.sort_by_key(|name| scope.may_administer(name));
+    let mut ids = Vec::new();
+    for namespace in &namespaces {
+        let outcome = loki.logql.delete(&scope, namespace, call.tenants().as_deref(), query.clone(), start_ns, end_ns).await?;
+        ids.push(outcome.id.unwrap_or_default().to_string());
+    }
+    Ok((StatusCode::NO_CONTENT, [("x-delete-request-id", ids.join(","))]).into_response())
 }
 
-/// `GET`: lists the deletes of the tenants, or of all namespaces that the caller may administer.
+/// `GET`: lists the deletes of the namespaces that the tenant header names, or of all namespaces that the caller may administer.
 pub(super) async fn list(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Vec<Value>> {
     let (manifest, mut deletes) = (loki.metadata.manifest(), Vec::new());
     let mut tenants = call.tenants().map_or_else(|| vec![None], |tenants| tenants.into_iter().map(Some).collect());
@@ -51,17 +62,28 @@ pub(super) async fn cancel(_: LokiRequest) -> LokiError {
     LokiError::CancelDelete
 }
 
-/// Returns the only namespace that the tenant header or the selector specifies. A regular expression is not enough, because a mistake in it
-/// would delete lines of other namespaces.
-fn namespace_of(tenants: Option<Vec<String>>, selector: &Selector) -> Result<String, LokiError> {
-    let named = selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).filter_map(|matcher| match &matcher.test {
-        TextTest::Is(name) => Some(name.clone()),
+/// Returns the namespace that the selector names, or those in which the only tenant has matching streams. A regular expression alone is not
+/// enough, because a mistake in it would delete lines of other namespaces.
+async fn namespaces_of(loki: &Loki, call: &LokiRequest, selector: &Selector, start_ns: i64, end_ns: i64) -> Result<BTreeSet<String>, LokiError> {
+    let named = selector.matchers.iter().filter(|matcher| matcher.name == NAMESPACE).find_map(|matcher| match &matcher.test {
+        TextTest::Is(name) => Some(name),
         _ => None,
     });
-    let mut names = tenants.unwrap_or_else(|| named.collect());
-    names.retain(|name| may_mean(selector, name));
-    names.dedup();
-    <[String; 1]>::try_from(names).map(|[name]| name).map_err(|_| LokiError::DeleteNamespace)
+    let tenants = call.tenants();
+    let fallback = match (named, tenants.as_deref()) {
+        (Some(name), _) => name,
+        (None, Some([tenant])) => {
+            let scope = call.scope(loki, &[selector]).await?;
+            match loki.logql.label_values(&scope, tenants.clone(), NAMESPACE, Some(selector), start_ns, end_ns).await {
+                Ok(found) if !found.is_empty() => return Ok(found),
+                // A caller may administer a namespace without reading it.
+                Err(error) if error.kind() != ErrorKind::PermissionDenied => return Err(error.into()),
+                _ => tenant,
+            }
+        }
+        _ => return Err(LokiError::DeleteNamespace),
+    };
+    if may_mean(selector, fallback) { Ok([fallback.clone()].into()) } else { Err(LokiError::DeleteNamespace) }
 }
 
 /// The query and its time range are not stored, but clients expect their keys. Times are in seconds.

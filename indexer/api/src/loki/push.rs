@@ -3,16 +3,18 @@
 //! Sources: Loki's documentation, "Ingest logs"; `push.proto` of its client package, which has a licence of its own, Apache-2.0.
 
 use super::streams::{Pairs, PushedLine, PushedStream, arrivals_of};
-use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, tenant_of, unpacked};
+use crate::flatten::flattened;
+use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, unpacked};
+use crate::tenant::{WriteOrigin, tenant_of};
 use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
+use serde_json::{Map, Value as Json};
 use siltstone_ingest::RejectedEntry;
 use siltstone_logql::{TextTest, parse_selector};
-use std::collections::BTreeMap;
 
 /// `logproto.PushRequest`.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -67,25 +69,25 @@ struct JsonRequest {
     streams: Vec<JsonStream>,
 }
 
+/// A stream with `stream` and `values`, or with `labels` and `entries` as in Loki's first API.
 #[derive(Deserialize)]
 struct JsonStream {
-    stream: BTreeMap<String, String>,
-    values: Vec<JsonLine>,
+    stream: Option<Map<String, Json>>,
+    values: Option<Vec<JsonLine>>,
+    labels: Option<String>,
+    entries: Option<Vec<LegacyLine>>,
 }
 
-/// A line with optional structured metadata. Timestamps are strings, but some senders use numbers.
+/// A timestamp, a line and optional structured metadata. Timestamps are strings, but some senders use numbers.
 #[derive(Deserialize)]
-#[serde(untagged)]
-enum JsonLine {
-    Plain(JsonTime, String),
-    WithMetadata(JsonTime, String, BTreeMap<String, String>),
-}
+struct JsonLine(Json, String, #[serde(default)] Option<Map<String, Json>>);
 
 #[derive(Deserialize)]
-#[serde(untagged)]
-enum JsonTime {
-    Number(i64),
-    Text(String),
+struct LegacyLine {
+    /// In RFC 3339.
+    #[serde(alias = "timestamp")]
+    ts: String,
+    line: String,
 }
 
 /// `push`
@@ -109,24 +111,37 @@ pub(super) async fn push(State(otlp): State<OtlpReceiver>, request: Request) -> 
 async fn take(otlp: &OtlpReceiver, headers: &HeaderMap, request: Request) -> Result<(usize, Vec<RejectedEntry>), RequestFailure> {
     let caller = otlp.identify(headers).await?;
     let tenant = tenant_of(headers)?;
-    let body = read_body(request).await?;
-    let streams = streams_of(headers, body, otlp.bytes_max)?;
-    let arrivals = arrivals_of(streams, &tenant)?;
-    Ok((arrivals.len(), otlp.write(&caller, headers, arrivals).await?))
+    let (encoding, body) = decompressed(headers, read_body(request).await?, otlp.bytes_max)?;
+    let origin = WriteOrigin::of_loki(tenant, &body);
+    let arrivals = arrivals_of(streams_of(encoding, body)?, otlp.clock.now_ns())?;
+    Ok((arrivals.len(), otlp.write(&caller, headers, origin, arrivals).await?))
 }
 
-/// Decodes a body. The default content type is protobuf, which is always snappy-compressed regardless of the headers.
-fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<PushedStream>, RequestFailure> {
+#[derive(Clone, Copy)]
+enum PushEncoding {
+    Json,
+    Protobuf,
+}
+
+/// The default content type is protobuf, which is always snappy-compressed regardless of the headers.
+fn decompressed(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<(PushEncoding, Bytes), RequestFailure> {
     let packing = header_text(headers, header::CONTENT_ENCODING.as_str());
     let is_snappy = packing.trim().eq_ignore_ascii_case("snappy");
     let body = unpacked(if is_snappy { "" } else { packing }, body, bytes_max)?;
     let content_type = header_text(headers, header::CONTENT_TYPE.as_str());
     match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
-        "application/json" => json_streams(&if is_snappy { without_snappy(&body, bytes_max)? } else { body }),
-        "" | "application/x-protobuf" | "application/protobuf" => protobuf_streams(without_snappy(&body, bytes_max)?),
+        "application/json" => Ok((PushEncoding::Json, if is_snappy { without_snappy(&body, bytes_max)? } else { body })),
+        "" | "application/x-protobuf" | "application/protobuf" => Ok((PushEncoding::Protobuf, without_snappy(&body, bytes_max)?)),
         _ => Err(RequestFailure::unknown_encoding(format!(
             "unsupported content-type {content_type:?}: send application/x-protobuf with snappy, or application/json"
         ))),
+    }
+}
+
+fn streams_of(encoding: PushEncoding, body: Bytes) -> Result<Vec<PushedStream>, RequestFailure> {
+    match encoding {
+        PushEncoding::Json => json_streams(&body),
+        PushEncoding::Protobuf => protobuf_streams(body),
     }
 }
 
@@ -176,22 +191,34 @@ fn json_streams(body: &[u8]) -> Result<Vec<PushedStream>, RequestFailure> {
     request.streams.into_iter().map(json_stream).collect()
 }
 
-fn json_stream(JsonStream { stream, values }: JsonStream) -> Result<PushedStream, RequestFailure> {
-    let line = |line: JsonLine| {
-        let (time, text, metadata) = match line {
-            JsonLine::Plain(time, text) => (time, text, BTreeMap::new()),
-            JsonLine::WithMetadata(time, text, metadata) => (time, text, metadata),
-        };
-        let timestamp_ns = match time {
-            JsonTime::Number(ns) => ns,
-            JsonTime::Text(text) => text
-                .parse()
-                .map_err(|_| RequestFailure::malformed(format!("invalid timestamp {text:?}: expected nanoseconds since 1970, as a string")))?,
-        };
-        Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: text.into_bytes(), metadata: metadata.into_iter().collect() })
+fn json_stream(JsonStream { stream, values, labels, entries }: JsonStream) -> Result<PushedStream, RequestFailure> {
+    let labels = match (stream, labels) {
+        (Some(stream), _) => pairs_of(stream),
+        (None, Some(text)) => labels_of(&text)?,
+        (None, None) => return Err(RequestFailure::malformed("a stream has no labels: set \"stream\" to an object of them".to_owned())),
     };
-    let lines = values.into_iter().map(line).collect::<Result<Vec<PushedLine>, RequestFailure>>()?;
-    Ok(PushedStream { labels: stream.into_iter().collect(), lines })
+    let lines = values.into_iter().flatten().map(json_line).chain(entries.into_iter().flatten().map(legacy_line));
+    Ok(PushedStream { labels, lines: lines.collect::<Result<_, _>>()? })
+}
+
+fn json_line(JsonLine(time, text, metadata): JsonLine) -> Result<PushedLine, RequestFailure> {
+    let Some(timestamp_ns) = time.as_str().map_or_else(|| time.as_i64(), |text| text.parse().ok()) else {
+        return Err(RequestFailure::malformed(format!("invalid timestamp {:.200}: expected nanoseconds since 1970, as a string", time.to_string())));
+    };
+    Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: text.into_bytes(), metadata: metadata.map(pairs_of).unwrap_or_default() })
+}
+
+fn legacy_line(LegacyLine { ts, line }: LegacyLine) -> Result<PushedLine, RequestFailure> {
+    let Some(timestamp_ns) = ts.parse::<jiff::Timestamp>().ok().and_then(|time| i64::try_from(time.as_nanosecond()).ok()) else {
+        return Err(RequestFailure::malformed(format!("invalid timestamp \"{ts:.200}\": expected RFC 3339, such as 2026-01-31T08:00:00Z")));
+    };
+    Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: line.into_bytes(), metadata: Pairs::new() })
+}
+
+/// Labels and structured metadata are text, but senders also use other JSON types.
+fn pairs_of(object: Map<String, Json>) -> Pairs {
+    let text = |value| if let siltstone_core::Value::Str(text) = value { text } else { value.to_string() };
+    flattened(object).into_iter().map(|(name, value)| (name, text(value))).collect()
 }
 
 #[cfg(test)]
@@ -200,6 +227,10 @@ mod tests {
     use proptest::prelude::*;
 
     const BYTES_MAX: usize = 10_000;
+
+    fn streams_of(headers: &HeaderMap, body: Bytes, bytes_max: usize) -> Result<Vec<PushedStream>, RequestFailure> {
+        decompressed(headers, body, bytes_max).and_then(|(encoding, body)| super::streams_of(encoding, body))
+    }
 
     fn headers(pairs: &[(header::HeaderName, &str)]) -> HeaderMap {
         pairs.iter().map(|(name, value)| (name.clone(), value.parse().expect("a value"))).collect()
@@ -248,6 +279,22 @@ mod tests {
             streams_of(&headers(&[(header::CONTENT_TYPE, "text/plain")]), "x".into(), 9).expect_err("text").reason(),
             Some("request_unsupported")
         );
+    }
+
+    #[test]
+    fn json_may_have_other_types_than_text_and_the_form_of_the_first_api() {
+        let body = r#"{"streams": [
+            {"stream": {"port": 8080, "tls": true, "zone": null}, "values": [["7", "one", {"user": {"id": 9}}], ["8", "two", null]]},
+            {"stream": {"app": "idle"}, "values": null},
+            {"labels": "{app=\"old\"}", "entries": [{"ts": "1970-01-01T01:00:02.5+01:00", "line": "three"}]}]}"#;
+        let line = |ns, text: &str, metadata| PushedLine { timestamp_ns: Some(ns), text: text.into(), metadata };
+        let typed = vec![line(7, "one", vec![pair("user.id", "9")]), line(8, "two", Vec::new())];
+        let expected = [
+            PushedStream { labels: vec![pair("port", "8080"), pair("tls", "true")], lines: typed },
+            PushedStream { labels: vec![pair("app", "idle")], lines: Vec::new() },
+            PushedStream { labels: vec![pair("app", "old")], lines: vec![line(2_500_000_000, "three", Vec::new())] },
+        ];
+        assert_eq!(json_streams(body.as_bytes()).expect("a request"), expected);
     }
 
     proptest! {

@@ -12,7 +12,8 @@ use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
 const LABELS: &str = "loki.labels";
 
 /// The labels that supply an entry's namespace, workload, pod and container. Collectors use different names; the first one present is used.
-const NAMESPACES: [&str; 4] = ["namespace", "kubernetes_namespace_name", "k8s_namespace_name", "kubernetes_namespace"];
+/// Structured metadata supplies those that no label does, except the namespace.
+const NAMESPACES: [&str; 5] = ["namespace", "kubernetes_namespace_name", "k8s_namespace_name", "kubernetes_namespace", "namespace_name"];
 const DEPLOYMENTS: [&str; 5] = ["deployment", "k8s_deployment_name", "kubernetes_deployment_name", "app", "app_kubernetes_io_name"];
 const PODS: [&str; 4] = ["pod", "kubernetes_pod_name", "k8s_pod_name", "pod_name"];
 const CONTAINERS: [&str; 4] = ["container", "kubernetes_container_name", "k8s_container_name", "container_name"];
@@ -35,9 +36,6 @@ const SERVICES: [&str; 13] = [
     "kubernetes_container_name",
 ];
 
-/// The labels, structured metadata and body fields that supply the severity.
-const LEVELS: [&str; 7] = ["detected_level", "level", "severity", "severity_text", "lvl", "log.level", "log_level"];
-
 /// Name-value pairs.
 pub(super) type Pairs = Vec<(String, String)>;
 
@@ -56,31 +54,38 @@ pub(super) struct PushedLine {
     pub(super) metadata: Pairs,
 }
 
-/// Converts every line of a request, in order. `tenant` is the namespace of streams that have none.
+/// Converts every line of a request, in order. The namespace of a stream without such a label stays empty.
 ///
 /// # Errors
 /// [`IngestError::TooLarge`] if copying the labels to every line would use too much memory.
-pub(super) fn arrivals_of(streams: Vec<PushedStream>, tenant: &str) -> Result<Vec<IncomingEntry>, IngestError> {
+pub(super) fn arrivals_of(streams: Vec<PushedStream>, now_ns: i64) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
     for PushedStream { labels, lines } in streams {
-        let shared = shared_of(labels, tenant);
+        let (shared, names) = shared_of(labels);
         let text: usize = shared.attributes.iter().map(|(name, value)| name.len() + text_len(value)).sum();
         bytes = bytes.saturating_add((text + size_of_val(shared.attributes.as_slice())).saturating_mul(lines.len()));
         if bytes > REQUEST_BYTES_MAX {
             return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX });
         }
-        arrivals.extend(lines.into_iter().map(|line| IncomingEntry::from(entry_of(&shared, line))));
+        arrivals.extend(lines.into_iter().map(|line| IncomingEntry::from(entry_of(&shared, &names, line, now_ns))));
     }
     Ok(arrivals)
+}
+
+/// Converts one line as a push does, for imports of files that were exported from Loki.
+#[must_use]
+pub fn entry_of_loki_export(labels: Pairs, timestamp_ns: Option<i64>, text: Vec<u8>, metadata: Pairs, now_ns: i64) -> Entry {
+    let (shared, names) = shared_of(labels);
+    entry_of(&shared, &names, PushedLine { timestamp_ns, text, metadata }, now_ns)
 }
 
 fn text_len(value: &Value) -> usize {
     if let Value::Str(text) = value { text.len() } else { 0 }
 }
 
-/// Builds the fields shared by all entries of a stream.
-fn shared_of(mut labels: Pairs, tenant: &str) -> Entry {
+/// Returns the fields shared by all entries of a stream, and the sorted names of its labels.
+fn shared_of(mut labels: Pairs) -> (Entry, Vec<String>) {
     // A label with an empty value is treated as absent.
     labels.retain(|(_, value)| !value.is_empty());
     if value_of(&labels, &[SERVICE]).is_none()
@@ -90,37 +95,41 @@ fn shared_of(mut labels: Pairs, tenant: &str) -> Entry {
     }
     let tag = |names: &[&str]| value_of(&labels, names).unwrap_or_default().to_owned();
     let mut entry = Entry {
-        namespace: value_of(&labels, &NAMESPACES).unwrap_or(tenant).to_owned(),
+        namespace: tag(&NAMESPACES),
         deployment: tag(&DEPLOYMENTS),
         pod: tag(&PODS),
         container: tag(&CONTAINERS),
-        severity: severity_of(&labels),
+        severity: severity_of(&labels).unwrap_or_default(),
         ..Entry::default()
     };
-    let mut names: Vec<&str> = labels.iter().map(|(name, _)| name.as_str()).collect();
+    let mut names: Vec<String> = labels.iter().map(|(name, _)| name.clone()).collect();
     names.sort_unstable();
     names.dedup();
-    let names = names.join(",");
     // A label named like a fixed field needs no attribute.
     let has_place = |name: &str| [NAMESPACES[0], DEPLOYMENTS[0], PODS[0], CONTAINERS[0]].contains(&name);
     let attributes = labels.into_iter().filter(|(name, _)| !has_place(name)).map(|(name, value)| (name, Value::Str(value)));
-    entry.attributes = attributes.chain([(LABELS.to_owned(), Value::Str(names))]).collect();
-    entry
+    entry.attributes = attributes.chain([(LABELS.to_owned(), Value::Str(names.join(",")))]).collect();
+    (entry, names)
 }
 
-fn entry_of(shared: &Entry, line: PushedLine) -> Entry {
-    let mut entry = shared.clone();
-    let of_metadata = severity_of(&line.metadata);
-    if of_metadata != Severity::UNSPECIFIED {
-        entry.severity = of_metadata;
-    } else if entry.severity == Severity::UNSPECIFIED {
-        entry.severity = severity_in(&line.text);
+fn entry_of(shared: &Entry, labels: &[String], line: PushedLine, now_ns: i64) -> Entry {
+    let PushedLine { timestamp_ns, text, mut metadata } = line;
+    let mut entry = Entry { timestamp_ns, body: text, ..shared.clone() };
+    entry.severity = severity_of(&metadata).unwrap_or(entry.severity);
+    metadata.retain(|(name, value)| !value.is_empty() && name != LABELS);
+    for (tag, names) in [(&mut entry.deployment, &DEPLOYMENTS[..]), (&mut entry.pod, &PODS), (&mut entry.container, &CONTAINERS)] {
+        if tag.is_empty() {
+            tag.push_str(value_of(&metadata, names).unwrap_or_default());
+        }
     }
-    // A line's metadata cannot override a stream label.
-    let is_free = |name: &str| !shared.attributes.iter().any(|(known, _)| known == name);
-    entry.attributes.extend(line.metadata.into_iter().filter(|(name, _)| is_free(name)).map(|(name, value)| (name, Value::Str(value))));
-    entry.timestamp_ns = line.timestamp_ns;
-    entry.body = line.text;
+    for (mut name, value) in metadata {
+        // As in Loki, metadata cannot override a stream label.
+        if labels.binary_search(&name).is_ok() {
+            name.push_str("_extracted");
+        }
+        entry.attributes.push((name, Value::Str(value)));
+    }
+    siltstone_line::complete_entry(&mut entry, None, now_ns);
     entry
 }
 
@@ -129,28 +138,23 @@ fn value_of<'a>(pairs: &'a [(String, String)], names: &[&str]) -> Option<&'a str
     names.iter().find_map(|name| pairs.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str()))
 }
 
-fn severity_of(pairs: &[(String, String)]) -> Severity {
-    value_of(pairs, &LEVELS).map_or(Severity::UNSPECIFIED, |word| Severity::from_name(word.trim()))
-}
-
-/// Parses the severity from the fields of a line.
-fn severity_in(line: &[u8]) -> Severity {
-    let fields = siltstone_line::fields(line);
-    let levels = LEVELS.iter().filter_map(|level| fields.iter().find(|(name, _)| name == level));
-    levels.map(|(_, value)| Severity::from_name(&value.to_string())).find(|severity| *severity != Severity::UNSPECIFIED).unwrap_or_default()
+fn severity_of(pairs: &[(String, String)]) -> Option<Severity> {
+    siltstone_line::severity_of_fields(pairs.iter().map(|(name, value)| (name.as_str(), value.as_str())))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const NOW_NS: i64 = 1_772_000_000_000_000_000;
+
     fn pairs(pairs: &[(&str, &str)]) -> Pairs {
         pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
     }
 
     fn one(labels: &[(&str, &str)], text: &str, metadata: &[(&str, &str)]) -> Entry {
-        let line = PushedLine { timestamp_ns: Some(7), text: text.into(), metadata: pairs(metadata) };
-        arrivals_of(vec![PushedStream { labels: pairs(labels), lines: vec![line] }], "tenant").expect("one line").remove(0).entry
+        let line = PushedLine { timestamp_ns: Some(NOW_NS), text: text.into(), metadata: pairs(metadata) };
+        arrivals_of(vec![PushedStream { labels: pairs(labels), lines: vec![line] }], NOW_NS).expect("one line").remove(0).entry
     }
 
     fn attribute<'a>(entry: &'a Entry, name: &str) -> Option<&'a str> {
@@ -168,14 +172,24 @@ mod tests {
         assert_eq!((entry.namespace.as_str(), entry.deployment.as_str(), entry.pod.as_str(), entry.container.as_str()), ("shop", "web", "web-1", ""));
         assert_eq!(attribute(&entry, LABELS), Some("app,namespace,pod,service_name,stream"));
         assert_eq!((attribute(&entry, "service_name"), attribute(&entry, "trace"), attribute(&entry, "pod")), (Some("web"), Some("f00"), None));
-        assert_eq!((entry.timestamp_ns, entry.body.as_slice()), (Some(7), b"hello".as_slice()));
+        assert_eq!((entry.timestamp_ns, entry.body.as_slice()), (Some(NOW_NS), b"hello".as_slice()));
     }
 
     #[test]
-    fn a_namespace_is_named_by_a_label_or_else_by_the_tenant() {
-        assert_eq!(one(&[("job", "x")], "", &[]).namespace, "tenant");
-        assert_eq!(one(&[("kubernetes_namespace_name", "bank")], "", &[]).namespace, "bank");
-        assert_eq!(attribute(&one(&[("job", "x")], "", &[]), LABELS), Some("job,service_name"), "the tenant is no label");
+    fn the_namespace_comes_only_from_a_label() {
+        assert_eq!(one(&[("job", "x")], "", &[("namespace", "bank")]).namespace, "");
+        for name in NAMESPACES {
+            assert_eq!(one(&[(name, "bank")], "", &[]).namespace, "bank");
+        }
+    }
+
+    #[test]
+    fn metadata_supplies_missing_tags_and_is_renamed_where_a_label_has_its_name() {
+        let metadata = [("k8s_pod_name", "web-1"), ("k8s_deployment_name", "web"), ("container", "other"), ("job", "inner")];
+        let entry = one(&[("container", "nginx"), ("job", "outer")], "", &metadata);
+        assert_eq!((entry.deployment.as_str(), entry.pod.as_str(), entry.container.as_str()), ("web", "web-1", "nginx"));
+        let found = ["job", "job_extracted", "container_extracted"].map(|name| attribute(&entry, name));
+        assert_eq!(found, [Some("outer"), Some("inner"), Some("other")]);
     }
 
     #[test]
@@ -185,6 +199,7 @@ mod tests {
         assert_eq!(severity(&[("level", "warn")], "level=info", &[]), Severity::WARN);
         assert_eq!(severity(&[], r#"{"severity":"ERROR"}"#, &[]), Severity::ERROR);
         assert_eq!(severity(&[], "level=info msg=hello", &[]), Severity::INFO);
+        assert_eq!(severity(&[], "ERROR disk full", &[]), Severity::ERROR);
         assert_eq!(severity(&[], "an error", &[]), Severity::UNSPECIFIED);
     }
 
@@ -192,6 +207,6 @@ mod tests {
     fn labels_of_too_many_lines_are_refused_before_they_take_memory() {
         let lines = vec![PushedLine::default(); 100_000];
         let stream = PushedStream { labels: vec![("long".to_owned(), "x".repeat(10_000))], lines };
-        assert!(matches!(arrivals_of(vec![stream], "shop"), Err(IngestError::TooLarge { .. })));
+        assert!(matches!(arrivals_of(vec![stream], NOW_NS), Err(IngestError::TooLarge { .. })));
     }
 }

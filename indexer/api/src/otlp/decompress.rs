@@ -20,7 +20,9 @@ pub(crate) fn unpacked(encoding: &str, body: Bytes, bytes_max: usize) -> Result<
     let read = match encoding.as_str() {
         "identity" | "" => return Ok(body),
         "gzip" | "x-gzip" => read(flate2::read::MultiGzDecoder::new(body.as_ref()), bytes_max),
-        "deflate" => read(flate2::read::ZlibDecoder::new(body.as_ref()), bytes_max),
+        // HTTP specifies a zlib header, but Loki's clients omit it.
+        "deflate" => read(flate2::read::ZlibDecoder::new(body.as_ref()), bytes_max)
+            .or_else(|_| read(flate2::read::DeflateDecoder::new(body.as_ref()), bytes_max)),
         "zstd" => zstd::stream::read::Decoder::new(body.as_ref()).and_then(|mut unpacker| {
             unpacker.window_log_max(ZSTD_WINDOW_LOG_MAX)?;
             read(unpacker, bytes_max)
@@ -56,7 +58,8 @@ mod tests {
         gzip.write_all(&text).expect("memory");
         zlib.write_all(&text).expect("memory");
         let (gzip, zlib) = (gzip.finish().expect("memory"), zlib.finish().expect("memory"));
-        let packed = [("", text.clone()), ("GZIP ", gzip), ("Deflate", zlib), ("zstd", zstd::encode_all(text.as_slice(), 1).expect("memory"))];
+        let raw = zlib[2..zlib.len() - 4].to_vec();
+        let packed = [("", text.clone()), ("deflate", raw), ("GZIP ", gzip), ("Deflate", zlib), ("zstd", zstd::encode_all(text.as_slice(), 1).expect("memory"))];
         for (encoding, body) in packed {
             assert_eq!(unpacked(encoding, body.clone().into(), 1_000).expect(encoding), text, "{encoding}");
             let short = unpacked(encoding, body.into(), 999);

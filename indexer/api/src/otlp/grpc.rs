@@ -75,7 +75,7 @@ impl UnaryService<Bytes> for Export {
             let request = protobuf::request_of(request.into_inner());
             let request =
                 request.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from protobuf: {error}")))?;
-            otlp.take(&caller, &headers, "", request).await
+            otlp.take(&caller, &headers, crate::tenant::WriteOrigin::default(), request).await
         };
         Box::pin(async { taken.await.map(|answer| tonic::Response::new(answer.encode_to_vec().into())).map_err(RequestFailure::into_status) })
     }

@@ -5,7 +5,7 @@ use super::decompress::unpacked;
 use super::failure::{Encoding, RequestFailure};
 use super::{OtlpReceiver, json, protobuf};
 use crate::meter::{OUT_OF_REQUEST_MEMORY, is_out_of_request_memory};
-use crate::tenant::tenants_of;
+use crate::tenant::{WriteOrigin, tenant_of};
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
@@ -15,7 +15,6 @@ use axum::routing::{get, post};
 use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use prost::Message;
 use siltstone_core::ErrorKind;
-use siltstone_format::manifest::NAMESPACE_NAME_LEN_MAX;
 use siltstone_runtime::roles::RoleError;
 use std::time::Duration;
 
@@ -78,9 +77,10 @@ async fn export(State(otlp): State<OtlpReceiver>, request: Request) -> Response 
 
 async fn take(otlp: &OtlpReceiver, headers: &HeaderMap, encoding: Encoding, request: Request) -> Result<Response, RequestFailure> {
     let caller = otlp.identify(headers).await?;
-    let tenant = if request.uri().path() == LOKI_PATH { tenant_of(headers)? } else { String::new() };
+    let tenant = (request.uri().path() == LOKI_PATH).then(|| tenant_of(headers)).transpose()?;
     let body = unpacked(text(headers, header::CONTENT_ENCODING.as_str()), read(request).await?, otlp.bytes_max)?;
-    let answer = otlp.take(&caller, headers, &tenant, decoded(encoding, body)?).await?;
+    let origin = tenant.map(|tenant| WriteOrigin::of_loki(tenant, &body)).unwrap_or_default();
+    let answer = otlp.take(&caller, headers, origin, decoded(encoding, body)?).await?;
     Ok(match encoding {
         Encoding::Protobuf => ([(header::CONTENT_TYPE, "application/x-protobuf")], answer.encode_to_vec()).into_response(),
         Encoding::Json => axum::Json(answer).into_response(),
@@ -124,15 +124,3 @@ fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, 
     decoded.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
 }
 
-/// Returns the namespace for entries that have none, or an empty string if the request has no tenant.
-pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
-    match tenants_of(headers).unwrap_or_default().as_slice() {
-        [] => Ok(String::new()),
-        // Each entry gets a copy of it.
-        [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
-            Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
-        }
-        [tenant] => Ok(tenant.clone()),
-        _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
-    }
-}

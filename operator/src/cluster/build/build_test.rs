@@ -149,10 +149,26 @@ fn peers_and_clients_call_indexers_by_names_that_the_certificate_has() {
 }
 
 #[test]
+fn logql_limits_are_passed_to_the_indexers() {
+    let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "logqlSeries": 2000, "logqlLines": 9000 } })), &[1], "i", "a"));
+    let values = ["SILTSTONE_LOGQL_SERIES", "SILTSTONE_LOGQL_LINES"].map(|name| variable(&pod.containers[0], name).unwrap_or_default());
+    assert_eq!(values, ["2000", "9000"]);
+}
+
+#[test]
 fn the_purge_deadline_is_passed_only_if_it_is_set() {
     for deadline in [None, Some("72h")] {
         let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "purgeDeadline": deadline } })), &[1], "i", "a"));
         assert_eq!(variable(&pod.containers[0], "SILTSTONE_PURGE_DEADLINE").as_deref(), deadline);
+    }
+}
+
+#[test]
+fn the_namespace_options_are_passed_only_if_they_are_set() {
+    for (name, is_prefixed) in [(None, false), (Some("nodes"), true)] {
+        let pod = pod_of(&indexer(&cluster(&json!({ "indexers": { "defaultNamespace": name, "tenantNamespaces": is_prefixed } })), &[1], "i", "a"));
+        assert_eq!(variable(&pod.containers[0], "SILTSTONE_DEFAULT_NAMESPACE").as_deref(), name);
+        assert_eq!(variable(&pod.containers[0], "SILTSTONE_TENANT_NAMESPACES").as_deref(), is_prefixed.then_some("true"));
     }
 }
 

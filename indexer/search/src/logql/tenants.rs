@@ -1,0 +1,98 @@
+//! Loki tenants in queries. A tenant's entries are those stored with its name, and those without a tenant in the namespace of that name.
+//!
+//! A tenant only filters entries. Permissions are checked by namespace.
+
+use super::{LogQlEngine, LogQlError};
+use crate::native::{AuthorizedView, NAMESPACES_MAX, SearchError};
+use crate::plan::rank::ByTime;
+use crate::query::{self, RowFilter};
+use siltstone_core::entry::TENANT_ATTRIBUTE;
+use siltstone_core::{CallerScope, Entry, Value};
+use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+use siltstone_runtime::usage;
+use siltstone_segment::TimeOrder;
+
+/// Whether an entry belongs to one of the tenants.
+#[must_use]
+pub fn is_of_tenants(entry: &Entry, tenants: &[String]) -> bool {
+    match entry.attributes.iter().find(|(name, _)| name == TENANT_ATTRIBUTE) {
+        Some((_, value)) => matches!(value, Value::Str(tenant) if tenants.contains(tenant)),
+        None => tenants.contains(&entry.namespace),
+    }
+}
+
+/// The same test as [`is_of_tenants`], for the index. `None` matches all entries.
+pub(super) fn tenant_filter(tenants: Option<&[String]>) -> Expr {
+    let of_tenant = |tenant: &String| {
+        let in_namespace = Expr::Namespace(Predicate::Equals(Literal::quoted(tenant)));
+        Expr::Or(vec![stored_with(tenant), Expr::And(vec![in_namespace, Expr::Not(Box::new(with_tenant(Predicate::Exists)))])])
+    };
+    tenants.map_or(Expr::All, |tenants| Expr::Or(tenants.iter().map(of_tenant).collect()).simplify())
+}
+
+fn stored_with(tenant: &str) -> Expr {
+    with_tenant(Predicate::Equals(Literal::quoted(tenant)))
+}
+
+fn with_tenant(predicate: Predicate) -> Expr {
+    Expr::Field(Field::Attribute(TENANT_ATTRIBUTE.to_owned()), predicate)
+}
+
+impl LogQlEngine {
+    /// Checks the tenants, and returns those of `names` that can have their entries.
+    ///
+    /// # Errors
+    /// Permission is denied for a tenant unless the caller may read the namespace of that name, or one that has entries of the tenant. The
+    /// result does not depend on other namespaces, so it reveals nothing about them.
+    pub async fn tenant_namespaces(&self, scope: &CallerScope, tenants: &[String], names: Vec<String>) -> Result<Vec<String>, LogQlError> {
+        for tenant in tenants {
+            if let Err(denied) = scope.check_read([tenant.as_str()])
+                && !self.has_readable_entries(scope, tenant).await?
+            {
+                return Err(SearchError::from(denied).into());
+            }
+        }
+        if names.len() <= NAMESPACES_MAX {
+            return Ok(names);
+        }
+        // One query cannot open them all, so omit those in which no entry has a tenant.
+        let (mut kept, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| tenants.contains(name));
+        for part in others.chunks(NAMESPACES_MAX) {
+            let with_tenants = |view: &AuthorizedView| {
+                let mut found = Vec::new();
+                for namespace in view.namespaces() {
+                    let attributes = query::attribute_names(std::slice::from_ref(namespace), TimeRange::ALL)?;
+                    found.extend(attributes.is_none_or(|names| names.contains(TENANT_ATTRIBUTE)).then(|| namespace.name().to_owned()));
+                }
+                Ok(found)
+            };
+            kept.extend(self.inspect(scope, part, with_tenants).await?);
+        }
+        kept.sort_unstable();
+        Ok(kept)
+    }
+
+    async fn has_readable_entries(&self, scope: &CallerScope, tenant: &str) -> Result<bool, LogQlError> {
+        for part in self.answers.readable_namespaces(scope).chunks(NAMESPACES_MAX) {
+            let filter = RowFilter { expr: stored_with(tenant), range: TimeRange::ALL };
+            let newest = ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None };
+            if self.inspect(scope, part, move |view| Ok(!view.find(&filter, newest)?.is_empty())).await? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Runs a function on a view of some namespaces, on a query thread.
+    async fn inspect<T, F>(&self, scope: &CallerScope, names: &[String], work: F) -> Result<T, LogQlError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&AuthorizedView) -> Result<T, LogQlError> + Send + 'static,
+    {
+        let context = self.answers.usage().query();
+        let view = context.run(self.answers.open(scope, names.to_vec(), "")).await??;
+        let worked = context.run(async { usage::spawn_blocking(move || work(&view)).await }).await?;
+        context.end_turn();
+        worked.map_err(|_| SearchError::Thread { what: "find the entries of a tenant" })?
+    }
+}
