@@ -1,4 +1,4 @@
-//! Unmodified log shippers configured for Loki. `xtask/scripts/test-tools.sh` installs them.
+//! Unmodified log shippers configured for Loki or Elasticsearch. `xtask/scripts/test-tools.sh` installs them.
 
 use crate::grafana::ask_with;
 use crate::support::{Process, Server, text, wait_until};
@@ -21,14 +21,38 @@ log.info("order 17 paid in \u20ac")
 log.error("order 18 failed\n\tat checkout", extra={"tags": {"region": "eu"}})
 "#;
 
-fn tool(name: &str) -> PathBuf {
+/// A program that writes with the official Elasticsearch client, twice, and prints the results.
+const ELASTICSEARCH_PROGRAM: &str = r#"
+import sys
+from elasticsearch import AuthenticationException, Elasticsearch, helpers
+def client(password):
+    return Elasticsearch(sys.argv[1], basic_auth=("anybody", password), http_compress=True)
+def order(number, namespace):
+    return {"_id": number, "message": f"ERROR order {number} failed", "kubernetes": {"namespace": namespace, "pod": {"name": "web-1"}}}
+es = client(sys.argv[2])
+assert es.ping() and es.info()["version"]["number"] and es.cluster.health()["status"] == "green" and es.indices.exists(index="orders")
+assert es.indices.put_index_template(name="orders", index_patterns=["orders*"])["acknowledged"]
+for _ in range(2):
+    stored, errors = helpers.bulk(es, [order(1, "shop"), order(2, "Not Valid"), order(3, "shop")], index="orders", raise_on_error=False)
+    print(stored, *[(error["index"]["_id"], error["index"]["status"], error["index"]["error"]["type"]) for error in errors])
+try:
+    helpers.bulk(client("wrong"), [order(4, "shop")], index="orders")
+except AuthenticationException as error:
+    print(error.status_code)
+"#;
+
+pub(crate) fn tool(name: &str) -> PathBuf {
     std::env::var_os("SILTSTONE_TOOLS").map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/tools"), PathBuf::from).join(name)
 }
 
 fn server(folder: &Path) -> Server {
+    server_with(folder, &[])
+}
+
+fn server_with(folder: &Path, flags: &[&str]) -> Server {
     let tokens = folder.join("tokens.json");
     std::fs::write(&tokens, json!([{"token": TOKEN, "principal": "agent", "read": ["*"], "write": ["*"]}]).to_string()).unwrap();
-    Server::start(&folder.join("data"), &["--tokens", tokens.to_str().unwrap()])
+    Server::start(&folder.join("data"), &[&["--tokens", tokens.to_str().unwrap()], flags].concat())
 }
 
 /// Returns the distinct lines of the last hour, ignoring sender retries.
@@ -98,4 +122,54 @@ fn the_collector_sends_files_to_the_otlp_path_of_loki() {
         let slow = format!(r#"{selector} | log_file_name="web.log" | detected_level="warn" | json | duration_ms >= 298"#);
         assert_eq!(lines(&server, &slow), written[298..].iter().cloned().collect());
     }
+    // The records with a namespace keep their tenant.
+    for (tenant, expected) in [("bank", json!(["bank", "shop"])), ("shop", json!([]))] {
+        let (_, found) = ask_with(&server, "label/namespace/values", &format!("authorization: Bearer {TOKEN}\r\nx-scope-orgid: {tenant}\r\n"), &[]);
+        assert_eq!(serde_json::from_str::<Value>(&found).unwrap()["data"], expected);
+    }
+}
+
+#[test]
+fn the_elasticsearch_client_gets_a_result_for_each_document_and_can_repeat_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = server(folder.path());
+    let mut python = Command::new(tool("elasticsearch-client/bin/python"));
+    python.args(["-c", ELASTICSEARCH_PROGRAM, &format!("http://{}", server.http), TOKEN]).env("no_proxy", "*");
+    let output = python.output().expect("xtask/scripts/test-tools.sh has installed the client");
+    assert_eq!(text(&output.stdout), "2 ('2', 400, 'invalid_namespace')\n".repeat(2) + "401\n", "{}", text(&output.stderr));
+    let found = lines(&server, r#"{namespace="shop", pod="web-1"} | detected_level="error" | elasticsearch_index="orders""#);
+    assert_eq!(found, ["ERROR order 1 failed", "ERROR order 3 failed"].map(str::to_owned).into());
+    assert!(server.ok(&["count", "-n", "shop", "-o", "json", "--token", TOKEN]).contains(r#""count":2"#));
+}
+
+#[test]
+fn rsyslog_sends_a_file_with_the_configuration_of_the_guide() {
+    let (program, libraries) = (tool("rsyslog/usr/sbin/rsyslogd"), tool("rsyslog/libraries"));
+    if !program.exists() {
+        return skip("rsyslog_sends_a_file_with_the_configuration_of_the_guide", "xtask/scripts/test-tools.sh could not download rsyslog");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let server = server_with(folder.path(), &["--default-namespace", "nodes"]);
+    let (log, config) = (folder.path().join("kernel.log"), folder.path().join("rsyslog.conf"));
+    let written: BTreeSet<String> = (0..200).map(|number| format!("disk \"sd{number}\" is failing")).collect();
+    std::fs::write(&log, written.iter().map(|line| format!("{line}\n")).collect::<String>()).unwrap();
+    let guide = include_str!("../../docs/guides/shippers.md");
+    let output = guide.split("```").find(|block| block.contains("omelasticsearch")).unwrap();
+    let output = output.replace("https://logs.example:7071", &format!("http://{}", server.http)).replace("TOKEN", TOKEN);
+    let input =
+        format!(r#"global(workDirectory={:?}) module(load="imfile") input(type="imfile" file={log:?} tag="kernel" severity="err")"#, folder.path());
+    std::fs::write(&config, input + &output).unwrap();
+    let mut command = Command::new(program);
+    command
+        .args(["-n", "-iNONE", "-f"])
+        .arg(&config)
+        .arg("-M")
+        .arg(libraries.join("rsyslog"))
+        .env("LD_LIBRARY_PATH", &libraries)
+        .env("no_proxy", "*");
+    let mut rsyslog = Process(command.stdin(Stdio::null()).spawn().unwrap());
+    wait_until("the lines of rsyslog", || {
+        assert_eq!(rsyslog.0.try_wait().unwrap(), None, "rsyslog has ended");
+        lines(&server, r#"{namespace="nodes"} | service_name="kernel" | detected_level="error""#) == written
+    });
 }

@@ -9,6 +9,8 @@ MODEL_VERSION=0.1.0
 MODEL_SHA256=53aa51172d142c89d9012cce15ae4d6cc0ca6895895114379cacb4fab128d9db
 # python-logging-loki: a Loki push client.
 LOKI_CLIENT_VERSION=0.3.1
+# The official Python client of Elasticsearch.
+ELASTICSEARCH_CLIENT_VERSION=9.5.1
 
 root=$(cd "$(dirname "$0")/../.." && pwd)
 tools=${SILTSTONE_TOOLS:-$root/target/tools}
@@ -94,6 +96,37 @@ if [ ! -f "$client/installed-$LOKI_CLIENT_VERSION" ]; then
     touch "$client/installed-$LOKI_CLIENT_VERSION"
 fi
 echo "loki-client $client/bin/python"
+
+client=$tools/elasticsearch-client
+if [ ! -f "$client/installed-$ELASTICSEARCH_CLIENT_VERSION" ]; then
+    rm -rf "$client"
+    python3 -m venv "$client" >&2
+    "$client/bin/pip" install --quiet --disable-pip-version-check "elasticsearch==$ELASTICSEARCH_CLIENT_VERSION" >&2
+    touch "$client/installed-$ELASTICSEARCH_CLIENT_VERSION"
+fi
+echo "elasticsearch-client $client/bin/python"
+
+# rsyslog with its Elasticsearch output, unpacked from the Debian packages. Installing them would start a system service.
+rsyslog=$tools/rsyslog
+if [ ! -x "$rsyslog/usr/sbin/rsyslogd" ]; then
+    rm -rf "$rsyslog" "$rsyslog.new"
+    mkdir -p "$rsyslog.new"
+    if command -v apt-get >/dev/null && (
+        cd "$rsyslog.new"
+        set -- rsyslog rsyslog-elasticsearch libestr0 libfastjson4
+        apt-get download -qq "$@" || { apt-get update -qq && apt-get download -qq "$@"; } || exit 1
+        for package in *.deb; do dpkg-deb --extract "$package" . && rm "$package" || exit 1; done
+        mv usr/lib/*-linux-gnu* libraries
+    ) >/dev/null 2>&1; then
+        mv "$rsyslog.new" "$rsyslog"
+    else
+        rm -rf "$rsyslog.new"
+        echo "test-tools: failed to download the Debian packages of rsyslog; its test will be skipped" >&2
+    fi
+fi
+if [ -e "$rsyslog" ]; then
+    echo "rsyslog $rsyslog/usr/sbin/rsyslogd"
+fi
 
 # The OpenTelemetry collector, which the Kubernetes tests also use.
 if collector=$(SILTSTONE_TOOLS=$tools "$root/operator/tests/collector/build"); then

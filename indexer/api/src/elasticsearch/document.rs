@@ -1,0 +1,134 @@
+//! Converts a document to an entry. The field names are those of Fluent Bit, Fluentd, Filebeat, Vector, rsyslog and the OpenTelemetry collector.
+
+use crate::flatten::flattened;
+use siltstone_core::{Entry, Value};
+use siltstone_line::timestamp::timestamp_from_text;
+
+/// The fields that hold the line, in order of preference. Shippers that parse a container's line keep it in `log`, and its own `message` next to it.
+const LINES: [&str; 6] = ["log", "message", "body.text", "body", "Body", "@message"];
+
+/// The fields in which shippers state the time.
+const TIMES: [&str; 3] = ["@timestamp", "timestamp", "time"];
+
+/// The fields that supply the tags, in order of preference. Plain names such as `namespace` are absent on purpose: shippers merge the keys of a
+/// line into the document, and those must not move it to another namespace.
+const NAMESPACES: &[&str] = &["kubernetes.namespace_name", "kubernetes.pod_namespace", "kubernetes.namespace", "k8s.namespace.name"];
+const PODS: &[&str] = &["kubernetes.pod_name", "kubernetes.pod.name", "k8s.pod.name"];
+const CONTAINERS: &[&str] = &["kubernetes.container_name", "kubernetes.container.name", "k8s.container.name"];
+const DEPLOYMENTS: &[&str] = &["kubernetes.deployment.name", "k8s.deployment.name"];
+
+/// The fields that name a workload without a deployment. They remain attributes.
+const WORKLOADS: &[&str] = &[
+    "kubernetes.statefulset.name",
+    "k8s.statefulset.name",
+    "kubernetes.daemonset.name",
+    "k8s.daemonset.name",
+    "kubernetes.cronjob.name",
+    "k8s.cronjob.name",
+    "kubernetes.job.name",
+    "k8s.job.name",
+    "kubernetes.labels.app",
+    "kubernetes.pod_labels.app",
+    "kubernetes.labels.app.kubernetes.io/name",
+    "kubernetes.labels.app_kubernetes_io/name",
+    "kubernetes.pod_labels.app.kubernetes.io/name",
+    "service.name",
+];
+
+/// The OpenTelemetry exporter nests resource attributes under these names. Without them, the attributes are named as in OTLP.
+const RESOURCE_PREFIXES: [&str; 2] = ["resource.attributes.", "Resource."];
+
+/// The line becomes the body and the other fields attributes. A document without a line is itself the body.
+pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json::Error> {
+    let mut fields = flattened(serde_json::from_str(&String::from_utf8_lossy(document))?);
+    for (name, _) in &mut fields {
+        if let Some(prefix) = RESOURCE_PREFIXES.iter().find(|prefix| name.starts_with(**prefix)) {
+            name.drain(..prefix.len());
+        }
+    }
+    let mut tag = |names| take_text(&mut fields, names).unwrap_or_default();
+    let mut entry =
+        Entry { namespace: tag(NAMESPACES), deployment: tag(DEPLOYMENTS), pod: tag(PODS), container: tag(CONTAINERS), ..Entry::default() };
+    if entry.deployment.is_empty() {
+        entry.deployment = position_of_text(&fields, WORKLOADS).map(|at| fields[at].1.to_string()).unwrap_or_default();
+    }
+    entry.timestamp_ns = TIMES.iter().find_map(|name| {
+        let at = fields.iter().position(|(known, _)| known == name)?;
+        let ns = timestamp_from_text(&fields[at].1.to_string(), None, Some(now_ns)).ns()?;
+        // An application's `time` can be a duration.
+        (*name == TIMES[0] || ns >= EARLIEST_NS).then(|| (fields.remove(at), ns).1)
+    });
+    match take_text(&mut fields, &LINES) {
+        Some(mut line) => {
+            // Container runtimes include the line break.
+            let length = line.strip_suffix("\r\n").or_else(|| line.strip_suffix('\n')).map_or(line.len(), str::len);
+            line.truncate(length);
+            (entry.body, entry.attributes) = (line.into_bytes(), fields);
+        }
+        // Queries extract the fields from the body.
+        None => entry.body = document.to_vec(),
+    }
+    siltstone_line::complete_entry(&mut entry, None, now_ns);
+    Ok(entry)
+}
+
+/// The start of the year 2000.
+const EARLIEST_NS: i64 = 946_684_800_000_000_000;
+
+fn position_of_text(fields: &[(String, Value)], names: &[&str]) -> Option<usize> {
+    names.iter().find_map(|name| fields.iter().position(|(known, value)| known == name && matches!(value, Value::Str(_))))
+}
+
+/// Removes and returns the first of these fields that is a string.
+fn take_text(fields: &mut Vec<(String, Value)>, names: &[&str]) -> Option<String> {
+    let (_, value) = fields.remove(position_of_text(fields, names)?);
+    if let Value::Str(text) = value { Some(text) } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+    use siltstone_core::Severity;
+
+    const TIME: &str = "2026-03-02T04:00:00.5Z";
+    const TIME_NS: i64 = 1_772_424_000_500_000_000;
+
+    fn entry(document: &serde_json::Value) -> Entry {
+        entry_of(document.to_string().as_bytes(), TIME_NS + 9_000_000_000).expect("an object")
+    }
+
+    #[test]
+    fn the_documents_of_all_shippers_give_the_same_entry() {
+        let line = "ERROR card declined";
+        let resource = json!({"k8s.namespace.name": "shop", "k8s.deployment.name": "web", "k8s.pod.name": "web-1", "k8s.container.name": "app"});
+        let fluent = json!({"namespace_name": "shop", "pod_name": "web-1", "container_name": "app", "labels": {"app": "web"}});
+        let beats = json!({"namespace": "shop", "pod": {"name": "web-1"}, "container": {"name": "app"}, "deployment": {"name": "web"}});
+        let vector = json!({"pod_namespace": "shop", "pod_name": "web-1", "container_name": "app", "pod_labels": {"app.kubernetes.io/name": "web"}});
+        for document in [
+            json!({"@timestamp": TIME, "log": format!("{line}\n"), "namespace": "bank", "message": "merged", "kubernetes": fluent}),
+            json!({"@timestamp": TIME, "message": line, "log": {"offset": 7}, "kubernetes": beats}),
+            json!({"timestamp": TIME, "message": line, "kubernetes": vector}),
+            json!({"@timestamp": "1772424000500.0", "body": {"text": line}, "resource": {"attributes": resource}}),
+            json!({"@timestamp": 1_772_424_000_500_i64, "Body": line, "Resource": resource}),
+        ] {
+            let Entry { namespace, deployment, pod, container, timestamp_ns, severity, body, .. } = entry(&document);
+            assert_eq!([namespace, deployment, pod, container], ["shop", "web", "web-1", "app"], "{document}");
+            assert_eq!((timestamp_ns, severity, body.as_slice()), (Some(TIME_NS), Severity::ERROR, line.as_bytes()), "{document}");
+        }
+    }
+
+    #[test]
+    fn other_fields_become_attributes_and_a_stated_severity_wins() {
+        let entry = entry(&json!({"message": "ERROR none", "log": {"level": "warn"}, "time": 12}));
+        let attributes = [("log.level".to_owned(), Value::Str("warn".to_owned())), ("time".to_owned(), Value::Int(12))];
+        assert_eq!((entry.severity, entry.timestamp_ns, entry.attributes.as_slice()), (Severity::WARN, None, attributes.as_slice()));
+    }
+
+    #[test]
+    fn a_document_without_a_line_is_the_body() {
+        let document = json!({"level": "error", "msg": "timeout", "kubernetes": {"namespace": "shop"}});
+        let Entry { namespace, severity, body, attributes, .. } = entry(&document);
+        assert_eq!((namespace.as_str(), severity, body, attributes), ("shop", Severity::ERROR, document.to_string().into_bytes(), Vec::new()));
+    }
+}
