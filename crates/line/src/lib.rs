@@ -1,5 +1,8 @@
 //! Extracts structure from a log line: its JSON, logfmt or access log fields, its message, its [`timestamp`] and its [`severity`].
 //!
+//! [`read_line`] recognizes the timestamp and severity for every way of ingesting lines; [`complete_entry`] applies it to what a shipper sent.
+//! Fields are extracted from the stored line.
+//!
 //! These are the reference parsers, which work on one line at a time. Field boundaries are determined only by quotes, brackets, commas, colons,
 //! equals signs and spaces, never by letters or digits. All lines of a pattern therefore have their fields in the same positions, so
 //! [`FieldName`] can parse a pattern once for all of its lines. Tests compare it with [`field`].
@@ -7,21 +10,32 @@
 //! Not handled here: the framing of lines in files, and mapping fields to entries (`siltstone-import`).
 
 mod access;
+mod entry;
 mod json;
+mod keys;
 mod logfmt;
 mod message;
 mod pattern;
 pub mod plain;
+mod prefix;
+mod proxy;
+mod reader;
 mod scanner;
 pub mod severity;
 pub mod timestamp;
+mod trace;
 mod value_syntax;
 
+pub use access::is_access_field;
+pub use entry::{complete_entry, severity_of_fields};
 pub use json::{json_elements, json_fields, object_in};
+pub use keys::{ConventionalKeys, HeaderKey, HeaderKeys, KeyRole, RAW_LINE_KEYS, SEVERITY_KEYS, TIME_KEYS};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
 pub use message::{ERROR_KEYS, LineMessage, MESSAGE_KEYS, message};
 pub use pattern::{FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate, names_of_pattern};
+pub use reader::{LineContext, LineFormat, LineHeader, LinePrefix, read_line, read_usual_line};
 pub use scanner::{FieldScanner, LineField};
+pub use trace::{TraceKind, trace_at_start};
 pub use value_syntax::ValueSyntax;
 
 use siltstone_core::Value;

@@ -172,6 +172,27 @@ fn escaped(json: &str) -> String {
 
 const ACCESS: &str = r#"192.0.2.7 - alice [02/Mar/2026:04:02:21 +0000] "GET /v1/cart?id=7 HTTP/1.1" 502 12 "https://shop.example/" "curl/8.0 (x)""#;
 
+const ACCESS_LINES: [&str; 5] = [
+    ACCESS,
+    r#"[2026-03-02T04:02:21.373Z] "PUT /v2/tea?cups=2 HTTP/2" 503 UF,URX 4 91 12 - "192.0.2.1" "kettle/1.0" "7f3a" "tea.example" "192.0.2.9:80""#,
+    r#"[2026-03-02T04:02:21.373Z] "GET /tea HTTP/1.1" 200 - via_upstream - "no tls 1" 0 503 12 11 "-" "kettle/1.0" "7f3a" "tea.example" "-" in"#,
+    r#"lb haproxy[7]: 192.0.2.7:5123 [02/Mar/2026:04:02:21.373] web tea/s1 1/0/2/-1/9 504 194 - - sH-- 1/1/0/0/0 0/0 {a b} "GET /tea HTTP/1.1""#,
+    r#"h2 2026-03-02T04:02:21.373461Z app/lb/5e 192.0.2.7:5123 - -1 -1 -1 502 - 34 366 "GET https://tea.example:443/pot?a HTTP/2.0" "kettle/1.0" -"#,
+];
+
+#[test]
+fn proxies_have_the_fields_of_web_servers() {
+    let read = |line: &str| fields(line.as_bytes()).iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
+    let wanted = [
+        "method=PUT path=/v2/tea status=503 bytes=91 user_agent=kettle/1.0",
+        "method=GET path=/tea status=200 bytes=503 user_agent=kettle/1.0",
+        "remote_addr=192.0.2.7 status=504 bytes=194 method=GET path=/tea",
+        "remote_addr=192.0.2.7 status=502 bytes=366 method=GET path=/pot user_agent=kettle/1.0",
+    ];
+    assert_eq!(ACCESS_LINES[1..].iter().map(|line| read(line)).collect::<Vec<_>>(), wanted);
+    assert_eq!(read(r#"2026-03-02T04:02:21Z INFO sent 3 of 4 "GET /tea HTTP/1.1" 200 12"#), "");
+}
+
 #[test]
 fn access_logs_have_fields_by_their_places() {
     let read = |line: &str| fields(line.as_bytes()).iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
@@ -225,8 +246,9 @@ fn line() -> impl Strategy<Value = Vec<u8>> {
     let pieces = prop::collection::vec(piece, 0..14).prop_map(|pieces| pieces.concat().into_bytes());
     prop_oneof![
         4 => pieces.clone(),
-        3 => (pieces.clone(), 0..ACCESS.len(), 0..4_usize).prop_map(|(inside, at, cut)| {
-            [&ACCESS.as_bytes()[..at], &inside, ACCESS.as_bytes().get(at + cut..).unwrap_or_default()].concat()
+        6 => (pieces.clone(), prop::sample::select(&ACCESS_LINES[..]), any::<prop::sample::Index>(), 0..4_usize).prop_map(|(inside, line, at, cut)| {
+            let (before, after) = line.as_bytes().split_at(at.index(line.len()));
+            [before, &inside, after.get(cut..).unwrap_or_default()].concat()
         }),
         2 => pieces.prop_map(|inside| [b"{\"a\":\"1\",\"b\":\"", inside.as_slice(), b"\",\"a1\":7}"].concat()),
         2 => json().prop_map(|json| json.to_string().into_bytes()),
@@ -264,7 +286,7 @@ proptest! {
     #[test]
     fn any_bytes_can_be_read(line in line()) {
         let found = fields(&line);
-        let _ = message(&line);
+        let _ = (message(&line), crate::read_line(&line, crate::LineContext::default(), &crate::ConventionalKeys));
         for (name, _) in &found {
             let last = found.iter().rev().find(|(other, _)| other == name).map(|(_, value)| value.clone());
             prop_assert_eq!(format!("{:?}", field(&line, name)), format!("{last:?}"));

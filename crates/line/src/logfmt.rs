@@ -33,8 +33,12 @@ pub const fn logfmt(line: &[u8]) -> LogfmtPairs<'_> {
 #[must_use]
 pub fn is_logfmt(line: &[u8]) -> bool {
     let line = line.trim_ascii();
-    let begins_with_pair = !line.first().is_some_and(u8::is_ascii_digit) && key_length(line).is_some();
-    begins_with_pair && logfmt(line).nth(1).is_some()
+    starts_with_pair(line) && logfmt(line).nth(1).is_some()
+}
+
+/// Whether a text starts with a pair.
+pub(crate) fn starts_with_pair(text: &[u8]) -> bool {
+    !text.first().is_some_and(u8::is_ascii_digit) && key_length(text).is_some()
 }
 
 impl<'a> Iterator for LogfmtPairs<'a> {

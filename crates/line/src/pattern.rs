@@ -4,8 +4,9 @@
 //! therefore either the same text in every line or in the same slots in every line.
 
 use crate::value_syntax::{ValueSyntax, is_plain};
-use crate::{access, collect};
+use crate::{access, collect, proxy};
 use siltstone_core::Value;
+use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
 use std::borrow::Cow;
 use std::ops::Range;
@@ -105,14 +106,19 @@ impl FieldName {
     /// Lines that have the field without naming it (access logs) contain one of these words in their pattern.
     #[must_use]
     pub fn words_of_unnamed(&self) -> &'static [&'static str] {
-        if access::NAMES.contains(&self.name.as_str()) { &access::MONTHS } else { &[] }
+        if access::NAMES.contains(&self.name.as_str()) { &access::WORDS } else { &[] }
     }
 
     /// Resolves the field for the lines of a pattern.
     #[must_use]
     pub fn in_pattern(&self, pattern: &[u8]) -> PatternField {
+        if self.name == TENANT_ATTRIBUTE {
+            return PatternField::Absent;
+        }
         let lacks = |text: &[u8]| memchr::memmem::find(pattern, text).is_none();
-        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes())) && (self.words_of_unnamed().is_empty() || lacks(access::AFTER_TIME)) {
+        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes()))
+            && (self.words_of_unnamed().is_empty() || lacks(access::AFTER_TIME) && lacks(proxy::PROTOCOL))
+        {
             return PatternField::Absent;
         }
         // Bytes that the splitter could not have produced have no fields.

@@ -1,6 +1,7 @@
 //! The syntax of values and names in a line, and how to decode them.
 
 use siltstone_core::Value;
+use siltstone_core::entry::TENANT_ATTRIBUTE;
 use std::borrow::Cow;
 
 /// The syntax of a value.
@@ -61,14 +62,14 @@ impl ValueSyntax {
             if !self.is_json() {
                 name.push_str(key);
                 // `1=2` is arithmetic.
-                return !key.starts_with(|first: char| first.is_ascii_digit());
+                return !key.starts_with(|first: char| first.is_ascii_digit()) && key != TENANT_ATTRIBUTE;
             }
             if level > 0 {
                 name.push('.');
             }
             name.push_str(&unescaped(key, true));
         }
-        true
+        name != TENANT_ATTRIBUTE
     }
 }
 
@@ -93,7 +94,7 @@ fn number(text: &str) -> Option<Value> {
 }
 
 /// Decodes JSON and Go escapes. Invalid escapes are left unchanged.
-fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
+pub(crate) fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
     if memchr::memchr(b'\\', text.as_bytes()).is_none() {
         return Cow::Borrowed(text);
     }

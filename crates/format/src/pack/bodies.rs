@@ -2,7 +2,7 @@
 //!
 //! In packs before version 3, the skeleton is the whole line and no field has a column.
 
-use super::layout::{COLUMNS_MAX, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace};
+use super::layout::{COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace};
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
 use super::texts::{BLOCK, TextList, VariableSearch, corrupt};
@@ -25,7 +25,7 @@ pub struct ChunkBodies {
     /// The start of the small pieces in `head`.
     pieces_at: usize,
     blocks: Bytes,
-    has_other_fields: bool,
+    flags: u8,
     layouts: Vec<RowLayout>,
     layout_ids: Vec<u16>,
     skeletons: StoredColumn,
@@ -81,7 +81,7 @@ impl ChunkBodies {
         let head = decompress(BLOCK, block.prefixed()?)?;
         let mut bodies = Self { blocks: bytes.slice(bytes.len() - block.remaining()..), ..Self::default() };
         let mut directory = DirectoryReader { reader: WireReader::new(BLOCK, &head), used: [0; 2], rows };
-        bodies.has_other_fields = directory.reader.u8()? != 0;
+        bodies.flags = directory.reader.u8()?;
         let columns = directory.reader.varint_max(COLUMNS_MAX)?;
         bodies.layouts = (0..directory.reader.varint_max(rows)?).map(|_| directory.layout(columns)).collect::<Result<_, _>>()?;
         let ids = directory.piece()?;
@@ -119,7 +119,7 @@ impl ChunkBodies {
         reader.end()?;
         let (values, codes) = (TextList::open(&shared.of_chunk(&own)?, streams, rows)?.into(), Vec::from_iter(0..rows as u16).into());
         let skeletons = StoredColumn { variable_bytes_max: usize::MAX, values, codes, ..StoredColumn::default() };
-        Ok(Self { has_other_fields: true, layouts: vec![Vec::new()], layout_ids: vec![0; rows], skeletons, ..Self::default() })
+        Ok(Self { flags: HAS_OTHER_FIELDS, layouts: vec![Vec::new()], layout_ids: vec![0; rows], skeletons, ..Self::default() })
     }
 
     /// Returns the number of rows.
@@ -155,8 +155,9 @@ impl ChunkBodies {
     #[must_use]
     pub fn field(&self, name: &str) -> FieldStorage<'_> {
         match self.columns.iter().position(|column| self.head[column.name.clone()] == *name.as_bytes()) {
+            _ if self.flags & HAS_PROXY_FIELDS == 0 && siltstone_line::is_access_field(name) => FieldStorage::InLines,
             Some(number) => FieldStorage::Column(FieldColumn { bodies: self, number: number as u16 }),
-            None if self.has_other_fields => FieldStorage::InLines,
+            None if self.flags & HAS_OTHER_FIELDS != 0 => FieldStorage::InLines,
             None => FieldStorage::Absent,
         }
     }

@@ -1,6 +1,6 @@
 //! Writes the body block of a version 3 pack: divides lines into skeletons and field values, and encodes each as a column.
 
-use super::layout::{COLUMNS_MAX, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace};
+use super::layout::{COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace};
 use super::streams::BodyStreams;
 use super::text_writer::TextWriter;
 use crate::columns::{put_planes, width_of};
@@ -143,7 +143,7 @@ impl BodyWriter {
 
     /// Writes everything that was collected, and resets the writer.
     fn put_directory(&mut self, head: &mut Head<'_>) {
-        head.directory.push(u8::from(std::mem::take(&mut self.has_other_fields)));
+        head.directory.push(HAS_PROXY_FIELDS | if std::mem::take(&mut self.has_other_fields) { HAS_OTHER_FIELDS } else { 0 });
         put_varint(&mut head.directory, self.columns.len() as u64);
         let mut layouts: Vec<_> = self.layouts.drain().collect();
         layouts.sort_unstable_by_key(|(_, id)| *id);

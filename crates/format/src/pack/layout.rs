@@ -5,6 +5,12 @@ use siltstone_line::ValueSyntax;
 /// Replaces each value in a skeleton that is stored in a column.
 pub const VALUE_MARKER: u8 = 0x12;
 
+/// A flag of a body block: some field names have no column.
+pub(super) const HAS_OTHER_FIELDS: u8 = 1;
+
+/// A flag of a body block: its writer knew the access logs of proxies. Otherwise, the columns of access log fields may lack rows.
+pub(super) const HAS_PROXY_FIELDS: u8 = 2;
+
 /// The maximum number of field columns per chunk. Names that are ids would otherwise make a column for each row.
 pub(super) const COLUMNS_MAX: usize = 512;
 

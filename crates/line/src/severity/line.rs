@@ -4,25 +4,15 @@
 //! scanned until they look like a sentence. The meaning of the message is ignored: "no error found" has no level.
 
 use super::{priority, usual};
-use crate::plain::{START_BYTES_MAX, UncoloredPrefix};
+use crate::plain::START_BYTES_MAX;
 use siltstone_core::Severity;
 
 /// PostgreSQL via syslog has a dozen words before the level.
 const WORDS_MAX: usize = 16;
 
-/// Returns the severity of a plain text line, taken from where loggers put it: `2026-03-02 04:02:21 ERROR …`, `[warn] …`, `E0302 …`, `<3>…`.
-/// Returns `None` if there is none; words in the message do not count.
-#[must_use]
-pub fn of_line(line: &[u8]) -> Option<Severity> {
-    match UncoloredPrefix::of(line) {
-        None => of_plain(line, None),
-        Some(plain) => level(plain.bytes()),
-    }
-}
-
-/// Like [`of_line`], for a line without colors. If the line starts with a timestamp in the common format, `time_bytes` is its length and it is
-/// skipped.
-pub fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
+/// Returns the severity of a text line without colors, taken from where loggers put it: `2026-03-02 04:02:21 ERROR …`, `[warn] …`, `E0302 …`,
+/// `<3>…`. If the line starts with a timestamp in the common format, `time_bytes` is its length and it is skipped.
+pub(crate) fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
     let text = &line[..line.len().min(START_BYTES_MAX)];
     match time_bytes.and_then(|len| without_time(text, len)) {
         Some(rest) if rest.first().is_none_or(u8::is_ascii_whitespace) => {
@@ -34,10 +24,37 @@ pub fn of_plain(line: &[u8], time_bytes: Option<usize>) -> Option<Severity> {
 }
 
 /// Fast path: returns a standalone uppercase level directly after such a timestamp, where nearly all loggers put it.
-pub fn behind_time(line: &[u8], time_bytes: usize) -> Option<Severity> {
+pub(crate) fn behind_time(line: &[u8], time_bytes: usize) -> Option<Severity> {
     let rest = without_time(&line[..line.len().min(START_BYTES_MAX)], time_bytes)?.strip_prefix(b" ")?;
     let word = &rest[..rest.iter().position(|byte| *byte == b' ')?];
     if word.first()?.is_ascii_uppercase() { usual(word) } else { None }
+}
+
+/// Returns a lowercase level at the start of the text after a timestamp, unless the next word makes it the subject of a sentence.
+pub(crate) fn lowercase_at_start(behind_time: &[u8]) -> Option<Severity> {
+    const SENTENCE: [&[u8]; 12] = [b"about", b"at", b"count", b"for", b"from", b"id", b"in", b"is", b"level", b"mode", b"of", b"rate"];
+    let text = behind_time.strip_prefix(b" ").filter(|text| text.first().is_some_and(u8::is_ascii_lowercase))?;
+    let mut words = text.split(|byte| *byte == b' ');
+    let severity = match words.next()? {
+        b"trace" => Severity::TRACE,
+        b"notice" => Severity::INFO,
+        b"warning" => Severity::WARN,
+        b"err" => Severity::ERROR,
+        b"fatal" | b"crit" | b"critical" => Severity::FATAL,
+        word => usual(word)?,
+    };
+    (!SENTENCE.contains(&words.next()?)).then_some(severity)
+}
+
+/// Parses the kind of error after `PHP `. Source: PHP manual, "Predefined Constants" of error handling.
+fn of_php(text: &[u8]) -> Option<Severity> {
+    match &text[..text.iter().take(24).position(|byte| *byte == b':')?] {
+        b"Fatal error" | b"Parse error" => Some(Severity::FATAL),
+        b"Recoverable fatal error" => Some(Severity::ERROR),
+        b"Warning" | b"Deprecated" => Some(Severity::WARN),
+        b"Notice" => Some(Severity::INFO),
+        _ => None,
+    }
 }
 
 /// Returns the text after the timestamp, or `None` if the timestamp contains letters that might be a level.
@@ -82,6 +99,9 @@ fn in_words(text: &[u8], words_max: usize, is_redis: bool) -> Option<Severity> {
         {
             return Some(severity);
         }
+        if let Some(severity) = rest.strip_prefix(b"PHP ").and_then(of_php) {
+            return Some(severity);
+        }
         // A request or a JSON object is already the payload.
         if matches!(word, [] | [b'"', ..] | [b'{', b'"', ..]) {
             return None;
@@ -99,7 +119,7 @@ fn in_words(text: &[u8], words_max: usize, is_redis: bool) -> Option<Severity> {
 }
 
 /// klog and glog write the level's letter before the date: `E0302 04:02:21`, `E20260302 04:02:21`.
-fn klog(text: &[u8]) -> Option<Severity> {
+pub(crate) fn klog(text: &[u8]) -> Option<Severity> {
     let (level, date) = text.split_first().filter(|(level, _)| level.is_ascii_uppercase())?;
     let digits = date.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let is_klog = matches!(digits, 4 | 8) && date.get(digits) == Some(&b' ') && date.get(digits + 3) == Some(&b':');
@@ -205,6 +225,15 @@ impl Piece<'_> {
             return None;
         }
         let name = str::from_utf8(name).ok()?;
+        // Monolog writes the channel first: "production.ERROR:".
+        if self.behind.starts_with(b": ")
+            && before.plain_words == 0
+            && let Some((_, level)) = name.rsplit_once('.')
+            && level.len() > 3
+            && level.bytes().all(|letter| letter.is_ascii_uppercase())
+        {
+            return Severity::range_of_name(level).map(|(first, _)| first);
+        }
         let severity = Severity::of_word(name).filter(|severity| *severity != Severity::UNSPECIFIED)?;
         // A level may be padded within its brackets: "[INFO ]".
         let closing = self.behind.trim_ascii_start().first().filter(|byte| **byte == b']').or(self.behind.first());

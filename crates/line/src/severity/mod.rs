@@ -3,8 +3,8 @@
 mod line;
 mod scale;
 
-pub use line::of_line;
-pub use line::{behind_time, is_only_a_level, of_plain};
+pub use line::is_only_a_level;
+pub(crate) use line::{behind_time, klog, lowercase_at_start, of_plain};
 pub use scale::SeverityScale;
 
 use siltstone_core::Severity;

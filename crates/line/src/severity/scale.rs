@@ -139,17 +139,31 @@ impl SeverityScale {
         }
     }
 
+    /// Like [`read`](Self::read), with the evidence of one record: the spelling of the key, and the other keys. Many schemes use the numbers up
+    /// to 5, in both directions, so these are read as syslog's only if something indicates that.
+    pub fn read_in_record(&mut self, number: i64, name: &str, is_mapped: bool, has_key: &dyn Fn(&str) -> bool) -> Option<Severity> {
+        let is_syslog = || ["short_message", "facility", "_facility", "SYSLOG_FACILITY", "syslog_facility"].into_iter().any(has_key);
+        match (self.key, name) {
+            // Jobs and tickets have priorities too.
+            (_, "priority" | "Priority") if !is_mapped && !is_syslog() => None,
+            (Key::Level, "LogLevel" | "logLevel") if number <= 5 => NumberingScheme::DotNet.severity(number),
+            (Key::Level, _) if (0..=5).contains(&number) && is_syslog() => syslog(number),
+            // Nextcloud counts from 0 for debug to 4 for fatal.
+            (Key::Level, "level") if (0..=4).contains(&number) && has_key("reqId") => NumberingScheme::ApplicationInsights.severity(number),
+            _ => self.read(number),
+        }
+    }
+
     const fn clue(&self, number: i64) -> SchemeHint {
         match (self.key, number) {
             (Key::Of(numbers), _) => SchemeHint::Only(numbers),
             (Key::Any, 0 | 1 | 5) => SchemeHint::Usually(NumberingScheme::OpenTelemetry),
-            (Key::Any, 2..=7) | (Key::Level, 0 | 2..=4 | 6 | 7) => SchemeHint::Only(NumberingScheme::Syslog),
-            (Key::Any, 10 | 20) | (Key::PascalLevel, ..=7) => SchemeHint::Open,
+            (Key::Any, 2..=7) | (Key::Level, 6 | 7) => SchemeHint::Only(NumberingScheme::Syslog),
+            (Key::Any, 10 | 20) | (Key::Level, ..=5) | (Key::PascalLevel, ..=7) => SchemeHint::Open,
             (Key::Any, 8..=24) | (Key::Level | Key::PascalLevel, 9 | 13 | 17 | 21) => SchemeHint::Only(NumberingScheme::OpenTelemetry),
             (Key::Any, 25..60) => SchemeHint::Only(NumberingScheme::Python),
             (Key::Any, 60) => SchemeHint::Only(NumberingScheme::Pino),
             (Key::Any, 100..=800) => SchemeHint::Only(NumberingScheme::GoogleCloud),
-            (Key::Level, 1 | 5) => SchemeHint::Usually(NumberingScheme::Syslog),
             (Key::Level | Key::PascalLevel, 10 | 20) => SchemeHint::Usually(NumberingScheme::Pino),
             (Key::Level | Key::PascalLevel, 11..70) => SchemeHint::Only(NumberingScheme::Pino),
             (Key::Level | Key::PascalLevel, 100..=600) => SchemeHint::Only(NumberingScheme::Monolog),
@@ -193,7 +207,7 @@ mod tests {
         assert_eq!(read("severity", &[10, 20, 30, 40, 20]), [None, None, Some("warn"), Some("error"), Some("info")]);
         assert_eq!(read("severity", &[5, 6, 5, 3]), ["debug", "info", "info", "error"].map(Some));
         assert_eq!(read("level", &[30, 50, 20]), ["info", "error", "debug"].map(Some));
-        assert_eq!(read("log.level", &[3, 6, 300, 400]), ["error", "info", "warn", "error"].map(Some));
+        assert_eq!(read("log.level", &[6, 3, 300, 400]), ["info", "error", "warn", "error"].map(Some));
         assert_eq!(read("Level", &[2, 4, 30]), [None, None, Some("info")]);
         assert_eq!(read("severity", &[25, 99, -1, i64::MAX, i64::MIN]), [Some("info"), None, None, None, None]);
     }

@@ -2,6 +2,10 @@ use super::*;
 use crate::timestamp::iso_timestamp_at_start;
 use proptest::prelude::*;
 
+fn of_line(line: &[u8]) -> Option<Severity> {
+    crate::read_line(line, crate::LineContext::default(), &crate::ConventionalKeys).severity
+}
+
 #[test]
 fn a_value_is_read_in_every_spelling() {
     use Severity as S;
@@ -110,7 +114,7 @@ fn a_word_of_the_message_is_no_level() {
         "TypeError: x is not a function",
         "192.0.2.7 - - [02/Mar/2026:04:02:21 +0000] \"GET /error HTTP/1.1\" 500 5",
         "GET /ERROR",
-        "{\"level\": \"ERROR\"}",
+        "{\"state\": \"ERROR\"}",
         "status=ERROR",
         "E0302",
     ] {
@@ -142,7 +146,7 @@ proptest! {
     ) {
         let line = format!("{date}{end}{rest}");
         if let Some((_, time_bytes)) = iso_timestamp_at_start(line.as_bytes(), None) {
-            let expected = of_line(line.as_bytes());
+            let expected = of_plain(line.as_bytes(), None);
             prop_assert_eq!(of_plain(line.as_bytes(), Some(time_bytes)), expected, "{}", line);
             let at_once = behind_time(line.as_bytes(), time_bytes);
             prop_assert!(at_once.is_none() || at_once == expected, "{}", line);

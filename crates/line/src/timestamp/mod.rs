@@ -76,7 +76,7 @@ impl FromStr for TimeUnit {
     }
 }
 
-pub use number::{timestamp_from_float, timestamp_from_number};
+pub use number::{in_nanoseconds, timestamp_from_float, timestamp_from_number};
 
 /// The result of parsing a timestamp.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -131,6 +131,16 @@ pub fn timestamp_from_text(text: &str, unit: Option<TimeUnit>, reference_ns: Opt
 pub fn iso_timestamp_at_start(line: &[u8], reference_ns: Option<i64>) -> Option<(ParsedTimestamp, usize)> {
     let (written, rest) = spelled::plainest(line).filter(|(_, rest)| start::ends(rest))?;
     Some((written.stamp(reference_ns), line.len() - rest.len()))
+}
+
+/// Parses the start of a NestJS line, `[Nest] 7  - 03/02/2026, 4:02:21 AM`. Only US English has this form, so the month comes first.
+pub(crate) fn month_first_at_start(line: &[u8]) -> Option<(ParsedTimestamp, usize)> {
+    let text = line.strip_prefix(b"[Nest] ")?;
+    let text = &text[text.iter().take_while(|byte| byte.is_ascii_digit() || **byte == b' ').count()..];
+    let (&[b'-', b' ', m1, m2, b'/', d1, d2, b'/', y1, y2, y3, y4], clock) = text.split_first_chunk::<12>()? else { return None };
+    let clock = &clock[..=clock.iter().take(20).position(|byte| *byte == b'M')?];
+    let reordered = [&[y1, y2, y3, y4, b'/', m1, m2, b'/', d1, d2], clock].concat();
+    Some((spelled::spelled(&reordered, None)?.0.stamp(None), line.len() - text.len() + 12 + clock.len()))
 }
 
 /// Parses the timestamp at the start of a line. It may follow a bracket, level, process id, syslog priority or color code, or the host, identity

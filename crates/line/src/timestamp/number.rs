@@ -33,6 +33,15 @@ pub fn timestamp_from_number(text: &str, unit: Option<TimeUnit>) -> Option<i64> 
     in_ns(whole, billionths, unit, negative)
 }
 
+/// Corrects a timestamp that should be in nanoseconds but is in seconds, milliseconds or microseconds. It is scaled only if the result is
+/// between 2010 and a year after `now_ns`, so that deliberately small timestamps keep their value.
+#[must_use]
+pub fn in_nanoseconds(number: i64, now_ns: i64) -> i64 {
+    const YEAR_NS: i64 = 365 * 86_400 * 1_000_000_000;
+    let scaled = number.checked_mul(TimeUnit::of_magnitude(number.unsigned_abs().into()).ns());
+    scaled.filter(|ns| (40 * YEAR_NS..now_ns.saturating_add(YEAR_NS)).contains(ns)).unwrap_or(number)
+}
+
 /// Converts whole units and billionths of a unit to nanoseconds.
 fn in_ns(whole: u128, billionths: u64, unit: Option<TimeUnit>, is_negative: bool) -> Option<i64> {
     let unit_ns = unit.unwrap_or_else(|| TimeUnit::of_magnitude(whole)).ns().unsigned_abs();
