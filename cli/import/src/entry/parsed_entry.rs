@@ -1,6 +1,6 @@
 //! A parsed entry and its parse diagnostics.
 
-use super::RecordRejection;
+use super::{RecordRejection, SourceValue};
 use crate::batch::LineRejectionReason;
 use crate::kind::LineKind;
 use siltstone_core::{Entry, EntryVector, Value, VectorFault};
@@ -33,6 +33,8 @@ pub(crate) struct ParseNotes {
     pub(crate) severity_unreadable: bool,
     /// The entry is standalone and must not inherit a neighbor's timestamp.
     pub(crate) is_alone: bool,
+    /// The number of lines that were appended to the first.
+    pub(crate) lines_joined: u32,
 }
 
 /// Metadata from the envelope that the file's writer put around a line.
@@ -84,6 +86,7 @@ impl ParsedEntry {
         self.entry.body.push(b'\n');
         self.entry.body.extend_from_slice(line);
         self.bytes += 1 + line.len();
+        self.notes.lines_joined += 1;
     }
 
     /// Adds a vector to the entry.
@@ -93,6 +96,19 @@ impl ParsedEntry {
         self.entry.vectors.push(vector);
         Ok(())
     }
+}
+
+/// Parses a list of numbers: JSON, or text as NumPy, pandas and pgvector print it.
+pub(super) fn vector_in(field: &str, value: &SourceValue<'_>) -> Result<Vec<f32>, RecordRejection> {
+    let text = match value {
+        SourceValue::Text(text) | SourceValue::Json(text) => Some(text.as_ref()),
+        SourceValue::Bytes(bytes) => str::from_utf8(bytes).ok(),
+        _ => None,
+    };
+    let list = text.and_then(|text| text.trim().strip_prefix(['[', '{', '('])?.strip_suffix([']', '}', ')']));
+    let numbers = list.map(|list| list.split([',', ' ', '\t', '\r', '\n']).filter(|number| !number.is_empty()));
+    let values = numbers.and_then(|numbers| numbers.map(|number| number.parse().ok()).collect());
+    values.ok_or_else(|| RecordRejection { reason: LineRejectionReason::InvalidVector, detail: format!("{field}: not a list of numbers") })
 }
 
 /// Validates a vector, or returns the reason for rejecting the entry.

@@ -8,6 +8,7 @@ use super::trace::OpenEntry;
 use crate::entry::{EntryResult, LineEnvelope};
 use crate::limits::LINE_BYTES_MAX;
 use crate::lines::LineSpan;
+use siltstone_line::LineHeader;
 use std::collections::VecDeque;
 
 /// The output stream of a line, if its envelope specifies one. All lines of an entry come from the same stream.
@@ -82,12 +83,12 @@ pub(super) struct PendingItem {
 }
 
 impl PendingItem {
-    /// Returns whether an undated line belongs to the entry. `plain` is the line without colors; `written_ns` is when the runtime received it.
-    pub(super) fn takes(&mut self, plain: &[u8], line: &[u8], written_ns: Option<i64>) -> bool {
+    /// Returns whether a line belongs to the entry. `plain` is the line without colors; `written_ns` is when the runtime received it.
+    pub(super) fn takes(&mut self, plain: &[u8], line: &[u8], header: &LineHeader, written_ns: Option<i64>) -> bool {
         let (Some(outcome), Some(open)) = (&self.step.outcome, &mut self.open) else { return false };
         let blank_lines = self.blank.map_or(0, |blank| blank.lines as usize);
         let bytes = outcome.as_ref().map_or(0, |made| made.entry.body.len()) + blank_lines + 1 + line.len();
-        open.takes(plain, written_ns, self.step.place.lines, bytes)
+        open.takes_line(plain, header, written_ns, self.step.place.lines, bytes)
     }
 
     /// Adds a line to the entry.

@@ -9,11 +9,13 @@
 //! Not handled here: transport, admission and the nesting limit. The decoders reject a request nested deeper than 100 messages in protobuf or 128
 //! levels in JSON, so nothing is truncated.
 
-use super::value::{body_of, hex, journald_severity, typed};
+use super::value::{body_of, flattened, hex};
 use opentelemetry_proto::tonic::common::v1::{InstrumentationScope, KeyValue};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs};
 use siltstone_core::{Entry, Severity, Value};
 use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
+use siltstone_line::complete_entry;
+use siltstone_line::timestamp::in_nanoseconds;
 
 /// How resources become tags.
 #[derive(Clone, Copy, Debug, Default)]
@@ -40,15 +42,11 @@ const WORKLOADS: [(&str, &str); 7] = [
     ("k8s.cronjob.name", "CronJob"),
     ("k8s.job.name", "Job"),
     ("k8s.replicaset.name", "ReplicaSet"),
-    (SERVICE, ""),
+    ("service.name", ""),
 ];
-const SERVICE: &str = "service.name";
 
-/// Converts every record of a request, in order.
-///
-/// # Errors
-/// [`IngestError::TooLarge`] if copying the shared attributes to every record would use too much memory.
-pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) -> Result<Vec<IncomingEntry>, IngestError> {
+/// Converts every record of a request, in order. Fails if copying the shared attributes to every record would use too much memory.
+pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping, now_ns: i64) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
     let mut bytes = 0_usize;
     for ResourceLogs { resource, scope_logs, .. } in resources {
@@ -62,7 +60,7 @@ pub(super) fn arrivals_of(resources: Vec<ResourceLogs>, mapping: OtlpMapping) ->
             if bytes > REQUEST_BYTES_MAX {
                 return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX });
             }
-            arrivals.extend(scope.log_records.into_iter().map(|record| arrival(record, shared.clone(), mapping)));
+            arrivals.extend(scope.log_records.into_iter().map(|record| arrival(record, shared.clone(), mapping, now_ns)));
         }
     }
     Ok(arrivals)
@@ -74,7 +72,9 @@ fn scope_attributes(scope: InstrumentationScope) -> Vec<(String, Value)> {
     let named = [("otel.scope.name", scope.name), ("otel.scope.version", scope.version)];
     let mut attributes: Vec<_> =
         named.into_iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| (name.to_owned(), Value::Str(text))).collect();
-    attributes.extend(scope.attributes.into_iter().filter_map(|attribute| Some((format!("otel.scope.{}", attribute.key), typed(attribute.value?)?))));
+    for KeyValue { key, value, .. } in scope.attributes {
+        flattened(format!("otel.scope.{key}"), value, &mut |name, value| attributes.push((name, value)));
+    }
     attributes
 }
 
@@ -95,8 +95,7 @@ impl RecordTags {
     fn add(&mut self, attributes: Vec<KeyValue>) {
         let is_open = [&self.namespace, &self.pod, &self.container].map(String::is_empty);
         for KeyValue { key, value, .. } in attributes {
-            let Some(value) = value.and_then(typed) else { continue };
-            match key.as_str() {
+            flattened(key, value, &mut |key, value| match key.as_str() {
                 NAMESPACE if is_open[0] => self.namespace = value.to_string(),
                 POD if is_open[1] => self.pod = value.to_string(),
                 CONTAINER if is_open[2] => self.container = value.to_string(),
@@ -110,18 +109,15 @@ impl RecordTags {
                         None => self.attributes.push((key, value)),
                     }
                 }
-            }
+            });
         }
     }
 
-    /// Replaces the workload name with a preferred one and retains the old one as an attribute. A service name is always retained as an attribute.
+    /// Replaces the workload name with a preferred one. It also remains an attribute, which records its kind, unless it is a deployment's.
     fn name_workload(&mut self, rank: usize, value: Value) {
-        let former = self.workload.replace((rank, value.to_string()));
-        if let Some((former, name)) = former.filter(|(former, _)| WORKLOADS[*former].0 != SERVICE) {
-            self.attributes.push((WORKLOADS[former].0.to_owned(), Value::Str(name)));
-        }
-        if WORKLOADS[rank].0 == SERVICE {
-            self.attributes.push((SERVICE.to_owned(), value));
+        self.workload = Some((rank, value.to_string()));
+        if rank > 0 {
+            self.attributes.push((WORKLOADS[rank].0.to_owned(), value));
         }
     }
 
@@ -146,7 +142,7 @@ impl RecordTags {
     }
 }
 
-fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> IncomingEntry {
+fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, now_ns: i64) -> IncomingEntry {
     tags.add(record.attributes);
     let mut add = |name: &str, value: Value| tags.attributes.push((name.to_owned(), value));
     for (name, id) in [("trace_id", &record.trace_id), ("span_id", &record.span_id)] {
@@ -166,8 +162,9 @@ fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> Inc
         add("otel.dropped_attributes_count", Value::Int(record.dropped_attributes_count.into()));
     }
     let severity = severity_of(record.severity_number, &record.severity_text);
-    let severity = if severity == Severity::UNSPECIFIED { journald_severity(record.body.as_ref()) } else { severity };
-    if adds_information(&record.severity_text, severity) {
+    // Queries derive the text where it is the name of the severity in uppercase, as it usually is.
+    let is_derivable = record.severity_text.bytes().eq(severity.name().bytes().map(|letter| letter.to_ascii_uppercase()));
+    if !record.severity_text.is_empty() && !is_derivable {
         add("severity_text", Value::Str(record.severity_text));
     }
     let timestamp_ns = time(record.time_unix_nano);
@@ -179,7 +176,7 @@ fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> Inc
     if mapping.qualify_with_cluster && !tags.cluster.is_empty() && !namespace.is_empty() {
         namespace = format!("{}/{namespace}", tags.cluster);
     }
-    let entry = Entry {
+    let mut entry = Entry {
         namespace,
         deployment: tags.workload.map(|(_, name)| name).unwrap_or_default(),
         pod: tags.pod,
@@ -190,7 +187,9 @@ fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping) -> Inc
         attributes: tags.attributes,
         vectors: Vec::new(),
     };
-    IncomingEntry { entry, observed_ns: time(record.observed_time_unix_nano), id: String::new() }
+    let observed_ns = time(record.observed_time_unix_nano).map(|number| in_nanoseconds(number, now_ns));
+    complete_entry(&mut entry, observed_ns, now_ns);
+    IncomingEntry { entry, observed_ns, id: String::new() }
 }
 
 /// Returns the severity from the number, falling back to the text.
@@ -199,24 +198,6 @@ fn severity_of(number: i32, text: &str) -> Severity {
         Ok(severity) if severity != Severity::UNSPECIFIED => severity,
         _ => Severity::from_name(text.trim()),
     }
-}
-
-/// Whether the severity text adds information to the number. `NOTICE` does; `Warning` for a warning and `INFO2` for 10 do not.
-fn adds_information(text: &str, severity: Severity) -> bool {
-    let word = text.trim().to_ascii_lowercase();
-    let name = severity.name();
-    let is_usual = match word.as_str() {
-        "" => true,
-        "warning" => name == "warn",
-        "err" => name == "error",
-        "information" | "informational" => name == "info",
-        word => match word.strip_prefix(name) {
-            Some("") => true,
-            Some(digit) => digit.parse::<u8>().is_ok_and(|digit| digit == (severity.number().wrapping_sub(1)) % 4 + 1),
-            None => false,
-        },
-    };
-    !is_usual
 }
 
 /// In OTLP, 0 means unknown.

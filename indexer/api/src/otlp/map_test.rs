@@ -4,6 +4,9 @@ use opentelemetry_proto::tonic::common::v1::{AnyValue, ArrayValue, KeyValueList}
 use opentelemetry_proto::tonic::logs::v1::ScopeLogs;
 use opentelemetry_proto::tonic::resource::v1::Resource;
 
+/// 2026-03-02T04:02:21Z
+const NOW_NS: i64 = 1_772_424_141_000_000_000;
+
 fn text(text: &str) -> AnyValue {
     AnyValue { value: Some(Any::StringValue(text.to_owned())) }
 }
@@ -22,7 +25,7 @@ fn request(attributes: Vec<KeyValue>, records: Vec<LogRecord>) -> Vec<ResourceLo
 }
 
 fn all(resources: Vec<ResourceLogs>) -> Vec<IncomingEntry> {
-    arrivals_of(resources, OtlpMapping::default()).expect("they are few")
+    arrivals_of(resources, OtlpMapping::default(), NOW_NS).expect("they are few")
 }
 
 fn one(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
@@ -31,7 +34,7 @@ fn one(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
 
 fn qualified(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
     let mapping = OtlpMapping { qualify_with_cluster: true };
-    arrivals_of(request(attributes, vec![record]), mapping).expect("one record").remove(0).entry
+    arrivals_of(request(attributes, vec![record]), mapping, NOW_NS).expect("one record").remove(0).entry
 }
 
 fn attribute(entry: &Entry, name: &str) -> Option<String> {
@@ -92,7 +95,7 @@ fn what_a_resource_leaves_open_its_records_name() {
 #[test]
 fn many_records_that_share_much_are_refused_before_they_take_memory() {
     let resource = vec![pair("k8s.namespace.name", text("shop")), pair("config", text(&"x".repeat(1 << 20)))];
-    let error = arrivals_of(request(resource, vec![LogRecord::default(); 1_000]), OtlpMapping::default()).expect_err("a gigabyte");
+    let error = arrivals_of(request(resource, vec![LogRecord::default(); 1_000]), OtlpMapping::default(), NOW_NS).expect_err("a gigabyte");
     assert!(matches!(error, IngestError::TooLarge { .. }), "{error}");
 }
 
@@ -141,16 +144,15 @@ fn opentelemetrys_short_names_are_severities() {
 }
 
 #[test]
-fn a_severitys_own_word_is_kept_where_it_says_more_than_the_number() {
+fn the_severity_text_is_kept_unless_it_can_be_derived() {
     let kept = |number: i32, text: &str| {
         let record = LogRecord { severity_number: number, severity_text: text.to_owned(), ..LogRecord::default() };
         attribute(&one(Vec::new(), record), "severity_text")
     };
-    for (number, text) in [(9, "INFO"), (0, "warning"), (13, "Warning"), (10, "INFO2"), (9, "Information"), (17, "ERR"), (17, ""), (0, "UNSPECIFIED")]
-    {
+    for (number, text) in [(9, "INFO"), (0, "WARN"), (18, "ERROR"), (17, ""), (0, "UNSPECIFIED")] {
         assert_eq!(kept(number, text), None, "{number} {text}");
     }
-    for (number, text) in [(10, "NOTICE"), (0, "loud"), (17, "WARN"), (21, "emergency"), (9, "INFO3"), (0, "Crit")] {
+    for (number, text) in [(17, "Error"), (0, "warning"), (10, "NOTICE"), (0, "loud"), (17, "WARN"), (21, "emergency"), (9, "INFO3"), (0, "Crit")] {
         assert_eq!(kept(number, text).as_deref(), Some(text), "{number} {text}");
     }
 }
@@ -181,4 +183,49 @@ fn a_deeply_nested_body_keeps_its_innermost_part() {
     }
     let entry = one(Vec::new(), LogRecord { body: Some(value), ..LogRecord::default() });
     assert_eq!(entry.body, format!("{}\"the cause\"{}", "[".repeat(60), "]".repeat(60)).into_bytes());
+}
+
+fn map(pairs: Vec<KeyValue>) -> AnyValue {
+    AnyValue { value: Some(Any::KvlistValue(KeyValueList { values: pairs })) }
+}
+
+#[test]
+fn a_record_without_a_severity_has_that_of_its_attributes_or_its_body() {
+    let severity = |number, attributes, body| {
+        one(Vec::new(), LogRecord { severity_number: number, attributes, body: Some(body), ..LogRecord::default() }).severity
+    };
+    assert_eq!(severity(0, Vec::new(), text("E0302 04:02:21.373461 1 sync.go:7] lost")), Severity::ERROR);
+    assert_eq!(severity(0, Vec::new(), map(vec![pair("level", text("warn"))])), Severity::WARN);
+    assert_eq!(severity(0, Vec::new(), map(vec![pair("MESSAGE", text("x")), pair("PRIORITY", text("3"))])), Severity::ERROR);
+    assert_eq!(severity(0, vec![pair("LEVEL", text("debug"))], text("ERROR lost")), Severity::DEBUG);
+    assert_eq!(severity(9, vec![pair("level", text("debug"))], text("ERROR lost")), Severity::INFO);
+}
+
+#[test]
+fn times_in_larger_units_are_scaled() {
+    for unit in [1, 1_000, 1_000_000, 1_000_000_000] {
+        let number = NOW_NS.unsigned_abs() / unit;
+        let arrival =
+            all(request(Vec::new(), vec![LogRecord { time_unix_nano: number, observed_time_unix_nano: number, ..LogRecord::default() }])).remove(0);
+        assert_eq!((arrival.entry.timestamp_ns, arrival.observed_ns), (Some(NOW_NS), Some(NOW_NS)));
+    }
+}
+
+#[test]
+fn nested_maps_are_flattened_unless_their_name_is_long() {
+    let user = || map(vec![pair("user", map(vec![pair("id", text("42"))])), pair("empty", map(Vec::new()))]);
+    let long = "x".repeat(200);
+    let entry =
+        one(vec![pair("owner", user())], LogRecord { attributes: vec![pair("context", user()), pair(&long, user())], ..LogRecord::default() });
+    for (name, value) in [("owner.user.id", "42"), ("context.user.id", "42"), ("context.empty", "{}")] {
+        assert_eq!(attribute(&entry, name).as_deref(), Some(value), "{name}");
+    }
+    assert!(attribute(&entry, &long).is_some_and(|json| json.contains(r#""user":{"id":"42"}"#)));
+}
+
+#[test]
+fn a_workload_that_is_no_deployment_keeps_its_kind() {
+    let entry = one(vec![pair("service.name", text("db")), pair("k8s.statefulset.name", text("orders"))], LogRecord::default());
+    assert_eq!(entry.deployment, "orders");
+    assert_eq!(["k8s.statefulset.name", "service.name"].map(|name| attribute(&entry, name)), ["orders", "db"].map(|name| Some(name.to_owned())));
 }

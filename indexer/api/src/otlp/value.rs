@@ -3,13 +3,16 @@
 //! Sources: OpenTelemetry specification, "AnyValue representation for non-OTLP protocols"; systemd, "Journal Export Formats", "Journal JSON Format".
 
 use opentelemetry_proto::tonic::common::v1::{AnyValue, ArrayValue, KeyValue, any_value::Value as Any};
-use siltstone_core::{Severity, Value};
+use siltstone_core::Value;
 
 /// The journald field that holds the log message.
 const MESSAGE: &str = "MESSAGE";
 
-/// The names of the syslog priorities that journald uses, starting at 0.
-const PRIORITIES: [&str; 8] = ["emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"];
+/// Maps nested deeper than this are kept as JSON text, as in an imported file.
+const FLATTENED_LEVELS_MAX: usize = 16;
+
+/// Every member of a map repeats its name, so a map with a longer name is kept as JSON text. This bounds the growth of a request.
+const FLATTENED_NAME_BYTES_MAX: usize = 128;
 
 /// Converts a body. Strings and bytes are preserved exactly, and other values become JSON.
 pub(super) fn body_of(body: Any) -> Vec<u8> {
@@ -21,21 +24,28 @@ pub(super) fn body_of(body: Any) -> Vec<u8> {
     }
 }
 
-/// Returns the severity of a body that is a complete journald entry.
-pub(super) fn journald_severity(body: Option<&AnyValue>) -> Severity {
-    let Some(Any::KvlistValue(entry)) = body.and_then(|body| body.value.as_ref()) else { return Severity::UNSPECIFIED };
-    let value = |name: &str| entry.values.iter().find(|pair| pair.key == name).and_then(|pair| pair.value.as_ref()?.value.as_ref());
-    let priority = match value("PRIORITY") {
-        Some(Any::StringValue(text)) => text.parse().ok(),
-        Some(Any::IntValue(number)) => usize::try_from(*number).ok(),
-        _ => None,
-    };
-    let name = priority.filter(|_| value(MESSAGE).is_some()).and_then(|priority| PRIORITIES.get(priority));
-    name.map_or(Severity::UNSPECIFIED, |name| Severity::from_name(name))
+/// Calls `each` with an attribute, or with the members of a map under dotted names.
+pub(super) fn flattened(name: String, value: Option<AnyValue>, each: &mut impl FnMut(String, Value)) {
+    flatten(name, value, 0, each);
+}
+
+fn flatten(name: String, value: Option<AnyValue>, level: usize, each: &mut impl FnMut(String, Value)) {
+    match value {
+        Some(AnyValue { value: Some(Any::KvlistValue(map)) })
+            if !map.values.is_empty() && level < FLATTENED_LEVELS_MAX && name.len() <= FLATTENED_NAME_BYTES_MAX =>
+        {
+            map.values.into_iter().for_each(|member| flatten(format!("{name}.{}", member.key), member.value, level + 1, each));
+        }
+        other => {
+            if let Some(value) = other.and_then(typed) {
+                each(name, value);
+            }
+        }
+    }
 }
 
 /// Scalars keep their type; bytes become base64, lists and maps JSON.
-pub(super) fn typed(value: AnyValue) -> Option<Value> {
+fn typed(value: AnyValue) -> Option<Value> {
     Some(match value.value? {
         Any::StringValue(text) => Value::Str(text),
         Any::BoolValue(truth) => Value::Bool(truth),
@@ -122,10 +132,6 @@ mod tests {
         Any::KvlistValue(KeyValueList { values: pairs.into_iter().map(pair).collect() })
     }
 
-    fn text(text: &str) -> Any {
-        Any::StringValue(text.to_owned())
-    }
-
     #[test]
     fn bytes_are_base64_and_what_json_cannot_write_is_text() {
         for (bytes, expected) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foobar", "Zm9vYmFy"), ("\u{fb}\u{ff}", "w7vDvw==")] {
@@ -149,16 +155,6 @@ mod tests {
         for numbers in [vec![1, 2, 3], vec![200, 404, 500], vec![]] {
             let expected = serde_json::json!(numbers).to_string();
             assert_eq!(body_of(list(numbers.into_iter().map(Any::IntValue))), expected.as_bytes(), "a list of numbers stays one");
-        }
-    }
-
-    #[test]
-    fn an_entry_of_journald_says_how_bad_it_is() {
-        let severity = |pairs| journald_severity(Some(&value(map(pairs))));
-        assert_eq!(severity(vec![("MESSAGE", text("x")), ("PRIORITY", text("3"))]), Severity::ERROR);
-        assert_eq!(severity(vec![("MESSAGE", text("x")), ("PRIORITY", Any::IntValue(6))]), Severity::INFO);
-        for other in [vec![("PRIORITY", text("3"))], vec![("MESSAGE", text("x")), ("PRIORITY", text("9"))], vec![("MESSAGE", text("x"))]] {
-            assert_eq!(severity(other), Severity::UNSPECIFIED);
         }
     }
 }

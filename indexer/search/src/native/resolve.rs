@@ -90,7 +90,7 @@ impl ParsedQuery {
         let checked =
             if sample == TimeRange::ALL || query::extent(views).is_none_or(|bounds_ns| range.covers(bounds_ns)) { TimeRange::ALL } else { range };
         let parts = if let Expr::And(parts) = &expr { parts.as_slice() } else { std::slice::from_ref(&expr) };
-        for (other, hint) in parts.iter().filter_map(other_unit).take(HINTS_MAX) {
+        for (other, hint) in parts.iter().flat_map(|part| other_unit(part).into_iter().chain(formatted_numbers(part))).take(HINTS_MAX) {
             if !query::probe(views, sample, vec![other], &|_| true)?.is_empty() {
                 return Ok(Some(hint));
             }
@@ -131,6 +131,15 @@ fn other_unit(part: &Expr) -> Option<(Expr, String)> {
         _ => return None,
     };
     Some((Expr::Field(field.clone(), other), hint))
+}
+
+/// For a comparison of numbers, returns a condition for values that start with a digit but are text, and a hint about them.
+fn formatted_numbers(part: &Expr) -> Option<(Expr, String)> {
+    let Expr::Field(field @ Field::Attribute(_), Predicate::Range(..)) = part else { return None };
+    let digit_first = Predicate::TextRange(Bound::Included("0".to_owned()), Bound::Excluded(":".to_owned()));
+    let numbers = Expr::Field(field.clone(), Predicate::Range(Bound::Included(Number::Int(0)), Bound::Unbounded));
+    let hint = format!("{field} has values that are text and match no comparison, as are numbers with a comma or a unit, such as 1,250.5");
+    Some((Expr::And(vec![Expr::Field(field.clone(), digit_first), Expr::Not(Box::new(numbers))]), hint))
 }
 
 /// Whether an expression negates a condition on a field.
