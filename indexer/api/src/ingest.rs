@@ -2,12 +2,14 @@
 
 use super::caller::{identify, status_of_auth};
 use super::convert::entry_of;
+use super::otlp::RequestFailure;
 use super::read_positions;
 use super::rejection_log::{RejectionLog, agent_of};
-use super::status::status_of;
+use super::status::{status_of, with_code};
+use super::tenant::remove_claimed_tenant;
 use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::Principal;
-use siltstone_ingest::{AcceptedPart, IncomingEntry, Ingest, IngestError, RequestKey, WriteReceipt};
+use siltstone_ingest::{AcceptedPart, IncomingEntry, Ingest, IngestError, LimitError, RequestKey, WriteReceipt};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_proto::v1::ingest_server;
 use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
@@ -21,6 +23,9 @@ use tonic::{Request, Response, Status, async_trait};
 
 /// The maximum number of rejections listed in a response. The others are only counted.
 const REFUSALS_MAX: usize = 100;
+
+/// The trailer that repeats the delay of `RetryInfo`, for clients that do not decode status details.
+const RETRY_AFTER_TRAILER: &str = "siltstone-retry-after-ms";
 
 /// The service.
 pub(super) struct IngestService {
@@ -49,11 +54,16 @@ impl ingest_server::Ingest for IngestService {
         let names = names.into_iter().map(str::to_owned).collect();
         let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         let key = (!producer.is_empty()).then_some(RequestKey { producer, sequence, is_in_order: in_order });
-        let arrivals = entries.into_iter().map(|mut entry| IncomingEntry { id: std::mem::take(&mut entry.id), ..entry_of(entry).into() });
+        let arrivals = entries.into_iter().map(|mut entry| {
+            let mut arrival = IncomingEntry { id: std::mem::take(&mut entry.id), ..entry_of(entry).into() };
+            remove_claimed_tenant(&mut arrival.entry);
+            arrival
+        });
         let written = if flush { self.ingest.write_and_flush(&scope, key, arrivals).await } else { self.ingest.write(&scope, key, arrivals).await };
         let receipt = written.map_err(|error| match error {
             // Unlike for other conflicts, a retry would not help.
             IngestError::TooFarBehind { .. } => Status::failed_precondition(error.to_string()),
+            IngestError::Limited(error) => status_of_limit(&error),
             error => status_of(error.kind(), &error),
         })?;
         self.refused.note(scope.principal(), &agent, &receipt.refusals);
@@ -83,6 +93,12 @@ impl ingest_server::Ingest for IngestService {
         let principal = self.principal(request.metadata()).await?;
         Ok(Response::new(read_positions::producer(&self.metadata.manifest(), &principal, &request.get_ref().producer)))
     }
+}
+
+fn status_of_limit(error: &LimitError) -> Status {
+    let mut status = with_code(RequestFailure::limited(error.to_string(), error.retry_after()).into_status(), error.code(), "");
+    status.metadata_mut().insert(RETRY_AFTER_TRAILER, (error.retry_after().as_millis() as u64).into());
+    status
 }
 
 fn wire_part(part: &AcceptedPart) -> v1::AcceptedPart {

@@ -10,6 +10,9 @@ pub const CODE_TRAILER: &str = "siltstone-code";
 /// The trailer that lists the invalid request fields, separated by commas.
 pub const FIELD_TRAILER: &str = "siltstone-field";
 
+/// The trailer of a write that a limit rejected: the milliseconds to wait before retrying.
+pub const RETRY_AFTER_TRAILER: &str = "siltstone-retry-after-ms";
+
 /// A connection or request error.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ClientError {

@@ -16,5 +16,5 @@ mod token;
 pub use balance::BalancedChannel;
 pub use client::{Authorization, AuthorizedChannel, Client, ClientConfig};
 pub use context::neighbours;
-pub use error::{CODE_TRAILER, CallError, ClientError, FIELD_TRAILER};
+pub use error::{CODE_TRAILER, CallError, ClientError, FIELD_TRAILER, RETRY_AFTER_TRAILER};
 pub use siltstone_tls::{Authorities, TlsFault};

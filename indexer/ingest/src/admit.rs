@@ -1,6 +1,6 @@
 //! Per-entry validation. Rejecting an entry does not affect the others in its request.
 //!
-//! Not handled here: write limits by node, index and shard, truncating oversized entries (`fit`), and appending.
+//! Not handled here: write limits (`limits`), truncating oversized entries (`fit`), and appending.
 
 use super::rejection::{RejectReason, RejectedEntry, shown};
 use super::truncate::fit;

@@ -1,5 +1,6 @@
 //! Errors that fail a whole write. Rejections of individual entries are not errors.
 
+use crate::limits::LimitError;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::ClientError;
 use siltstone_runtime::storage::StoreUnavailable;
@@ -61,6 +62,9 @@ pub enum IngestError {
     /// A flush task panicked or was cancelled.
     #[error(transparent)]
     Task(#[from] TaskError),
+    /// A write limit or a storage quota rejected the request.
+    #[error(transparent)]
+    Limited(#[from] LimitError),
     /// The client key is invalid.
     #[error("invalid write request: {reason}")]
     Key {
@@ -131,7 +135,7 @@ impl IngestError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Store(error) => match error.kind() {
-                // Even if the object was written, its entries are not committed. Also, OTLP senders drop requests rejected as throttled.
+                // Even if the object was written, its entries are not committed. A throttling store is not a write limit.
                 kind if kind.is_retryable() => ErrorKind::Unavailable,
                 kind => kind,
             },
@@ -145,6 +149,7 @@ impl IngestError {
             Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Task(error) => error.kind(),
             Self::WriterFailed | Self::Slow => ErrorKind::Unavailable,
+            Self::Limited(_) => ErrorKind::Throttled,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
             Self::Key { .. } | Self::TooLarge { .. } | Self::TooManyNamespaces { .. } | Self::TooManyReplaced { .. } => ErrorKind::InvalidInput,
         }

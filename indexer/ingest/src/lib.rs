@@ -1,7 +1,7 @@
 //! The write path. Entries are validated, routed by namespace, appended to open chunks, flushed as batches, committed and acknowledged.
 //!
-//! The flow is `admit` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by `writer`.
-//! `updates` finds the rows that entries with ids replace.
+//! The flow is `admit` → `limits` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush` and `push`, the last three driven by
+//! `writer`. `updates` finds the rows that entries with ids replace.
 //! Services call [`Ingest`]. Not handled here: client wire formats (`siltstone-api`) and sealing (`siltstone-jobs`).
 
 mod admit;
@@ -13,6 +13,7 @@ mod flush;
 mod forward;
 mod group;
 mod inbox;
+mod limits;
 mod metrics;
 mod pending_writes;
 mod placement;
@@ -27,6 +28,7 @@ mod writer;
 
 pub use admit::{AdmittedEntry, FUTURE_NS_MAX, IncomingEntry};
 pub use error::IngestError;
+pub use limits::{LimitError, RateUnit};
 pub use metrics::IngestMetrics;
 pub use placement::writer_of;
 pub use push::receive_slices;

@@ -1,9 +1,11 @@
 //! Metrics of ingested entries and flushes.
 
 use crate::error::IngestError;
+use crate::limits::LimitMetrics;
 use crate::receipt::WriteReceipt;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
+use siltstone_format::manifest::Manifest;
 use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::{PREFIX, SECONDS};
 use std::time::Duration;
@@ -19,6 +21,7 @@ pub struct IngestMetrics {
     maybe_written: IntCounter,
     flush_seconds: Histogram,
     flush_failures: IntCounter,
+    pub(crate) limits: LimitMetrics,
 }
 
 impl Default for IngestMetrics {
@@ -33,6 +36,7 @@ impl Default for IngestMetrics {
         forwards.with_label_values(&["written"]);
         Self {
             forwards,
+            limits: LimitMetrics::default(),
             maybe_written: counter("uncertain_writes_total", "Failed write requests of which some entries may have been stored."),
             accepted: results.with_label_values(&["accepted"]),
             duplicates: results.with_label_values(&["duplicate"]),
@@ -72,9 +76,9 @@ impl IngestMetrics {
         self.flush_failures.inc_by(u64::from(!is_committed));
     }
 
-    pub fn collect(&self) -> Vec<MetricFamily> {
+    pub fn collect(&self, manifest: &Manifest) -> Vec<MetricFamily> {
         let counters = [&self.results, &self.refusals, &self.forwards].into_iter().flat_map(Collector::collect);
         let more = [&self.body_bytes, &self.flush_failures, &self.maybe_written].into_iter().flat_map(Collector::collect);
-        counters.chain(more).chain(self.flush_seconds.collect()).collect()
+        counters.chain(more).chain(self.flush_seconds.collect()).chain(self.limits.collect(manifest)).collect()
     }
 }

@@ -9,11 +9,13 @@ use super::forward::{FORWARD_BYTES_MAX, ForwardError, Forwarder};
 use super::inbox::{AdmittedRequest, WriterInbox};
 use super::placement::{WriterCounts, choose};
 use super::writer::WriteOutcome;
+use crate::limits::WriteLimiter;
 use crate::metrics::IngestMetrics;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use siltstone_core::{Epoch, ErrorKind};
+use siltstone_format::manifest::{LimitLevel, LimitTarget};
 use siltstone_runtime::assignment::candidates;
 use siltstone_runtime::cluster::Member;
 use siltstone_runtime::roles::Role;
@@ -24,10 +26,14 @@ use tokio::time::Instant;
 /// After this many members have failed, the rest of the request is written locally.
 const FAILED_MEMBERS_MAX: usize = 2;
 
+/// Held requests may use this fraction of the memory for writes.
+const HELD_MEMORY_DIVISOR: usize = 8;
+
 /// Routes entries to writers.
 pub(super) struct WriteRouter {
     inbox: Arc<WriterInbox>,
     forwarder: Forwarder,
+    limiter: WriteLimiter,
     counters: Arc<IngestMetrics>,
     writers: Mutex<WriterCounts>,
 }
@@ -44,16 +50,25 @@ enum Attempt {
 
 impl WriteRouter {
     pub(super) fn new(inbox: Arc<WriterInbox>, forwarder: Forwarder, counters: Arc<IngestMetrics>) -> Self {
-        Self { inbox, forwarder, counters, writers: Mutex::default() }
+        let limiter = WriteLimiter::start(forwarder.cluster.clone(), inbox.memory_bytes_max / HELD_MEMORY_DIVISOR, counters.clone());
+        Self { inbox, forwarder, limiter, counters, writers: Mutex::default() }
     }
 
     pub(super) async fn write(&self, delivery: AdmittedRequest) -> Result<WriteOutcome, IngestError> {
-        let Some(me) = self.forwarder.cluster.id() else { return self.inbox.write(delivery, None).await };
-        let until = delivery.until;
+        let Some(me) = self.forwarder.cluster.id() else {
+            self.limiter.admit(self.forwarder.metadata.manifest(), delivery.batches.iter().map(|batch| (None, &**batch)).collect(), |_| {}).await?;
+            return self.inbox.write(delivery, None).await;
+        };
+        let (until, parts) = (delivery.until, self.split(me, delivery, &[]));
+        let mut batches = Vec::new();
+        for (to, part) in &parts {
+            batches.extend(part.batches.iter().map(|batch| (to.as_ref(), &**batch)));
+        }
+        self.limiter.admit(self.forwarder.metadata.manifest(), batches, |target| self.add_shard_if_full(target)).await?;
         let mut written = WriteOutcome::nothing(self.forwarder.metadata.manifest().token());
         let (mut failed_members, mut refused, mut failure) = (Vec::new(), Vec::new(), None::<IngestError>);
         let attempt = |(to, part)| self.attempt(to, part);
-        let mut attempts: FuturesUnordered<_> = self.split(me, delivery, &[]).into_iter().map(attempt).collect();
+        let mut attempts: FuturesUnordered<_> = parts.into_iter().map(attempt).collect();
         while let Some(outcome) = attempts.next().await {
             match outcome {
                 Attempt::Written(part) => written.add(part),
@@ -77,6 +92,15 @@ impl WriteRouter {
         let accepted = written.accepted;
         written.add(rest.map_err(|error| IngestError::MaybeWritten { cause: format!("{accepted} were stored, and the rest failed: {error}") })?);
         Ok(written)
+    }
+
+    /// A shard limit protects one writer, so a namespace that reaches it gets another.
+    fn add_shard_if_full(&self, target: &LimitTarget) {
+        if target.level == LimitLevel::Shard
+            && let Some(namespace) = self.forwarder.metadata.manifest().names.get(target.namespace.as_str())
+        {
+            self.writers.lock().note_full_shard(*namespace, self.forwarder.cluster.members(Role::Ingest).len(), Instant::now());
+        }
     }
 
     /// An error would make the sender repeat the stored part, so the rest is retried for twice the usual timeout.
@@ -103,7 +127,8 @@ impl WriteRouter {
             // Writers that commit ids to the same namespace conflict, and must repeat their lookups.
             let count = if batch.has_ids() { 1 } else { self.writers.lock().of(&manifest, batch.namespace, now) };
             let writers: Vec<Epoch> = members.iter().map(|member| member.id).filter(|id| !failed.contains(id)).take(count).collect();
-            let chosen = choose(&writers, me, batch.key.as_ref());
+            let turn = self.writers.lock().next_turn(batch.namespace);
+            let chosen = choose(&writers, me, batch.key.as_ref(), turn);
             let to = members.into_iter().find(|member| member.id == chosen && chosen != me);
             parts.entry(chosen).or_insert_with(|| (to, AdmittedRequest { batches: Vec::new(), is_urgent, until })).1.batches.push(batch);
         }

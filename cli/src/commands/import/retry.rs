@@ -1,5 +1,6 @@
 //! The retry policy and the stop signal of an import.
 
+use super::pace::LimitRejection;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -21,12 +22,12 @@ impl ImportRetryPolicy {
         self.until(call, may_pass).await
     }
 
-    /// Like `until_answered`, but also retries conflicts.
+    /// Like `until_answered`, but also retries conflicts. A rejection by a write limit is returned, for the caller to slow down.
     pub(super) async fn until_taken<T, F>(&self, call: impl Fn() -> F) -> Result<T, Status>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        self.until(call, |status| status.code() == Code::Aborted || may_pass(status)).await
+        self.until(call, |status| LimitRejection::of(status).is_none() && (status.code() == Code::Aborted || may_pass(status))).await
     }
 
     async fn until<T, F>(&self, call: impl Fn() -> F, may_pass: fn(&Status) -> bool) -> Result<T, Status>

@@ -1,7 +1,7 @@
 //! OTLP errors for whole requests. Senders retry the retryable ones and drop the data otherwise.
 //!
 //! Errors that are not the sender's fault are `UNAVAILABLE` or 503, with a retry delay. A full disk or a wrong key is eventually fixed, and
-//! senders can buffer until then.
+//! senders can buffer until then. A write limit is `RESOURCE_EXHAUSTED` or 429; over gRPC, senders retry that only if it has a delay.
 //!
 //! Sources: OTLP specification 1.x, "Failures", "OTLP/gRPC Throttling" and "OTLP/HTTP Throttling"; googleapis, `google/rpc/status.proto` and
 //! `google/rpc/error_details.proto`.
@@ -13,10 +13,11 @@ use prost::Message;
 use siltstone_access::AuthError;
 use siltstone_core::ErrorKind;
 use siltstone_ingest::IngestError;
+use std::time::Duration;
 use tonic::{Code, Status};
 
-/// The retry delay for retryable errors, in seconds.
-const RETRY_AFTER_S: i64 = 1;
+/// The retry delay for retryable errors that have none of their own.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The encoding of an OTLP/HTTP message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,6 +32,8 @@ pub(crate) struct RequestFailure {
     status: StatusCode,
     code: Code,
     message: String,
+    /// Set if the sender should retry.
+    retry_after: Option<Duration>,
 }
 
 /// `google.rpc.Status`.
@@ -67,33 +70,40 @@ struct RetryInfo {
 struct Delay {
     #[prost(int64, tag = "1")]
     seconds: i64,
+    #[prost(int32, tag = "2")]
+    nanos: i32,
 }
 
 impl RequestFailure {
     /// The request is malformed.
     pub(crate) const fn malformed(message: String) -> Self {
-        Self { status: StatusCode::BAD_REQUEST, code: Code::InvalidArgument, message }
+        Self { status: StatusCode::BAD_REQUEST, code: Code::InvalidArgument, message, retry_after: None }
     }
 
     /// The request uses an unsupported encoding.
     pub(crate) const fn unknown_encoding(message: String) -> Self {
-        Self { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, code: Code::InvalidArgument, message }
+        Self { status: StatusCode::UNSUPPORTED_MEDIA_TYPE, code: Code::InvalidArgument, message, retry_after: None }
     }
 
     /// The request is too large, and a retry cannot succeed.
     pub(crate) const fn too_large(message: String) -> Self {
-        Self { status: StatusCode::PAYLOAD_TOO_LARGE, code: Code::ResourceExhausted, message }
+        Self { status: StatusCode::PAYLOAD_TOO_LARGE, code: Code::ResourceExhausted, message, retry_after: None }
     }
 
     /// The request is valid and can be retried.
     pub(super) const fn unavailable(message: String) -> Self {
-        Self { status: StatusCode::SERVICE_UNAVAILABLE, code: Code::Unavailable, message }
+        Self { status: StatusCode::SERVICE_UNAVAILABLE, code: Code::Unavailable, message, retry_after: Some(RETRY_AFTER) }
     }
 
-    pub(super) fn of_kind(kind: ErrorKind, message: String) -> Self {
+    /// A write limit rejected the request.
+    pub(crate) const fn limited(message: String, retry_after: Duration) -> Self {
+        Self { status: StatusCode::TOO_MANY_REQUESTS, code: Code::ResourceExhausted, message, retry_after: Some(retry_after) }
+    }
+
+    pub(crate) fn of_kind(kind: ErrorKind, message: String) -> Self {
         match kind {
             ErrorKind::InvalidInput => Self::malformed(message),
-            ErrorKind::Unsupported => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message },
+            ErrorKind::Unsupported => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message, retry_after: None },
             kind => {
                 log_failure(kind, &message);
                 Self::unavailable(message)
@@ -104,12 +114,17 @@ impl RequestFailure {
     /// Returns a reason code if the failure is permanent, in which case the sender drops the request.
     pub(crate) fn reason(&self) -> Option<&'static str> {
         match self.status {
-            StatusCode::SERVICE_UNAVAILABLE => None,
+            _ if self.retry_after.is_some() => None,
             StatusCode::PAYLOAD_TOO_LARGE => Some("request_too_large"),
             StatusCode::UNAUTHORIZED => Some("request_unauthenticated"),
             StatusCode::NOT_IMPLEMENTED | StatusCode::UNSUPPORTED_MEDIA_TYPE => Some("request_unsupported"),
             _ => Some("request_malformed"),
         }
+    }
+
+    /// The HTTP status.
+    pub(crate) const fn status(&self) -> StatusCode {
+        self.status
     }
 
     /// The human-readable message.
@@ -118,14 +133,16 @@ impl RequestFailure {
     }
 
     fn rpc_status(&self) -> RpcStatus {
-        let retry = RetryInfo { retry_delay: Some(Delay { seconds: RETRY_AFTER_S }) };
-        let detail = Detail { type_url: "type.googleapis.com/google.rpc.RetryInfo".to_owned(), value: retry.encode_to_vec() };
-        let details = if self.reason().is_none() { vec![detail] } else { Vec::new() };
+        let detail = |delay: Duration| {
+            let retry = RetryInfo { retry_delay: Some(Delay { seconds: delay.as_secs() as i64, nanos: delay.subsec_nanos() as i32 }) };
+            Detail { type_url: "type.googleapis.com/google.rpc.RetryInfo".to_owned(), value: retry.encode_to_vec() }
+        };
+        let details = self.retry_after.map(detail).into_iter().collect();
         RpcStatus { code: self.code as i32, message: self.message.clone(), details }
     }
 
     /// Converts to a gRPC status.
-    pub(super) fn into_status(self) -> Status {
+    pub(crate) fn into_status(self) -> Status {
         let details = self.rpc_status().encode_to_vec();
         Status::with_details(self.code, self.message, details.into())
     }
@@ -147,9 +164,9 @@ impl RequestFailure {
     }
 
     /// Adds `Retry-After` to a retryable error.
-    fn with_wait(&self, mut response: Response) -> Response {
-        if self.reason().is_none() {
-            response.headers_mut().insert(header::RETRY_AFTER, RETRY_AFTER_S.into());
+    pub(crate) fn with_wait(&self, mut response: Response) -> Response {
+        if let Some(delay) = self.retry_after {
+            response.headers_mut().insert(header::RETRY_AFTER, (delay.as_secs() + u64::from(delay.subsec_nanos() > 0)).into());
         }
         response
     }
@@ -159,7 +176,7 @@ impl From<AuthError> for RequestFailure {
     fn from(error: AuthError) -> Self {
         match error {
             AuthError::Unavailable { .. } => Self::unavailable(error.to_string()),
-            error => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message: error.to_string() },
+            error => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message: error.to_string(), retry_after: None },
         }
     }
 }
@@ -168,6 +185,7 @@ impl From<IngestError> for RequestFailure {
     fn from(error: IngestError) -> Self {
         match error {
             IngestError::TooLarge { .. } | IngestError::TooManyNamespaces { .. } => Self::too_large(error.to_string()),
+            IngestError::Limited(error) => Self::limited(error.to_string(), error.retry_after()),
             error => Self::of_kind(error.kind(), error.to_string()),
         }
     }
@@ -177,16 +195,26 @@ impl From<IngestError> for RequestFailure {
 impl From<Status> for RequestFailure {
     fn from(status: Status) -> Self {
         let message = status.message().to_owned();
+        if let Some(delay) = retry_delay_of(&status).filter(|_| status.code() == Code::ResourceExhausted) {
+            return Self::limited(message, delay);
+        }
         match status.code() {
             // The library uses these codes for an oversized message. An OTLP sender would retry them forever.
             Code::OutOfRange | Code::ResourceExhausted => Self::too_large(message),
             // The library uses these codes for a message that it cannot decode.
             Code::InvalidArgument | Code::Internal => Self::malformed(message),
-            Code::Unimplemented => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message },
-            Code::Unauthenticated => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message },
+            Code::Unimplemented => Self { status: StatusCode::NOT_IMPLEMENTED, code: Code::Unimplemented, message, retry_after: None },
+            Code::Unauthenticated => Self { status: StatusCode::UNAUTHORIZED, code: Code::Unauthenticated, message, retry_after: None },
             _ => Self::unavailable(message),
         }
     }
+}
+
+/// Returns the delay of a status that the handler built. The library's own have none.
+fn retry_delay_of(status: &Status) -> Option<Duration> {
+    let detail = RpcStatus::decode(status.details()).ok()?.details.pop()?;
+    let Delay { seconds, nanos } = RetryInfo::decode(detail.value.as_slice()).ok()?.retry_delay?;
+    Some(Duration::new(seconds.try_into().ok()?, nanos.try_into().ok()?))
 }
 
 #[cfg(test)]
@@ -210,7 +238,8 @@ mod tests {
 
     #[test]
     fn senders_keep_what_is_not_their_fault_and_drop_what_can_never_be_taken() {
-        let ours: [fn() -> RequestFailure; 6] = [
+        let ours: [fn() -> RequestFailure; 7] = [
+            || RequestFailure::limited("over the limit".to_owned(), Duration::from_millis(40)).into_status().into(),
             || RequestFailure::of_kind(ErrorKind::Exhausted, "no space left".to_owned()),
             || RequestFailure::of_kind(ErrorKind::PermissionDenied, "access denied by the store".to_owned()),
             || RequestFailure::of_kind(ErrorKind::Internal, "a bug".to_owned()),

@@ -29,6 +29,10 @@ pub enum PeerMethod {
     Usage,
     /// Summarizes the costs of a period. Called by the operator, which is not a member and may run another version.
     CostSummary,
+    /// Defines a named index. Called by the operator.
+    PutIndex,
+    /// Drops a named index. Called by the operator.
+    DropIndex,
     /// Returns the number of patterns waiting to be embedded.
     EmbedProgress,
     /// Executes a query plan on some segments.
@@ -39,6 +43,8 @@ pub enum PeerMethod {
     VectorSearch,
     /// Returns when the peer has applied a commit.
     WaitForCommit,
+    /// Counts a request against the write limits.
+    AdmitWrite,
 }
 
 impl PeerMethod {
@@ -51,11 +57,14 @@ impl PeerMethod {
             Self::Settle => "settle",
             Self::Usage => "usage",
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
+            Self::PutIndex => siltstone_proto::peer::PUT_INDEX_METHOD,
+            Self::DropIndex => siltstone_proto::peer::DROP_INDEX_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Plan => "plan",
             Self::Scan => "scan_with_bounds",
             Self::VectorSearch => "vector_search",
             Self::WaitForCommit => "wait_for_commit",
+            Self::AdmitWrite => "admit_write",
         }
     }
 }

@@ -1,0 +1,93 @@
+//! Real senders lose nothing under either policy.
+
+use super::{FLAGS, count, passes, rejections, words};
+use crate::senders::tool;
+use crate::support::{Process, SILTSTONE, Server, wait_until};
+use serde_json::{Value, json};
+use siltstone_testkit::skip;
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+const POLICIES: [&str; 2] = ["retry", "reject"];
+
+fn lines(numbers: std::ops::Range<usize>) -> String {
+    numbers.map(|number| format!("order {number} placed\n")).collect()
+}
+
+#[test]
+fn an_import_waits_for_a_limit_or_a_quota_and_stores_every_line_once() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &FLAGS);
+    let cases = [
+        ("namespace", "held", "--entries-per-s 1", "--entries-per-s 8000 --policy retry"),
+        ("namespace", "rejected", "--entries-per-s 1", "--entries-per-s 8000 --policy reject"),
+        ("storage", "full", "--bytes 1", "--bytes 1GB"),
+    ];
+    let imports = cases.map(|(level, name, strict, _)| {
+        server.ok(&words(&format!("write-limit set {level} -n {name} {strict}")));
+        assert!(passes(&server, (name, "web"), ""));
+        let file = dir.path().join(name);
+        std::fs::write(&file, format!("{name}\n{}", lines(1..5_000))).unwrap();
+        let mut command = Command::new(SILTSTONE);
+        command.args(["import", "-n", name, "--strict", "--server", &server.grpc.to_string()]).arg(&file);
+        Process(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap())
+    });
+    for (level, name, _, generous) in cases {
+        wait_until("the import is rejected", || rejections(&server, level, name) > 0.0);
+        server.ok(&words(&format!("write-limit set {level} -n {name} {generous}")));
+    }
+    for (mut import, (_, name, ..)) in imports.into_iter().zip(cases) {
+        wait_until("the import ends", || import.0.try_wait().unwrap().is_some());
+        let messages = std::io::read_to_string(import.0.stderr.take().unwrap()).unwrap();
+        assert!(import.0.wait().unwrap().success() && messages.matches("slowing down").count() == 1, "{messages}");
+        assert_eq!(count(&server, name), super::MANY + 5_000);
+    }
+}
+
+#[test]
+fn the_collector_loses_nothing_over_grpc_and_http() {
+    let program = tool("otelcol");
+    if !program.exists() {
+        return skip("the_collector_loses_nothing_over_grpc_and_http", "xtask/scripts/test-tools.sh could not compile the collector");
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &FLAGS);
+    let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
+    let mut settings = json!({"service": {"telemetry": {"metrics": {"level": "none"}, "logs": {"level": "error"}}}});
+    let mut names = Vec::new();
+    for policy in POLICIES {
+        for (exporter, endpoint) in [("otlp_grpc", server.grpc.to_string()), ("otlp_http", format!("http://{}", server.http))] {
+            let name = format!("{exporter}-{policy}");
+            server.ok(&words(&format!("write-limit set namespace -n {name} --entries-per-s 250 --policy {policy}")));
+            let (receiver, exporter) = (format!("file_log/{name}"), format!("{exporter}/{name}"));
+            let retry = json!({"initial_interval": "50ms", "max_interval": "200ms"});
+            settings["receivers"][&receiver] = json!({"include": [log], "start_at": "beginning", "resource": {"k8s.namespace.name": name}});
+            settings["exporters"][&exporter] = json!({"endpoint": endpoint, "tls": {"insecure": true}, "timeout": "60s", "retry_on_failure": retry});
+            settings["service"]["pipelines"][format!("logs/{name}")] = json!({"receivers": [receiver], "exporters": [exporter]});
+            names.push(name);
+        }
+    }
+    std::fs::write(&config, settings.to_string()).unwrap();
+    let (mut file, mut written) = (File::create(&log).unwrap(), 0);
+    let mut collector = Process(Command::new(program).arg("--config").arg(&config).env("no_proxy", "*").stdin(Stdio::null()).spawn().unwrap());
+    // On a very slow machine, one burst may arrive within the limit.
+    wait_until("every exporter was rejected", || {
+        file.write_all(lines(written..written + 600).as_bytes()).unwrap();
+        written += 600;
+        for name in &names {
+            wait_until(name, || {
+                assert_eq!(collector.0.try_wait().unwrap(), None, "the collector has ended");
+                std::thread::sleep(std::time::Duration::from_millis(100));
+                count(&server, name) >= written
+            });
+        }
+        names.iter().all(|name| rejections(&server, "namespace", name) > 0.0)
+    });
+    for name in &names {
+        let exported = server.ok(&["export", "-n", name, "*"]);
+        let bodies: BTreeSet<_> = exported.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["body"].to_string()).collect();
+        assert_eq!((bodies.len(), count(&server, name)), (written, written), "{name}");
+    }
+}
