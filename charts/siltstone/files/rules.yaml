@@ -51,6 +51,24 @@ groups:
           description: Senders buffer their entries and retry until their queues are full.
           runbook_url: docs/guides/troubleshooting.md#siltstonewritesfail
 
+      - alert: SiltstoneWritesLimited
+        expr: sum by (namespace, search_cluster, level, target) (rate(siltstone_indexer_write_limit_rejections_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.level }} limit of {{ or $labels.target "the indexers" }} has been rejecting writes for 15 minutes
+          description: Senders to {{ $labels.namespace }}/{{ $labels.search_cluster }} retry, and lose entries when their queues are full.
+          runbook_url: docs/guides/troubleshooting.md#siltstonewriteslimited
+
+      - alert: SiltstoneStorageQuotaNearlyFull
+        expr: max by (namespace, search_cluster, target) (siltstone_indexer_storage_quota_ratio) > 0.9
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Namespace {{ $labels.target }} uses {{ $value | humanizePercentage }} of its storage quota
+          description: At the quota, {{ $labels.namespace }}/{{ $labels.search_cluster }} rejects its writes.
+          runbook_url: docs/guides/troubleshooting.md#siltstonestoragequotanearlyfull
+
       - alert: SiltstoneSearchesFail
         expr: search_cluster:siltstone_search_failures:ratio_rate5m > 0.05
         for: 10m

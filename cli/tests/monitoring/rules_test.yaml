@@ -33,7 +33,13 @@ tests:
       - {series: 'siltstone_operator_certificate_expiry_timestamp_seconds{namespace="obs", search_cluster="logs"}', values: 5184000x400}
       - {series: 'siltstone_operator_leads{pod="o1"}', values: 0x400}
       - {series: 'siltstone_operator_leads{pod="o2"}', values: 1x400}
+      # A burst that ends.
+      - series: 'siltstone_indexer_write_limit_rejections_total{namespace="obs", search_cluster="logs", level="node"}'
+        values: 0x340 0+9x10 90x50
+      - {series: 'siltstone_indexer_storage_quota_ratio{namespace="obs", search_cluster="logs", target="shop"}', values: 0.8x400}
     alert_rule_test:
+      - {alertname: SiltstoneWritesLimited, eval_time: 3h}
+      - {alertname: SiltstoneStorageQuotaNearlyFull, eval_time: 3h}
       - {alertname: SiltstoneIndexerAway, eval_time: 3h}
       - {alertname: SiltstoneGroupWithoutLeader, eval_time: 3h}
       - {alertname: SiltstoneWritesFail, eval_time: 3h}
@@ -168,6 +174,30 @@ tests:
               summary: The disk of m1 (a) takes 370ms to sync
               description: While this member is the leader, writes to obs/logs are acknowledged slowly.
               runbook_url: docs/guides/troubleshooting.md#siltstonediskslow
+
+  - name: a namespace stays over its limit and nears its quota
+    interval: 30s
+    input_series:
+      - series: 'siltstone_indexer_write_limit_rejections_total{namespace="obs", search_cluster="logs", level="namespace", target="shop"}'
+        values: 0+9x60
+      - {series: 'siltstone_indexer_storage_quota_ratio{namespace="obs", search_cluster="logs", target="shop"}', values: 0.95x60}
+    alert_rule_test:
+      - alertname: SiltstoneWritesLimited
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: obs, search_cluster: logs, level: namespace, target: shop}
+            exp_annotations:
+              summary: The namespace limit of shop has been rejecting writes for 15 minutes
+              description: Senders to obs/logs retry, and lose entries when their queues are full.
+              runbook_url: docs/guides/troubleshooting.md#siltstonewriteslimited
+      - alertname: SiltstoneStorageQuotaNearlyFull
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: obs, search_cluster: logs, target: shop}
+            exp_annotations:
+              summary: Namespace shop uses 95% of its storage quota
+              description: At the quota, obs/logs rejects its writes.
+              runbook_url: docs/guides/troubleshooting.md#siltstonestoragequotanearlyfull
 
   - name: a certificate is not renewed
     interval: 30s

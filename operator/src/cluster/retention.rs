@@ -1,18 +1,20 @@
-//! Stores retention as settings in the metadata group: the SearchCluster's default, and each LogNamespace's override.
+//! Stores retention as settings in the metadata group: the SearchCluster's default, and each LogNamespace's override. Write limits are
+//! applied together with it.
 //!
 //! A retention that was set manually for a namespace without a LogNamespace is preserved, because removing it might delete entries. The operator
 //! therefore marks its own settings in the group.
 //!
 //! Not handled here: removing expired entries, which the indexers do.
 
+use super::write_limits;
 use crate::crd::{LogNamespace, SearchCluster};
 use kube::ResourceExt;
-use siltstone_format::manifest::{RETENTION_KEY_PREFIX, Retention, RetentionError, retention_key};
+use siltstone_format::manifest::{RETENTION_KEY_PREFIX, Retention, RetentionError, WRITE_LIMIT_KEY_PREFIX, retention_key};
 use siltstone_metadata_client::admin::{AdminError, GroupAdmin, Setting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The key prefix of the markers. There is one for each retention setting that the operator manages.
+/// The key prefix of the markers. There is one for each setting that the operator manages.
 const NOTED: &str = "kubernetes/";
 
 /// Values by key.
@@ -20,7 +22,7 @@ pub(crate) type Settings = BTreeMap<String, Vec<u8>>;
 
 /// The settings applied to a cluster, and the outcome.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct AppliedRetention {
+pub(crate) struct AppliedSettings {
     pub(crate) settings: Settings,
     /// Why they could not be applied.
     pub(crate) failure: Option<String>,
@@ -39,14 +41,18 @@ pub(crate) fn wanted(cluster: &SearchCluster, namespaces: &[Arc<LogNamespace>]) 
     let all = cluster.spec.retention.as_ref().map(|retention| (None, retention));
     let own = namespaces.iter().filter_map(|namespace| Some((namespace.namespace(), namespace.spec.retention.as_ref()?)));
     let setting = |(namespace, retention): (Option<String>, &String)| Ok((retention_key(namespace.as_deref()), read(retention)?.encode()));
-    all.into_iter().chain(own).map(setting).collect()
+    all.into_iter().chain(own).map(setting).chain(write_limits::settings(cluster, namespaces).into_iter().map(Ok)).collect()
 }
 
 /// Returns the changes from the current settings to the desired ones; `None` removes a setting. An operator that manages one Kubernetes namespace
 /// leaves the settings of the others alone.
 fn changes(known: &[Setting], notes: &[Setting], wanted: &Settings, watched: Option<&str>) -> Vec<(String, Option<Vec<u8>>)> {
     let noted: BTreeSet<&str> = notes.iter().filter_map(|note| note.key.strip_prefix(NOTED)).collect();
-    let is_watched = |key: &str| watched.is_none_or(|namespace| key == retention_key(None) || key == retention_key(Some(namespace)));
+    let is_watched = |key: &str| {
+        watched.is_none_or(|namespace| {
+            key == retention_key(None) || key == retention_key(Some(namespace)) || write_limits::is_managed_from(key, namespace)
+        })
+    };
     let is_known = |key: &str, value: &[u8]| known.iter().any(|setting| setting.key == key && setting.value == value);
     // Set the default last. It would otherwise apply to a namespace until that namespace's longer retention is set.
     let put = wanted.iter().rev().filter(|(key, value)| !is_known(key, value)).map(|(key, value)| (key.clone(), Some(value.clone())));
@@ -60,7 +66,8 @@ fn changes(known: &[Setting], notes: &[Setting], wanted: &Settings, watched: Opt
 
 /// Applies the desired settings to the group.
 pub(crate) async fn apply(group: &GroupAdmin, wanted: &Settings, watched: Option<&str>) -> Result<(), AdminError> {
-    let (known, notes) = (group.settings(RETENTION_KEY_PREFIX).await?, group.settings(NOTED).await?);
+    let known = [group.settings(RETENTION_KEY_PREFIX).await?, group.settings(WRITE_LIMIT_KEY_PREFIX).await?].concat();
+    let notes = group.settings(NOTED).await?;
     for (key, value) in changes(&known, &notes, wanted, watched) {
         group.put_setting(&key, value).await?;
     }

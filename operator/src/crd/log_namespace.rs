@@ -1,10 +1,10 @@
-//! `LogNamespace`: the log retention of one Kubernetes namespace.
+//! `LogNamespace`: the log retention and write limits of one Kubernetes namespace.
 
-use super::Condition;
+use super::{Condition, NamespaceWriteLimits};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// Log settings of this namespace that override those of the SearchCluster.
+/// Log settings of this namespace.
 #[derive(CustomResource, KubeSchema, Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[kube(
     group = "siltstone.dev",
@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
     namespaced,
     status = "LogNamespaceStatus",
     derive = "PartialEq",
-    doc = "LogNamespace configures log retention for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.",
+    doc = "LogNamespace configures log retention and write limits for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.",
     annotation("helm.sh/resource-policy", "keep"),
     validation = Rule::new("self.metadata.name == 'default'").message("the name must be default: a namespace has only one LogNamespace"),
     printcolumn(name = "Retention", type_ = "string", json_path = ".spec.retention"),
@@ -30,13 +30,16 @@ pub struct LogNamespaceSpec {
     #[schemars(length(max = 10))]
     #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("must be a whole number followed by h, d, w or y, such as 30d, or forever"))]
     pub retention: Option<String>,
+    /// Write limits and storage quota of this namespace. They apply in addition to those of the SearchCluster. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_limits: Option<NamespaceWriteLimits>,
 }
 
 /// Observed state of the LogNamespace.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LogNamespaceStatus {
-    /// Applied is True when all SearchClusters have applied the retention.
+    /// Applied is True when all SearchClusters have applied the settings.
     #[serde(default)]
     #[schemars(length(max = 4))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]

@@ -1,6 +1,6 @@
 //! `SearchCluster`: the desired state of a Siltstone cluster.
 
-use super::{Amount, Costs, DeletionPolicy, GpuPool, Resources, SearchClusterStatus};
+use super::{Amount, ClusterWriteLimits, Costs, DeletionPolicy, GpuPool, Resources, SearchClusterStatus};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -68,6 +68,9 @@ pub struct SearchClusterSpec {
     #[schemars(length(max = 10))]
     #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("must be a whole number followed by h, d, w or y, such as 30d, or forever"))]
     pub retention: Option<String>,
+    /// Write limits and storage quotas. A LogNamespace can add stricter ones, but cannot lift these. Default: unlimited.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_limits: Option<ClusterWriteLimits>,
     /// Name of a Secret whose tokens.json key defines static access tokens. They are accepted in addition to Kubernetes tokens and RBAC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
@@ -170,6 +173,22 @@ pub struct Indexers {
     #[schemars(length(max = 5))]
     #[x_kube(validation = Rule::new("self.matches('^(2[5-9]|[3-9][0-9]|[1-9][0-9][0-9]+)h$')").message("must be at least 25h, in whole hours"))]
     pub purge_deadline: Option<String>,
+    /// Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default: they are rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message("must be the name of a namespace"))]
+    pub default_namespace: Option<String>,
+    /// Store the records of a request with X-Scope-OrgID in the namespace TENANT/NAMESPACE, for example to keep clusters apart. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tenant_namespaces: Option<bool>,
+    /// Maximum number of series in the result of a LogQL query. Default: 500.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("self >= 1").message("must be at least 1"))]
+    pub logql_series: Option<i32>,
+    /// Maximum number of lines in the result of a LogQL query. Default: 5000.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[x_kube(validation = Rule::new("self >= 1").message("must be at least 1"))]
+    pub logql_lines: Option<i32>,
     /// Compute resources of each indexer. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
