@@ -35,6 +35,13 @@ fn a_run_sends_what_it_says_and_ends_at_the_knee() {
         assert_eq!(counted["count"], 3 * writes);
     }
 
+    let watched = load(&["--writes", &writes], "-n extra --steps 2 --growth 2 --p99-factor 100 --steady-queue --bisect -o json");
+    let report: Value = serde_json::from_slice(&watched.stdout).unwrap();
+    let (first, second) = (&report["steps"][0], &report["steps"][1]);
+    assert_eq!(second["queue"]["lows"].as_array().map(Vec::len), Some(2), "{report}");
+    // A busy server may not report its queue within so short a step, which is then repeated.
+    let (rate, bound) = if first["held"] == true { (80.0, 100.0 * first["writes"]["p99_ms"].as_f64().unwrap()) } else { (40.0, 60_000.0) };
+    assert!(second["rate"] == rate && (second["writes"]["p99_bound_ms"].as_f64().unwrap() - bound).abs() < 1.0, "{report}");
     for (flags, reason) in [("-n shop --p99 1ns -o json", "lower --rate"), ("-n shpo --p99 1m -o json", "there is no namespace")] {
         let missed = load(&["--reads", &reads], flags);
         let report: Value = serde_json::from_slice(&missed.stdout).unwrap();

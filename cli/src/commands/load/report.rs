@@ -31,6 +31,11 @@ pub(super) fn print_step(screen: &mut Screen, step: &LoadStep, is_first: bool) -
     if let Some(error) = step.first_error() {
         screen.note(&format!("note: first error: {error}"));
     }
+    match step.queue.filter(|queue| !queue.is_steady).map(|queue| queue.lows) {
+        Some([Some(before), Some(after)]) => screen.note(&format!("note: the build queue grew from {before} to {after} entries")),
+        Some(_) => screen.note("note: the server did not report its build queue in time"),
+        None => {}
+    }
     if !step.holds() && rising.send_lag_max > rising.schedule.p99_max / 2 {
         screen.note(&format!(
             "note: requests were sent up to {:.0} ms late; the load generator's machine may be the bottleneck",
@@ -73,7 +78,12 @@ pub(super) fn json(steps: &[LoadStep], best: Option<&LoadStep>, is_past_knee: bo
             "first_error": part.first_error,
         })
     };
-    let of_step = |step: &LoadStep| json!({"rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(of_part), "writes": step.writes.as_ref().map(of_part)});
+    let of_step = |step: &LoadStep| {
+        json!({
+            "rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(of_part), "writes": step.writes.as_ref().map(of_part),
+            "queue": step.queue.map(|queue| json!({"lows": queue.lows, "is_steady": queue.is_steady})),
+        })
+    };
     json!({"steps": steps.iter().map(of_step).collect::<Vec<_>>(), "best": best.map(of_step), "past_knee": is_past_knee})
 }
 

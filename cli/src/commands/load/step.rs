@@ -1,5 +1,6 @@
 //! One step of a load test: requests at a constant rate, and their latencies.
 
+use super::queue::QueueTrend;
 use crate::output::printable;
 use hdrhistogram::Histogram;
 use std::time::Duration;
@@ -102,6 +103,7 @@ pub(super) struct LoadStep {
     pub(super) rate: f64,
     pub(super) reads: Option<StepMeasurement>,
     pub(super) writes: Option<StepMeasurement>,
+    pub(super) queue: Option<QueueTrend>,
 }
 
 impl LoadStep {
@@ -112,6 +114,7 @@ impl LoadStep {
 
     pub(super) fn holds(&self) -> bool {
         self.parts().all(|(_, part)| part.failed() == 0 && part.latency(0.99) <= part.schedule.p99_max)
+            && self.queue.is_none_or(|queue| queue.is_steady)
     }
 
     pub(super) fn first_error(&self) -> Option<&str> {

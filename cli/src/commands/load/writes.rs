@@ -3,9 +3,9 @@
 use crate::client::Client;
 use crate::commands::import::wire_entry;
 use crate::failure::Failure;
-use siltstone_import::{ImportOptions, ImportSource, Input};
+use siltstone_import::{ImportOptions, ImportSource, Input, VectorsFile};
 use siltstone_proto::v1::{LogEntry, WriteRequest};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -32,15 +32,17 @@ pub(super) struct WriteLoad {
 }
 
 impl WriteLoad {
-    pub(super) fn open(path: &Path, namespaces: &[String], batch: usize, now_ns: i64) -> Result<Self, Failure> {
+    pub(super) fn open(path: &Path, vectors: Option<PathBuf>, namespaces: &[String], batch: usize, now_ns: i64) -> Result<Self, Failure> {
         let wrong = |reason: &dyn std::fmt::Display| Failure::usage(format!("invalid --writes {}: {reason}", path.display()));
-        let options = ImportOptions { namespace: UNNAMED.to_owned(), now_ns: Some(now_ns), ..ImportOptions::default() };
+        let vectors = vectors.map(|path| VectorsFile { path, field: "vector".to_owned() });
+        let options = ImportOptions { namespace: UNNAMED.to_owned(), vectors, now_ns: Some(now_ns), ..ImportOptions::default() };
         let mut source = ImportSource::open(Input::File(path.to_owned()), &options, &mut |_| {}).map_err(|error| wrong(&error))?;
         let (mut entries, mut bytes) = (Vec::new(), 0);
         while bytes < FILE_BYTES_MAX
             && let Some(read) = source.next_batch().map_err(|error| wrong(&error))?
         {
-            bytes += read.bytes_read + (read.entries.len() * size_of::<LogEntry>()) as u64;
+            let vector_bytes: usize = read.entries.iter().flat_map(|entry| &entry.vectors).map(|vector| size_of_val(vector.values.as_slice())).sum();
+            bytes += read.bytes_read + (read.entries.len() * size_of::<LogEntry>() + vector_bytes) as u64;
             entries.extend(read.entries.into_iter().map(wire_entry));
         }
         if namespaces.is_empty() && entries.iter().any(|entry| entry.namespace == UNNAMED) {
