@@ -5,12 +5,11 @@
 //!
 //! The store is a directory. Indexers count its requests as they do for S3, where the disk cache would save some reads.
 
-mod cluster;
 mod load;
 
 use anyhow::{Context, ensure};
 use clap::Parser;
-use cluster::Cluster;
+use siltstone_bench::cluster::Cluster;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{CountRequest, LogEntry, QuerySpec, WriteRequest};
@@ -56,12 +55,12 @@ async fn main() -> anyhow::Result<()> {
     let (lines, window) = (load::lines(), Duration::from_secs(args.seconds));
     println!("| MB/s | reached | puts a second | puts a GB | reads a GB | $ a GB | $ in 30 days | |\n|---|---|---|---|---|---|---|---|");
     for rate in args.rates {
-        let cluster = Cluster::start(&args.program)?;
+        let cluster = Cluster::start(&args.program, 3)?;
         let _load = load::start(cluster.channels(), lines.clone(), rate);
         sleep(WARM_UP).await;
         print_cost(&cluster, rate, window).await?;
     }
-    let cluster = Cluster::start(&args.program)?;
+    let cluster = Cluster::start(&args.program, 3)?;
     let (channels, background) = (cluster.channels(), load::start(cluster.channels(), lines, args.background));
     sleep(WARM_UP).await;
     // Creates the namespaces for all probes.

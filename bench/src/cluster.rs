@@ -1,4 +1,4 @@
-//! Three metadata members and three indexers, each a process on loopback.
+//! Three metadata members and some indexers, each a process on loopback.
 
 use anyhow::{Context, ensure};
 use std::collections::BTreeMap;
@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tonic::transport::Channel;
 
 /// A child process that is killed on drop.
-struct Process(Child);
+pub struct Process(pub Child);
 
 impl Process {
     /// Starts the process and returns it with its first line of output.
@@ -31,27 +31,35 @@ impl Drop for Process {
     }
 }
 
-pub(crate) struct Indexer {
+/// A running indexer.
+pub struct Indexer {
     process: Process,
     metrics: String,
-    pub(crate) channel: Channel,
+    /// Its gRPC address.
+    pub address: String,
+    /// A connection to that address.
+    pub channel: Channel,
 }
 
 impl Indexer {
-    pub(crate) fn signal(&self, name: &str) -> anyhow::Result<()> {
+    /// Sends a signal by its name, such as `STOP`.
+    pub fn signal(&self, name: &str) -> anyhow::Result<()> {
         ensure!(Command::new("kill").args(["-s", name, &self.process.0.id().to_string()]).status()?.success(), "failed to send SIG{name}");
         Ok(())
     }
 }
 
-pub(crate) struct Cluster {
-    pub(crate) indexers: Vec<Indexer>,
+/// A running cluster, killed on drop.
+pub struct Cluster {
+    /// In start order.
+    pub indexers: Vec<Indexer>,
     _members: Vec<Process>,
     _dir: TempDir,
 }
 
 impl Cluster {
-    pub(crate) fn start(program: &Path) -> anyhow::Result<Self> {
+    /// Starts a cluster with `count` indexers.
+    pub fn start(program: &Path, count: usize) -> anyhow::Result<Self> {
         let dir = TempDir::new()?;
         let listeners = (0..3).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<Vec<_>, _>>()?;
         let addresses = listeners.into_iter().map(|listener| Ok(listener.local_addr()?.to_string())).collect::<anyhow::Result<Vec<_>>>()?;
@@ -62,24 +70,25 @@ impl Cluster {
             command.args(["metadata", "serve", "--id", &id.to_string(), "--listen", address, "--members", &list, "--data"]);
             members.push(Process::start(command.arg(dir.path().join(format!("member-{id}"))))?.0);
         }
-        for number in 0..3 {
+        for number in 0..count {
             let mut command = Command::new(program);
             command.args(["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0", "--group", &addresses.join(",")]);
             command.arg("--store").arg(dir.path().join("objects")).arg("--data").arg(dir.path().join(format!("indexer-{number}")));
             let (process, ready) = Process::start(&mut command)?;
             let address = |name: &str| ready.split_whitespace().find_map(|word| word.strip_prefix(name)).context("failed to parse the ready line");
             let channel = Channel::from_shared(format!("http://{}", address("grpc=")?))?.connect_lazy();
-            indexers.push(Indexer { process, metrics: address("metrics=")?.to_owned(), channel });
+            indexers.push(Indexer { process, metrics: address("metrics=")?.to_owned(), address: address("grpc=")?.to_owned(), channel });
         }
         Ok(Self { indexers, _members: members, _dir: dir })
     }
 
-    pub(crate) fn channels(&self) -> Vec<Channel> {
+    /// Returns a connection to each indexer.
+    pub fn channels(&self) -> Vec<Channel> {
         self.indexers.iter().map(|indexer| indexer.channel.clone()).collect()
     }
 
     /// Returns each metric sample summed over all indexers, keyed by its name without the common prefix.
-    pub(crate) fn metrics(&self) -> anyhow::Result<BTreeMap<String, f64>> {
+    pub fn metrics(&self) -> anyhow::Result<BTreeMap<String, f64>> {
         let mut sums = BTreeMap::new();
         for indexer in &self.indexers {
             let (mut stream, mut page) = (TcpStream::connect(&indexer.metrics)?, String::new());
