@@ -57,6 +57,8 @@ enum StackTraceState {
     /// Frames are indented; the first unindented line is the exception message and ends the trace.
     Python,
     PythonEnd,
+    /// A chained exception was announced. Otherwise, the next traceback is another error.
+    PythonChain,
     /// Calls are unindented; their locations follow after a tab.
     Go,
     /// The next line is the panic message.
@@ -154,7 +156,8 @@ impl StackTraceState {
         let next = match self {
             Self::Python if is_indented => Self::Python,
             Self::Python => Self::PythonEnd,
-            Self::PythonEnd if begins(&[b"Traceback (", b"During handling of the above", b"The above exception was"]) => Self::Python,
+            Self::PythonEnd if begins(&[b"During handling of the above", b"The above exception was"]) => Self::PythonChain,
+            Self::PythonChain if is_indented || begins(&[b"Traceback ("]) => Self::Python,
             Self::Go if is_indented || is_go_call(line) || begins(&[b"goroutine ", b"created by ", b"[signal ", b"exit status "]) => Self::Go,
             Self::RustMessage => Self::Rust,
             Self::Rust if is_indented || begins(&[b"note: ", b"stack backtrace:"]) => Self::Rust,

@@ -29,6 +29,16 @@ fn a_prefixed_line_of_another_source_or_time_is_an_entry() {
 }
 
 #[test]
+fn python_tracebacks_are_one_entry_only_if_they_are_chained() {
+    let trace = "Traceback (most recent call last):\n  File \"tea.py\", line 7, in pour\nValueError: cups=0\n";
+    let text = format!("{trace}{trace}\nDuring handling of the above exception, another exception occurred:\n\n{trace}ready");
+    for prefix in ["", "2026-03-02T04:02:21.373461000Z "] {
+        let prefixed = text.lines().map(|line| format!("{prefix}{line}")).collect::<Vec<_>>().join("\n");
+        assert_eq!(sizes(&prefixed), [3, 9, 1], "{prefix}");
+    }
+}
+
+#[test]
 fn a_slow_query_of_mysql_is_one_entry() {
     let query = "# User@Host: tea[tea] @  [192.0.2.7]\n# Query_time: 3.5  Lock_time: 0.1\nSET timestamp=1772424141;\nSELECT *\n  FROM cups;\n";
     let text = format!("mysqld, Version: 8.0. started with:\n# Time: 2026-03-02T04:02:21.1Z\n{query}{query}# Time: 2026-03-02T04:02:30.1Z\n{query}");
@@ -44,4 +54,11 @@ fn the_directives_of_a_w3c_log_name_its_columns() {
     assert_eq!(read(text).entries.iter().map(named).collect::<Vec<_>>(), ["remote_addr=192.0.2.7 path=/tea status=503 time-taken=15", "status=200"]);
     assert_eq!(seen(text).iter().map(|entry| entry.0).collect::<Vec<_>>(), [21, 22].map(Some));
     assert_eq!(sizes("2026-03-02T04:02:21Z INFO header follows\n#Version: 1.0"), [2]);
+}
+
+#[test]
+fn comments_that_resemble_w3c_directives_are_entries() {
+    for text in ["#Date: Monday\n#Remark: the kettle leaks\nstarting", "starting\n#Software: kettle\n#Version: 1.4"] {
+        assert_eq!(bodies(text), text.lines().collect::<Vec<_>>());
+    }
 }

@@ -23,6 +23,8 @@ const DIRECTIVE_BYTES_MAX: usize = 4_096;
 #[derive(Default)]
 pub(super) struct W3cColumns {
     names: Vec<String>,
+    /// Whether the first line opens a W3C header. In other files, a comment such as `#Date: …` is content.
+    has_header: Option<bool>,
 }
 
 /// The timestamp and the attributes of a line.
@@ -31,9 +33,10 @@ type W3cRow = (Option<i64>, Vec<(String, Value)>);
 impl W3cColumns {
     /// Applies a directive, and returns whether the line is one. A log can start with one only if `is_at_start`.
     pub(super) fn take_directive(&mut self, line: &[u8], is_at_start: bool) -> bool {
+        let has_header = *self.has_header.get_or_insert_with(|| line.starts_with(b"#Software: ") || line.starts_with(b"#Version: 1."));
         let Some(text) = line.strip_prefix(b"#").filter(|text| text.len() <= DIRECTIVE_BYTES_MAX) else { return false };
         let Some((name, value)) = str::from_utf8(text).ok().and_then(|text| text.split_once(':')) else { return false };
-        if !is_at_start && self.names.is_empty() {
+        if self.names.is_empty() && !(is_at_start && (has_header || name == "Fields")) {
             return false;
         }
         if name == "Fields" {
