@@ -1,6 +1,7 @@
 //! Tests of the body block on lines with fields, and on near misses of them.
 
 use super::body_writer::BodyWriter;
+use super::layout::HAS_PROXY_FIELDS;
 use super::tests::{Opened, pack_of};
 use super::*;
 use crate::Rows;
@@ -52,6 +53,23 @@ fn rows_of(lines: &[Vec<u8>]) -> Rows {
     build(&lines.iter().map(|line| Sample::of_body(line)).collect::<Vec<_>>())
 }
 
+fn block_of(lines: &[Vec<u8>]) -> Vec<u8> {
+    let mut block = Vec::new();
+    BodyWriter::default().put(&rows_of(lines), &mut BlockCompressor::new(1), &mut block);
+    block
+}
+
+/// Changes the head of a block before it is compressed, as another writer would. The head has the directory and the small pieces.
+fn with_edited_head(block: &[u8], edit: impl FnOnce(&mut [u8])) -> bytes::Bytes {
+    let mut reader = WireReader::new("a test", block);
+    let (mut head, mut compressed, mut edited) = (decompress("a test", reader.prefixed().unwrap()).unwrap(), Vec::new(), Vec::new());
+    edit(&mut head);
+    BlockCompressor::new(1).block(&head, &mut compressed);
+    put_bytes(&mut edited, &compressed);
+    edited.extend_from_slice(&block[block.len() - reader.remaining()..]);
+    edited.into()
+}
+
 /// Calls every accessor. Errors are acceptable.
 fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
     let _ = bodies.rows_with_variable(&VariableSearch { part: memmem::Finder::new("7"), length_min: 2, accepts: &|_| true });
@@ -98,18 +116,10 @@ proptest! {
         lines in lines(),
         edits in prop::collection::vec((any::<Index>(), prop_oneof![any::<u8>(), 0..9_u8]), 12),
     ) {
-        let (mut compressor, mut block) = (BlockCompressor::new(1), Vec::new());
-        BodyWriter::default().put(&rows_of(&lines), &mut compressor, &mut block);
-        let mut reader = WireReader::new("a test", &block);
-        let head = decompress("a test", reader.prefixed().unwrap()).unwrap();
-        // The head also has the small pieces. It is damaged before it is compressed, as by a faulty writer.
+        let block = block_of(&lines);
         for (at, byte) in edits {
-            let (mut head, mut compressed, mut damaged) = (head.clone(), Vec::new(), Vec::new());
-            *at.get_mut(&mut head) = byte;
-            compressor.block(&head, &mut compressed);
-            put_bytes(&mut damaged, &compressed);
-            damaged.extend_from_slice(&block[block.len() - reader.remaining()..]);
-            let _ = ChunkBodies::open(&damaged.into(), lines.len()).and_then(|bodies| read_all(&bodies));
+            let damaged = with_edited_head(&block, |head| *at.get_mut(head) = byte);
+            let _ = ChunkBodies::open(&damaged, lines.len()).and_then(|bodies| read_all(&bodies));
             prop_assert!(ChunkBodies::open(&block[..at.index(block.len())].to_vec().into(), lines.len()).is_err());
         }
     }
@@ -138,6 +148,23 @@ fn names_beyond_the_column_limit_stay_in_their_lines() {
     assert!(matches!(["n510", "n511"].map(|name| many.bodies().unwrap().field(name)), [FieldStorage::Column(_), FieldStorage::InLines]));
     assert!(matches!(["n599", "n511"].map(|name| few.bodies().unwrap().field(name)), [FieldStorage::Column(_), FieldStorage::Absent]));
     assert!([many.rows().unwrap(), few.rows().unwrap()] == rows);
+}
+
+#[test]
+fn access_log_fields_are_read_from_the_lines_unless_the_writer_knew_proxies() {
+    let envoy = r#"[2026-03-02T04:02:21.373Z] "GET /tea HTTP/1.1" 503 - 0 91 12 11 "-" "kettle/1.0""#;
+    let lines = [envoy, "status=200 cups=2"].map(|line| line.as_bytes().to_vec());
+    let storage = |flags_mask: u8| {
+        let bodies = ChunkBodies::open(&with_edited_head(&block_of(&lines), |head| head[0] &= flags_mask), lines.len()).unwrap();
+        ["status", "referer", "cups", "pots"].map(|name| match bodies.field(name) {
+            FieldStorage::Column(column) => format!("column in {} layouts", column.places().iter().flatten().count()),
+            FieldStorage::InLines => "lines".to_owned(),
+            FieldStorage::Absent => "absent".to_owned(),
+        })
+    };
+    assert_eq!(storage(u8::MAX), ["column in 2 layouts", "absent", "column in 1 layouts", "absent"]);
+    // A writer that did not know proxies left their lines out of these columns, or made no column. Other fields keep theirs.
+    assert_eq!(storage(!HAS_PROXY_FIELDS), ["lines", "lines", "column in 1 layouts", "absent"]);
 }
 
 #[test]
