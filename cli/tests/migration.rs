@@ -32,6 +32,12 @@ fn lines(server: &Server, head: &str, query: &str) -> Result<Vec<String>, u16> {
     Ok(lines)
 }
 
+/// The group raises the version by itself. Until then, it rejects entries with ids.
+fn wait_for_storage_version_2(server: &Server) {
+    let probe = "{\"index\":{\"_id\":\"1\"}}\n{\"kubernetes\":{\"namespace\":\"probe\"}}\n";
+    wait_until("storage version 2", || text(&post(server.http, "/_bulk", NDJSON, probe.as_bytes()).1).contains(r#""errors":false"#));
+}
+
 /// Starts a server on which two tenants share the namespace `shop`. The reader can read only that.
 fn with_tenants() -> (tempfile::TempDir, Server) {
     let data = tempfile::tempdir().unwrap();
@@ -147,11 +153,7 @@ fn options_separate_tenants_and_accept_records_without_a_namespace() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_push_is_stored_once_whichever_indexer_gets_it() {
     let mut indexers = Indexers::start(2, &["--flush-interval-ms", "10"]);
-    // Entries with ids require the same storage version, which the group raises by itself.
-    wait_until("storage version 2", || {
-        let probe = "{\"index\":{\"_id\":\"1\"}}\n{\"kubernetes\":{\"namespace\":\"probe\"}}\n";
-        [0, 1].iter().all(|number| text(&post(indexers[*number].http, "/_bulk", NDJSON, probe.as_bytes()).1).contains(r#""errors":false"#))
-    });
+    [0, 1].into_iter().for_each(|number| wait_for_storage_version_2(&indexers[number]));
     let streams = json!([stream("shop", "web", "twice")[0], stream("shop", "web", "twice")[0], stream("bank", "web", "once")[0]]);
     let deliver = |server: &Server, head: &str| wait_until("a push", || push(server, head, &streams).0 == 204);
     std::thread::scope(|scope| [0, 1, 0, 1].map(|number| &indexers[number]).into_iter().for_each(|server| drop(scope.spawn(|| deliver(server, "")))));
@@ -161,6 +163,44 @@ async fn a_repeated_push_is_stored_once_whichever_indexer_gets_it() {
     assert_eq!(lines(&indexers[1], "", ALL).unwrap(), ["once", "twice", "twice"]);
     deliver(&indexers[1], "x-scope-orgid: other\r\n");
     assert_eq!(lines(&indexers[1], "", ALL).unwrap().len(), 6, "another tenant's push is no repeat");
+}
+
+#[test]
+fn a_repeat_of_a_partly_rejected_push_adds_the_rejected_lines() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &["--flush-interval-ms", "10"]);
+    wait_for_storage_version_2(&server);
+    let old = |namespace: &str, line: &str| json!({"stream": {"namespace": namespace, "job": "web"}, "values": [[(SystemClock.now_ns() - 7_200_000_000_000).to_string(), line]]});
+    let found = |line: &str| {
+        let (_, answer) = ask_with(&server, "query_range", "", &[("query", ALL), ("since", "3h")]);
+        answer.matches(line).count()
+    };
+    let other_namespace = json!([stream("shop", "web", "line-a")[0], old("bank", "line-b")]);
+    let same_namespace = json!([stream("bank", "web", "line-c")[0], old("bank", "line-d")]);
+    assert_eq!(push(&server, "", &stream("bank", "web", "creates the namespace")).0, 204);
+    for (retention, status) in [("1h", 400), ("forever", 204)] {
+        server.ok(&["retention", retention, "-n", "bank"]);
+        assert_eq!([&other_namespace, &same_namespace].map(|streams| push(&server, "", streams).0), [status; 2]);
+    }
+    assert_eq!(["line-a", "line-b", "line-d"].map(found), [1; 3]);
+}
+
+#[test]
+fn a_tenant_cannot_be_imitated_and_has_its_own_document_ids() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(&data.path().join("data"), &["--flush-interval-ms", "10"]);
+    wait_for_storage_version_2(&server);
+    let tenant = |name: &str| format!("x-scope-orgid: {name}\r\n");
+    for name in ["east", "east", "west"] {
+        let body = format!("{{\"index\":{{\"_id\":\"1\"}}}}\n{}\n", json!({"message": name, "kubernetes": {"namespace": "shop"}}));
+        assert_eq!(post(server.http, "/logs/_bulk", &format!("{NDJSON}{}", tenant(name)), body.as_bytes()).0, 200);
+    }
+    assert_eq!(push(&server, &tenant(r#"["east"]"#), &stream("shop", "web", "array")).0, 400);
+    let (path, time_ms) = (data.path().join("app.json"), SystemClock.now_ns() / 1_000_000 - 1_000);
+    std::fs::write(&path, format!("{}\n", json!({"time": time_ms, "msg": "imported", "__loki_tenant__": "east"}))).unwrap();
+    server.ok(&["import", path.to_str().unwrap(), "-n", "shop"]);
+    let found = ["east", "west", "shop"].map(|name| lines(&server, &tenant(name), r#"{namespace="shop"}"#).unwrap());
+    assert_eq!(found, [["east"], ["west"], ["imported"]]);
 }
 
 /// Sends a request and returns the response with its headers.
@@ -175,6 +215,7 @@ fn exchange(server: &Server, line: &str, head: &str, body: &str) -> String {
 fn elasticsearch_clients_and_browsers_share_the_port() {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &[]);
+    wait_for_storage_version_2(&server);
     for client in ["accept: application/json", "content-type: application/json", "user-agent: Vector/0.50.0"] {
         let response = exchange(&server, "GET /", &format!("{client}\r\n"), "");
         assert!(response.contains("x-elastic-product: Elasticsearch") && response.contains(r#""number":"8."#), "{response}");
@@ -188,6 +229,7 @@ fn elasticsearch_clients_and_browsers_share_the_port() {
         assert!(response.contains(&format!(r#""errors":false,"items":[{{"index":{{"_index":"{index}","_id":"1""#)), "{response}");
     }
     assert_eq!(lines(&server, "", r#"{namespace="shop"}"#).unwrap(), ["other index", "second"]);
+    assert!(exchange(&server, "POST /_all/_refresh", "", "").starts_with("HTTP/1.1 200"));
     assert_eq!(post(server.http, "/_bulk", "content-type: text/plain\r\n", document("from a web page").as_bytes()).0, 415);
     let (status, error) = post(server.http, "/_bulk", NDJSON, b"{\"message\":\"no action\"}\n");
     assert!(status == 400 && text(&error).contains("line 1"), "{}", text(&error));

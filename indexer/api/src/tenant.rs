@@ -24,8 +24,7 @@ pub struct NamespacePolicy {
 impl NamespacePolicy {
     /// Sets the namespace of an entry and records its tenant, which is empty if the request has none.
     pub(crate) fn assign(&self, entry: &mut Entry, tenant: &str) {
-        // Only the header sets the tenant.
-        entry.attributes.retain(|(name, _)| name != TENANT_ATTRIBUTE);
+        remove_claimed_tenant(entry);
         let default = self.default_namespace.as_deref();
         if entry.namespace.is_empty() {
             entry.namespace.push_str(default.filter(|_| !is_namespace_name(tenant)).unwrap_or(tenant));
@@ -45,6 +44,11 @@ impl NamespacePolicy {
     }
 }
 
+/// Only the header sets the tenant. The attributes of an entry can come from its line, which any application can write.
+pub(crate) fn remove_claimed_tenant(entry: &mut Entry) {
+    entry.attributes.retain(|(name, _)| name != TENANT_ATTRIBUTE);
+}
+
 /// Returns the tenants that a request specifies. `None` means no restriction.
 pub(crate) fn tenants_of(headers: &HeaderMap) -> Option<Vec<String>> {
     // A header that is not valid text still restricts the request.
@@ -61,6 +65,8 @@ pub(crate) fn tenant_of(headers: &HeaderMap) -> Result<String, RequestFailure> {
         [tenant] if tenant.len() > NAMESPACE_NAME_LEN_MAX => {
             Err(RequestFailure::malformed("invalid X-Scope-OrgID: too long for a namespace name".to_owned()))
         }
+        // A filter matches the elements of a JSON array, so other tenants would see these entries.
+        [tenant] if tenant.starts_with('[') => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a tenant cannot start with '['".to_owned())),
         [tenant] => Ok(tenant.clone()),
         _ => Err(RequestFailure::malformed("invalid X-Scope-OrgID: a push accepts only one tenant".to_owned())),
     }

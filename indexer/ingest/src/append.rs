@@ -71,12 +71,13 @@ impl ClientBatch {
     }
 }
 
-/// Gives the batches of a request the key for its digest, if it has one. The key depends on the number of entries, so that a repeat is not
-/// dropped if it includes entries that were rejected the first time.
-pub(crate) fn with_digest(mut batches: Vec<ClientBatch>, digest: Option<u128>) -> Vec<ClientBatch> {
+/// Gives the batches of a request the key for its digest, if it has one.
+///
+/// The group records a digest for each namespace, so a repeat can add a namespace that was rejected the first time. `omitted` is the number of
+/// entries that were rejected in the namespaces of `batches`. It is part of the key, so that a repeat that includes them is not dropped.
+pub(crate) fn with_digest(mut batches: Vec<ClientBatch>, digest: Option<u128>, omitted: usize) -> Vec<ClientBatch> {
     if let Some(digest) = digest {
-        let entries: usize = batches.iter().map(|batch| batch.entries.len()).sum();
-        let key = ClientKey::of_digest(digest ^ ((entries as u128) << 64));
+        let key = ClientKey::of_digest(digest ^ ((omitted as u128) << 64));
         batches.iter_mut().for_each(|batch| batch.key = Some(key.clone()));
     }
     batches

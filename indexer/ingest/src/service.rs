@@ -1,7 +1,7 @@
 //! The entry point of the write path: takes the entries of a request and returns a receipt.
 
 use super::admit::{AdmittedEntry, IncomingEntry, admit};
-use super::append::{ClientBatch, command_bytes};
+use super::append::{ClientBatch, command_bytes, with_digest};
 use super::error::IngestError;
 use super::flush::Flusher;
 use super::forward::{self, Forwarder};
@@ -16,7 +16,7 @@ use super::router::WriteRouter;
 use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
 use crate::metrics::IngestMetrics;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
 use siltstone_format::manifest::{Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name};
@@ -100,6 +100,12 @@ const INBOX_LEN: usize = 1_024;
 pub const REQUEST_BYTES_MAX: usize = 128 << 20;
 
 impl Ingest {
+    /// Returns the time of the clock that stamps entries.
+    #[must_use]
+    pub fn now_ns(&self) -> i64 {
+        self.inner.clock.now_ns()
+    }
+
     /// Registers a new epoch for the writer and starts its thread. The keeper renews the lease.
     ///
     /// # Errors
@@ -181,7 +187,14 @@ impl Ingest {
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        self.write_with(scope, key, arrivals, false).await
+        self.write_with(scope, key, None, arrivals, false).await
+    }
+
+    /// Like [`write`](Self::write) without a key, but stores nothing if a request with this digest was stored recently. Before storage version 2,
+    /// the digest is ignored.
+    pub async fn write_once(&self, scope: &CallerScope, digest: u128, arrivals: Vec<IncomingEntry>) -> Result<WriteReceipt, IngestError> {
+        let is_supported = self.inner.metadata.manifest().storage_version() >= StorageVersion::V2;
+        self.write_with(scope, None, is_supported.then_some(digest), arrivals, false).await
     }
 
     /// Like [`write`](Self::write), but flushes immediately. Use it for the last request of a source.
@@ -189,21 +202,35 @@ impl Ingest {
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        self.write_with(scope, key, arrivals, true).await
+        self.write_with(scope, key, None, arrivals, true).await
     }
 
-    async fn write_with<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<WriteReceipt, IngestError>
+    async fn write_with<I>(
+        &self,
+        scope: &CallerScope,
+        key: Option<RequestKey>,
+        digest: Option<u128>,
+        arrivals: I,
+        is_last: bool,
+    ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
         let context = self.inner.usage.begin(WorkKind::Ingest);
-        let outcome = context.scope(self.take(scope, key, arrivals, is_last)).await;
+        let outcome = context.scope(self.take(scope, key, digest, arrivals, is_last)).await;
         context.share_among(outcome.iter().flat_map(|receipt| &receipt.parts).map(|part| (&part.namespace, part.body_bytes)));
         self.inner.counters.learn(&outcome);
         outcome
     }
 
-    async fn take<I>(&self, scope: &CallerScope, key: Option<RequestKey>, arrivals: I, is_last: bool) -> Result<WriteReceipt, IngestError>
+    async fn take<I>(
+        &self,
+        scope: &CallerScope,
+        key: Option<RequestKey>,
+        digest: Option<u128>,
+        arrivals: I,
+        is_last: bool,
+    ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
@@ -233,6 +260,9 @@ impl Ingest {
                 parts: Vec::new(),
             });
         }
+        let written_to: FxHashSet<&str> = parts.iter().map(|part| part.accepted.namespace.as_str()).collect();
+        let omitted = refusals.iter().filter(|refusal| written_to.contains(refusal.namespace.as_str())).count();
+        let batches = with_digest(batches, digest, omitted);
         let written = self.hand_over(batches, is_last, until).await?;
         if written.duplicates > 0 {
             // The manifest may have been stale during the earlier check.

@@ -40,15 +40,22 @@ const RESOURCE_PREFIXES: [&str; 2] = ["resource.attributes.", "Resource."];
 
 /// The line becomes the body and the other fields attributes. A document without a line is itself the body.
 pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json::Error> {
-    let mut fields = flattened(serde_json::from_str(&String::from_utf8_lossy(document))?);
-    for (name, _) in &mut fields {
+    let mut object: serde_json::Map<_, _> = serde_json::from_str(&String::from_utf8_lossy(document))?;
+    let mut fields = flattened(object.remove_entry("kubernetes").into_iter().collect());
+    let mut others = flattened(object);
+    for (name, _) in &mut others {
         if let Some(prefix) = RESOURCE_PREFIXES.iter().find(|prefix| name.starts_with(**prefix)) {
             name.drain(..prefix.len());
         }
     }
+    // The shipper adds the `kubernetes` object. Keys with dots next to it can come from the line.
+    if position_of_text(&fields, NAMESPACES).is_none() {
+        fields.append(&mut others);
+    }
     let mut tag = |names| take_text(&mut fields, names).unwrap_or_default();
     let mut entry =
         Entry { namespace: tag(NAMESPACES), deployment: tag(DEPLOYMENTS), pod: tag(PODS), container: tag(CONTAINERS), ..Entry::default() };
+    fields.append(&mut others);
     if entry.deployment.is_empty() {
         entry.deployment = position_of_text(&fields, WORKLOADS).map(|at| fields[at].1.to_string()).unwrap_or_default();
     }
@@ -115,6 +122,18 @@ mod tests {
             let Entry { namespace, deployment, pod, container, timestamp_ns, severity, body, .. } = entry(&document);
             assert_eq!([namespace, deployment, pod, container], ["shop", "web", "web-1", "app"], "{document}");
             assert_eq!((timestamp_ns, severity, body.as_slice()), (Some(TIME_NS), Severity::ERROR, line.as_bytes()), "{document}");
+        }
+    }
+
+    #[test]
+    fn the_keys_of_a_line_do_not_override_the_metadata_of_its_shipper() {
+        let kubernetes = json!({"pod_namespace": "shop", "pod": {"name": "web-1"}});
+        let mut document = json!({"message": "m", "kubernetes.namespace_name": "bank", "kubernetes.pod_name": "vault-0", "kubernetes": kubernetes});
+        // With that many keys, the objects after them are not flattened.
+        for keys in [0, 2_000] {
+            (0..keys).for_each(|number| document[format!("a{number}")] = number.into());
+            let Entry { namespace, pod, .. } = entry(&document);
+            assert_eq!([namespace, pod], ["shop", "web-1"], "{keys} keys");
         }
     }
 

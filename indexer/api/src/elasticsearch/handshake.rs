@@ -1,6 +1,7 @@
 //! The requests that Elasticsearch clients make before they write: version, licence, health, and the setup of templates and policies.
 //!
 //! The responses are constant, so they require no token. Setup requests succeed without an effect, because there is no schema to configure.
+//! So does a refresh, which clients can request after a write.
 
 use axum::Json;
 use axum::extract::Request;
@@ -30,7 +31,7 @@ pub(crate) async fn answer_clients(request: Request, next: Next) -> Response {
     let (is_root, is_read) = (path == "/", is_head || request.method() == Method::GET);
     let mut response = if let Some(body) = description(path, request.headers()).filter(|_| is_read) {
         Json(body).into_response()
-    } else if SETUP_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
+    } else if SETUP_PATHS.iter().any(|prefix| path.starts_with(prefix)) || path.ends_with("/_refresh") {
         discard(request).await;
         Json(if is_read { json!({}) } else { json!({"acknowledged": true}) }).into_response()
     } else if path.ends_with("/_bulk") {

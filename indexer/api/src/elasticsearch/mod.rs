@@ -64,8 +64,12 @@ async fn write(otlp: &OtlpReceiver, headers: &HeaderMap, index: &str, request: R
         return Err(RequestFailure::unknown_encoding(format!("unsupported content-type {content_type:?}: send application/x-ndjson")));
     }
     let body = unpacked(header_text(headers, header::CONTENT_ENCODING.as_str()), read_body(request).await?, otlp.bytes_max)?;
-    let BulkRequest { mut items, arrivals, positions } = BulkRequest::parse(&body, index, otlp.clock.now_ns())?;
+    let BulkRequest { mut items, mut arrivals, positions } = BulkRequest::parse(&body, index, otlp.clock.now_ns())?;
     drop(body);
+    // Tenants can share a namespace, and must not replace each other's documents. A tenant's name cannot contain the separator.
+    for arrival in arrivals.iter_mut().filter(|arrival| !arrival.id.is_empty() && !origin.tenant.is_empty()) {
+        arrival.id = format!("{}|{}", origin.tenant, arrival.id);
+    }
     for rejected in otlp.write(&caller, headers, origin, arrivals).await? {
         let (status, kind) = match rejected.reason {
             RejectReason::NotAllowed(_) | RejectReason::ReplaceNotAllowed(_) => (StatusCode::FORBIDDEN, "security_exception"),
