@@ -170,7 +170,8 @@ fn a_repeat_of_a_partly_rejected_push_adds_the_rejected_lines() {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &["--flush-interval-ms", "10"]);
     wait_for_storage_version_2(&server);
-    let old = |namespace: &str, line: &str| json!({"stream": {"namespace": namespace, "job": "web"}, "values": [[(SystemClock.now_ns() - 7_200_000_000_000).to_string(), line]]});
+    let old_ns = (SystemClock.now_ns() - 7_200_000_000_000).to_string();
+    let old = |namespace: &str, line: &str| json!({"stream": {"namespace": namespace, "job": "web"}, "values": [[old_ns, line]]});
     let found = |line: &str| {
         let (_, answer) = ask_with(&server, "query_range", "", &[("query", ALL), ("since", "3h")]);
         answer.matches(line).count()
