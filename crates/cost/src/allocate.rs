@@ -1,6 +1,6 @@
 //! Allocates the costs of one hour. Each charge (one resource of one pool) is summed exactly, rounded once, and then split.
 
-use crate::record::Record;
+use crate::record::{ByIndex, Record};
 use crate::{Amount, GIB, GPU_POOL, HOUR_MS, Kind, METADATA_POOL, MONTH_HOURS, Micros, PodGroup, Prices, Resource, RowKey};
 use std::collections::BTreeMap;
 
@@ -16,6 +16,8 @@ struct Charge<'a> {
     /// For pods: the total time that they could have been busy.
     capacity_ns: u128,
     shares: BTreeMap<(&'a str, Kind), Share>,
+    /// The parts of each share's `used` that belong to named indexes.
+    indexes: BTreeMap<(&'a str, Kind), BTreeMap<&'a str, u128>>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -37,7 +39,7 @@ fn grow(sum: &mut u128, more: u128) {
 pub(crate) fn allocate(hour_ms: i64, records: &mut [Record]) -> (Vec<(RowKey, Amount)>, u64) {
     records.sort_by_key(|record| (record.start_ms, record.end_ms));
     let (mut charges, mut recorded_until_ms, mut recorded_ms) = (Charges::default(), hour_ms, 0);
-    for Record { start_ms, end_ms, prices, pool, own_pod, work, cluster } in &*records {
+    for Record { start_ms, end_ms, prices, pool, own_pod, work, index_busy_ns, cluster } in &*records {
         let span_ms = end_ms.abs_diff(*start_ms);
         own_pod.iter().for_each(|pod| charges.add_pods(pod, prices, span_ms));
         for (namespace, kinds) in work {
@@ -48,13 +50,16 @@ pub(crate) fn allocate(hour_ms: i64, records: &mut [Record]) -> (Vec<(RowKey, Am
                 charges.of(pool, Resource::PutRequests).add(payer, used.puts.into(), prices.thousand_puts);
             }
         }
+        charges.of(pool, Resource::Pods).attribute(Kind::Ingest, index_busy_ns, |busy_ns| busy_ns);
         let from_ms = recorded_until_ms.max(*start_ms);
         if let Some(cluster) = cluster.as_ref().filter(|_| from_ms < *end_ms) {
             let new_ms = end_ms.abs_diff(from_ms);
             (recorded_until_ms, recorded_ms) = (*end_ms, recorded_ms + new_ms);
             cluster.pods.iter().for_each(|pods| charges.add_pods(pods, prices, new_ms));
+            let prorate = |byte_ms: u128| byte_ms.saturating_mul(new_ms.into()) / u128::from(span_ms);
+            charges.of(STORE_POOL, Resource::StoredBytes).attribute(Kind::Storage, &cluster.index_byte_ms, prorate);
             for (namespace, byte_ms) in &cluster.stored_byte_ms {
-                let byte_ms = byte_ms.saturating_mul(new_ms.into()) / u128::from(span_ms);
+                let byte_ms = prorate(*byte_ms);
                 charges.of(STORE_POOL, Resource::StoredBytes).add((namespace, Kind::Storage), byte_ms, prices.storage_gib_month);
             }
         }
@@ -103,6 +108,13 @@ impl<'a> Charge<'a> {
         }
     }
 
+    fn attribute(&mut self, kind: Kind, by_index: &'a ByIndex, scale: impl Fn(u128) -> u128) {
+        for (namespace, indexes) in by_index {
+            let parts = self.indexes.entry((namespace, kind)).or_default();
+            indexes.iter().for_each(|(index, used)| grow(parts.entry(index).or_default(), scale(*used)));
+        }
+    }
+
     fn used(&self) -> u128 {
         self.shares.values().fold(0, |sum, share| sum.saturating_add(share.used))
     }
@@ -122,10 +134,22 @@ impl<'a> Charge<'a> {
         let weights: Vec<u128> = self.shares.values().map(|share| share.weight).collect();
         let costs = Micros::rounded(self.priced, unit * units_priced).split(&weights);
         let units_per_used = self.quantity as f64 / self.used() as f64 / unit as f64;
-        let rows = self.shares.into_iter().zip(costs).map(|(((namespace, kind), share), cost)| {
-            let key = RowKey { hour_ms, pool: pool.to_owned(), namespace: namespace.to_owned(), kind, resource };
-            (key, Amount { cost, quantity: share.used as f64 * units_per_used })
-        });
-        rows.collect()
+        let mut rows = Vec::new();
+        for (((namespace, kind), share), cost) in self.shares.into_iter().zip(costs) {
+            // The share is split after it is rounded, so that the breakdown does not change the cost of any namespace.
+            let (mut rest, mut parts) = (share.used, Vec::new());
+            for (index, used) in self.indexes.remove(&(namespace, kind)).unwrap_or_default() {
+                parts.push((index, used.min(rest)));
+                rest = rest.saturating_sub(used);
+            }
+            parts.push(("", rest));
+            parts.retain(|(_, used)| *used > 0);
+            let costs = cost.split(&parts.iter().map(|(_, used)| *used).collect::<Vec<_>>());
+            rows.extend(parts.into_iter().zip(costs).map(|((index, used), cost)| {
+                let key = RowKey { hour_ms, pool: pool.to_owned(), namespace: namespace.to_owned(), kind, resource, index: index.to_owned() };
+                (key, Amount { cost, quantity: used as f64 * units_per_used })
+            }));
+        }
+        rows
     }
 }

@@ -21,6 +21,8 @@ pub struct Meter {
     process: PodGroup,
     terms: MeterSettings,
     open: Record,
+    /// The namespace, name and size of each named index.
+    index_bytes: Vec<(String, String, u64)>,
     days: BTreeMap<i64, DayFile>,
     /// Clock jumps to before this time are ignored, because a new file for a forgotten day would overwrite the stored one.
     forgotten_until_ms: i64,
@@ -30,7 +32,7 @@ impl Meter {
     /// Starts metering. `process` specifies the pool, and the resources to charge if no pods of that pool are declared.
     #[must_use]
     pub fn new(process: PodGroup, terms: MeterSettings, now_ms: i64) -> Self {
-        Self { open: begin(&process, &terms, now_ms), process, terms, days: BTreeMap::new(), forgotten_until_ms: i64::MIN }
+        Self { open: begin(&process, &terms, now_ms), process, terms, index_bytes: Vec::new(), days: BTreeMap::new(), forgotten_until_ms: i64::MIN }
     }
 
     /// Adds completed work. An empty name means no namespace.
@@ -38,6 +40,16 @@ impl Meter {
         if used != WorkUsage::default() {
             *self.open.work.entry(namespace).or_default().entry(kind).or_default() += used;
         }
+    }
+
+    /// Attributes a part of a namespace's ingest work to a named index. It adds no cost.
+    pub fn attribute_to_index(&mut self, namespace: String, index: String, busy_ns: u64) {
+        *self.open.index_busy_ns.entry(namespace).or_default().entry(index).or_default() += u128::from(busy_ns);
+    }
+
+    /// Sets the part of each namespace's stored bytes that [`advance`](Self::advance) attributes to a named index.
+    pub fn set_index_bytes(&mut self, index_bytes: Vec<(String, String, u64)>) {
+        self.index_bytes = index_bytes;
     }
 
     /// Accounts for the time since the last call, during which namespaces stored `stored_bytes`, and continues under `terms`.
@@ -55,6 +67,9 @@ impl Meter {
             if let Some(cluster) = &mut self.open.cluster {
                 for (namespace, bytes) in stored_bytes.iter().filter(|(_, bytes)| *bytes > 0) {
                     *cluster.stored_byte_ms.entry((*namespace).to_owned()).or_default() += u128::from(*bytes) * passed_ms;
+                }
+                for (namespace, index, bytes) in &self.index_bytes {
+                    *cluster.index_byte_ms.entry(namespace.clone()).or_default().entry(index.clone()).or_default() += u128::from(*bytes) * passed_ms;
                 }
             }
             if end_ms == hour_end_ms {
@@ -104,6 +119,11 @@ fn begin(process: &PodGroup, terms: &MeterSettings, start_ms: i64) -> Record {
         pool: process.pool.clone(),
         own_pod: terms.pods.iter().all(|pods| pods.pool != process.pool).then(|| process.clone()),
         work: BTreeMap::new(),
-        cluster: terms.records_cluster.then(|| ClusterUsage { pods: terms.pods.clone(), stored_byte_ms: BTreeMap::new() }),
+        index_busy_ns: BTreeMap::new(),
+        cluster: terms.records_cluster.then(|| ClusterUsage {
+            pods: terms.pods.clone(),
+            stored_byte_ms: BTreeMap::new(),
+            index_byte_ms: BTreeMap::new(),
+        }),
     }
 }

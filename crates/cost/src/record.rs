@@ -61,6 +61,9 @@ impl AddAssign for WorkUsage {
     }
 }
 
+/// Quantities by namespace and named index.
+pub(crate) type ByIndex = BTreeMap<String, BTreeMap<String, u128>>;
+
 /// A span within one hour during which prices and pods did not change. An empty name means no namespace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -72,6 +75,9 @@ pub(crate) struct Record {
     /// The process itself, if the cluster's declared pods do not include it.
     pub(crate) own_pod: Option<PodGroup>,
     pub(crate) work: BTreeMap<String, BTreeMap<Kind, WorkUsage>>,
+    /// The part of the ingest work's busy time that built named indexes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) index_busy_ns: ByIndex,
     pub(crate) cluster: Option<ClusterUsage>,
 }
 
@@ -81,6 +87,9 @@ pub(crate) struct Record {
 pub(crate) struct ClusterUsage {
     pub(crate) pods: Vec<PodGroup>,
     pub(crate) stored_byte_ms: BTreeMap<String, u128>,
+    /// The part of `stored_byte_ms` that named indexes occupied.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) index_byte_ms: ByIndex,
 }
 
 impl Record {

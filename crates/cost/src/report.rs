@@ -86,6 +86,8 @@ pub struct RowKey {
     pub kind: Kind,
     /// The resource.
     pub resource: Resource,
+    /// The named index, or empty for all other costs.
+    pub index: String,
 }
 
 /// The values of a report row.

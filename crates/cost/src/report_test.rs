@@ -39,6 +39,30 @@ fn an_hour_costs_what_one_works_out_by_hand() {
 }
 
 #[test]
+fn named_indexes_are_a_part_of_their_namespace_and_change_no_sum() {
+    let terms = MeterSettings { records_cluster: true, ..MeterSettings::default() };
+    let [plain, mut split] = [false, true].map(|has_indexes| {
+        let mut meter = Meter::new(pods("indexer", 1, 1), terms.clone(), 0);
+        for namespace in ["shop", "bank"] {
+            meter.add(namespace.to_owned(), Kind::Ingest, WorkUsage { busy_ns: 900_000_000_000, ..WorkUsage::default() });
+        }
+        if has_indexes {
+            meter.attribute_to_index("shop".to_owned(), "shop/prose".to_owned(), 225_000_000_000);
+            // The rest of this work belongs to the next hour.
+            meter.attribute_to_index("bank".to_owned(), "all".to_owned(), 999_000_000_000);
+            meter.set_index_bytes(vec![("shop".to_owned(), "shop/prose".to_owned(), 73 * GIB)]);
+        }
+        meter.advance(HOUR_MS, &[("shop", 730 * GIB)], terms.clone());
+        report(&[meter], ALWAYS)
+    });
+    let of_indexes = split.rows.iter().filter(|(key, _)| !key.index.is_empty()).map(|(key, amount)| (key.index.as_str(), amount.cost.0));
+    assert_eq!(of_indexes.collect::<Vec<_>>(), [("all", 8_000), ("shop/prose", 2_000), ("shop/prose", 2_300)]);
+    split.regroup(|key| Some(RowKey { index: String::new(), ..key }));
+    let costs = |report: Report| report.rows.into_iter().map(|(key, amount)| (key, amount.cost)).collect::<Vec<_>>();
+    assert_eq!(costs(split), costs(plain));
+}
+
+#[test]
 fn a_clock_that_jumps_counts_nothing_twice_and_a_gap_is_told() {
     let terms = MeterSettings { records_cluster: true, ..MeterSettings::default() };
     let mut meter = Meter::new(pods("dev", 1, 1), terms.clone(), 0);

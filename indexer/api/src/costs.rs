@@ -25,7 +25,7 @@ pub(super) struct CostsService {
 impl costs_server::Costs for CostsService {
     async fn get_costs(&self, request: Request<GetCostsRequest>) -> Result<Response<GetCostsResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let GetCostsRequest { start_ms, end_ms, namespaces, hourly } = request.into_inner();
+        let GetCostsRequest { start_ms, end_ms, namespaces, hourly, by_index } = request.into_inner();
         let (period, asked) = (Period { start_ms, end_ms }.in_hours(), BTreeSet::from_iter(namespaces));
         if start_ms >= end_ms {
             return Err(Status::invalid_argument("invalid period: the start must be before the end"));
@@ -37,13 +37,16 @@ impl costs_server::Costs for CostsService {
             return Err(status_of_answer(SearchError::TooManyNamespaces));
         }
         let mut report = self.costs.report(period, hourly).await.map_err(|error| status_of(error.kind(), &error))?;
+        if !by_index {
+            report.regroup(|key| Some(RowKey { index: String::new(), ..key }));
+        }
         if asked.is_empty() {
             let names = report.rows.keys().map(|key| key.namespace.clone()).filter(|name| !name.is_empty()).collect();
             let reads = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
             let sees_total = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?.administers_all();
             report.regroup(|key| match !key.namespace.is_empty() && reads.may_read(&key.namespace) {
                 true => Some(key),
-                false => sees_total.then(|| RowKey { namespace: String::new(), ..key }),
+                false => sees_total.then(|| RowKey { namespace: String::new(), index: String::new(), ..key }),
             });
         } else {
             let reads = caller.scope(Permission::Read, AccessTarget::Namespaces(&asked)).await.map_err(status_of_auth)?;
@@ -93,7 +96,8 @@ fn checked(json: &str) -> Result<CostSettings, String> {
 
 fn wire_report(report: Report, teams: &BTreeMap<String, String>) -> GetCostsResponse {
     let (total_micros, warnings) = (report.total().0, report.warnings());
-    let rows = report.rows.into_iter().map(|(RowKey { hour_ms, pool, namespace, kind, resource }, amount)| CostRow {
+    let rows = report.rows.into_iter().map(|(RowKey { hour_ms, pool, namespace, kind, resource, index }, amount)| CostRow {
+        index,
         hour_ms,
         pool,
         team: teams.get(&namespace).cloned().unwrap_or_default(),

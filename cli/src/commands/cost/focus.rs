@@ -32,7 +32,11 @@ pub(super) fn cells(row: &CostRow, account: &str) -> Vec<(&'static str, FocusVal
         name if name == Resource::StoredBytes.as_str() => ("Siltstone object store", "Storage", "Object Storage", "GiB-Hours"),
         _ => ("Siltstone object store", "Storage", "Object Storage", "Requests"),
     };
-    let tags = if row.team.is_empty() { json!({ "pool": row.pool }) } else { json!({ "pool": row.pool, "team": row.team }) };
+    // FOCUS requires a prefix on the provider's own tags. The plain `pool` stays for existing reports.
+    let mut tags = json!({ "pool": row.pool, "siltstone/pool": row.pool });
+    if !row.team.is_empty() {
+        tags["team"] = json!(row.team);
+    }
     vec![
         ("BilledCost", cost()),
         ("BillingAccountId", text(account)),
@@ -104,5 +108,17 @@ impl CostExport for Csv {
 
     fn finish(self: Box<Self>) -> Result<Vec<u8>, Failure> {
         Ok(self.unwritten.into_bytes())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_pool_tag_also_has_the_providers_prefix() {
+        let row = CostRow { pool: "night".to_owned(), team: "retail".to_owned(), ..CostRow::default() };
+        let Some((_, FocusValue::Text(tags))) = cells(&row, "").into_iter().find(|(name, _)| *name == "Tags") else { panic!("no tags") };
+        assert_eq!(tags, r#"{"pool":"night","siltstone/pool":"night","team":"retail"}"#);
     }
 }

@@ -33,7 +33,7 @@ pub(crate) struct CostArgs {
     /// Report only this namespace. Can be repeated. Default: all namespaces that you have permission to see.
     #[arg(id = "only", long = "namespace", short = 'n', value_name = "NS")]
     namespaces: Vec<String>,
-    /// Comma-separated dimensions to group table or JSON output by. Default: one table each for pool, kind, team and namespace; all dimensions
+    /// Comma-separated dimensions to group table or JSON output by. Default: one table each for pool, kind, team and namespace; all but index
     /// for JSON.
     #[arg(long, value_enum, value_delimiter = ',', value_name = "NAMES")]
     by: Vec<Dimension>,
@@ -111,7 +111,8 @@ fn export_of(args: &CostArgs, screen: &Screen) -> Result<Option<Box<dyn CostExpo
 }
 
 async fn ask(client: &Client, args: &CostArgs, Period { start_ms, end_ms }: Period, hourly: bool) -> Result<GetCostsResponse, Failure> {
-    Ok(client.costs().get_costs(GetCostsRequest { start_ms, end_ms, namespaces: args.namespaces.clone(), hourly }).await?.into_inner())
+    let by_index = args.by.contains(&Dimension::Index);
+    Ok(client.costs().get_costs(GetCostsRequest { start_ms, end_ms, namespaces: args.namespaces.clone(), hourly, by_index }).await?.into_inner())
 }
 
 fn hour_text(time_ms: i64) -> String {

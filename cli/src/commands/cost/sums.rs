@@ -21,6 +21,7 @@ pub(super) enum Dimension {
     Team,
     Namespace,
     Resource,
+    Index,
 }
 
 impl Dimension {
@@ -31,6 +32,7 @@ impl Dimension {
             Self::Team => "team",
             Self::Namespace => "namespace",
             Self::Resource => "resource",
+            Self::Index => "index",
         }
     }
 
@@ -41,6 +43,8 @@ impl Dimension {
             Self::Team => Summary::payer(&row.team, &row.namespace, &row.kind),
             Self::Namespace => Summary::payer(&row.namespace, &row.namespace, &row.kind),
             Self::Resource => &row.resource,
+            Self::Index if row.index.is_empty() => "(none)",
+            Self::Index => &row.index,
         }
     }
 }
@@ -62,7 +66,8 @@ fn prices(report: &GetCostsResponse) -> Vec<Value> {
 }
 
 pub(super) fn json(report: &GetCostsResponse, by: &[Dimension]) -> Value {
-    let by = if by.is_empty() { Dimension::value_variants() } else { by };
+    const DEFAULT: &[Dimension] = &[Dimension::Pool, Dimension::Kind, Dimension::Team, Dimension::Namespace, Dimension::Resource];
+    let by = if by.is_empty() { DEFAULT } else { by };
     let rows = sums(&report.rows, by).into_iter().map(|(names, amount)| {
         let mut row = json!({ "cost": amount.cost.dollars(), "cost_micros": amount.cost.0 });
         by.iter().zip(names).for_each(|(dimension, name)| row[dimension.name()] = json!(name));

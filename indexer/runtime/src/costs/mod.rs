@@ -20,7 +20,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use siltstone_core::{Clock, Epoch, ErrorKind};
 use siltstone_cost::{DayFile, Kind, Meter, MeterSettings, PodGroup, WorkUsage};
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{IndexStatus, Manifest};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_store::{ObjectStore, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -214,7 +214,11 @@ impl CostTracker {
                 meter.add(namespace.clone(), Kind::Gpu, WorkUsage { busy_ns: cost[Resource::GpuNs], ..WorkUsage::default() });
                 meter.add(namespace, kind_of(kind), used);
             }
+            for ((namespace, index), cpu_ns) in inner.usage.take_index_cpu() {
+                meter.attribute_to_index(namespace, index, cpu_ns);
+            }
             let manifest = inner.metadata.manifest();
+            meter.set_index_bytes(index_bytes(&manifest));
             meter.advance(inner.clock.now_ms(), &stored_bytes(&manifest), terms(&manifest, &inner.cluster));
             look(&meter)
         });
@@ -264,4 +268,17 @@ fn stored_bytes(manifest: &Manifest) -> Vec<(&str, u64)> {
     let all = objects.chain(manifest.batches.values().map(|batch| batch.record.len_bytes)).fold(0, u64::saturating_add);
     stored.push(("", stored.iter().fold(all, |rest, (_, bytes)| rest.saturating_sub(*bytes))));
     stored
+}
+
+/// Returns the stored bytes of named indexes, by namespace and index.
+fn index_bytes(manifest: &Manifest) -> Vec<(String, String, u64)> {
+    let mut found = Vec::new();
+    for index in manifest.indexes.iter() {
+        for namespace in manifest.namespaces_of(index) {
+            let mut status = IndexStatus::default();
+            status.add(index, namespace);
+            found.extend((status.bytes > 0).then(|| (namespace.name.to_string(), index.name.to_string(), status.bytes)));
+        }
+    }
+    found
 }

@@ -163,6 +163,12 @@ impl WorkContext {
         }
     }
 
+    pub(super) fn attribute_to_index(&self, namespace: &str, index: &str, cpu_ns: u64) {
+        if let Some(work) = &self.0 {
+            *work.usage.0.ledger.lock().index_cpu_ns.entry((namespace.to_owned(), index.to_owned())).or_default() += cpu_ns;
+        }
+    }
+
     /// Like `share_among`, with namespace ids.
     pub fn share_by_id(&self, manifest: &Manifest, shares: impl IntoIterator<Item = (NamespaceId, u64)>) {
         self.share_among(shares.into_iter().filter_map(|(id, weight)| Some((&*manifest.namespace(id)?.name, weight))));

@@ -57,6 +57,11 @@ pub fn check() -> Result<(), LimitError> {
     CURRENT.with_borrow(|(context, _)| context.check())
 }
 
+/// Attributes CPU time, which the current job charges to a namespace, to one of its named indexes in cost reports.
+pub fn attribute_to_index(namespace: &str, index: &str, cpu_ns: u64) {
+    WorkContext::current().attribute_to_index(namespace, index, cpu_ns);
+}
+
 /// Runs a step of the current job and charges it to one namespace.
 pub fn charge<F: Future>(namespace: &str, step: F) -> impl Future<Output = F::Output> + use<F> {
     let context = WorkContext::current().step();

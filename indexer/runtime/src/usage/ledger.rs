@@ -65,11 +65,13 @@ pub(super) struct Ledger {
     sweeps: u64,
     /// The number of stopped queries, by reason code.
     pub(super) stopped: BTreeMap<&'static str, u64>,
+    /// Unbilled CPU time by namespace and named index. It is also in the namespace's account.
+    pub(super) index_cpu_ns: BTreeMap<(String, String), u64>,
 }
 
 impl Ledger {
     pub(super) fn new(now: Instant) -> Self {
-        Self { books: Default::default(), swept_at: now, sweeps: 0, stopped: BTreeMap::new() }
+        Self { books: Default::default(), swept_at: now, sweeps: 0, stopped: BTreeMap::new(), index_cpu_ns: BTreeMap::new() }
     }
 
     /// Charges a cost to namespaces in proportion to their weights.

@@ -17,7 +17,7 @@ mod store;
 
 pub use context::WorkContext;
 pub use cost::{Resource, WorkCost, WorkKind};
-pub use current::{charge, check, shared_step, spawn, spawn_blocking};
+pub use current::{attribute_to_index, charge, check, shared_step, spawn, spawn_blocking};
 pub use ledger::{NamespaceUsage, UsageReport};
 pub use limits::{LimitError, QueryLimits};
 pub use parallel::{join, on_threads};
@@ -76,6 +76,12 @@ impl UsageTracker {
         Self(Arc::new(Shared { config, queue, parallel_queue, ledger: Mutex::new(Ledger::new(Instant::now())) }))
     }
 
+    /// Returns the limits on queries.
+    #[must_use]
+    pub fn limits(&self) -> &QueryLimits {
+        &self.0.config.limits
+    }
+
     /// Creates the context of a query whose timeout starts now.
     #[must_use]
     pub fn query(&self) -> WorkContext {
@@ -107,6 +113,11 @@ impl UsageTracker {
     /// Takes the usage recorded since the last call, by namespace. Unassigned usage has the empty name.
     pub(crate) fn take_unbilled(&self) -> Vec<(String, WorkKind, WorkCost)> {
         self.0.ledger.lock().take_unbilled()
+    }
+
+    /// Takes the CPU time that was attributed to named indexes since the last call, by namespace and index.
+    pub(crate) fn take_index_cpu(&self) -> std::collections::BTreeMap<(String, String), u64> {
+        std::mem::take(&mut self.0.ledger.lock().index_cpu_ns)
     }
 
     /// The number of running and queued queries.
