@@ -69,17 +69,25 @@ pub(crate) enum Command {
     Cost(crate::commands::cost::CostArgs),
     /// Run a load test: send queries and writes at an increasing rate, and report the throughput that meets the latency target.
     Load(crate::commands::load::LoadArgs),
+    /// Manage named indexes: additional indexes over the same entries, with their own fields, stop words and stemming.
+    #[command(subcommand)]
+    Index(crate::commands::index::IndexCommand),
     /// Show or configure the retention period, for all namespaces or for one.
     Retention(crate::commands::retention::RetentionArgs),
+    /// Limit the rate of writes per node, index, namespace or shard, and the storage of a namespace.
+    #[command(subcommand)]
+    WriteLimit(crate::commands::write_limit::WriteLimitCommand),
     /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
     Delete(crate::commands::delete::DeleteArgs),
+    /// Convert Loki alerting and recording rules to a Grafana provisioning file, and print it.
+    ConvertRules(crate::commands::convert_rules::ConvertRulesArgs),
     /// Manage the embedding models used for semantic search.
     #[command(subcommand)]
     Model(ModelCommand),
     /// Run a member of the metadata group, or manage the group: status, membership, backup and restore.
     #[command(subcommand)]
     Metadata(MetadataCommand),
-    /// Run the Kubernetes operator for SearchCluster, SearchBackup and LogNamespace resources.
+    /// Run the Kubernetes operator for SearchCluster, SearchBackup, LogNamespace and LogIndex resources.
     Operator(OperatorArgs),
     /// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig. Same as kubectl siltstone.
     Kubectl(KubectlArgs),
@@ -123,6 +131,9 @@ pub(crate) struct SelectionArgs {
     /// Required: there is no default.
     #[arg(long, short, value_name = "NS", required = true, value_delimiter = ',')]
     pub namespace: Vec<String>,
+    /// Named index to search. The query then sees only the entries under its prefixes. Default: the built-in index.
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
+    pub index: String,
     /// Start of the time range, in UTC. Relative (15m, 2h, 7d) or absolute (21:10, 2026-01-31, 2026-01-31T08:00:00Z).
     #[arg(long, value_name = "TIME")]
     pub since: Option<String>,
@@ -276,7 +287,7 @@ pub(crate) struct VectorArgs {
     /// Fraction of the true nearest entries to aim for; 1 is exact. Default: 0.98 for cosine, exact for the other metrics.
     #[arg(long, value_name = "FRACTION")]
     pub recall: Option<f32>,
-    /// Distance metric for vector search. Default: cosine.
+    /// Distance metric for vector search. Default: the one that the index declares, or cosine.
     #[arg(long, value_enum)]
     pub metric: Option<MetricArg>,
     /// Vector search method: exact scan or approximate graph search. Default: chosen by the query planner (explain shows the choice and the reason).

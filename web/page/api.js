@@ -19,7 +19,7 @@
  *   count: {values: {value: string, count: number}[]},
  *   context: {before: Row[], after: Row[]},
  *   fields: {fields: string[]},
- *   namespaces: {namespaces: {name: string, entries: number}[]},
+ *   namespaces: {namespaces: {name: string, entries: number, indexes?: string[]}[]},
  * }} Answers
  * @typedef {Record<string, string | number | boolean | undefined>} Params
  */

@@ -2,7 +2,7 @@
 
 import { ApiError, TOKEN_KEY, ask } from "./api.js";
 import { attachCompletion } from "./complete.js";
-import { byId, dialog, input, isoTime, visible } from "./dom.js";
+import { byId, dialog, html, input, isoTime, visible } from "./dom.js";
 import { attachExport, resetExport } from "./export.js";
 import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js";
 import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
@@ -14,16 +14,19 @@ const FIRST_NAMESPACES_MAX = 20;
 const HOUR_MS = 3_600_000;
 const THEME_KEY = "siltstone-theme";
 const SHORTCUTS_KEY = "siltstone-shortcuts";
-const FIELDS = /** @type {const} */ (["namespace", "query", "since", "until"]);
+const FIELDS = /** @type {const} */ (["namespace", "index", "query", "since", "until"]);
 
 const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav button"))];
 let loading = new AbortController();
+/** The named indexes of all readable namespaces, once they are loaded. @type {string[] | undefined} */
+let indexNames;
 
 /** Fills in URL defaults. The time range is the last hour, or the last day of data if that ended earlier. @param {AbortSignal} signal */
 async function completeAddress(signal) {
   const state = current();
+  const { namespaces } = state.namespace && indexNames ? { namespaces: [] } : await ask("namespaces", {}, signal);
+  indexNames ??= namespaces.flatMap(({ indexes }) => indexes ?? []);
   if (!state.namespace) {
-    const { namespaces } = await ask("namespaces", {}, signal);
     if (!namespaces.length) throw new Error("There are no logs that you can read yet. To import some: siltstone import FILE --namespace NAME");
     state.namespace = namespaces.length > FIRST_NAMESPACES_MAX ? namespaces[0].name : "*";
   }
@@ -39,6 +42,9 @@ async function completeAddress(signal) {
 
 function showControls() {
   const state = current();
+  const indexes = [...new Set(["", ...(indexNames ?? []), state.index])].sort();
+  byId("index").replaceChildren(...indexes.map((value) => html("option", { value }, value || "default")));
+  byId("index-choice").hidden = indexes.length === 1;
   for (const name of FIELDS) input(name).value = state[name].replace(/^([\d-]+T[\d:]+)Z$/, "$1");
   for (const tab of tabs) tab.ariaCurrent = String(tab.dataset.view === state.view);
   byId("meaning").ariaPressed = String(terms(state.query).some(isNear));
@@ -55,8 +61,8 @@ async function render() {
   [byId("error").textContent, byId("results").ariaBusy] = ["", "true"];
   try {
     await completeAddress(signal).finally(showControls);
-    const { view, namespace, query, since, until } = current();
-    const over = { namespace, query: filterOf(query), since, until: until || (/^\d+[a-z]$/.test(since) ? "0s" : ""), by: "severity" };
+    const { view, namespace, index, query, since, until } = current();
+    const over = { namespace, index, query: filterOf(query), since, until: until || (/^\d+[a-z]$/.test(since) ? "0s" : ""), by: "severity" };
     const [rollouts] = await Promise.all([viewOf(view)(current(), signal), view !== "tail" && ask("histogram", over, signal).then(drawHistogram)]);
     markRollouts(rollouts ?? []);
   } catch (error) {
@@ -121,7 +127,7 @@ const KEYS = {
 document.onkeydown = (event) => {
   const { key, target } = event;
   if (event.defaultPrevented || event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
-  if (!(target instanceof HTMLInputElement) && input("shortcuts").checked && key in KEYS) KEYS[key]();
+  if (!(target instanceof HTMLInputElement || target instanceof HTMLSelectElement) && input("shortcuts").checked && key in KEYS) KEYS[key]();
   else if (target === input("query") && key === "Enter" && event.shiftKey) toggleMeaning();
   else if (target instanceof HTMLInputElement && key === "Escape") target.blur();
   else return;
@@ -150,6 +156,7 @@ byId("theme").onclick = () => {
 };
 input("shortcuts").onchange = () => localStorage.setItem(SHORTCUTS_KEY, String(input("shortcuts").checked));
 for (const tab of tabs) tab.onclick = () => go({ ...typed(), view: tab.dataset.view });
+byId("index").onchange = () => go(typed());
 byId("meaning").onclick = toggleMeaning;
 byId("copy").onclick = copyLink;
 byId("zoom-out").onclick = zoomOut;

@@ -24,13 +24,13 @@ export function resetExport() {
 
 /** Runs an export. Meanwhile, its button cancels it. @param {HTMLElement} control */
 async function run(control) {
-  const [{ namespace, query, since, until }, { format }, label] = [current(), control.dataset, control.textContent];
+  const [{ namespace, index, query, since, until }, { format }, label] = [current(), control.dataset, control.textContent];
   const { signal } = (running = new AbortController());
   for (const other of controls) other.hidden = other !== control;
   control.textContent = "Cancel export";
   report("Exporting…");
   try {
-    const href = URL.createObjectURL(await download({ namespace, query, since, until, format }, signal));
+    const href = URL.createObjectURL(await download({ namespace, index, query, since, until, format }, signal));
     html("a", { href, download: `siltstone.${format}` }).click();
     setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
     report(CAPPED_STAGE.test(query) ? "Export complete. With sort or stats, it has at most 10,000 rows." : "Export complete.");

@@ -1,6 +1,6 @@
 // All page state is in the URL, so a link reproduces the view and Back undoes a step.
 
-const DEFAULTS = { view: "lines", namespace: "", query: "", since: "1h", until: "" };
+const DEFAULTS = { view: "lines", namespace: "", index: "", query: "", since: "1h", until: "" };
 
 /** @typedef {typeof DEFAULTS} State */
 

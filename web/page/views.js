@@ -67,13 +67,13 @@ function showTable({ columns, rows, truncated, info }, { query, since, until }) 
 
 /** @type {View} */
 async function lines(state, signal) {
-  const { namespace, query, since, until } = state;
+  const { namespace, index, query, since, until } = state;
   const [shown, stages] = [list([]), stageNames(query)];
   // Tables have no pages, and a limit parameter would cut the result of a limit stage.
   const limit = stages.includes("stats") || stages.includes("limit") ? undefined : stages.includes("fields") ? FIELDS_ROWS_MAX : PAGE_ROWS;
   /** @param {string} [page] */
   async function load(page) {
-    const answer = await ask("search", { namespace, query, since, until, page, limit, highlight: true }, signal);
+    const answer = await ask("search", { namespace, index, query, since, until, page, limit, highlight: true }, signal);
     if ("columns" in answer) return showTable(answer, state);
     const { rows, next_page, info } = answer;
     shown.append(...rows.map(rowItem));
@@ -90,8 +90,8 @@ async function lines(state, signal) {
 
 /** @type {(all: boolean, limit?: number) => View} */
 const patterns = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
-  const { namespace, query, since, until } = state;
-  const answer = await ask("changes", { namespace, query: filterOf(query), new_since: since || "1970-01-01", until, all, limit }, signal);
+  const { namespace, index, query, since, until } = state;
+  const answer = await ask("changes", { namespace, index, query: filterOf(query), new_since: since || "1970-01-01", until, all, limit }, signal);
   const { changes, changes_total: total, rollouts } = answer;
   results.replaceChildren(list(all ? [] : rollouts.map(rolloutItem)), list(changes.map((change) => patternItem(change, answer.since, !all))));
   if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => patterns(all, Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
@@ -103,7 +103,7 @@ const patterns = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
 };
 
 /** @type {View} */
-async function liveTail({ namespace, query }, signal) {
+async function liveTail({ namespace, index, query }, signal) {
   const shown = list([]);
   /** @type {import("./api.js").Row[]} */
   let waiting = [];
@@ -120,7 +120,7 @@ async function liveTail({ namespace, query }, signal) {
   for (;;) {
     let [reason, isBacklog] = ["The server closed the stream.", true];
     try {
-      for await (const { rows, dropped } of tail({ namespace, query: filterOf(query), backlog: PAGE_ROWS, highlight: true }, signal)) {
+      for await (const { rows, dropped } of tail({ namespace, index, query: filterOf(query), backlog: PAGE_ROWS, highlight: true }, signal)) {
         // Clear the list after a reconnect, so that it has no hidden gap.
         if (isBacklog) shown.replaceChildren();
         waiting = isBacklog ? rows : waiting.concat(rows);

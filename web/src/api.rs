@@ -46,7 +46,8 @@ pub(crate) fn spec_of(params: &Params, more: &[&str]) -> Result<Option<QuerySpec
 }
 
 fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
-    let AnswerInfo { view, view_age_ms, elapsed_ms, mut hints, unknown_namespaces, degraded, patterns_waiting, .. } = info.unwrap_or_default();
+    let AnswerInfo { view, view_age_ms, elapsed_ms, mut hints, unknown_namespaces, degraded, patterns_waiting, unindexed_entries, .. } =
+        info.unwrap_or_default();
     for unknown in unknown_namespaces.iter().map(|name| unknown_namespace_hint(name)) {
         if !hints.iter().any(|hint| hint.starts_with(&unknown)) {
             hints.push(unknown);
@@ -54,6 +55,9 @@ fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
     }
     hints.extend((patterns_waiting > 0).then(|| format!("{patterns_waiting} patterns have no vector yet and can only be ranked by keywords")));
     answer["info"] = json!({"view": view, "view_age_ms": view_age_ms, "elapsed_ms": elapsed_ms, "hints": hints, "degraded": degraded});
+    if unindexed_entries > 0 {
+        answer["info"]["unindexed_entries"] = unindexed_entries.into();
+    }
     answer
 }
 
@@ -173,7 +177,7 @@ async fn context(backend: &Backend, params: &Params) -> ApiResult {
 }
 
 async fn fields(backend: &Backend, params: &Params) -> ApiResult {
-    params.reject_unknown(&["namespace"])?;
+    params.reject_unknown(&["namespace", "index"])?;
     let answer = backend.search().fields(v1::FieldsRequest { spec: params.spec()? }).await?.into_inner();
     Ok(with_info(json!({"fields": answer.names}), answer.info))
 }
@@ -188,7 +192,11 @@ async fn namespaces(backend: &Backend, params: &Params) -> ApiResult {
     params.reject_unknown(&[])?;
     let mut namespaces = backend.admin().status(v1::StatusRequest {}).await?.into_inner().namespaces;
     namespaces.sort_by_key(|namespace| std::cmp::Reverse(namespace.rows));
-    Ok(json!({"namespaces": namespaces.iter().map(|namespace| json!({"name": namespace.name, "entries": namespace.rows})).collect::<Value>()}))
+    let namespaces = namespaces.iter().map(|namespace| match namespace.indexes.as_slice() {
+        [] => json!({"name": namespace.name, "entries": namespace.rows}),
+        indexes => json!({"name": namespace.name, "entries": namespace.rows, "indexes": indexes}),
+    });
+    Ok(json!({"namespaces": namespaces.collect::<Value>()}))
 }
 
 /// Streams rows as they arrive. If the stream fails, the error is the last item.

@@ -19,7 +19,7 @@ pub(crate) struct Params {
 
 impl Params {
     /// The parameters that [`spec`](Self::spec) reads.
-    pub(crate) const OF_SPEC: &[&str] = &["namespace", "query", "since", "until", "min_commit", "max_cost"];
+    pub(crate) const OF_SPEC: &[&str] = &["namespace", "query", "since", "until", "min_commit", "max_cost", "index"];
 
     pub(crate) const fn new(now_ns: i64) -> Self {
         Self { pairs: Vec::new(), now_ns }
@@ -83,6 +83,7 @@ impl Params {
             start_ns: self.time_ns("since")?,
             end_ns: self.time_ns("until")?,
             min_commit: self.text("min_commit").unwrap_or_default().to_owned(),
+            index: self.text("index").unwrap_or_default().to_owned(),
             max_cost_micros: self.parsed::<Micros>("max_cost")?.map(|cost| cost.0),
             highlight: self.parsed("highlight")?.unwrap_or(false),
             ..QuerySpec::default()

@@ -138,6 +138,17 @@ def test_patterns_mark_what_is_new_and_one_key_searches_by_meaning(page: Page) -
     expect(page.locator("summary").first).to_contain_text(re.compile("connection|clients"))
 
 
+def test_a_named_index_is_chosen_from_a_menu(page: Page, server: Server) -> None:
+    server.write("helpdesk", {"body": "two refunds declined"})
+    server.cli("index", "create", "prose", "--namespace", "helpdesk", "--stemming", "english")
+    visit(page, namespace="helpdesk", query="refund")
+    expect(page.get_by_role("status")).to_contain_text("No matching lines")
+    page.get_by_label("Index", exact=True).select_option("prose")
+    expect(page.locator("summary mark")).to_have_text(["refunds"])
+    assert settled(page)["index"] == "prose"
+    server.cli("index", "drop", "prose")
+
+
 def test_the_tail_shows_what_arrives_and_waits_while_a_line_is_open(page: Page, server: Server) -> None:
     server.write("live", {"body": "order one"})
     visit(page, namespace="live", query="order", view="tail")

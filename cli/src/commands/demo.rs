@@ -174,6 +174,7 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
         selection: SelectionArgs {
             query: query.to_owned(),
             namespace: names.to_vec(),
+            index: String::new(),
             since: None,
             until: None,
             min_commit: String::new(),

@@ -2,7 +2,7 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{cost, delete, export, mcp, query, tail};
+use super::{cost, delete, export, index, mcp, query, tail};
 use crate::args::{
     Cli, Command, CountByArgs, ExplainArgs, ExportArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, SelectionArgs, ServerArgs, TailArgs,
 };
@@ -58,8 +58,11 @@ enum KubectlCommand {
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
     /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
-    #[command(mut_args(as_delete_plugin), mut_subcommands(|command| command.mut_args(as_delete_plugin)))]
+    #[command(mut_args(as_admin_plugin), mut_subcommands(|command| command.mut_args(as_admin_plugin)))]
     Delete(delete::DeleteArgs),
+    /// Manage named indexes. To manage them as Kubernetes resources instead, use LogIndex and ClusterLogIndex.
+    #[command(subcommand, mut_subcommands(|command| command.mut_args(as_admin_plugin)))]
+    Index(index::IndexCommand),
     /// Serve the web UI on localhost with your permissions, until Ctrl-C.
     #[command(mut_args(as_plugin))]
     Web(WebArgs),
@@ -93,8 +96,8 @@ fn as_plugin(arg: Arg) -> Arg {
     }
 }
 
-/// A delete has no default namespace, because it cannot be undone.
-fn as_delete_plugin(arg: Arg) -> Arg {
+/// Commands that delete or change something have no default namespace.
+fn as_admin_plugin(arg: Arg) -> Arg {
     if arg.get_id() == "namespace" { arg } else { as_plugin(arg) }
 }
 
@@ -148,6 +151,10 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
         KubectlCommand::Delete(mut args) => {
             let _open = forward_requests(&kubernetes, args.server_mut()).await?;
             delete::delete(&args, clock, screen).await
+        }
+        KubectlCommand::Index(mut command) => {
+            let _open = forward_requests(&kubernetes, command.server_mut()).await?;
+            index::index(command, screen).await
         }
         KubectlCommand::Web(mut args) => {
             let _open = forward_requests(&kubernetes, &mut args.server).await?;
@@ -222,6 +229,16 @@ mod tests {
                 panic!("{line:?}")
             };
             assert_eq!(args.server_mut().server, "", "{line:?}");
+        }
+    }
+
+    #[test]
+    fn index_commands_connect_through_the_api_server() {
+        for line in [&["list"][..], &["create", "prose", "-n", "shop"], &["drop", "prose", "--cluster-wide", "--cluster", "obs/logs"]] {
+            let KubectlCommand::Index(mut command) = Plugin::parse_from([&["kubectl", "index"], line].concat()).args.command else {
+                panic!("{line:?}")
+            };
+            assert_eq!(command.server_mut().server, "", "{line:?}");
         }
     }
 

@@ -2,12 +2,14 @@
 
 mod compare;
 mod context;
+pub(crate) mod convert_rules;
 pub(crate) mod cost;
 pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod export;
 pub(crate) mod import;
+pub(crate) mod index;
 pub(crate) mod indexer;
 #[cfg(feature = "kubernetes")]
 pub(crate) mod kubectl;
@@ -21,6 +23,7 @@ pub(crate) mod shard;
 pub(crate) mod status;
 pub(crate) mod tail;
 mod vectors;
+pub(crate) mod write_limit;
 
 use crate::args::{QueryArgs, SelectionArgs, VectorArgs};
 use crate::failure::Failure;
@@ -45,6 +48,7 @@ fn spec_of_selection(args: &SelectionArgs, clock: &dyn Clock) -> Result<QuerySpe
         start_ns: time_of("--since", args.since.as_deref(), now_ns)?,
         end_ns: time_of("--until", args.until.as_deref(), now_ns)?,
         min_commit: args.min_commit.clone(),
+        index: args.index.clone(),
         max_cost_micros: args.max_cost.map(|cost| cost.0),
         ..QuerySpec::default()
     })

@@ -124,7 +124,8 @@ pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mu
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().patterns(request).await?.into_inner();
     suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
-    output::patterns::print(screen, args.query.output, &answer)
+    output::patterns::print(screen, args.query.output, &answer)?;
+    output::remarks_for_scripts(screen, args.query.output, answer.info.as_ref())
 }
 
 pub(crate) async fn histogram(args: &HistogramArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -144,7 +145,8 @@ pub(crate) async fn histogram(args: &HistogramArgs, clock: &dyn Clock, screen: &
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().histogram(request).await?.into_inner();
     suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;
-    output::histogram::print(screen, args.query.output, &answer)
+    output::histogram::print(screen, args.query.output, &answer)?;
+    output::remarks_for_scripts(screen, args.query.output, answer.info.as_ref())
 }
 
 pub(crate) async fn explain(args: &ExplainArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {

@@ -112,7 +112,7 @@ async fn missed(args: &TailArgs, spec: &QuerySpec, shown: &ShownRows) -> Result<
 
 /// Whether a request failed because the server is unreachable or temporarily unavailable. A status sent by the server has no transport error as
 /// its source.
-fn is_away(status: &Status) -> bool {
+pub(super) fn is_away(status: &Status) -> bool {
     status.code() == Code::Unavailable || std::error::Error::source(status).is_some()
 }
 

@@ -1,6 +1,6 @@
 //! Prints counts.
 
-use super::{Screen, counted, grouped, printable, remarks, summary};
+use super::{Screen, counted, degraded, grouped, printable, remarks, summary};
 use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_proto::v1::{CountByResponse, CountResponse};
@@ -8,6 +8,7 @@ use siltstone_render::{count_json, values_json};
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &CountResponse) -> Result<(), Failure> {
     if output == Output::Json {
+        answer.info.iter().for_each(|info| degraded(screen, info));
         return screen.json(&count_json(answer));
     }
     if output == Output::Raw || answer.by_namespace.len() < 2 {

@@ -14,8 +14,21 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 /// JSON keys whose values depend on timing, caches or row addresses.
-const UNSTABLE_KEYS: &[&str] =
-    &["address", "page", "next_page", "view", "view_age_ms", "elapsed_ms", "degraded", "execTime", "plan", "stages", "estimate"];
+const UNSTABLE_KEYS: &[&str] = &[
+    "address",
+    "page",
+    "next_page",
+    "view",
+    "view_age_ms",
+    "elapsed_ms",
+    "degraded",
+    "execTime",
+    "bytesProcessedPerSecond",
+    "linesProcessedPerSecond",
+    "plan",
+    "stages",
+    "estimate",
+];
 
 #[derive(Debug, Default)]
 pub(super) struct Response {

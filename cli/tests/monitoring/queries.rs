@@ -3,7 +3,7 @@
 use super::{RULES, tool};
 use crate::grafana::ask_with;
 use crate::support::vectors::npy;
-use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, cli_with, get, text};
+use crate::support::{Process, SILTSTONE, Server, WAIT_TIMEOUT, cli_with, get, settle, text, wait_until};
 use serde_json::Value;
 use siltstone_core::{Clock, SystemClock};
 use siltstone_logql::Query;
@@ -155,6 +155,9 @@ fn panels_and_rules_ask_for_metrics_that_are_served() {
     let (_member, group, of_member) = member(folder.path());
     let (server, of_indexer) = indexer(folder.path(), &group);
     use_it(&server);
+    // The metrics of named indexes exist once one has been built.
+    wait_until("the storage version allows indexes", || server.cli(&["index", "create", "prose", "-n", "shop"]).status.success());
+    tokio::runtime::Runtime::new().unwrap().block_on(settle(&server));
     let told = get(&of_member, "/metrics") + &get(&of_indexer, "/metrics");
     let is_served = |name: &str| told.lines().any(|line| line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' '])));
     let named: BTreeSet<&str> = DASHBOARDS.iter().chain([&RULES]).flat_map(|text| metrics_in(text)).collect();

@@ -69,6 +69,9 @@ pub struct QuerySpec {
     /// Sets `highlights` in the rows of Search, SearchStream, Execute and Tail.
     #[prost(bool, tag = "12")]
     pub highlight: bool,
+    /// The named index to search. The query then sees only the entries under its prefixes. Default: the built-in index, "default".
+    #[prost(string, tag = "13")]
+    pub index: ::prost::alloc::string::String,
 }
 /// A part of a body, in bytes from its start. It never splits a UTF-8 character.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -142,6 +145,9 @@ pub struct AnswerInfo {
     /// Whether the request's limit cut the result. A `limit` stage in the query does not set it.
     #[prost(bool, tag = "11")]
     pub truncated: bool,
+    /// With a named index: the entries that were scanned because its backfill has not reached them. The result is still complete.
+    #[prost(uint64, tag = "12")]
+    pub unindexed_entries: u64,
 }
 /// The data that a result covers, which is always everything in its view of the namespaces.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -164,8 +170,9 @@ pub struct Searched {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Metric {
+    /// The metric that the selected index declares for the field, or else the cosine.
     Unspecified = 0,
-    /// 1 - cosine. The same as METRIC_UNSPECIFIED.
+    /// 1 - cosine.
     Cosine = 1,
     /// The Euclidean distance.
     L2 = 2,
@@ -2917,6 +2924,12 @@ pub struct NamespaceStatus {
     /// The retention, such as 30d. Empty means forever.
     #[prost(string, tag = "12")]
     pub retention: ::prost::alloc::string::String,
+    /// The build queue: entries that wait to be sealed, plus those that wait for each named index.
+    #[prost(uint64, tag = "13")]
+    pub queued_entries: u64,
+    /// The named indexes that a query of this namespace can select.
+    #[prost(string, repeated, tag = "14")]
+    pub indexes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StatusResponse {
@@ -3099,6 +3112,77 @@ pub struct SetRetentionResponse {
     #[prost(bool, tag = "2")]
     pub is_unknown: bool,
 }
+/// Identifies a write limit.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WriteLimitTarget {
+    /// node, index, namespace, shard or storage.
+    #[prost(string, tag = "1")]
+    pub level: ::prost::alloc::string::String,
+    /// If empty, an index limit counts all namespaces together, and a namespace, shard or storage limit is the default for each namespace.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Required at the index level.
+    #[prost(string, tag = "3")]
+    pub index: ::prost::alloc::string::String,
+    /// cluster or namespace. The limits of both owners apply. Default: cluster if the caller administers all namespaces, otherwise namespace.
+    #[prost(string, tag = "4")]
+    pub owner: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct WriteLimit {
+    #[prost(message, optional, tag = "1")]
+    pub target: ::core::option::Option<WriteLimitTarget>,
+    /// 0 means unlimited.
+    #[prost(uint64, tag = "2")]
+    pub entries_per_s: u64,
+    /// Counts bodies, attributes and vectors. 0 means unlimited.
+    #[prost(uint64, tag = "3")]
+    pub bytes_per_s: u64,
+    /// retry or reject. Default: retry. Empty at the storage level.
+    #[prost(string, tag = "4")]
+    pub policy: ::prost::alloc::string::String,
+    /// The quota, at the storage level.
+    #[prost(uint64, tag = "5")]
+    pub storage_bytes: u64,
+    /// The bytes that the namespace occupies. Only in responses, for the storage quota of one namespace.
+    #[prost(uint64, optional, tag = "6")]
+    pub stored_bytes: ::core::option::Option<u64>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListWriteLimitsRequest {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListWriteLimitsResponse {
+    #[prost(message, repeated, tag = "1")]
+    pub limits: ::prost::alloc::vec::Vec<WriteLimit>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetWriteLimitRequest {
+    #[prost(message, optional, tag = "1")]
+    pub limit: ::core::option::Option<WriteLimit>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetWriteLimitResponse {
+    /// The limit as it is stored.
+    #[prost(message, optional, tag = "1")]
+    pub limit: ::core::option::Option<WriteLimit>,
+    /// Notes on limits that also apply, and on a namespace or index that does not exist yet.
+    #[prost(string, repeated, tag = "2")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnsetWriteLimitRequest {
+    #[prost(message, optional, tag = "1")]
+    pub target: ::core::option::Option<WriteLimitTarget>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnsetWriteLimitResponse {
+    /// Whether the limit existed.
+    #[prost(bool, tag = "1")]
+    pub was_set: bool,
+    /// Notes on limits that still apply.
+    #[prost(string, repeated, tag = "2")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteEntriesRequest {
     /// One namespace. Globs are not expanded.
@@ -3201,6 +3285,149 @@ pub struct DeleteStatus {
     /// The backups that may contain the entries. A purge does not change them.
     #[prost(string, repeated, tag = "11")]
     pub backups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A declared field of a named index. Options of other types must be empty.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IndexField {
+    /// "body", or the name of an attribute, of a field in the log line or of a vector field.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// text, tag, numeric or vector.
+    #[prost(string, tag = "2")]
+    pub r#type: ::prost::alloc::string::String,
+    /// For text: log or keyword. Default: log.
+    #[prost(string, tag = "3")]
+    pub analyzer: ::prost::alloc::string::String,
+    /// For text: "english" ignores the built-in English stop words.
+    #[prost(string, tag = "4")]
+    pub stop_list: ::prost::alloc::string::String,
+    /// For text: further words to ignore.
+    #[prost(string, repeated, tag = "5")]
+    pub stop_words: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// For text: the language of the stemmer, such as english. Default: no stemming.
+    #[prost(string, tag = "6")]
+    pub stemming: ::prost::alloc::string::String,
+    /// For a vector: cosine, inner-product or l2. Default: cosine.
+    #[prost(string, tag = "7")]
+    pub metric: ::prost::alloc::string::String,
+    /// For a vector: clustered, graph or usearch. Default: clustered.
+    #[prost(string, tag = "8")]
+    pub layout: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IndexDefinition {
+    /// Prefixes of namespace/deployment/pod/container, such as "shop/" or "shop/checkout". Default: the whole owning namespace.
+    #[prost(string, repeated, tag = "1")]
+    pub prefixes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Default: the body, as text.
+    #[prost(message, repeated, tag = "2")]
+    pub fields: ::prost::alloc::vec::Vec<IndexField>,
+}
+/// The progress and cost of a named index. It covers sealed entries; newer ones are searched by scan.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct IndexStatus {
+    /// The entries that the backfill has yet to examine. The index is ready at 0.
+    #[prost(uint64, tag = "1")]
+    pub queued_entries: u64,
+    /// The entries that were examined, whether or not they are under the prefixes.
+    #[prost(uint64, tag = "2")]
+    pub examined_entries: u64,
+    /// The entries in the index.
+    #[prost(uint64, tag = "3")]
+    pub entries: u64,
+    #[prost(uint64, tag = "4")]
+    pub segments: u64,
+    /// Its size in the object store.
+    #[prost(uint64, tag = "5")]
+    pub bytes: u64,
+    /// The CPU time that its segments took to build, in microseconds.
+    #[prost(uint64, tag = "6")]
+    pub cpu_us: u64,
+    /// The number of indexed field values, by type.
+    #[prost(uint64, tag = "7")]
+    pub text_fields: u64,
+    #[prost(uint64, tag = "8")]
+    pub tag_fields: u64,
+    #[prost(uint64, tag = "9")]
+    pub numeric_fields: u64,
+    #[prost(uint64, tag = "10")]
+    pub vector_fields: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NamedIndex {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The namespace that owns it. Empty for a cluster index.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Identifies the version of its definition.
+    #[prost(uint64, tag = "3")]
+    pub id: u64,
+    /// When this version was defined, in milliseconds since the Unix epoch.
+    #[prost(int64, tag = "4")]
+    pub defined_at_ms: i64,
+    #[prost(message, optional, tag = "5")]
+    pub definition: ::core::option::Option<IndexDefinition>,
+    #[prost(message, optional, tag = "6")]
+    pub status: ::core::option::Option<IndexStatus>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutIndexRequest {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The namespace that owns the index. Default: the namespace of the prefixes if they are all in one; otherwise it is a cluster index.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Defines a cluster index even if all prefixes are in one namespace. That case requires permission to administer all namespaces.
+    #[prost(bool, tag = "3")]
+    pub cluster_wide: bool,
+    #[prost(message, optional, tag = "4")]
+    pub definition: ::core::option::Option<IndexDefinition>,
+    /// The id that the index must have, or 0 if it must not exist. Ignored if the index already has this definition. Default: any.
+    #[prost(uint64, optional, tag = "5")]
+    pub expected_id: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutIndexResponse {
+    #[prost(message, optional, tag = "1")]
+    pub index: ::core::option::Option<NamedIndex>,
+    /// False if the index already had this definition.
+    #[prost(bool, tag = "2")]
+    pub changed: bool,
+    /// A query with this `min_commit` sees the definition on every indexer.
+    #[prost(string, tag = "3")]
+    pub commit_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DropIndexRequest {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The namespace that owns it. Empty for a cluster index.
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DropIndexResponse {
+    /// Whether the index existed.
+    #[prost(bool, tag = "1")]
+    pub dropped: bool,
+    #[prost(string, tag = "2")]
+    pub commit_token: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListIndexesRequest {
+    /// Lists only the indexes with this name. Default: all.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListIndexesResponse {
+    /// Cluster indexes first, then by namespace and name.
+    #[prost(message, repeated, tag = "1")]
+    pub indexes: ::prost::alloc::vec::Vec<NamedIndex>,
+    /// The queue of the build pool: entries that wait to be sealed, plus the queued entries of the listed indexes.
+    #[prost(uint64, tag = "2")]
+    pub build_queue_entries: u64,
 }
 /// Generated client implementations.
 pub mod admin_client {
@@ -3486,6 +3713,156 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "SetRetention"));
             self.inner.unary(req, path, codec).await
         }
+        /// Lists the write limits and storage quotas, except those of namespaces that the caller may neither read nor administer.
+        pub async fn list_write_limits(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListWriteLimitsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListWriteLimitsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/ListWriteLimits",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "ListWriteLimits"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates or replaces a write limit or a storage quota. Requires permission to administer its namespace or, if the cluster owns it, all namespaces.
+        pub async fn set_write_limit(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetWriteLimitRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetWriteLimitResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/SetWriteLimit",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "SetWriteLimit"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a write limit or a storage quota. Requires the same permission as setting it.
+        pub async fn unset_write_limit(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UnsetWriteLimitRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnsetWriteLimitResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/UnsetWriteLimit",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "UnsetWriteLimit"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Creates or changes a named index. Requires permission to administer every namespace of the old and the new definition.
+        pub async fn put_index(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PutIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PutIndexResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/PutIndex",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "PutIndex"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Removes a named index, but no entries. Requires permission to administer all of its namespaces.
+        pub async fn drop_index(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DropIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DropIndexResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/DropIndex",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "DropIndex"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the named indexes and their status. Everything about namespaces that the caller may neither read nor administer is omitted.
+        pub async fn list_indexes(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListIndexesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListIndexesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Admin/ListIndexes",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Admin", "ListIndexes"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
         pub async fn delete_entries(
             &mut self,
@@ -3632,6 +4009,54 @@ pub mod admin_server {
             request: tonic::Request<super::SetRetentionRequest>,
         ) -> std::result::Result<
             tonic::Response<super::SetRetentionResponse>,
+            tonic::Status,
+        >;
+        /// Lists the write limits and storage quotas, except those of namespaces that the caller may neither read nor administer.
+        async fn list_write_limits(
+            &self,
+            request: tonic::Request<super::ListWriteLimitsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListWriteLimitsResponse>,
+            tonic::Status,
+        >;
+        /// Creates or replaces a write limit or a storage quota. Requires permission to administer its namespace or, if the cluster owns it, all namespaces.
+        async fn set_write_limit(
+            &self,
+            request: tonic::Request<super::SetWriteLimitRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetWriteLimitResponse>,
+            tonic::Status,
+        >;
+        /// Removes a write limit or a storage quota. Requires the same permission as setting it.
+        async fn unset_write_limit(
+            &self,
+            request: tonic::Request<super::UnsetWriteLimitRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UnsetWriteLimitResponse>,
+            tonic::Status,
+        >;
+        /// Creates or changes a named index. Requires permission to administer every namespace of the old and the new definition.
+        async fn put_index(
+            &self,
+            request: tonic::Request<super::PutIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PutIndexResponse>,
+            tonic::Status,
+        >;
+        /// Removes a named index, but no entries. Requires permission to administer all of its namespaces.
+        async fn drop_index(
+            &self,
+            request: tonic::Request<super::DropIndexRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DropIndexResponse>,
+            tonic::Status,
+        >;
+        /// Lists the named indexes and their status. Everything about namespaces that the caller may neither read nor administer is omitted.
+        async fn list_indexes(
+            &self,
+            request: tonic::Request<super::ListIndexesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListIndexesResponse>,
             tonic::Status,
         >;
         /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
@@ -4084,6 +4509,270 @@ pub mod admin_server {
                     };
                     Box::pin(fut)
                 }
+                "/siltstone.v1.Admin/ListWriteLimits" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListWriteLimitsSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::ListWriteLimitsRequest>
+                    for ListWriteLimitsSvc<T> {
+                        type Response = super::ListWriteLimitsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListWriteLimitsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::list_write_limits(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListWriteLimitsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/SetWriteLimit" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetWriteLimitSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::SetWriteLimitRequest>
+                    for SetWriteLimitSvc<T> {
+                        type Response = super::SetWriteLimitResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetWriteLimitRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::set_write_limit(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetWriteLimitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/UnsetWriteLimit" => {
+                    #[allow(non_camel_case_types)]
+                    struct UnsetWriteLimitSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::UnsetWriteLimitRequest>
+                    for UnsetWriteLimitSvc<T> {
+                        type Response = super::UnsetWriteLimitResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UnsetWriteLimitRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::unset_write_limit(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UnsetWriteLimitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/PutIndex" => {
+                    #[allow(non_camel_case_types)]
+                    struct PutIndexSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::PutIndexRequest>
+                    for PutIndexSvc<T> {
+                        type Response = super::PutIndexResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PutIndexRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::put_index(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PutIndexSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/DropIndex" => {
+                    #[allow(non_camel_case_types)]
+                    struct DropIndexSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::DropIndexRequest>
+                    for DropIndexSvc<T> {
+                        type Response = super::DropIndexResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DropIndexRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::drop_index(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DropIndexSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Admin/ListIndexes" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListIndexesSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::ListIndexesRequest>
+                    for ListIndexesSvc<T> {
+                        type Response = super::ListIndexesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListIndexesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::list_indexes(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListIndexesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
                 "/siltstone.v1.Admin/DeleteEntries" => {
                     #[allow(non_camel_case_types)]
                     struct DeleteEntriesSvc<T: Admin>(pub Arc<T>);
@@ -4272,6 +4961,9 @@ pub struct GetCostsRequest {
     /// Returns separate rows for each hour, for at most 24 hours. Otherwise rows are summed over the period.
     #[prost(bool, tag = "4")]
     pub hourly: bool,
+    /// Returns separate rows for the stored bytes and the build CPU time of each named index.
+    #[prost(bool, tag = "5")]
+    pub by_index: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CostRow {
@@ -4296,6 +4988,9 @@ pub struct CostRow {
     pub quantity: f64,
     #[prost(uint64, tag = "8")]
     pub cost_micros: u64,
+    /// With `by_index`: NAMESPACE/NAME, or the NAME of a cluster index. Empty for all other costs.
+    #[prost(string, tag = "9")]
+    pub index: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetCostsResponse {

@@ -16,6 +16,11 @@ pub mod v1 {
 pub mod peer {
     #![allow(clippy::all, clippy::pedantic, unreachable_pub, missing_docs, reason = "generated code")]
     include!("../generated/siltstone.indexer.v1.rs");
+
+    /// The method with which the operator defines a named index. It takes a `PutIndexRequest` and returns a `PutIndexResponse`.
+    pub const PUT_INDEX_METHOD: &str = "put_index";
+    /// The method with which the operator drops a named index. It takes a `DropIndexRequest` and returns a `DropIndexResponse`.
+    pub const DROP_INDEX_METHOD: &str = "drop_index";
 }
 
 /// The metadata group.

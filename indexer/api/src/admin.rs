@@ -2,13 +2,16 @@
 
 use super::caller::{AuthenticatedCaller, identify, status_of_auth};
 use super::delete::DeleteCall;
+use super::indexes::{self, IndexCall};
 use super::rejection_log::{RejectionLog, RejectionViewer};
 use super::status::status_of;
+use super::write_limits::WriteLimitCall;
 use super::{models, retention};
 use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Retention;
 use siltstone_indexer::Indexer;
+use siltstone_metadata_client::MetadataClientExt;
 use siltstone_proto::v1::{self, IndexerStatus, admin_server};
 use siltstone_proto::v1::{
     AddModelRequest, AddModelResponse, GetRetentionRequest, GetRetentionResponse, ListModelsRequest, ListModelsResponse, RemoveModelRequest,
@@ -44,6 +47,14 @@ impl AdminService {
     async fn delete_call(&self, metadata: &MetadataMap) -> Result<DeleteCall<'_>, Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
         Ok(DeleteCall { engine: &self.answers, caller, manifest: self.indexer.views().metadata().manifest() })
+    }
+
+    async fn write_limit_call(&self, metadata: &MetadataMap) -> Result<WriteLimitCall<'_>, Status> {
+        Ok(WriteLimitCall { metadata: self.indexer.views().metadata().as_ref(), caller: identify(self.authenticator.as_ref(), metadata).await? })
+    }
+
+    async fn index_call(&self, metadata: &MetadataMap) -> Result<IndexCall, Status> {
+        Ok(IndexCall { metadata: self.indexer.views().metadata().clone(), caller: Some(identify(self.authenticator.as_ref(), metadata).await?) })
     }
 
     /// A delete runs a query. Clients try another server if this one lacks the role.
@@ -134,6 +145,33 @@ impl admin_server::Admin for AdminService {
         Ok(Response::new(retention::set(self.indexer.views().metadata().as_ref(), &scope, request.get_ref()).await?))
     }
 
+    async fn list_write_limits(&self, request: Request<v1::ListWriteLimitsRequest>) -> Result<Response<v1::ListWriteLimitsResponse>, Status> {
+        self.write_limit_call(request.metadata()).await?.list().await.map(Response::new)
+    }
+
+    async fn set_write_limit(&self, request: Request<v1::SetWriteLimitRequest>) -> Result<Response<v1::SetWriteLimitResponse>, Status> {
+        self.write_limit_call(request.metadata()).await?.set(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn unset_write_limit(&self, request: Request<v1::UnsetWriteLimitRequest>) -> Result<Response<v1::UnsetWriteLimitResponse>, Status> {
+        self.write_limit_call(request.metadata()).await?.unset(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn put_index(&self, request: Request<v1::PutIndexRequest>) -> Result<Response<v1::PutIndexResponse>, Status> {
+        Ok(Response::new(self.index_call(request.metadata()).await?.put(request.get_ref()).await?))
+    }
+
+    async fn drop_index(&self, request: Request<v1::DropIndexRequest>) -> Result<Response<v1::DropIndexResponse>, Status> {
+        Ok(Response::new(self.index_call(request.metadata()).await?.remove(request.get_ref()).await?))
+    }
+
+    async fn list_indexes(&self, request: Request<v1::ListIndexesRequest>) -> Result<Response<v1::ListIndexesResponse>, Status> {
+        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
+        // The caller may have just changed an index through another indexer.
+        let manifest = self.indexer.views().metadata().linearizable_manifest().await.map_err(|error| status_of(error.kind(), &error))?;
+        indexes::list(&caller, manifest, request.into_inner().name).await.map(Response::new)
+    }
+
     async fn delete_entries(&self, request: Request<v1::DeleteEntriesRequest>) -> Result<Response<v1::DeleteEntriesResponse>, Status> {
         self.check_searches()?;
         self.delete_call(request.metadata()).await?.entries(request.into_inner()).await.map(Response::new)
@@ -160,12 +198,14 @@ fn wire_namespace(status: NamespaceStatus) -> v1::NamespaceStatus {
         rows: status.rows,
         body_bytes: status.body_bytes,
         chunks_live: status.chunks_live,
+        queued_entries: status.queued_entries,
         chunks_sealed: status.chunks_sealed,
         segments: status.segments,
         vector_indexes: status.vector_indexes,
         vectors_indexed: status.vectors_indexed,
         vector_index_bytes: status.vector_index_bytes,
         fill_ratio: status.fill_ratio,
+        indexes: status.indexes,
         retention: if status.retention == Retention::Forever { String::new() } else { status.retention.to_string() },
     }
 }

@@ -175,6 +175,7 @@ pub(super) fn wire_info(info: ResponseInfo) -> v1::AnswerInfo {
         searched: Some(v1::Searched { entries, live_entries, segments, indexers, retries }),
         ran_on: info.ran_on.unwrap_or_default().to_owned(),
         truncated: info.is_truncated,
+        unindexed_entries: info.unindexed_entries,
     }
 }
 

@@ -1,4 +1,4 @@
-//! The public API: gRPC services with reflection and health, OTLP over gRPC and HTTP, and Loki's HTTP API.
+//! The public API: gRPC services with reflection and health, OTLP over gRPC and HTTP, Loki's HTTP API, and Elasticsearch's bulk API.
 //!
 //! An [`Authenticator`] identifies the caller first, and determines its permissions once the call's namespaces are known. Not handled here: query
 //! execution (`siltstone-search`) and ingestion (`siltstone-ingest`).
@@ -9,9 +9,12 @@ mod connection_limiter;
 mod convert;
 mod costs;
 mod delete;
+mod elasticsearch;
 mod export;
+mod flatten;
 mod health;
 mod http1;
+mod indexes;
 mod ingest;
 mod loki;
 mod meter;
@@ -28,11 +31,14 @@ mod search;
 mod startup;
 mod status;
 mod table;
+mod write_limits;
 mod tenant;
 
-pub use otlp::OtlpMapping;
+pub use loki::entry_of_loki_export;
+pub use otlp::{OtlpMapping, entry_of_otlp_export};
 pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, StaticTokens};
 pub use startup::Startup;
+pub use tenant::NamespacePolicy;
 
 use admin::AdminService;
 use axum::Router;
@@ -91,6 +97,8 @@ pub struct ServeConfig {
     pub authenticator: Arc<dyn Authenticator>,
     /// How OTLP resources become tags.
     pub mapping: OtlpMapping,
+    /// How the entries of shippers are assigned to namespaces.
+    pub namespaces: NamespacePolicy,
     /// The maximum number of open connections across both listeners.
     pub connections_max: usize,
     /// Additional routes for the HTTP listener.
@@ -147,7 +155,7 @@ pub fn serve(
 }
 
 async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) -> Result<(), ServeError> {
-    let ServeConfig { grpc, http, tls, authenticator, mapping, connections_max, gateway } = config;
+    let ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, connections_max, gateway } = config;
     let (health, health_service) = tonic_health::server::health_reporter();
     health::begin(&health).await;
     let reflection = || {
@@ -176,12 +184,12 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
     let served = async { tokio::join!(grpc, http).0.map_err(ServeError::from) };
     let opened = async {
         let indexer = startup.indexer().await;
-        let (grpc, http) = services(&indexer, &authenticator, tls, mapping, clock, told);
+        let (grpc, http) = services(&indexer, &authenticator, tls, mapping, namespaces, clock, told);
         let meter = RequestMeter::new(indexer.call_metrics().clone(), indexer.requests().bytes_max);
         let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
         let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
         late_grpc.open(grpc);
-        late_http.open(http.layer(from_fn_with_state(meter, measure)).merge(gateway));
+        late_http.open(http.layer(from_fn_with_state(meter, measure)).merge(gateway).layer(axum::middleware::from_fn(elasticsearch::answer_clients)));
         let (roles, ingest) = (indexer.roles(), indexer.ingest().ok().cloned());
         drop(indexer);
         health::open(&health, roles).await;
@@ -201,11 +209,13 @@ fn services(
     authenticator: &Arc<dyn Authenticator>,
     tls: Option<ServerTls>,
     mapping: OtlpMapping,
+    namespaces: NamespacePolicy,
     clock: Arc<dyn Clock>,
     stop: watch::Receiver<bool>,
 ) -> (Routes, Router) {
     let refused = RejectionLog::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
+    indexes::serve_operator(indexer.cluster(), &metadata);
     let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
         .with_purge_deadline(indexer.purge_deadline_ms())
         .with_usage(indexer.usage().clone())
@@ -216,7 +226,7 @@ fn services(
         answers: answers.clone(),
         metadata: metadata.clone(),
         authenticator: authenticator.clone(),
-        clock,
+        clock: clock.clone(),
         stop: stop.clone(),
     });
     let search = SearchService { answers: answers.clone(), authenticator: authenticator.clone(), stop };
@@ -232,15 +242,15 @@ fn services(
         Ok(ingest) => {
             let service = IngestService { ingest: ingest.clone(), metadata, authenticator: authenticator.clone(), refused: refused.clone() };
             let service = IngestServer::new(service).max_decoding_message_size(bytes_max).accept_compressed(CompressionEncoding::Gzip);
-            let otlp = OtlpReceiver { ingest, authenticator: authenticator.clone(), mapping, refused, bytes_max };
-            let http = otlp::routes(otlp.clone()).merge(loki::routes(asks, Ok(otlp.clone())));
+            let otlp = OtlpReceiver { ingest, authenticator: authenticator.clone(), mapping, namespaces, clock, refused, bytes_max };
+            let http = otlp::routes(otlp.clone()).merge(elasticsearch::routes(Ok(otlp.clone()))).merge(loki::routes(asks, Ok(otlp.clone())));
             (routes.add_service(service).add_service(OtlpService(otlp)), http)
         }
         Err(reason) => {
             let routes = routes
                 .add_service(MissingRoleService::<IngestServer<IngestService>>::new(&reason))
                 .add_service(MissingRoleService::<OtlpService>::new(&reason));
-            (routes, otlp::routes_without_ingest(&reason).merge(loki::routes(asks, Err(reason))))
+            (routes, otlp::routes_without_ingest(&reason).merge(elasticsearch::routes(Err(&reason))).merge(loki::routes(asks, Err(reason))))
         }
     }
 }

@@ -20,6 +20,7 @@ pub(super) fn search_request_of(spec: QuerySpec) -> Result<QueryRequest, SearchE
         wait_pattern_vectors: spec.wait_vectors,
         max_cost: spec.max_cost_micros.map(siltstone_cost::Micros),
         highlight: spec.highlight,
+        index: spec.index,
     })
 }
 
@@ -49,9 +50,10 @@ pub(super) fn page_params_of(message: &SearchRequest) -> Result<Option<PageParam
 
 fn entry_vector_query_of(query: VectorQuery) -> Result<EntryVectorQuery, SearchError> {
     let metric = match query.metric() {
-        WireMetric::Unspecified | WireMetric::Cosine => Metric::Cosine,
-        WireMetric::L2 => Metric::L2,
-        WireMetric::Dot => Metric::InnerProduct,
+        WireMetric::Unspecified => None,
+        WireMetric::Cosine => Some(Metric::Cosine),
+        WireMetric::L2 => Some(Metric::L2),
+        WireMetric::Dot => Some(Metric::InnerProduct),
     };
     let way = match query.way() {
         SearchWay::Unspecified => VectorSearchMode::Planned,

@@ -18,7 +18,7 @@ const ROLLOUTS_MAX: usize = 20;
 const ROW_KEYS: &[&str] = &["namespace", "deployment", "pod", "container", "timestamp", "address"];
 
 /// The arguments that carry over to a follow-up call.
-const SCOPE: &[&str] = &["namespace", "query", "since", "until"];
+const SCOPE: &[&str] = &["namespace", "query", "since", "until", "index"];
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)

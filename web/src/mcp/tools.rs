@@ -25,6 +25,7 @@ const QUERY: Parameter = (
 const SINCE: Parameter = ("since", "Start time: 15m, 2h, 21:10 or 2026-01-31T08:00:00Z. Default: all retained entries.");
 const UNTIL: Parameter = ("until", "End time, such as 5m or 2026-01-31T09:00:00Z. Default: now.");
 const NEAR: Parameter = ("near", "Semantic search: a plain-language description, for when the exact words are unknown.");
+const INDEX: Parameter = ("index", "A named index from `namespaces`. It covers only some entries, and may stem words. Default: all entries.");
 const LIMIT: Parameter = ("limit", "Maximum number of results.");
 const AS_FOUND: &str = "The exact value from the search result row.";
 
@@ -58,6 +59,7 @@ pub(super) static TOOLS: [Tool; 7] = [
             UNTIL,
             QUERY,
             LIMIT,
+            INDEX,
         ],
         brief: brief::changes,
     },
@@ -66,7 +68,7 @@ pub(super) static TOOLS: [Tool; 7] = [
         description: "Groups matching lines into patterns with exact counts, most frequent first. Use it before search.",
         endpoint: "patterns",
         required: &[NAMESPACE],
-        optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT],
+        optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT, INDEX],
         brief: brief::patterns,
     },
     Tool {
@@ -74,7 +76,7 @@ pub(super) static TOOLS: [Tool; 7] = [
         description: "Counts matching lines exactly, in total or grouped by the most frequent values of a field.",
         endpoint: "count",
         required: &[NAMESPACE],
-        optional: &[QUERY, ("by", "deployment, pod, container, severity, or any attribute or field of the line."), SINCE, UNTIL, LIMIT],
+        optional: &[QUERY, ("by", "deployment, pod, container, severity, or any attribute or field of the line."), SINCE, UNTIL, LIMIT, INDEX],
         brief: brief::count,
     },
     Tool {
@@ -82,7 +84,7 @@ pub(super) static TOOLS: [Tool; 7] = [
         description: "Counts matching lines over time: shows when something started, peaked and ended. Empty buckets are omitted.",
         endpoint: "histogram",
         required: &[NAMESPACE],
-        optional: &[QUERY, SINCE, UNTIL],
+        optional: &[QUERY, SINCE, UNTIL, INDEX],
         brief: brief::histogram,
     },
     Tool {
@@ -94,7 +96,7 @@ pub(super) static TOOLS: [Tool; 7] = [
             rows, as arrays in the order of `columns`.",
         endpoint: "search",
         required: &[NAMESPACE],
-        optional: &[QUERY, NEAR, SINCE, UNTIL, ("order", "newest, oldest or best."), LIMIT, ("page", "The page token from `next`.")],
+        optional: &[QUERY, NEAR, SINCE, UNTIL, ("order", "newest, oldest or best."), LIMIT, ("page", "The page token from `next`."), INDEX],
         brief: brief::search,
     },
     Tool {

@@ -54,6 +54,9 @@ impl Display for Selector {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_char('{')?;
         join(f, &self.matchers, ", ", |f, matcher| write!(f, "{}{}", matcher.name, matcher.test))?;
+        if let Some(index) = &self.index {
+            write!(f, "{}{}={}", if self.matchers.is_empty() { "" } else { ", " }, Self::INDEX, Quoted(index))?;
+        }
         f.write_char('}')
     }
 }

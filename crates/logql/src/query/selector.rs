@@ -44,9 +44,14 @@ pub struct Matcher {
 pub struct Selector {
     /// The tests.
     pub matchers: Vec<Matcher>,
+    /// The named index to search, from `__index__="prose"`. It selects entries, but is not one of their labels.
+    pub index: Option<String>,
 }
 
 impl Selector {
+    /// The name of the matcher that selects a named index.
+    pub const INDEX: &str = "__index__";
+
     /// Whether the selector matches a stream with these labels.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
@@ -55,7 +60,7 @@ impl Selector {
 
     /// Rejects a selector that could match every stream, that is, one that matches a stream without labels.
     pub fn check(&self) -> Result<(), UnselectiveSelector> {
-        if self.matches(&Labels::new()) { Err(UnselectiveSelector { selector: self.to_string() }) } else { Ok(()) }
+        if self.index.is_none() && self.matches(&Labels::new()) { Err(UnselectiveSelector { selector: self.to_string() }) } else { Ok(()) }
     }
 }
 

@@ -58,7 +58,7 @@ impl peer_server::Peer for PeerService {
         let CallRequest { incarnation, member, version, method, body } = request.into_inner();
         let stopping = || Status::unimplemented("it is shutting down");
         let joined = self.0.upgrade().ok_or_else(stopping)?;
-        let is_of_member = method != PeerMethod::CostSummary.as_str();
+        let is_of_member = ![PeerMethod::CostSummary, PeerMethod::PutIndex, PeerMethod::DropIndex].map(PeerMethod::as_str).contains(&method.as_str());
         if is_of_member && (incarnation != joined.incarnation.0 || member != joined.me.id.0) {
             return Err(Status::unimplemented("another process has its address now"));
         }

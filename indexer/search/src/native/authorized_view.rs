@@ -30,8 +30,8 @@ impl SearchEngine {
         names.filter(|name| scope.may_read(name)).map(str::to_owned).collect()
     }
 
-    /// Opens the newest view of these namespaces. The list may be empty.
-    pub(crate) async fn open(&self, scope: &CallerScope, names: Vec<String>) -> Result<AuthorizedView, SearchError> {
+    /// Opens the newest view of these namespaces with a named index, or the default one if `index` is empty. The list may be empty.
+    pub(crate) async fn open(&self, scope: &CallerScope, names: Vec<String>, index: &str) -> Result<AuthorizedView, SearchError> {
         if names.len() > NAMESPACES_MAX {
             return Err(SearchError::TooManyNamespaces);
         }
@@ -39,7 +39,8 @@ impl SearchEngine {
             scope.check_read(names.iter().map(String::as_str))?;
         }
         self.admit(&names, None).await?;
-        let view = self.views.open(&names, None).await?;
+        let mut view = self.views.open(&names, None).await?;
+        view.select_index_entries(index)?;
         Ok(AuthorizedView { scope: scope.clone(), names: names.into_iter().collect(), view })
     }
 
@@ -56,6 +57,11 @@ impl AuthorizedView {
     /// The namespaces that exist. The scope covers them, so counts over them may be returned to the caller.
     pub(crate) fn namespaces(&self) -> &[NamespaceView] {
         &self.view.namespaces
+    }
+
+    /// The entries that are scanned because the backfill of the index has not reached them.
+    pub(crate) fn unindexed_entries(&self) -> u64 {
+        self.view.unindexed_entries()
     }
 
     /// Finds the first rows in time order.

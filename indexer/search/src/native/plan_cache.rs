@@ -1,7 +1,8 @@
 //! Caches the part of planning that reads data: which of a query's names are fields in the view's segments.
 //!
 //! The key is the fingerprint of those names and the schema version, so all executions of a prepared query share an entry whatever their
-//! parameters. The schema version consists of the segments' ids and deleted rows. Live rows change constantly and are never cached.
+//! parameters. The schema version consists of the selected index and the segments' ids and deleted rows.
+//! Live rows change constantly and are never cached.
 
 use crate::query::{self, QueryError};
 use crate::view::{LeafRef, NamespaceView};
@@ -62,6 +63,8 @@ impl PlanCache {
 
 fn schema_version(views: &[NamespaceView]) -> u128 {
     let mut hash = Xxh3::new();
+    // A named index sees only the entries under its prefixes, and so only their fields.
+    views.iter().for_each(|view| hash.update(&view.index().map_or(0, |index| index.record().id.0).to_le_bytes()));
     for (leaf, segment) in views.iter().flat_map(NamespaceView::leaves).filter_map(|leaf| Some((leaf, leaf.segment()?))) {
         hash.update([segment.id.0, leaf.deleted.version()].map(u64::to_le_bytes).as_flattened());
     }

@@ -32,6 +32,8 @@ pub struct QueryRequest {
     pub max_cost: Option<Micros>,
     /// Whether the rows of a search or a tail report which parts of their bodies match.
     pub highlight: bool,
+    /// The named index to search. Empty for the default index.
+    pub index: String,
 }
 
 /// Rows, the first ones of an order.

@@ -177,7 +177,8 @@ impl SearchEngine {
             let pool = self.gpu_pool.clone();
             let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, limit, &pool);
             let (answer, view) = self.ask(asked, ask, |_| false).await?;
-            let QueryResponse { found: EntryVectorRows { rows, degraded, used_gpu }, info } = answer;
+            let QueryResponse { found: EntryVectorRows { rows, mut degraded, used_gpu }, mut info } = answer;
+            degraded.append(&mut info.degraded);
             (rows, view, ResponseInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })
         } else {
             // One more row shows whether the request's limit cuts the result.
@@ -265,7 +266,7 @@ impl RowReader {
             query::load_entry_vectors(&self.view.namespaces, std::slice::from_mut(&mut row))?;
         }
         if let Some(expr) = &self.highlighted {
-            row.highlight(expr)?;
+            row.highlight(expr, &self.view.namespaces[hit.namespace])?;
         }
         Ok(Some(row))
     }

@@ -14,6 +14,7 @@ use siltstone_cost::PodGroup;
 use siltstone_runtime::costs::CostEstimate;
 use siltstone_runtime::models::ModelCache;
 use siltstone_runtime::usage::{self, UsageTracker, WorkContext};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Executes search requests. Cheap to clone.
@@ -149,6 +150,9 @@ impl SearchEngine {
                 canonical = format!("near:{:?} {canonical}", meaning.text);
                 plan = format!("{}\n{plan}", meaning.describe(&filter.expr, &view.manifest, asked.model.as_ref()));
             }
+            let indexes: BTreeSet<String> =
+                view.namespaces.iter().filter_map(|view| Some(format!("index {}\n", view.index()?.record().name))).collect();
+            plan.insert_str(0, &String::from_iter(indexes));
             if let Some(pipeline) = pipeline {
                 canonical = format!("{canonical} {pipeline}");
                 plan = format!("stages: {pipeline}\n{plan}");
@@ -194,9 +198,9 @@ impl SearchEngine {
         self.check_cost(asked)?;
         if let Some(manifest) = asked.at_view.and_then(|view| self.pages.get(view)).filter(|retained| !self.has_deletes_since(retained, &asked.names))
         {
-            return Ok(self.views.open_at(&manifest, &asked.names).await?);
+            return asked.select_index(self.views.open_at(&manifest, &asked.names).await?);
         }
-        Ok(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
+        asked.select_index(self.views.open(&asked.names, asked.at_view.or(asked.min_commit)).await?)
     }
 
     /// Resolves a query on a view.

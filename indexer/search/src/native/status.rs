@@ -3,7 +3,8 @@
 use super::SearchEngine;
 use rustc_hash::FxHashSet;
 use siltstone_core::{CHUNK_ROWS_MAX, CallerScope, CommitToken, NamespaceId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, Retention};
+use siltstone_format::manifest::{IndexStatus, Manifest, NamespaceManifest, Retention};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The storage status visible to a caller.
@@ -43,6 +44,8 @@ pub struct NamespaceStatus {
     pub body_bytes: u64,
     /// Chunks that are not sealed.
     pub chunks_live: u64,
+    /// Entries that wait to be sealed, plus those that wait for each named index.
+    pub queued_entries: u64,
     /// Sealed chunks.
     pub chunks_sealed: u64,
     /// Segments.
@@ -57,6 +60,8 @@ pub struct NamespaceStatus {
     pub fill_ratio: f64,
     /// The retention of its entries.
     pub retention: Retention,
+    /// The names of the indexes that its queries can select, sorted.
+    pub indexes: Vec<String>,
 }
 
 /// Returns the first namespace that a caller does not administer. Cluster-wide operations require that there is none.
@@ -110,10 +115,15 @@ fn volume_of(namespaces: &[&NamespaceManifest]) -> StorageTotals {
 }
 
 fn status_of_namespace(manifest: &Manifest, namespace: &NamespaceManifest) -> NamespaceStatus {
+    let index_names: BTreeSet<String> = manifest.indexes.of_namespace(&namespace.name).iter().map(|index| index.name.name.clone()).collect();
     let totals = &namespace.totals;
     let chunks = totals.chunks_open + totals.chunks_closed + totals.chunks_sealed;
     let room = chunks * CHUNK_ROWS_MAX as u64;
+    let defaults = || namespace.vector_indexes.values().filter(|index| index.role.declared().is_none());
+    let mut indexes = IndexStatus::default();
+    manifest.indexes.of_namespace(&namespace.name).into_iter().for_each(|index| indexes.add(index, namespace));
     NamespaceStatus {
+        queued_entries: namespace.closed_chunks().map(|(_, chunk)| u64::from(chunk.rows)).fold(indexes.queued_entries, u64::saturating_add),
         name: namespace.name.to_string(),
         id: namespace.id,
         rows: namespace.visible_rows(),
@@ -121,10 +131,11 @@ fn status_of_namespace(manifest: &Manifest, namespace: &NamespaceManifest) -> Na
         chunks_live: totals.chunks_open + totals.chunks_closed,
         chunks_sealed: totals.chunks_sealed,
         segments: totals.segments,
-        vector_indexes: namespace.vector_indexes.size() as u64,
-        vectors_indexed: namespace.vector_indexes.values().map(|index| u64::from(index.vectors)).sum(),
+        vector_indexes: defaults().count() as u64,
+        vectors_indexed: defaults().map(|index| u64::from(index.vectors)).sum(),
         vector_index_bytes: namespace.vector_index_bytes(),
         fill_ratio: if room == 0 { 1.0 } else { totals.rows as f64 / room as f64 },
         retention: manifest.retention_of(&namespace.name),
+        indexes: Vec::from_iter(index_names),
     }
 }

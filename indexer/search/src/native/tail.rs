@@ -8,7 +8,7 @@ use crate::query::{self, FoundRow, Order, RowFilter};
 use crate::view::{NamespaceView, TailCursor, View};
 use rustc_hash::FxHashMap;
 use siltstone_core::CallerScope;
-use siltstone_segment::Leaf;
+use siltstone_format::manifest::{DEFAULT_INDEX, Manifest};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -55,6 +55,12 @@ impl SearchEngine {
     }
 }
 
+/// Whether a query of a namespace can select an index.
+#[must_use]
+pub fn is_searched(manifest: &Manifest, namespace: &str, index: &str) -> bool {
+    index.is_empty() || index == DEFAULT_INDEX || manifest.indexes.resolve(namespace, index).is_some()
+}
+
 async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, frames: &Frames) -> Result<(), SearchError> {
     let views = &answers.views;
     let mut manifests = views.metadata().watch();
@@ -67,12 +73,16 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         for namespace in &view.namespaces {
             cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
         }
+        let view = asked.select_index(view)?;
         let (wording, plans, highlight) = (asked.wording.clone(), answers.plans.clone(), asked.highlight);
         let read = on_query_thread(move || {
             let filter = wording.read_ahead(&view.namespaces, &plans)?;
             let mut rows = if backlog > 0 { query::search(&view.namespaces, &filter, Order::Newest, backlog)? } else { Vec::new() };
             if highlight {
-                rows.iter_mut().try_for_each(|row| row.highlight(&filter.expr))?;
+                for namespace in &view.namespaces {
+                    let mut own = rows.iter_mut().filter(|row| row.entry.namespace == namespace.name());
+                    own.try_for_each(|row| row.highlight(&filter.expr, namespace))?;
+                }
             }
             Ok((filter, rows))
         });
@@ -95,7 +105,12 @@ async fn run(answers: &SearchEngine, asked: &ValidatedRequest, backlog: usize, f
         }
         tokio::time::sleep(LOOK_PAUSE).await;
         let manifest = manifests.borrow_and_update().clone();
-        let View { namespaces, .. } = answers.as_step(&asked.names, async { Ok(views.open_at(&manifest, &asked.names).await?) }).await?;
+        let view = answers.as_step(&asked.names, async { Ok(views.open_at(&manifest, &asked.names).await?) }).await?;
+        // If the index is later extended to one of these namespaces, the tail must not replay its older entries.
+        for namespace in view.namespaces.iter().filter(|namespace| !is_searched(&manifest, namespace.name(), &asked.index)) {
+            cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
+        }
+        let View { namespaces, .. } = asked.select_index(view)?;
         for namespace in namespaces {
             let cursor = cursors.remove(namespace.name()).unwrap_or_default();
             let name = namespace.name().to_owned();
@@ -129,9 +144,9 @@ async fn new_matches(
             return Ok((Vec::new(), cursor));
         }
         let source = view.scan_leaf(slices);
-        let mut rows = query::rows_of(&view, &source, &expr)?;
+        let mut rows = query::rows_of(&view, &*source, &expr)?;
         if highlight {
-            rows.iter_mut().try_for_each(|row| row.highlight(&expr))?;
+            rows.iter_mut().try_for_each(|row| row.highlight(&expr, &view))?;
         }
         debug_assert!(rows.len() as u64 <= source.row_count(), "CT-1");
         Ok((rows, cursor))

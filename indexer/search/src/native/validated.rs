@@ -3,7 +3,7 @@
 use super::error::NAMESPACES_MAX;
 use super::resolve::{ParsedQuery, hints_of_unknown};
 use super::semantic::SemanticTarget;
-use super::{QueryRequest, ResponseInfo, SearchError};
+use super::{QueryRequest, ResponseInfo, SearchError, backfill_warning};
 use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
 use rustc_hash::FxHashSet;
@@ -25,6 +25,7 @@ pub(super) struct ValidatedRequest {
     pub(super) model: Option<ModelId>,
     pub(super) max_cost: Option<Micros>,
     pub(super) highlight: bool,
+    pub(super) index: String,
     /// Whether a hint may suggest semantic search.
     pub(super) may_rank: bool,
     /// The reference for relative times.
@@ -51,6 +52,7 @@ impl ValidatedRequest {
             mut entry_vectors,
             max_cost,
             highlight,
+            index,
         } = ask;
         if namespaces.len() > NAMESPACES_MAX {
             return Err(SearchError::TooManyNamespaces);
@@ -91,6 +93,7 @@ impl ValidatedRequest {
             model,
             max_cost,
             highlight,
+            index,
             may_rank: false,
             now_ns,
             at_view: None,
@@ -109,13 +112,23 @@ impl ValidatedRequest {
         self.started.elapsed()
     }
 
+    /// Makes a view search the requested index.
+    pub(super) fn select_index(&self, mut view: View) -> Result<View, SearchError> {
+        view.select_index(&self.index)?;
+        view.check_words(&self.wording.query.expr)?;
+        Ok(view)
+    }
+
     /// Returns the metadata of a result from a view.
     pub(super) fn info(&self, view: &View, mut hints: Vec<String>) -> ResponseInfo {
         hints.extend(hints_of_unknown(&self.scope, &view.manifest, &view.unknown));
         if self.wording.query.pipeline.is_some() && !self.uses_pipeline {
             hints.push("the stages after | are ignored: they apply only to search and export".to_owned());
         }
+        let queued_vectors = self.entry_vectors.as_ref().map_or(0, |query| view.queued_vectors(query.field.as_deref()));
+        let unindexed_entries = view.unindexed_entries().max(queued_vectors);
         ResponseInfo {
+            unindexed_entries,
             view: view.token,
             view_age: view.age,
             searched: view.searched(),
@@ -125,7 +138,7 @@ impl ValidatedRequest {
             patterns_waiting: 0,
             model: None,
             ran_on: None,
-            degraded: Vec::new(),
+            degraded: backfill_warning(unindexed_entries).into_iter().collect(),
             is_truncated: false,
         }
     }
