@@ -372,6 +372,30 @@ spec:
                     x-kubernetes-validations:
                     - message: "must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"
                       rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
+                  defaultNamespace:
+                    description: "Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default: they are rejected."
+                    maxLength: 63
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be the name of a namespace
+                      rule: "self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')"
+                  logqlLines:
+                    description: "Maximum number of lines in the result of a LogQL query. Default: 5000."
+                    format: int32
+                    nullable: true
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be at least 1
+                      rule: "self >= 1"
+                  logqlSeries:
+                    description: "Maximum number of series in the result of a LogQL query. Default: 500."
+                    format: int32
+                    nullable: true
+                    type: integer
+                    x-kubernetes-validations:
+                    - message: must be at least 1
+                      rule: "self >= 1"
                   purgeDeadline:
                     description: "Time within which the bytes of deleted entries are purged from the object store and the caches, such as 72h. Default and minimum: 25h."
                     maxLength: 5
@@ -427,6 +451,10 @@ spec:
                             x-kubernetes-int-or-string: true
                         type: object
                     type: object
+                  tenantNamespaces:
+                    description: "Store the records of a request with X-Scope-OrgID in the namespace TENANT/NAMESPACE, for example to keep clusters apart. Default: false."
+                    nullable: true
+                    type: boolean
                 type: object
               metadata:
                 description: "Metadata group: the Raft group that tracks which logs exist and where they are stored."
@@ -658,6 +686,197 @@ spec:
                 x-kubernetes-validations:
                 - message: "must be an image tag, such as 0.2.0"
                   rule: "self.matches('^[A-Za-z0-9_][A-Za-z0-9._-]*$')"
+              writeLimits:
+                description: "Write limits and storage quotas. A LogNamespace can add stricter ones, but cannot lift these. Default: unlimited."
+                nullable: true
+                properties:
+                  defaultIndex:
+                    description: "Limit for the default index, which subscribes to all entries of the cluster."
+                    nullable: true
+                    properties:
+                      bytesPerSecond:
+                        description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                        maxLength: 20
+                        nullable: true
+                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        type: string
+                      entriesPerSecond:
+                        description: "Entries per second. Default: unlimited."
+                        format: int64
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      policy:
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                        enum:
+                        - Retry
+                        - Reject
+                        - null
+                        nullable: true
+                        type: string
+                    type: object
+                  defaults:
+                    description: Limits that apply to each namespace separately.
+                    nullable: true
+                    properties:
+                      namespace:
+                        description: "Limit for a namespace, over all indexers."
+                        nullable: true
+                        properties:
+                          bytesPerSecond:
+                            description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            type: string
+                          entriesPerSecond:
+                            description: "Entries per second. Default: unlimited."
+                            format: int64
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          policy:
+                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                            enum:
+                            - Retry
+                            - Reject
+                            - null
+                            nullable: true
+                            type: string
+                        type: object
+                      shard:
+                        description: Limit for the part of a namespace that one indexer writes.
+                        nullable: true
+                        properties:
+                          bytesPerSecond:
+                            description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            type: string
+                          entriesPerSecond:
+                            description: "Entries per second. Default: unlimited."
+                            format: int64
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                          policy:
+                            description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                            enum:
+                            - Retry
+                            - Reject
+                            - null
+                            nullable: true
+                            type: string
+                        type: object
+                      storageQuota:
+                        description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
+                        maxLength: 20
+                        nullable: true
+                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        type: string
+                    type: object
+                  node:
+                    description: Limit for the entries that each indexer receives.
+                    nullable: true
+                    properties:
+                      bytesPerSecond:
+                        description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                        maxLength: 20
+                        nullable: true
+                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        type: string
+                      entriesPerSecond:
+                        description: "Entries per second. Default: unlimited."
+                        format: int64
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      policy:
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                        enum:
+                        - Retry
+                        - Reject
+                        - null
+                        nullable: true
+                        type: string
+                    type: object
+                  overrides:
+                    description: Limits for individual namespaces. Each replaces the default of the same kind.
+                    items:
+                      description: The write limits that replace the defaults for one namespace.
+                      properties:
+                        name:
+                          description: Name of the namespace.
+                          maxLength: 200
+                          pattern: "^([a-z0-9]([a-z0-9._-]*[a-z0-9])?/)?[a-z0-9]([a-z0-9._-]*[a-z0-9])?$"
+                          type: string
+                        namespace:
+                          description: "Limit for a namespace, over all indexers."
+                          nullable: true
+                          properties:
+                            bytesPerSecond:
+                              description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                              maxLength: 20
+                              nullable: true
+                              pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                              type: string
+                            entriesPerSecond:
+                              description: "Entries per second. Default: unlimited."
+                              format: int64
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            policy:
+                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                              enum:
+                              - Retry
+                              - Reject
+                              - null
+                              nullable: true
+                              type: string
+                          type: object
+                        shard:
+                          description: Limit for the part of a namespace that one indexer writes.
+                          nullable: true
+                          properties:
+                            bytesPerSecond:
+                              description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                              maxLength: 20
+                              nullable: true
+                              pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                              type: string
+                            entriesPerSecond:
+                              description: "Entries per second. Default: unlimited."
+                              format: int64
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            policy:
+                              description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                              enum:
+                              - Retry
+                              - Reject
+                              - null
+                              nullable: true
+                              type: string
+                          type: object
+                        storageQuota:
+                          description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
+                          maxLength: 20
+                          nullable: true
+                          pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    maxItems: 1000
+                    nullable: true
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
             required:
             - store
             type: object
@@ -850,10 +1069,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: LogNamespace configures log retention for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.
+        description: LogNamespace configures log retention and write limits for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.
         properties:
           spec:
-            description: Log settings of this namespace that override those of the SearchCluster.
+            description: Log settings of this namespace.
             properties:
               retention:
                 description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted. Default: the SearchCluster's retention."
@@ -863,6 +1082,67 @@ spec:
                 x-kubernetes-validations:
                 - message: "must be a whole number followed by h, d, w or y, such as 30d, or forever"
                   rule: "self.matches('^([1-9][0-9]*[hdwy]|forever)$')"
+              writeLimits:
+                description: "Write limits and storage quota of this namespace. They apply in addition to those of the SearchCluster. Default: none."
+                nullable: true
+                properties:
+                  namespace:
+                    description: "Limit for a namespace, over all indexers."
+                    nullable: true
+                    properties:
+                      bytesPerSecond:
+                        description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                        maxLength: 20
+                        nullable: true
+                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        type: string
+                      entriesPerSecond:
+                        description: "Entries per second. Default: unlimited."
+                        format: int64
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      policy:
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                        enum:
+                        - Retry
+                        - Reject
+                        - null
+                        nullable: true
+                        type: string
+                    type: object
+                  shard:
+                    description: Limit for the part of a namespace that one indexer writes.
+                    nullable: true
+                    properties:
+                      bytesPerSecond:
+                        description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                        maxLength: 20
+                        nullable: true
+                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        type: string
+                      entriesPerSecond:
+                        description: "Entries per second. Default: unlimited."
+                        format: int64
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      policy:
+                        description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                        enum:
+                        - Retry
+                        - Reject
+                        - null
+                        nullable: true
+                        type: string
+                    type: object
+                  storageQuota:
+                    description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
+                    maxLength: 20
+                    nullable: true
+                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    type: string
+                type: object
             type: object
           status:
             description: Observed state of the LogNamespace.
@@ -870,7 +1150,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: Applied is True when all SearchClusters have applied the retention.
+                description: Applied is True when all SearchClusters have applied the settings.
                 items:
                   description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:
@@ -1313,6 +1593,401 @@ spec:
         - spec
         title: CostReport
         type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: logindexes.siltstone.dev
+spec:
+  group: siltstone.dev
+  names:
+    categories:
+    - siltstone
+    kind: LogIndex
+    plural: logindexes
+    singular: logindex
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: ".status.phase"
+      name: Phase
+      type: string
+    - jsonPath: ".status.backfillPercent"
+      name: Backfill
+      type: integer
+    - jsonPath: ".status.conditions[?(@.type==\"Ready\")].message"
+      name: Message
+      type: string
+    - jsonPath: ".metadata.creationTimestamp"
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "LogIndex defines a named index over the logs of its namespace, in every SearchCluster. Deleting it removes no entries."
+        properties:
+          spec:
+            description: Definition of the index.
+            properties:
+              fields:
+                description: "Declared fields. Default: the body, as Text."
+                items:
+                  description: A declared field.
+                  properties:
+                    analyzer:
+                      description: "For Text: log splits it into words, and keyword does not. Default: log."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(log|keyword)$"
+                      type: string
+                    layout:
+                      description: "For Vector: clustered, graph or usearch. Default: clustered."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(clustered|graph|usearch)$"
+                      type: string
+                    metric:
+                      description: "For Vector: cosine, dot or l2. Default: cosine."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(cosine|dot|inner-product|l2)$"
+                      type: string
+                    name:
+                      description: "The name body, or that of an attribute, of a field in the log line or of a vector field."
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    stemming:
+                      description: "For Text: the language by whose rules words are reduced to stems, such as english. Default: no stemming."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^[a-z]+$"
+                      type: string
+                    stopList:
+                      description: "For Text: english ignores the built-in English stop words. Default: none."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^english$"
+                      type: string
+                    stopWords:
+                      description: "For Text: further words to ignore."
+                      items:
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                      maxItems: 1000
+                      type: array
+                    type:
+                      description: "Text is searched by word, Tag by its whole value, Numeric by number and range, and Vector by distance."
+                      enum:
+                      - Text
+                      - Tag
+                      - Numeric
+                      - Vector
+                      type: string
+                  required:
+                  - name
+                  - type
+                  type: object
+                maxItems: 64
+                type: array
+              prefixes:
+                description: "Prefixes of namespace/deployment/pod/container, such as shop/checkout. Each must start with this namespace and a slash. Default: the whole\nnamespace."
+                items:
+                  maxLength: 1024
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                type: array
+              writeLimit:
+                description: "Limit on the rate of writes to the entries that this index subscribes to. Default: unlimited."
+                nullable: true
+                properties:
+                  bytesPerSecond:
+                    description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                    maxLength: 20
+                    nullable: true
+                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    type: string
+                  entriesPerSecond:
+                    description: "Entries per second. Default: unlimited."
+                    format: int64
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  policy:
+                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                    enum:
+                    - Retry
+                    - Reject
+                    - null
+                    nullable: true
+                    type: string
+                type: object
+            type: object
+          status:
+            description: Observed state of the index.
+            nullable: true
+            properties:
+              backfillPercent:
+                description: Percentage of the stored entries that the backfill has examined. Absent while waiting or invalid.
+                format: int64
+                nullable: true
+                type: integer
+              conditions:
+                default: []
+                description: Ready is True when all SearchClusters have applied the definition and completed its backfill.
+                items:
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
+                  properties:
+                    lastTransitionTime:
+                      description: Time at which the status last changed.
+                      type: string
+                    message:
+                      description: "Human-readable explanation, including what to do about a problem."
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition is based on.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      description: "Machine-readable reason for the status, in CamelCase."
+                      type: string
+                    status:
+                      description: "Status of the condition: True, False or Unknown."
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 4
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              phase:
+                default: ""
+                description: "Ready, Backfilling, Waiting (for a SearchCluster) or Invalid."
+                type: string
+            type: object
+        required:
+        - spec
+        title: LogIndex
+        type: object
+        x-kubernetes-validations:
+        - message: the name default is reserved for the built-in index
+          rule: "self.metadata.name != 'default'"
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: clusterlogindexes.siltstone.dev
+spec:
+  group: siltstone.dev
+  names:
+    kind: ClusterLogIndex
+    plural: clusterlogindexes
+    singular: clusterlogindex
+  scope: Cluster
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: ".status.phase"
+      name: Phase
+      type: string
+    - jsonPath: ".status.backfillPercent"
+      name: Backfill
+      type: integer
+    - jsonPath: ".status.conditions[?(@.type==\"Ready\")].message"
+      name: Message
+      type: string
+    - jsonPath: ".metadata.creationTimestamp"
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "ClusterLogIndex defines a named index over the logs of any namespaces, in every SearchCluster. Deleting it removes no entries."
+        properties:
+          spec:
+            description: Definition of the index.
+            properties:
+              fields:
+                description: "Declared fields. Default: the body, as Text."
+                items:
+                  description: A declared field.
+                  properties:
+                    analyzer:
+                      description: "For Text: log splits it into words, and keyword does not. Default: log."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(log|keyword)$"
+                      type: string
+                    layout:
+                      description: "For Vector: clustered, graph or usearch. Default: clustered."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(clustered|graph|usearch)$"
+                      type: string
+                    metric:
+                      description: "For Vector: cosine, dot or l2. Default: cosine."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^(cosine|dot|inner-product|l2)$"
+                      type: string
+                    name:
+                      description: "The name body, or that of an attribute, of a field in the log line or of a vector field."
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    stemming:
+                      description: "For Text: the language by whose rules words are reduced to stems, such as english. Default: no stemming."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^[a-z]+$"
+                      type: string
+                    stopList:
+                      description: "For Text: english ignores the built-in English stop words. Default: none."
+                      maxLength: 20
+                      nullable: true
+                      pattern: "^english$"
+                      type: string
+                    stopWords:
+                      description: "For Text: further words to ignore."
+                      items:
+                        maxLength: 255
+                        minLength: 1
+                        type: string
+                      maxItems: 1000
+                      type: array
+                    type:
+                      description: "Text is searched by word, Tag by its whole value, Numeric by number and range, and Vector by distance."
+                      enum:
+                      - Text
+                      - Tag
+                      - Numeric
+                      - Vector
+                      type: string
+                  required:
+                  - name
+                  - type
+                  type: object
+                maxItems: 64
+                type: array
+              prefixes:
+                description: "Prefixes of namespace/deployment/pod/container, such as shop/checkout, team- (all namespaces that start with it) or * (everything)."
+                items:
+                  maxLength: 1024
+                  minLength: 1
+                  type: string
+                maxItems: 64
+                minItems: 1
+                type: array
+              writeLimit:
+                description: "Limit on the rate of writes to the entries that this index subscribes to. Default: unlimited."
+                nullable: true
+                properties:
+                  bytesPerSecond:
+                    description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
+                    maxLength: 20
+                    nullable: true
+                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    type: string
+                  entriesPerSecond:
+                    description: "Entries per second. Default: unlimited."
+                    format: int64
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  policy:
+                    description: "Retry holds an excess request for up to a second before rejecting it; Reject rejects it immediately. Default: Retry."
+                    enum:
+                    - Retry
+                    - Reject
+                    - null
+                    nullable: true
+                    type: string
+                type: object
+            required:
+            - prefixes
+            type: object
+          status:
+            description: Observed state of the index.
+            nullable: true
+            properties:
+              backfillPercent:
+                description: Percentage of the stored entries that the backfill has examined. Absent while waiting or invalid.
+                format: int64
+                nullable: true
+                type: integer
+              conditions:
+                default: []
+                description: Ready is True when all SearchClusters have applied the definition and completed its backfill.
+                items:
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
+                  properties:
+                    lastTransitionTime:
+                      description: Time at which the status last changed.
+                      type: string
+                    message:
+                      description: "Human-readable explanation, including what to do about a problem."
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition is based on.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      description: "Machine-readable reason for the status, in CamelCase."
+                      type: string
+                    status:
+                      description: "Status of the condition: True, False or Unknown."
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 4
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              phase:
+                default: ""
+                description: "Ready, Backfilling, Waiting (for a SearchCluster) or Invalid."
+                type: string
+            type: object
+        required:
+        - spec
+        title: ClusterLogIndex
+        type: object
+        x-kubernetes-validations:
+        - message: the name default is reserved for the built-in index
+          rule: "self.metadata.name != 'default'"
     served: true
     storage: true
     subresources:

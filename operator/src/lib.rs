@@ -20,6 +20,8 @@ mod controller;
 mod costs;
 pub mod crd;
 mod events;
+mod indexer_call;
+mod indexes;
 pub mod kubectl;
 mod lease;
 mod metrics;

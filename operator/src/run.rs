@@ -136,6 +136,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
             lost = leadership.keep() => Err(OperatorError::from(lost)),
             () = controller::run(context.clone(), wakes) => Ok(()),
             () = costs::run(context.clone()) => Ok(()),
+            () = crate::indexes::run(context.clone()) => Ok(()),
             () = backup::run(backups, context) => Ok(()),
         }
     };

@@ -4,7 +4,7 @@
 //! Secrets are not watched. The operator reads a cluster's Secrets by name and caches no others (`cluster::certify`).
 
 use crate::cluster::names::{NAMESPACE, ResourceNames, SELECTOR};
-use crate::crd::{LogNamespace, SearchCluster};
+use crate::crd::{ClusterLogIndex, LogIndex, LogNamespace, SearchCluster};
 use crate::metrics::Metrics;
 use futures::StreamExt;
 use futures::channel::mpsc;
@@ -31,6 +31,10 @@ pub(crate) type ReconcileTriggers = mpsc::UnboundedReceiver<Result<ObjectRef<Sea
 pub(crate) struct WatchCaches {
     pub(crate) clusters: Store<SearchCluster>,
     pub(crate) namespaces: Store<LogNamespace>,
+    /// Not part of [`ready`](Self::ready): an operator whose CRDs have not been upgraded yet must still manage its clusters.
+    pub(crate) indexes: Store<LogIndex>,
+    /// `None` if the operator manages only one namespace.
+    pub(crate) cluster_indexes: Option<Store<ClusterLogIndex>>,
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
     pub(crate) pods: Store<Pod>,
@@ -61,15 +65,17 @@ impl WatchCaches {
         let namespace = namespace.map(ToOwned::to_owned);
         let mut follower = WatchSpawner { client: client.clone(), namespace, wakes, metrics: metrics.clone(), tasks: JoinSet::new() };
         let clusters = follower.clusters();
-        let of_all = clusters.clone();
-        let namespaces = follower.follow(follower.api(), watcher::Config::default(), move |_: &LogNamespace| {
-            of_all.state().iter().map(|cluster| ObjectRef::from_obj(cluster.as_ref())).collect()
-        });
+        let namespaces = follower.follow(follower.api(), watcher::Config::default(), all_clusters(&clusters));
+        let indexes = follower.follow(follower.api(), watcher::Config::default(), all_clusters(&clusters));
+        let is_cluster_wide = follower.namespace.is_none();
+        let cluster_indexes = is_cluster_wide.then(|| follower.follow(Api::all(client.clone()), watcher::Config::default(), all_clusters(&clusters)));
         let ours = || watcher::Config::default().labels(SELECTOR);
         let pod_changed = Arc::new(Notify::new());
         let watched = Self {
             clusters,
             namespaces,
+            indexes,
+            cluster_indexes,
             stateful_sets: follower.follow(follower.api(), ours(), cluster_of),
             deployments: follower.follow(follower.api(), ours(), cluster_of),
             pod_changed: pod_changed.clone(),
@@ -177,6 +183,12 @@ impl WatchSpawner {
         });
         reader
     }
+}
+
+/// Makes a change of any object trigger the reconciliation of every cluster.
+fn all_clusters<K>(clusters: &Store<SearchCluster>) -> impl Fn(&K) -> Vec<ObjectRef<SearchCluster>> + Send + use<K> {
+    let clusters = clusters.clone();
+    move |_| clusters.state().iter().map(|cluster| ObjectRef::from_obj(cluster.as_ref())).collect()
 }
 
 /// Returns the cluster that an object belongs to, according to its labels.

@@ -13,6 +13,7 @@ mod evidence;
 mod failure;
 mod faults;
 mod images;
+mod indexes;
 mod nodes;
 mod oracle;
 mod quickstart;

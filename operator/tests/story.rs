@@ -49,6 +49,8 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     let files = tempfile::tempdir()?;
     let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
 
+    crate::indexes::check(nodes, &server).await?;
+    teller.tell("a LogIndex and a ClusterLogIndex serve queries, and deleting one drops its index");
     let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, Load::light()).await?;
 
     let since = Instant::now();

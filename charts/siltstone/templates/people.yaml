@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [siltstone.dev]
-    resources: [searchclusters, lognamespaces, searchbackups]
+    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,7 +21,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [siltstone.dev]
-    resources: [searchclusters, lognamespaces, searchbackups]
+    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes]
     verbs: [create, update, patch, delete, deletecollection]
   # Not part of view, because a cost report lists the namespaces of other teams.
   - apiGroups: [siltstone.dev]

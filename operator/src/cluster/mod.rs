@@ -26,6 +26,7 @@ mod spec_digests;
 mod update_status;
 mod validate;
 mod volumes;
+pub(crate) mod write_limits;
 
 pub(crate) use amounts::{bytes_of, short_number};
 pub(crate) use apply::{Writer, told};

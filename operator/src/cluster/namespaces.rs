@@ -1,23 +1,29 @@
-//! Applies retention settings to clusters, and reports the result in each LogNamespace's status.
+//! Applies retention and write limits to clusters, and reports the result in each LogNamespace's status.
 
 use super::apply::told;
 use super::dereference::ClusterObservation;
 use super::names::{MANAGER, ResourceNames};
 use super::observed::BootstrapMode;
 use super::reconcile::Context;
-use super::retention::{AppliedRetention, apply, wanted};
+use super::retention::{AppliedSettings, Settings, apply, wanted};
+use super::write_limits::index_setting;
 use crate::crd::{Condition, LogNamespace, LogNamespaceStatus, SearchCluster};
+use crate::watched::WatchCaches;
 use jiff::SignedDuration;
 use kube::api::{Patch, PatchParams};
+use kube::runtime::reflector::Store;
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// How long applied settings are assumed to be current. A restored cluster has older ones.
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
+/// How long a reconciliation waits for the initial list of index resources.
+const INDEXES_WAIT: Duration = Duration::from_secs(2);
 
-/// Syncs the group's retention settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
-pub(super) async fn sync_retention(
+/// Syncs the group's settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
+pub(super) async fn sync_settings(
     cluster: &SearchCluster,
     names: &ResourceNames,
     context: &Context,
@@ -29,20 +35,39 @@ pub(super) async fn sync_retention(
         return;
     }
     let namespaces = context.watched.namespaces.state();
-    let settings = match wanted(cluster, &namespaces) {
+    let mut settings = match wanted(cluster, &namespaces) {
         Ok(settings) => settings,
         Err(error) => return failures.push(error.to_string()),
     };
+    settings.extend(index_limits(&context.watched).await);
     let now = context.now();
     let known = context.kept.lock().get(names).and_then(|kept| kept.told.clone());
     if known.is_some_and(|(until, known)| until > now && known.settings == settings && known.failure.is_none()) {
         return tell(context, &namespaces).await;
     }
-    let failure = apply(&seen.members, &settings, context.namespace.as_deref()).await.err().map(|error| format!("failed to set retention: {error}"));
+    let failure = apply(&seen.members, &settings, context.namespace.as_deref())
+        .await
+        .err()
+        .map(|error| format!("failed to set retention and write limits: {error}"));
     failures.extend(failure.clone());
     let until = now.saturating_add(KEPT).unwrap_or(now);
-    context.kept.lock().entry(names.clone()).or_default().told = Some((until, AppliedRetention { settings, failure }));
+    context.kept.lock().entry(names.clone()).or_default().told = Some((until, AppliedSettings { settings, failure }));
     tell(context, &namespaces).await;
+}
+
+/// Returns the settings for the write limits of all LogIndexes and ClusterLogIndexes.
+async fn index_limits(watched: &WatchCaches) -> Settings {
+    let listed = async {
+        let _ = watched.indexes.wait_until_ready().await;
+        if let Some(indexes) = &watched.cluster_indexes {
+            let _ = indexes.wait_until_ready().await;
+        }
+    };
+    // The lists never arrive if the CRDs are not installed. A late one triggers another reconciliation.
+    let _ = tokio::time::timeout(INDEXES_WAIT, listed).await;
+    let own = watched.indexes.state().into_iter().map(|index| (index.namespace(), index.name_any(), index.spec.write_limit.clone()));
+    let shared = watched.cluster_indexes.iter().flat_map(Store::state).map(|index| (None, index.name_any(), index.spec.write_limit.clone()));
+    own.chain(shared).filter_map(|(namespace, name, limit)| index_setting(namespace.as_deref(), &name, &limit?)).collect()
 }
 
 /// Writes the status of each LogNamespace, once all clusters have been updated.

@@ -6,9 +6,9 @@ use super::build::{Kind, parts};
 use super::certify::{Certified, certify};
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
 use super::names::{MANAGER, ResourceNames};
-use super::namespaces::sync_retention;
+use super::namespaces::sync_settings;
 use super::plan::{ReconcileStep, next_step};
-use super::retention::AppliedRetention;
+use super::retention::AppliedSettings;
 use super::update_status::{ReconcileOutcome, status};
 use super::validate::{image_of, wanted};
 use super::volumes::changes;
@@ -71,8 +71,8 @@ pub(crate) struct ClusterCache {
     counted_at: Option<Timestamp>,
     /// The entry count at the last reconciliation, and when it last changed.
     entries: Option<(u64, Timestamp)>,
-    /// The retention settings applied to the cluster, and until when they are assumed to be current.
-    pub(super) told: Option<(Timestamp, AppliedRetention)>,
+    /// The settings applied to the cluster, and until when they are assumed to be current.
+    pub(super) told: Option<(Timestamp, AppliedSettings)>,
 }
 
 /// An error that aborted a reconciliation. All other failures are reported in the status.
@@ -197,7 +197,7 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
     let certified = context.certified(&cluster, &names, &mut failures).await;
     let seen = dereference(&cluster, &context.watched, certified.as_ref().map(|certified| certified.tls.clone()), context.now()).await;
     write_parts(&cluster, &names, &context, &seen, &mut failures).await;
-    sync_retention(&cluster, &names, &context, &seen, &mut failures).await;
+    sync_settings(&cluster, &names, &context, &seen, &mut failures).await;
     let wanted = wanted(&cluster, &image);
     let step = next_step(&seen.observed, &wanted);
     if is_starting_on_node(&context.watched, &names) {

@@ -17,11 +17,11 @@ pub(crate) async fn run(context: Arc<Context>) {
     tokio::join!(report::run(context.clone()), settings::run(&context));
 }
 
-fn component_of(pod: &Pod) -> &str {
+pub(crate) fn component_of(pod: &Pod) -> &str {
     pod.labels().get("app.kubernetes.io/component").map_or("", String::as_str)
 }
 
-fn is_ready(pod: &Pod) -> bool {
+pub(crate) fn is_ready(pod: &Pod) -> bool {
     let mut conditions = pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
     pod.metadata.deletion_timestamp.is_none() && conditions.any(|condition| condition.type_ == "Ready" && condition.status == "True")
 }

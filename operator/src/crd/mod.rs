@@ -10,10 +10,12 @@
 mod common;
 mod cost_report;
 mod gpu_pool;
+mod log_index;
 mod log_namespace;
 mod search_backup;
 mod search_cluster;
 mod status;
+mod write_limits;
 mod yaml;
 
 #[cfg(test)]
@@ -22,11 +24,13 @@ mod crd_test;
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
 pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
 pub use gpu_pool::GpuPool;
+pub use log_index::{ClusterLogIndex, ClusterLogIndexSpec, LogIndex, LogIndexField, LogIndexFieldType, LogIndexSpec, LogIndexStatus};
 pub use log_namespace::{LogNamespace, LogNamespaceSpec, LogNamespaceStatus};
 pub use search_backup::{BackupStatus, SearchBackup, SearchBackupSpec, TakenBackup};
 pub(crate) use search_cluster::resources_or;
 pub use search_cluster::{Embedders, Indexers, Metadata, Pods, RestoreFrom, SearchCluster, SearchClusterSpec, Store, Toleration};
 pub use status::{LeftVolume, MemberState, MetadataState, SearchClusterStatus};
+pub use write_limits::{ClusterWriteLimits, NamespaceWriteLimits, WriteLimitOverride, WritePolicy, WriteRateLimit};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
@@ -34,7 +38,7 @@ use kube::CustomResourceExt;
 /// Returns all CustomResourceDefinitions.
 #[must_use]
 pub fn all() -> Vec<CustomResourceDefinition> {
-    vec![SearchCluster::crd(), LogNamespace::crd(), SearchBackup::crd(), CostReport::crd()]
+    vec![SearchCluster::crd(), LogNamespace::crd(), SearchBackup::crd(), CostReport::crd(), LogIndex::crd(), ClusterLogIndex::crd()]
 }
 
 /// Returns the definitions as YAML for `kubectl apply`.
