@@ -11,7 +11,7 @@ use tokio_stream::StreamExt;
 const NS_PER_S: i64 = 1_000_000_000;
 
 /// Pushes streams as JSON. Returns the status and the response body.
-fn push(server: &Server, head: &str, streams: &Value) -> (u16, String) {
+pub(crate) fn push(server: &Server, head: &str, streams: &Value) -> (u16, String) {
     let body = json!({"streams": streams}).to_string();
     let (status, answer) = post(server.http, "/loki/api/v1/push", &format!("content-type: application/json\r\n{head}"), body.as_bytes());
     (status, text(&answer))
@@ -32,7 +32,7 @@ fn ask(server: &Server, endpoint: &str, params: &[(&str, &str)]) -> Value {
     serde_json::from_str(&answer).unwrap()
 }
 
-fn encoded(text: &str) -> String {
+pub(crate) fn encoded(text: &str) -> String {
     text.bytes().map(|byte| if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") }).collect()
 }
 
@@ -212,7 +212,7 @@ async fn a_live_tail_does_not_show_more_than_was_asked_for() {
     let data = tempfile::tempdir().unwrap();
     let server = Server::start(data.path(), &[]);
     assert_eq!(push(&server, "", &shop(SystemClock.now_ns())).0, 204);
-    for (query, tenant) in [(r#"{namespace="shop"}"#, "bank"), (r#"{namespace="shop"} | near="refused""#, "shop")] {
+    for (query, tenant) in [(r#"{namespace=~"none.+"}"#, "bank"), (r#"{namespace="shop"} | near="refused""#, "shop")] {
         let mut request = format!("ws://{}/loki/api/v1/tail?query={}", server.http, encoded(query)).into_client_request().unwrap();
         request.headers_mut().insert("x-scope-orgid", tenant.parse().unwrap());
         let begun = tokio_tungstenite::client_async(request, TcpStream::connect(server.http).await.unwrap()).await;
@@ -239,9 +239,17 @@ fn recorded_answers_come_over_http() {
     let start = first_ns / NS_PER_S;
     let (start, end) = (start.to_string(), (start + 300).to_string());
     let (start, end) = (start.as_str(), end.as_str());
-    let (mut all, mut different) = (0, Vec::new());
+    // Loki never saw these lines. By its rules, a query that compares or unwraps a field of JSON drops them, so its result stays the same.
+    let broken = ["goroutine 7 [running]:", r#"{"metho"#].map(|line| json!([(first_ns + 60 * NS_PER_S).to_string(), line]));
+    let drops_broken = |query: &str| query.contains("| json") && (query.contains("unwrap") || query.contains(">=")) && !query.contains("!=");
+    let mut recorded: Vec<Value> = recorded.collect();
+    recorded.sort_by_key(|recorded| drops_broken(recorded["query"].as_str().unwrap()));
+    let (mut all, mut different, mut broken) = (0, Vec::new(), Some(json!([{"stream": input[0]["stream"], "values": broken}])));
     for recorded in recorded {
         let query = recorded["query"].as_str().unwrap();
+        if let Some(broken) = broken.take_if(|_| drops_broken(query)) {
+            assert_eq!(push(&server, "x-scope-orgid: recorded\r\n", &broken).0, 204);
+        }
         let params = [("query", query), ("start", start), ("end", end), ("step", "15"), ("limit", "1000"), ("direction", "forward")];
         let (status, answer) = ask_with(&server, "query_range", "", &params);
         all += 1;
@@ -255,15 +263,16 @@ fn recorded_answers_come_over_http() {
         }
     }
     println!("{} of {all} recorded answers are the same", all - different.len());
-    assert!(different.len() * 100 <= all * 5, "{} of {all} answers differ:\n{}", different.len(), different.join("\n"));
+    assert!(different.is_empty() && broken.is_none(), "{} of {all} answers differ:\n{}", different.len(), different.join("\n"));
 }
 
 fn answer_of(data: &Value) -> Answer {
     let names = if data["resultType"] == "streams" { "stream" } else { "metric" };
     let plain = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let values = |series: &Value| series["values"].as_array().unwrap().iter().map(|pair| (plain(&pair[0]), plain(&pair[1]))).collect();
-    // Object keys are sorted.
-    data["result"].as_array().unwrap().iter().map(|series| (series[names].to_string(), values(series))).collect()
+    // Object keys are sorted. Loki has no label for the tenant.
+    let labels = |series: &Value| format!("{:?}", Vec::from_iter(series[names].as_object().unwrap().iter().filter(|(name, _)| *name != "namespace")));
+    data["result"].as_array().unwrap().iter().map(|series| (labels(series), values(series))).collect()
 }
 
 /// Describes the difference, if any. Numbers may differ in their last digits.

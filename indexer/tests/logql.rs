@@ -25,7 +25,9 @@ pub(crate) fn entry(number: i64) -> Entry {
     };
     let text = |name: &str, value: &str| (name.to_owned(), Value::Str(value.to_owned()));
     let attributes = match pick(2, 4) {
-        0 => vec![text("http.route", "/cart"), ("retries".to_owned(), Value::Int(took % 3))],
+        0 => {
+            vec![text("http.route", "/cart"), ("retries".to_owned(), Value::Int(took % 3)), text("service.name", "cart"), text("k8s.job.name", "pay")]
+        }
         1 => vec![text("loki.labels", "app,job"), text("app", ["web", "pay"][pick(3, 2)]), text("job", "logs")],
         2 => vec![text("loki.labels", "app,namespace,service_name"), text("app", "web"), text("service_name", "front"), text("trace", "f00")],
         _ => Vec::new(),
@@ -56,11 +58,16 @@ pub(crate) const QUERIES: &[&str] = &[
     r#"{pod=~"web-1|pay-1"} | json | method="GET" | status >= 500 | __error__="""#,
     r#"{app="web"} | logfmt | status="200""#,
     r#"{service_name="front"}"#,
-    r#"{service_name="unknown_service"} | retries="1""#,
+    r#"{service_name="unknown_service"}"#,
+    r#"{service_name="cart"} | retries="1""#,
     r#"{namespace="bank"} | http_route="/cart""#,
     r#"{namespace=~".+"} | json | path="C:\\new""#,
     r#"{namespace=~".+"} | json | http_route="/cart" | line_format "{{.took}}""#,
     r#"{namespace="nowhere"}"#,
+    r#"{service_name="cart", k8s_namespace_name="shop"} | severity_text="ERROR""#,
+    r#"{k8s_job_name="pay"} | severity_number="9""#,
+    r#"sum by (k8s_deployment_name, severity_text) (count_over_time({k8s_pod_name=~"web-1|pay-1"}[5m]))"#,
+    r#"max by (k8s_pod_name) (count_over_time({namespace="shop"}[5m]))"#,
     r#"sum(count_over_time({namespace=~".+"}[1m]))"#,
     r#"sum by (detected_level) (count_over_time({namespace=~"shop.*"}[2m]))"#,
     r#"sum by (level, detected_level) (count_over_time({namespace="shop"} |= "connection" | drop __error__ [1m]))"#,
@@ -82,7 +89,7 @@ fn is_empty(answer: &LogQlResult) -> bool {
     match answer {
         LogQlResult::Lines(lines) => lines.is_empty(),
         LogQlResult::Metric(MetricResult::Matrix(series)) => series.is_empty(),
-        LogQlResult::Metric(_) | LogQlResult::ApproximateMetric(_) => false,
+        LogQlResult::Metric(_) => false,
     }
 }
 
@@ -142,13 +149,13 @@ async fn indexes_answer_as_rows_do() {
             assert!(!same(text, series(&quick).await, series(&plain).await).is_empty(), "{text}");
             let names = async |answers: &LogQlEngine| answers.labels(&scope, None, Some(&selector), start_ns, end_ns).await;
             assert!(same(text, names(&quick).await, names(&plain).await).contains("service_name"), "{text}");
-            for name in ["namespace", "pod", "app", "detected_level", "http_route", "service_name"] {
+            for name in ["namespace", "pod", "app", "detected_level", "http_route", "service_name", "k8s_deployment_name"] {
                 let values = async |answers: &LogQlEngine| answers.label_values(&scope, None, name, Some(&selector), start_ns, end_ns).await;
                 same(&format!("{name} of {text}"), values(&quick).await, values(&plain).await);
             }
             let stats = async |answers: &LogQlEngine| answers.stats(&scope, None, &selector, start_ns, end_ns).await;
             assert!(same(text, stats(&quick).await, stats(&plain).await).entries > 0, "{text}");
-            let volume = async |answers: &LogQlEngine| answers.volume(&scope, None, &selector, start_ns, end_ns, 5).await;
+            let volume = async |answers: &LogQlEngine| answers.volume(&scope, None, &selector, None, start_ns, end_ns).await;
             assert!(!same(text, volume(&quick).await, volume(&plain).await).is_empty(), "{text}");
             let patterns = async |answers: &LogQlEngine| answers.patterns(&scope, None, &selector, start_ns, end_ns, 60 * SECOND_NS).await;
             let found = same(text, patterns(&quick).await, patterns(&plain).await);

@@ -17,12 +17,14 @@ const SPAN_S: i64 = 600;
 fn body() -> impl Strategy<Value = String> {
     let odd = select(vec!["1e2", "5x", "-0.10", "null", r#""70""#, r#""""#, r#""7\u0030""#, r#""slow""#]).prop_map(str::to_owned);
     let took = prop_oneof![4 => (0..100).prop_map(|ms| format!("{ms}")), 2 => (0..100).prop_map(|ms| format!("{ms}.1")), 1 => odd];
-    (0..8, took, select(vec!["GET", "POST"]), 2..6).prop_map(|(kind, took, method, status)| match kind {
+    (0..10, took, select(vec!["GET", "POST"]), 2..6_usize).prop_map(|(kind, took, method, status)| match kind {
         0 | 1 => format!(r#"{{"level":"warn","id":"a{status}","took":{took},"method":"{method}","http":{{"status":{status}00}}}}"#),
         2 => format!(r#"{{"pod":"other","p99":{status},"wait":"{status}ms","took":{took},"took":1,"http.status":"{status}00"}}"#),
         3 => format!(r#"{{"method":"{method}","took":{took},"cut":"{status}"#),
         4 | 5 => format!("level=error method={method} took={took} wait={status}s http_status={status}00"),
         6 => format!(r#"{{"msg":"line\n{status}","took":{took}}}"#),
+        7 => format!("level=info method={method}{} took={took} wait={status}s pod=other", ["", "=x"][status % 2]),
+        8 => format!(r#"level=info method="{method}=x" took={took} wait={status}s pod=other"#),
         _ => format!("{method} took {took}"),
     })
 }
@@ -32,6 +34,8 @@ fn entry() -> impl Strategy<Value = Entry> {
     let severity = select(vec![Severity::UNSPECIFIED, Severity::INFO]);
     (place, severity, 0..SPAN_S, body(), 0..1_000_000_i64).prop_map(|((namespace, pod), severity, time_s, body, size)| {
         // One has too many values for postings to be of use; the other hides a field of the line.
+        // A stream that was pushed without the label `pod`.
+        let pushed = (size % 4 == 0).then(|| ("loki.labels".to_owned(), Value::Str("namespace".to_owned())));
         let attributes = [Some(("size", size)), (size % 9 == 0).then_some(("took", size % 100))];
         Entry {
             namespace: namespace.to_owned(),
@@ -39,15 +43,23 @@ fn entry() -> impl Strategy<Value = Entry> {
             severity,
             timestamp_ns: Some(MONDAY_NS + time_s * SECOND_NS),
             body: body.into_bytes(),
-            attributes: attributes.into_iter().flatten().map(|(name, value)| (name.to_owned(), Value::Int(value))).collect(),
+            attributes: attributes.into_iter().flatten().map(|(name, value)| (name.to_owned(), Value::Int(value))).chain(pushed).collect(),
             ..Entry::default()
         }
     })
 }
 
 fn query() -> impl Strategy<Value = String> {
-    let selector = select(vec![r#"{namespace="shop"}"#, r#"{namespace=~".+"}"#, r#"{pod=~"web.*"}"#]);
-    let parser = select(vec!["| json", "| json", "| logfmt", "| json | logfmt | drop __error__", r#"| json took, http_status="http.status""#, ""]);
+    let selector = select(vec![r#"{namespace="shop"}"#, r#"{namespace=~".+"}"#, r#"{pod=~"web.*"}"#, r#"{k8s_namespace_name="shop"}"#]);
+    let parser = select(vec![
+        "| json",
+        "| json",
+        "| logfmt",
+        "| json | logfmt | drop __error__",
+        r#"| json took, http_status="http.status""#,
+        "| logfmt --strict",
+        "",
+    ]);
     let stage = select(vec![
         "| took > 50",
         "| took <= 70 or wait > 3ms",
@@ -56,6 +68,7 @@ fn query() -> impl Strategy<Value = String> {
         r#"| pod!="other""#,
         r#"| detected_level=~"warn|error""#,
         "| p99 > 2",
+        r#"| severity_text="INFO" or wait = ip("::1")"#,
         "| size < 500000",
         r#"!= "POST""#,
         r#"|~ "\\d00""#,
@@ -63,8 +76,8 @@ fn query() -> impl Strategy<Value = String> {
         "| keep took, method",
         "| label_format took=size",
     ]);
-    let errors = select(vec![r#"| __error__="""#, r#"| __error__="""#, "| drop __error__", ""]);
-    let by = select(vec!["", "pod", "method, namespace", "http_status", "detected_level", "pod_extracted"]);
+    let errors = select(vec![r#"| __error__="""#, r#"| __error__="""#, "| drop __error__", r#"| __error__!="""#, "", ""]);
+    let by = select(vec!["", "pod", "method, namespace", "http_status", "detected_level", "pod_extracted", "k8s_pod_name", "__error__"]);
     let shape = select(vec![
         "LINES",
         "sum by (BY) (count_over_time(LINES [90s]))",
@@ -76,6 +89,7 @@ fn query() -> impl Strategy<Value = String> {
         "topk(2, sum by (BY) (count_over_time(LINES [45s])))",
         "bottomk(1, max by (BY) (max_over_time(LINES | unwrap size [3m])))",
         "count(sum by (took) (rate(LINES [30s])))",
+        "count(count by (BY) (count_over_time(LINES [30s])))",
         "sum without (size, took) (count_over_time(LINES | keep pod, took, method [1m]))",
         "absent_over_time(LINES [2s])",
         "sum by (BY) (count_over_time(LINES [1s]))",

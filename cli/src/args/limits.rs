@@ -26,6 +26,12 @@ pub(crate) struct LimitArgs {
     /// Maximum number of queued queries per namespace. Further queries are rejected. Default: 1024.
     #[arg(long, env = "SILTSTONE_QUERY_QUEUE", value_name = "N")]
     query_queue: Option<usize>,
+    /// Maximum number of series in the result of a LogQL query. Default: 500.
+    #[arg(long, env = "SILTSTONE_LOGQL_SERIES", value_name = "N")]
+    logql_series: Option<NonZeroUsize>,
+    /// Maximum number of lines in the result of a LogQL query. Default: 5000.
+    #[arg(long, env = "SILTSTONE_LOGQL_LINES", value_name = "N")]
+    logql_lines: Option<NonZeroUsize>,
     /// Pool that the usage and cost of this process are attributed to. Default: default.
     #[arg(long, env = "SILTSTONE_POOL", value_name = "NAME")]
     pool: Option<String>,
@@ -49,6 +55,8 @@ impl LimitArgs {
         limits.rows_max = self.query_rows.map_or(limits.rows_max, NonZeroU64::get);
         limits.running_max = self.query_concurrency.map_or(limits.running_max, NonZeroUsize::get);
         limits.waiting_max = self.query_queue.unwrap_or(limits.waiting_max);
+        limits.logql_series_max = self.logql_series.map_or(limits.logql_series_max, NonZeroUsize::get);
+        limits.logql_lines_max = self.logql_lines.map_or(limits.logql_lines_max, NonZeroUsize::get);
         usage.metric_namespaces_max = self.usage_namespaces.unwrap_or(usage.metric_namespaces_max);
         // The pool is fixed for the lifetime of the process, so leaking the string is harmless.
         usage.pool = self.pool.clone().map_or(usage.pool, |pool| pool.leak());

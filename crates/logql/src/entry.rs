@@ -16,6 +16,8 @@ pub struct Entry {
     pub labels: Arc<Labels>,
     /// Structured metadata: additional key-value pairs of this entry.
     pub metadata: Labels,
+    /// The labels and structured metadata that the server added, and that Loki would not have. A parsed field of the same name replaces them.
+    pub implied: Vec<&'static str>,
     /// The text.
     pub line: String,
 }
@@ -48,6 +50,8 @@ pub struct LogLine {
     pub metadata: Labels,
     /// Labels created by the query: parsed fields, formatted labels and `__error__`.
     pub parsed: Labels,
+    /// See [`Entry::implied`].
+    pub implied: Vec<&'static str>,
     /// The text after the pipeline.
     pub line: String,
 }

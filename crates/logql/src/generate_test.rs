@@ -25,7 +25,13 @@ pub(crate) fn entries() -> impl Strategy<Value = Vec<Entry>> {
             if !level.is_empty() {
                 metadata.set("detected_level", level);
             }
-            Entry { timestamp_ns: time_s * 1_000_000_000, labels: Arc::new(Labels::from_iter([("app", app), ("pod", pod)])), metadata, line }
+            Entry {
+                timestamp_ns: time_s * 1_000_000_000,
+                labels: Arc::new(Labels::from_iter([("app", app), ("pod", pod)])),
+                metadata,
+                implied: vec!["pod"],
+                line,
+            }
         };
         entries.into_iter().map(entry).collect()
     })
@@ -55,6 +61,7 @@ fn stage() -> impl Strategy<Value = &'static str> {
         r#"| detected_level=~"err.*" or pod="x""#,
         r#"| app="a" pod!="y""#,
         r#"| __error__="""#,
+        r#"| __error__!="""#,
         r#"| app_extracted="c""#,
         "| drop __error__, __error_details__",
         r#"| drop pod, status="1""#,
@@ -91,7 +98,10 @@ fn range() -> impl Strategy<Value = String> {
 /// Generates a metric query.
 pub(crate) fn metric_query() -> impl Strategy<Value = String> {
     let ops = select(vec!["sum", "max", "min", "count", "avg"]);
-    let aggregation = (ops, range(), grouping()).prop_map(|(op, range, grouping)| format!("{op}({range}){grouping}"));
+    let aggregation = (ops, range(), grouping(), prop::bool::weighted(0.2)).prop_map(|(op, range, grouping, is_counted)| {
+        let aggregation = format!("{op}({range}){grouping}");
+        if is_counted { format!("count({aggregation})") } else { aggregation }
+    });
     let single = prop_oneof![1 => range(), 3 => aggregation];
     let binary = (single.clone(), select(vec!["+ on (app)", "> bool", "or", "unless on (app)"]), single.clone());
     prop_oneof![4 => single.clone(), 1 => binary.prop_map(|(left, op, right)| format!("{left} {op} {right}")), 1 => single.prop_map(|of| format!("topk(2, {of}) * 2"))]

@@ -29,9 +29,9 @@ pub use engine::{
 };
 pub use entry::{Direction, Entry, LogLine, Stream, StreamForm, StreamLine, streams};
 pub use labels::Labels;
-pub use line::{ERROR_DETAILS_LABEL, ERROR_LABEL, IpRange, JsonPath, LinePattern};
+pub use line::{ERROR_DETAILS_LABEL, ERROR_LABEL, IpRange, JsonPath, LinePattern, json_label_paths};
 pub use metric::{EvalError, MetricEvaluator, MetricLimits, MetricResult, Sample, Series, SeriesReduction, Steps, evaluate, write_number};
-pub use parse::{ParseError, TEXT_BYTES_MAX, parse, parse_selector};
+pub use parse::{ParseError, TEXT_BYTES_MAX, parse, parse_at, parse_selector};
 pub use query::{
     Binary, BinaryOp, Comparison, Conversion, Grouping, LabelFilter, LabelFormat, LabelPick, LabelReplace, LabelSource, LabelTest, LineFilter,
     LineTest, LogQuery, LogfmtOptions, Matcher, Matching, Metric, Parser, Pipeline, Query, RangeAggregation, RangeOp, Selector, Side, Stage,

@@ -45,6 +45,46 @@ fn answers_are_those_of_a_real_server() {
     assert!(same * 100 >= all * 95);
 }
 
+/// The lines that are added to every stream. None has a complete field.
+const BROKEN: [&str; 4] = ["goroutine 7 [running]:", "\tat Cart.add(Cart.java:41)", r#"{"metho"#, "[1, 2]"];
+
+/// The server never saw these lines. What they may change in its results follows from the rules that its source implements.
+#[test]
+fn broken_lines_change_recorded_answers_only_where_they_pass() {
+    let test = "broken_lines_change_recorded_answers_only_where_they_pass";
+    let Some(data) = shared_data(test) else { return };
+    let Ok(text) = std::fs::read_to_string(data.with_file_name("logql").join("range_queries.jsonl")) else {
+        return skip(test, "the test material has no recorded queries");
+    };
+    let mut lines = text.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let mut entries = entries(&lines.next().unwrap()["input"]);
+    let start_ns = entries[0].timestamp_ns / NS_PER_S * NS_PER_S;
+    let broken = entries.iter().step_by(25).zip(BROKEN.iter().cycle()).map(|(entry, line)| Entry { line: (*line).to_owned(), ..entry.clone() });
+    let broken: Vec<Entry> = broken.collect();
+    entries.extend(broken.iter().cloned());
+    entries.sort_by_key(|entry| entry.timestamp_ns);
+
+    let (mut dropping, mut passing) = (0, 0);
+    for recorded in lines {
+        let query = recorded["query"].as_str().unwrap();
+        let is_log = query.starts_with('{');
+        // Without a parser these are ordinary lines, and after `line_format` they cannot be recognized.
+        if !query.contains("| json") || query.contains("line_format") || !(is_log || query.contains("unwrap")) {
+            continue;
+        }
+        let mut found = answer(query, &entries, start_ns);
+        let failed: usize = found.iter().filter(|(labels, _)| labels.get("__error__").is_some()).map(|(_, lines)| lines.len()).sum();
+        found.retain(|labels, _| labels.get("__error__").is_none());
+        assert_eq!(compare(&found, &expected(&recorded["expected"])), None, "{query}");
+        // An absent label fails a comparison and a test for a value, but passes `!=`, `!~` and `ip()`.
+        let needs_value = query.contains(['<', '>']) || query.contains("method =");
+        let passes = is_log && (!needs_value || query.ends_with(r#"or method != "HEAD""#));
+        assert_eq!(failed, if passes { broken.len() } else { 0 }, "{query}");
+        *(if passes { &mut passing } else { &mut dropping }) += 1;
+    }
+    assert!(dropping > 50 && passing > 5, "{dropping} queries drop broken lines and {passing} pass them");
+}
+
 /// Builds the input entries, including the labels that a server adds automatically.
 fn entries(input: &Value) -> Vec<Entry> {
     let mut entries = Vec::new();
@@ -57,6 +97,7 @@ fn entries(input: &Value) -> Vec<Entry> {
                 timestamp_ns: value[0].as_str().unwrap().parse().unwrap(),
                 labels: Arc::clone(&labels),
                 metadata: Labels::from_iter([("detected_level", "unknown")]),
+                implied: Vec::new(),
                 line: value[1].as_str().unwrap().to_owned(),
             });
         }

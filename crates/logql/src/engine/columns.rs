@@ -67,12 +67,12 @@ impl LogQuery {
 
 impl RangeAggregation {
     /// Returns a plan that produces samples from lines that passed all line filters, or `None` if that requires the lines themselves.
+    /// For `bytes_over_time` and `bytes_rate`, the engine supplies the length of each line as its value.
     #[must_use]
     pub fn column_plan(&self) -> Option<ColumnPlan<'_>> {
         let (mut plan, is_whole) = ColumnPlan::of_pipeline(&self.log);
         let by: &[String] = match (&self.grouping, self.op) {
             _ if !is_whole => return None,
-            (_, RangeOp::Bytes | RangeOp::BytesRate) => return None,
             (_, RangeOp::Absent) => &[],
             (Some(Grouping::By(names)), _) => names,
             _ => return None,

@@ -29,12 +29,12 @@ pub struct LabelPushdown<'q> {
     pub filter: &'q LabelFilter,
     /// Where its labels come from.
     pub origin: LabelOrigin,
-    /// Whether the filter also passes lines that any earlier parser failed on, and lines with `abc` where a number is expected. Such lines stay
-    /// in the result with an error label. An engine must find them too, or leave this filter to the evaluator.
+    /// Whether the filter also passes lines with `abc` where a number is expected and, for `ip()`, lines that an earlier parser failed on. Such lines
+    /// stay in the result with an error label. An engine must find them too, or leave this filter to the evaluator.
     pub passes_errors: bool,
 }
 
-/// The source of a filter's labels. A stream label or structured metadata always takes precedence over a field of the line.
+/// The source of a filter's labels. A stream label or structured metadata takes precedence over a field of the line, unless it is implied.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum LabelOrigin {
     /// Only stream labels and structured metadata.

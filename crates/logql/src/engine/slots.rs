@@ -38,7 +38,8 @@ enum SlotStrategy {
     /// Each line is reconstructed and parsed.
     Whole { pattern: Box<[u8]>, slot_count: u32 },
     /// Valid only for lines whose `numbers` slots are all digits: `{"a":12}` is JSON, but `{"a":1x}` has the same pattern and is not.
-    Slots { numbers: Vec<u32>, cells: Vec<Option<Vec<ValuePart>>>, is_constant: bool },
+    /// The `unquoted` slots must not contain `=`, which makes a logfmt pair invalid.
+    Slots { numbers: Vec<u32>, unquoted: Vec<u32>, cells: Vec<Option<Vec<ValuePart>>>, is_constant: bool },
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -100,13 +101,15 @@ impl SlotParser {
         if is_whole {
             return SlotTemplate(SlotStrategy::Whole { pattern: pattern.into(), slot_count });
         }
+        let mut cells = Vec::new();
+        self.for_each_cell(&numbered, |value| cells.push(value.map(parts_of)));
+        let has_logfmt = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(_)));
+        let unquoted = slots_of(&cells).filter(|slot| has_logfmt && numbers.binary_search(slot).is_ok()).collect();
         if !numbered.trim_ascii_start().starts_with(b"{") || !self.parsers.iter().any(|parser| matches!(parser, Parser::Json(_))) {
             numbers.clear();
         }
-        let mut cells = Vec::new();
-        self.for_each_cell(&numbered, |value| cells.push(value.map(parts_of)));
         let is_constant = slots_of(&cells).next().is_none();
-        SlotTemplate(SlotStrategy::Slots { numbers, cells, is_constant })
+        SlotTemplate(SlotStrategy::Slots { numbers, unquoted, cells, is_constant })
     }
 
     /// Like [`template`](Self::template), for a pattern in which some slots stand for whole field values without quotes, escapes or control
@@ -115,8 +118,10 @@ impl SlotParser {
     pub fn template_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<SlotTemplate> {
         let has_paths = self.parsers.iter().any(|parser| matches!(parser, Parser::Json(paths) if !paths.is_empty()));
         let has_logfmt = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(_)));
+        // Strict parsing fails on a `=` in any value, including those that are not read.
+        let is_strict = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(options) if options.is_strict));
         // Values were not located as JSON unless the line is an object.
-        if (has_logfmt && !is_logfmt) || (has_paths && matches!(pattern.trim_ascii_start(), [b'[' | b'"', ..])) {
+        if is_strict || (has_logfmt && !is_logfmt) || (has_paths && matches!(pattern.trim_ascii_start(), [b'[' | b'"', ..])) {
             return None;
         }
         // A path can select the text of a whole object, in which the added quotes would show.
@@ -141,6 +146,7 @@ impl SlotParser {
                 self.for_each_cell(&line, |value| records.push(value));
             }
             SlotStrategy::Slots { numbers, .. } if !numbers.iter().all(|slot| variable(*slot).iter().all(u8::is_ascii_digit)) => return None,
+            SlotStrategy::Slots { unquoted, .. } if unquoted.iter().any(|slot| variable(*slot).contains(&b'=')) => return None,
             SlotStrategy::Slots { .. } if shared.is_some() => return *shared,
             SlotStrategy::Slots { cells, is_constant, .. } => {
                 for cell in cells {

@@ -1,6 +1,8 @@
 //! A lenient JSON parser for log lines. It stops at the first error and keeps what it has parsed, because long lines are often truncated.
 
+use super::state::label_name;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 /// Maximum nesting depth of arrays and objects.
 const DEPTH_MAX: usize = 100;
@@ -64,6 +66,29 @@ impl<'t> Json<'t> {
             _ => self.text().into_iter().for_each(|text| each(name, text)),
         }
     }
+}
+
+/// Returns the keys that lead to each label of `| json`. If several fields have the same label, the first wins.
+#[must_use]
+pub fn json_label_paths(line: &str) -> BTreeMap<String, Vec<String>> {
+    fn visit(json: &Json<'_>, path: &mut Vec<String>, paths: &mut BTreeMap<String, Vec<String>>) {
+        match json {
+            Json::Object(members, _) => {
+                for (key, value) in members {
+                    path.push(key.clone().into_owned());
+                    visit(value, path, paths);
+                    path.pop();
+                }
+            }
+            Json::List(..) | Json::Null => {}
+            _ => {
+                paths.entry(label_name(&path.join("_"))).or_insert_with(|| path.clone());
+            }
+        }
+    }
+    let mut paths = BTreeMap::new();
+    visit(&Json::parse(line).0, &mut Vec::new(), &mut paths);
+    paths
 }
 
 /// A path into a JSON value: `request.headers["user-agent"][0]`.

@@ -7,7 +7,13 @@ fn run(pipeline: &str, line: &str) -> Option<LogLine> {
         panic!("{pipeline}")
     };
     let labels = |name: &str, value: &str| Labels::from_iter([(name, value)]);
-    query.line(&Entry { timestamp_ns: 1, labels: Arc::new(labels("app", "a")), metadata: labels("trace", "7"), line: line.to_owned() })
+    query.line(&Entry {
+        timestamp_ns: 1,
+        labels: Arc::new(labels("app", "a")),
+        metadata: labels("trace", "7"),
+        implied: Vec::new(),
+        line: line.to_owned(),
+    })
 }
 
 /// Describes the labels that the query created, and the text if it changed.
@@ -60,7 +66,11 @@ fn errors_are_asked_for_and_dropped_like_labels() {
         (r#"| json | __error__="""#, false),
         (r#"| json | __error__="JSONParserErr""#, true),
         (r#"| json | __error__!="JSONParserErr""#, false),
-        (r#"| json | status >= 400"#, true),
+        (r#"| json | status >= 400"#, false),
+        (r#"| json | took > 1s or size > 1KB"#, false),
+        (r#"| json | trace > 5"#, true),
+        (r#"| json | trace > 9"#, false),
+        (r#"| json | app > 9 | __error__="JSONParserErr""#, true),
         (r#"| json | status = "400""#, false),
         (r#"| json | ip = ip("10.0.0.1")"#, true),
         (r#"| json | drop __error__ | status >= 400"#, false),

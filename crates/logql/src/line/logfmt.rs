@@ -3,10 +3,12 @@
 use super::json::quoted;
 use std::borrow::Cow;
 
-/// Visits each key and value. Malformed words such as `a"b` are skipped, as are keys without a value unless `keeps_empty` is set.
+/// Visits each key and value. Keys without a value are skipped unless `keeps_empty` is set.
+///
+/// As in Loki, a word with a stray `=` or `"` is not a pair, even `url=/x?a=b`, and an unterminated quote extends to the end of the line.
 ///
 /// # Errors
-/// With `is_strict`, fails at the first malformed pair.
+/// With `is_strict`, fails at the first malformed pair. Otherwise it is skipped.
 pub(crate) fn each_pair<'l>(line: &'l str, is_strict: bool, keeps_empty: bool, mut each: impl FnMut(&'l str, Cow<'l, str>)) -> Result<(), String> {
     let mut rest = line;
     loop {
@@ -15,31 +17,36 @@ pub(crate) fn each_pair<'l>(line: &'l str, is_strict: bool, keeps_empty: bool, m
             return Ok(());
         }
         let (key, behind) = rest.split_at(rest.find(|letter: char| letter <= ' ' || letter == '=' || letter == '"').unwrap_or(rest.len()));
-        let word = word_length(rest);
-        let pair = match behind.strip_prefix('=') {
-            Some(value) if value.starts_with('"') => {
-                let whole = quoted(value).filter(|(_, length)| value[*length..].starts_with(|letter: char| letter <= ' ') || value.len() == *length);
-                whole.map(|(text, length)| (text, key.len() + 1 + length))
-            }
+        let (value, length) = match behind.strip_prefix('=') {
+            _ if key.is_empty() || behind.starts_with('"') => (None, word_length(rest)),
+            Some(value) if value.starts_with('"') => match quoted(value) {
+                Some((text, length)) => (Some(text), key.len() + 1 + length),
+                None => (None, key.len() + 1 + quoted_length(value)),
+            },
             Some(value) => {
-                let value = &value[..word - key.len() - 1];
-                // A URL with `?a=b` is a valid value, except in strict mode.
-                (!is_strict || !value.contains(['=', '"'])).then_some((Cow::Borrowed(value), word))
+                let value = &value[..word_length(value)];
+                ((!value.contains(['=', '"'])).then_some(Cow::Borrowed(value)), key.len() + 1 + value.len())
             }
-            None if behind.starts_with('"') => None,
-            None => Some((Cow::Borrowed(""), key.len())),
+            None => (Some(Cow::Borrowed("")), key.len()),
         };
-        match pair {
-            Some((value, length)) if !key.is_empty() => {
-                if keeps_empty || !value.is_empty() {
-                    each(key, value);
-                }
-                rest = &rest[length..];
-            }
-            _ if is_strict => return Err(format!("expected key=value at character {}", line[..line.len() - rest.len()].chars().count() + 1)),
-            _ => rest = &rest[word..],
+        match value {
+            Some(value) if keeps_empty || !value.is_empty() => each(key, value),
+            None if is_strict => return Err(format!("expected key=value at character {}", line[..line.len() - rest.len()].chars().count() + 1)),
+            _ => {}
         }
+        rest = &rest[length..];
     }
+}
+
+/// Returns the length of the quoted string at the start of a text, regardless of whether its escapes are valid.
+fn quoted_length(text: &str) -> usize {
+    let mut is_escaped = false;
+    let end = text.bytes().skip(1).position(|byte| {
+        let was_escaped = is_escaped;
+        is_escaped = byte == b'\\' && !was_escaped;
+        byte == b'"' && !was_escaped
+    });
+    end.map_or(text.len(), |end| end + 2)
 }
 
 /// Returns the length of the text before the next whitespace.
@@ -61,9 +68,21 @@ mod tests {
     #[test]
     fn pairs_are_read_and_other_words_passed_over() {
         let line = r#"at=info msg="a \"b\" c" url=/x?a=b&c=d alone empty= "quoted" x"y z=1"#;
-        assert_eq!(pairs(line, false, false).unwrap(), r#"at:info|msg:a "b" c|url:/x?a=b&c=d|z:1"#);
+        assert_eq!(pairs(line, false, false).unwrap(), r#"at:info|msg:a "b" c|z:1"#);
         assert_eq!(pairs("a= b c=1", false, true).unwrap(), "a:|b:|c:1");
-        assert_eq!(pairs(r#"a="open b=2"#, false, false).unwrap(), "b:2");
+    }
+
+    #[test]
+    fn lines_in_other_formats_have_only_their_well_formed_pairs() {
+        for (line, expected) in [
+            (r#"z=1 a="open b=2"#, "z:1"),
+            (r#"a="bad \q c=3" b=2"#, "b:2"),
+            (r#"{"msg":"retry n=3 user=ann"}"#, "n:3"),
+            (r#"Order(id="7", total=5)"#, "Order(id:7|total:5)"),
+            (r#"token=YQ== =x a="1"b=2"#, "a:1|b:2"),
+        ] {
+            assert_eq!(pairs(line, false, false).unwrap(), expected, "{line}");
+        }
     }
 
     #[test]

@@ -7,7 +7,7 @@ mod pattern;
 mod stages;
 mod state;
 
-pub use json::JsonPath;
+pub use json::{JsonPath, json_label_paths};
 pub use pattern::LinePattern;
 pub use siltstone_core::IpRange;
 

@@ -94,14 +94,17 @@ impl LabelFilter {
             Self::And(all) => all.iter().all(|filter| filter.passes(line)),
             Self::Or(any) => any.iter().any(|filter| filter.passes(line)),
             Self::Test { name, test: LabelTest::Text(test) } => test.holds(line.get(name).unwrap_or_default()),
-            Self::Test { .. } if line.has_error() => true,
+            Self::Test { test: LabelTest::Ip { .. }, .. } if line.has_error() => true,
             Self::Test { name, test } => {
                 let Some(value) = line.get(name) else { return false };
                 if let Some(holds) = test.holds(value) {
                     return holds;
                 }
-                let details = format!("the value {value:?} of {name} is not a valid {}", test.kind());
-                line.fail(LineError::Filter, details);
+                // An earlier error is usually the cause, so it is not replaced.
+                if !line.has_error() {
+                    let details = format!("the value {value:?} of {name} is not a valid {}", test.kind());
+                    line.fail(LineError::Filter, details);
+                }
                 true
             }
         }

@@ -39,6 +39,7 @@ pub(crate) struct Line<'e> {
     stream: Arc<Labels>,
     metadata: Cow<'e, Labels>,
     parsed: Labels,
+    implied: &'e [&'static str],
     error: Option<&'static str>,
     error_details: String,
 }
@@ -59,6 +60,7 @@ impl<'e> Line<'e> {
             stream: Arc::clone(&entry.labels),
             metadata,
             parsed: Labels::new(),
+            implied: &entry.implied,
             error: None,
             error_details: String::new(),
         }
@@ -77,6 +79,11 @@ impl<'e> Line<'e> {
         self.error.is_some()
     }
 
+    /// Whether the query created a label.
+    pub(crate) fn is_parsed(&self, name: &str) -> bool {
+        self.parsed.get(name).is_some()
+    }
+
     pub(crate) fn fail(&mut self, error: LineError, details: impl Into<String>) {
         self.error = Some(error.name());
         self.error_details = details.into();
@@ -89,7 +96,11 @@ impl<'e> Line<'e> {
             return;
         }
         if self.stream.get(&name).is_some() || self.metadata.get(&name).is_some() {
-            name.push_str(DUPLICATE_SUFFIX);
+            if self.implied.contains(&name.as_str()) {
+                self.remove(&name);
+            } else {
+                name.push_str(DUPLICATE_SUFFIX);
+            }
         }
         if self.parsed.get(&name).is_none() {
             self.parsed.set(name, value);
@@ -140,6 +151,7 @@ impl<'e> Line<'e> {
             stream: self.stream,
             metadata: self.metadata.into_owned(),
             parsed: self.parsed,
+            implied: self.implied.to_vec(),
             line: self.text.into_owned(),
         }
     }

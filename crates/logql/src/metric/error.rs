@@ -18,7 +18,7 @@ pub enum EvalError {
         labels: String,
     },
     /// The result has too many series.
-    #[error("the result has more than {max} series: aggregate them, for example with sum by (…)")]
+    #[error("the result has more than {max} series: aggregate them, for example with sum by (…), or raise the server's --logql-series")]
     TooManySeries {
         /// The limit.
         max: usize,

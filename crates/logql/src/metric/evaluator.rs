@@ -17,6 +17,8 @@ use std::sync::Arc;
 pub struct MetricLimits {
     /// Maximum number of series in a result.
     pub series_max: usize,
+    /// Whether further series are omitted instead of failing the query.
+    pub truncates: bool,
     /// Maximum number of series and values held by all open windows. Each takes a few hundred bytes.
     pub held_max: usize,
 }
@@ -24,7 +26,7 @@ pub struct MetricLimits {
 impl Default for MetricLimits {
     /// 500 series, which is more than a chart can usefully show, and about 200 MB.
     fn default() -> Self {
-        Self { series_max: 500, held_max: 1_000_000 }
+        Self { series_max: 500, truncates: false, held_max: 1_000_000 }
     }
 }
 
@@ -64,6 +66,7 @@ pub struct MetricEvaluator {
     series: BTreeMap<Arc<Labels>, Vec<(i64, f64)>>,
     /// The result of an instant query.
     instant: Option<Value>,
+    is_truncated: bool,
 }
 
 impl MetricEvaluator {
@@ -76,7 +79,7 @@ impl MetricEvaluator {
     /// Creates an evaluator without simplifying the query.
     pub(super) fn as_written(metric: Metric, steps: Steps, limits: MetricLimits) -> Self {
         let ranges = metric.ranges().into_iter().map(|range| RangeState::new(range.clone(), steps)).collect();
-        Self { metric, ranges, steps, limits, next: 0, series: BTreeMap::new(), instant: None }
+        Self { metric, ranges, steps, limits, next: 0, series: BTreeMap::new(), instant: None, is_truncated: false }
     }
 
     /// Returns the range aggregations to feed, from left to right. They may be simplified: for example, `sum by (pod)` is applied while lines are
@@ -135,10 +138,16 @@ impl MetricEvaluator {
         self.advance()
     }
 
-    /// Returns the result once all lines have been fed.
-    pub fn finish(mut self) -> Result<MetricResult, EvalError> {
+    /// Evaluates the remaining steps, after which no more lines can be fed. Returns whether series were omitted ([`MetricLimits::truncates`]).
+    pub fn end_input(&mut self) -> Result<bool, EvalError> {
         self.ranges.iter_mut().for_each(|range| range.end_windows(self.steps.len()));
         self.advance()?;
+        Ok(self.is_truncated)
+    }
+
+    /// Returns the result once all lines have been fed.
+    pub fn finish(mut self) -> Result<MetricResult, EvalError> {
+        self.end_input()?;
         Ok(match self.instant {
             Some(Value::Number(number)) => MetricResult::Number(number),
             Some(Value::Series(samples)) => MetricResult::Vector(samples),
@@ -157,22 +166,30 @@ impl MetricEvaluator {
         if held > self.limits.held_max { Err(EvalError::TooMuchHeld { max: self.limits.held_max }) } else { Ok(()) }
     }
 
-    fn note(&mut self, value: Value) -> Result<(), EvalError> {
+    fn note(&mut self, mut value: Value) -> Result<(), EvalError> {
         let max = self.limits.series_max;
         if self.steps.is_instant() {
-            let is_too_much = matches!(&value, Value::Series(samples) if samples.len() > max);
+            if let Value::Series(samples) = &mut value {
+                self.is_truncated = samples.len() > max;
+                samples.truncate(max);
+            }
             self.instant = Some(value);
-            return if is_too_much { Err(EvalError::TooManySeries { max }) } else { Ok(()) };
+        } else {
+            let time_ns = self.steps.time_ns(self.next);
+            let samples = match value {
+                Value::Number(value) => vec![Sample { labels: Arc::default(), value }],
+                Value::Series(samples) => samples,
+            };
+            // The series that appear first are returned, each with all of its samples.
+            for sample in samples {
+                if self.series.len() < max || self.series.contains_key(&sample.labels) {
+                    self.series.entry(sample.labels).or_default().push((time_ns, sample.value));
+                } else {
+                    self.is_truncated = true;
+                }
+            }
         }
-        let time_ns = self.steps.time_ns(self.next);
-        let samples = match value {
-            Value::Number(value) => vec![Sample { labels: Arc::default(), value }],
-            Value::Series(samples) => samples,
-        };
-        for sample in samples {
-            self.series.entry(sample.labels).or_default().push((time_ns, sample.value));
-        }
-        if self.series.len() > max { Err(EvalError::TooManySeries { max }) } else { Ok(()) }
+        if self.is_truncated && !self.limits.truncates { Err(EvalError::TooManySeries { max }) } else { Ok(()) }
     }
 }
 

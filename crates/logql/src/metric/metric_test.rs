@@ -19,6 +19,7 @@ fn log(count: i64) -> Vec<Entry> {
         timestamp_ns: n * S,
         labels: Arc::clone(&labels),
         metadata: Labels::new(),
+        implied: Vec::new(),
         line: format!("n={n} parity={}", if n % 2 == 0 { "even" } else { "odd" }),
     };
     (1..=count).map(entry).collect()
@@ -109,6 +110,46 @@ fn a_line_that_cannot_be_read_fails_the_query_unless_it_is_left_out() {
 }
 
 #[test]
+fn parser_errors_count_if_the_query_asks_for_them_or_has_all_its_labels() {
+    let lines = [r#"{"code":503,"ms":""}"#, r#"{"code":200,"ms":4}"#, r#"{"code":502,"trace":"at ma"#, "\tat main.go:12", r#"{"co"#];
+    let entries: Vec<Entry> = log(5).into_iter().zip(lines).map(|(entry, line)| Entry { line: line.to_owned(), ..entry }).collect();
+    for (text, expected) in [
+        ("sum(count_over_time(LINES | code >= 500 [9s]))", Some(2.0)),
+        ("sum(count_over_time(LINES | code >= 500 | __error__=`` [9s]))", Some(1.0)),
+        ("sum(count_over_time(LINES | __error__!=`` [9s]))", Some(3.0)),
+        ("max(sum by (__error__) (count_over_time(LINES [9s])))", Some(3.0)),
+        ("sum(sum_over_time(LINES | unwrap ms [9s]))", Some(4.0)),
+        ("sum by (ms) (count_over_time(LINES | code >= 500 [9s]))", None),
+        ("sum(count_over_time(LINES | __error__=`` | ms > 1 [9s]))", None),
+    ] {
+        let result = evaluate(&metric(&text.replace("LINES", r#"{app="a"} | json"#)), Steps::instant(9 * S), MetricLimits::default(), &entries);
+        assert_eq!(result.ok(), expected.map(|value| MetricResult::Vector(vec![Sample { labels: Arc::default(), value }])), "{text}");
+    }
+}
+
+#[test]
+fn a_truncated_result_has_complete_series() {
+    let (query, steps) = (metric(r#"sum by (n) (count_over_time({app="a"} | logfmt [3s]))"#), Steps::range(0, 20 * S, S).unwrap());
+    for (series_max, is_truncated) in [(4, true), (6, false)] {
+        let mut evaluator = MetricEvaluator::new(&query, steps, MetricLimits { series_max, truncates: true, ..MetricLimits::default() });
+        log(6).iter().try_for_each(|entry| evaluator.push(entry)).unwrap();
+        assert_eq!(evaluator.end_input(), Ok(is_truncated));
+        let Ok(MetricResult::Matrix(series)) = evaluator.finish() else { panic!("a range query has a matrix") };
+        assert_eq!(series.iter().map(|series| series.samples.len()).collect::<Vec<_>>(), vec![3; series_max]);
+    }
+}
+
+#[test]
+fn keywords_ignore_case_and_labels_do_not() {
+    let usual = r#"sum by (By) (rate({Or="a"} |= "x" or "y" | json | a = ip("::1") or b > 1 and AND="c" | unwrap bytes(Size) [1m] offset 1m))
+        > bool on (On) group_left vector(1) unless approx_topk(1, label_replace(vector(1), "a", "b", "c", "d"))"#;
+    let loud = r#"SUM BY (By) (Rate({Or="a"} |= "x" OR "y" | JSON | a = IP("::1") OR b > 1 AND AND="c" | UNWRAP BYTES(Size) [1m] OFFSET 1m))
+        > BOOL ON (On) GROUP_LEFT VECTOR(1) UNLESS APPROX_TOPK(1, LABEL_REPLACE(VECTOR(1), "a", "b", "c", "d"))"#;
+    assert_eq!(metric(loud), metric(usual));
+    assert!(metric(loud).to_string().contains("(By)"));
+}
+
+#[test]
 fn an_engine_may_reduce_series_only_where_the_query_passes_them_on_unchanged() {
     use crate::SeriesReduction::{Count, Top};
     let (lines, steps) = (r#"count_over_time({app="a"} | logfmt [4s])"#, Steps::instant(10 * S));
@@ -116,6 +157,7 @@ fn an_engine_may_reduce_series_only_where_the_query_passes_them_on_unchanged() {
     for (text, expected) in [
         ("topk(3, sum by (n) (LINES))", Some(Top(3))),
         ("count(LINES) > 1", Some(Count)),
+        ("count(count by (n) (LINES))", Some(Count)),
         ("count by (parity) (LINES)", None),
         ("topk(3, avg by (n) (LINES))", None),
         ("count(LINES > 1)", None),
@@ -130,7 +172,7 @@ fn an_engine_may_reduce_series_only_where_the_query_passes_them_on_unchanged() {
 #[test]
 fn memory_is_bounded_by_series_and_windows() {
     let run = |text: &str, limits| evaluate(&metric(text), Steps::range(0, 1_000 * S, 10 * S).unwrap(), limits, &log(1_000));
-    let limits = MetricLimits { series_max: 10, held_max: 100 };
+    let limits = MetricLimits { series_max: 10, truncates: false, held_max: 100 };
     assert_eq!(run(r#"count_over_time({app="a"} | logfmt [10s])"#, limits).unwrap_err(), EvalError::TooManySeries { max: 10 });
     assert_eq!(run(r#"count(count_over_time({app="a"} | logfmt [500s]))"#, limits).unwrap_err(), EvalError::TooMuchHeld { max: 100 });
     assert!(run(r#"count(count_over_time({app="a"} | logfmt [50s]))"#, limits).is_ok(), "windows that are over are forgotten");

@@ -5,7 +5,7 @@ use super::{EvalError, Sample, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, Line, LineError};
-use crate::query::{Conversion, Grouping, RangeAggregation, RangeOp, TextTest, Unwrap};
+use crate::query::{Conversion, Grouping, LabelFilter, RangeAggregation, RangeOp, Stage, TextTest, Unwrap};
 use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -128,19 +128,38 @@ impl RangeAggregation {
     /// Returns the series and the value that an entry contributes, or `None` if it is filtered out.
     ///
     /// # Errors
-    /// [`EvalError::Line`] if the line still has an error at the end of the pipeline.
+    /// [`EvalError::Line`] if the line still has an unexpected error at the end of the pipeline.
     pub fn sample(&self, entry: &Entry) -> Result<Option<(Labels, f64)>, EvalError> {
         let Some(mut line) = self.log.run(entry) else { return Ok(None) };
         let Some(value) = value(self, &mut line) else { return Ok(None) };
-        if let Some(error) = line.get(ERROR_LABEL) {
+        if let Some(error) = line.get(ERROR_LABEL).filter(|error| !self.tolerates(error, &line)) {
             let details = line.get(ERROR_DETAILS_LABEL).unwrap_or_default().to_owned();
             return Err(EvalError::Line { error: error.to_owned(), details, labels: entry.labels.to_string() });
         }
         Ok(Some((series_labels(self, &line), value)))
     }
+
+    /// Whether a line counts despite an error. As in Loki, that is so for a parser's error if the query refers to `__error__`, and for truncated
+    /// JSON in which all labels that the query needs precede the cut.
+    fn tolerates(&self, error: &str, line: &Line<'_>) -> bool {
+        let stages = &self.log.pipeline.stages;
+        let filters = stages.iter().filter_map(|stage| if let Stage::Labels(filter) = stage { Some(filter) } else { None });
+        let filters = filters.chain(self.unwrap.iter().flat_map(|unwrap| &unwrap.filters));
+        let mut needed: Vec<&str> = filters.flat_map(LabelFilter::tests).map(|(name, _)| name).collect();
+        needed.extend(self.unwrap.as_ref().map(|unwrap| unwrap.label.as_str()));
+        let by = if let Some(Grouping::By(names)) = &self.grouping { Some(names) } else { None };
+        needed.extend(by.into_iter().flatten().map(String::as_str));
+        if needed.contains(&ERROR_LABEL) {
+            return [LineError::Json.name(), LineError::Logfmt.name()].contains(&error);
+        }
+        // A template may read any label.
+        let has_templates = stages.iter().any(|stage| matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_)));
+        let is_complete = by.is_some() && !has_templates && !needed.is_empty() && needed.iter().all(|name| line.is_parsed(name));
+        error == LineError::Json.name() && is_complete
+    }
 }
 
-/// Returns the value of a line, or `None` if it lacks the unwrapped label.
+/// Returns the value of a line, or `None` if the unwrapped label is absent or empty.
 fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
     let Some(unwrap) = &aggregation.unwrap else {
         return Some(match aggregation.op {
@@ -148,7 +167,7 @@ fn value(aggregation: &RangeAggregation, line: &mut Line<'_>) -> Option<f64> {
             _ => 1.0,
         });
     };
-    let text = line.get(&unwrap.label)?;
+    let text = line.get(&unwrap.label).filter(|text| !text.is_empty())?;
     let value = unwrap.conversion.read(text);
     if value.is_none() {
         let details = format!("the value {text:?} of {} is not a valid {}", unwrap.label, unwrap.conversion.kind());

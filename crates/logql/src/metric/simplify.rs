@@ -11,6 +11,14 @@ use crate::query::{Grouping, LabelSource, Metric, Parser, RangeAggregation, Rang
 pub(super) fn simplified(metric: Metric) -> Metric {
     match metric {
         Metric::Aggregation(mut aggregation) => {
+            // A count uses only the labels of its series, so a sum, which can group lines early, may produce them.
+            if aggregation.op == VectorOp::Count
+                && let Metric::Aggregation(inner) = &mut *aggregation.of
+                && matches!(inner.op, VectorOp::Count | VectorOp::Avg | VectorOp::Min | VectorOp::Max)
+                && matches!(&*inner.of, Metric::Range(range) if joins(VectorOp::Sum, range))
+            {
+                inner.op = VectorOp::Sum;
+            }
             if let Metric::Range(range) = &mut *aggregation.of
                 && joins(aggregation.op, range)
             {

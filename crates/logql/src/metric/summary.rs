@@ -72,7 +72,7 @@ impl Summary {
             RangeOp::Stdvar => self.squares / self.count,
             RangeOp::Stddev => (self.squares / self.count).sqrt(),
             RangeOp::Quantile => of_quantile(&mut self.values, quantile.unwrap_or(0.5)),
-            RangeOp::RateCounter => return self.counter_growth(end_ns, range_ns).map(|growth| growth / range_s),
+            RangeOp::RateCounter => self.counter_growth(end_ns, range_ns).unwrap_or(0.0) / range_s,
         })
     }
 
@@ -139,7 +139,7 @@ mod tests {
         let summary = joined(&[10.0, 20.0, 5.0, 15.0], 2, RangeOp::RateCounter);
         // Increases of 10, 5 and 10 over three seconds, extrapolated by half a second on each side.
         assert_eq!(summary.clone().value(RangeOp::RateCounter, None, 3_500_000_000, 4_000_000_000), Some(25.0 * 4.0 / 3.0 / 4.0));
-        assert_eq!(joined(&[1.0], 0, RangeOp::RateCounter).value(RangeOp::RateCounter, None, 1, 1), None);
+        assert_eq!(joined(&[1.0], 0, RangeOp::RateCounter).value(RangeOp::RateCounter, None, 1, 1), Some(0.0));
     }
 
     proptest! {

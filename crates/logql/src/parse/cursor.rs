@@ -12,6 +12,8 @@ pub(super) struct Cursor<'t> {
     depth: usize,
     operators: usize,
     regexes: usize,
+    /// The value of `now` in templates.
+    pub(super) now_ns: Option<i64>,
 }
 
 impl<'t> Cursor<'t> {
@@ -19,7 +21,7 @@ impl<'t> Cursor<'t> {
         if text.len() > TEXT_BYTES_MAX {
             return Err(ParseError::new(text, 0, format!("the query is {} bytes long, more than the limit of {TEXT_BYTES_MAX}", text.len())));
         }
-        Ok(Self { text, tokens: lex(text)?, at: 0, depth: 0, operators: 0, regexes: 0 })
+        Ok(Self { text, tokens: lex(text)?, at: 0, depth: 0, operators: 0, regexes: 0, now_ns: None })
     }
 
     pub(super) fn peek(&self) -> &Token {
@@ -45,8 +47,18 @@ impl<'t> Cursor<'t> {
         matches!(self.peek(), Token::Sign(other) if *other == sign)
     }
 
+    /// Returns the word `ahead` positions further on in lower case, because keywords ignore case. Empty for other tokens.
+    pub(super) fn keyword_at(&self, ahead: usize) -> String {
+        if let Token::Word(word) = self.peek_at(ahead) { word.to_ascii_lowercase() } else { String::new() }
+    }
+
+    /// Whether a keyword comes next. `AND="x"` is a label filter.
     pub(super) fn is_word(&self, word: &str) -> bool {
-        matches!(self.peek(), Token::Word(other) if other == word)
+        matches!(self.peek(), Token::Word(other) if other.eq_ignore_ascii_case(word)) && !self.is_comparison_at(1)
+    }
+
+    pub(super) fn is_comparison_at(&self, ahead: usize) -> bool {
+        matches!(self.peek_at(ahead), Token::Sign("=" | "==" | "!=" | "=~" | "!~" | ">" | ">=" | "<" | "<="))
     }
 
     /// Consumes a sign if it is the next token.

@@ -64,8 +64,7 @@ fn all(cursor: &mut Cursor<'_>) -> Result<LabelFilter, ParseError> {
 /// Whether another filter follows without a separator.
 fn begins_part(cursor: &Cursor<'_>) -> bool {
     // `offset -5m` and `or` are not labels here.
-    let is_comparison = matches!(cursor.peek_at(1), Token::Sign("=" | "==" | "!=" | "=~" | "!~" | ">" | ">=" | "<" | "<="));
-    cursor.is_sign("(") || (matches!(cursor.peek(), Token::Word(_)) && is_comparison)
+    cursor.is_sign("(") || (matches!(cursor.peek(), Token::Word(_)) && cursor.is_comparison_at(1))
 }
 
 fn part(cursor: &mut Cursor<'_>) -> Result<LabelFilter, ParseError> {
@@ -81,7 +80,7 @@ fn part(cursor: &mut Cursor<'_>) -> Result<LabelFilter, ParseError> {
             Some(test) => LabelTest::Text(test),
             None => return cursor.wanted("a comparison"),
         },
-        (Token::Sign(sign @ ("=" | "==" | "!=")), Token::Word(word)) if word == "ip" => {
+        (Token::Sign(sign @ ("=" | "==" | "!=")), Token::Word(word)) if word.eq_ignore_ascii_case("ip") => {
             let is_negated = *sign == "!=";
             cursor.next();
             LabelTest::Ip { is_negated, range: ip(cursor)? }

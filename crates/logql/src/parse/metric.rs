@@ -52,7 +52,7 @@ fn operator(token: &Token) -> Option<BinaryOp> {
         Token::Sign(">=") => BinaryOp::Compare(Comparison::GreaterOrEqual),
         Token::Sign("<") => BinaryOp::Compare(Comparison::Less),
         Token::Sign("<=") => BinaryOp::Compare(Comparison::LessOrEqual),
-        Token::Word(word) => match word.as_str() {
+        Token::Word(word) => match word.to_ascii_lowercase().as_str() {
             "and" => BinaryOp::And,
             "or" => BinaryOp::Or,
             "unless" => BinaryOp::Unless,
@@ -65,19 +65,19 @@ fn operator(token: &Token) -> Option<BinaryOp> {
 /// Parses an optional `on (pod) group_left (node)`.
 fn matching(cursor: &mut Cursor<'_>, op: BinaryOp) -> Result<Matching, ParseError> {
     let labels = match cursor.peek() {
-        Token::Word(word) if word == "on" => {
+        Token::Word(word) if word.eq_ignore_ascii_case("on") => {
             cursor.next();
             Some(Grouping::By(cursor.names()?))
         }
-        Token::Word(word) if word == "ignoring" => {
+        Token::Word(word) if word.eq_ignore_ascii_case("ignoring") => {
             cursor.next();
             Some(Grouping::Without(cursor.names()?))
         }
         _ => None,
     };
     let side = match cursor.peek() {
-        Token::Word(word) if word == "group_left" => Side::Left,
-        Token::Word(word) if word == "group_right" => Side::Right,
+        Token::Word(word) if word.eq_ignore_ascii_case("group_left") => Side::Left,
+        Token::Word(word) if word.eq_ignore_ascii_case("group_right") => Side::Right,
         _ => return Ok(Matching { labels, many: None }),
     };
     if op.is_set() || labels.is_none() {
@@ -105,7 +105,7 @@ fn operand(cursor: &mut Cursor<'_>) -> Result<Metric, ParseError> {
                 cursor.error("expected a metric query, got a log query: aggregate the lines, for example with count_over_time({app=\"shop\"}[5m])")
             );
         }
-        Token::Word(name) => name.clone(),
+        Token::Word(name) => name.to_ascii_lowercase(),
         _ => return cursor.wanted("a selector such as {app=\"shop\"}, a function or a number"),
     };
     if let Some(op) = RangeOp::named(&name) {

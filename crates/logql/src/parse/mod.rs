@@ -27,7 +27,17 @@ const REGEXES_MAX: usize = 50;
 /// # Errors
 /// Returns a [`ParseError`] with the position. Never panics on any input.
 pub fn parse(text: &str) -> Result<Query, ParseError> {
+    query(Cursor::new(text)?)
+}
+
+/// Like [`parse`], but replaces the template function `now` with a fixed time, so that all indexers evaluate the query alike.
+pub fn parse_at(text: &str, now_ns: i64) -> Result<Query, ParseError> {
     let mut cursor = Cursor::new(text)?;
+    cursor.now_ns = Some(now_ns);
+    query(cursor)
+}
+
+fn query(mut cursor: Cursor<'_>) -> Result<Query, ParseError> {
     let query = if cursor.is_log() { Query::Log(log(&mut cursor)?) } else { Query::Metric(metric::expression(&mut cursor)?) };
     cursor.end()?;
     Ok(query)

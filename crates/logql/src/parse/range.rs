@@ -69,7 +69,7 @@ fn parts(cursor: &mut Cursor<'_>) -> Result<RangeArgument, ParseError> {
                     stage => parts.stages.push(stage),
                 }
             }
-        } else if cursor.is_sign("|") && *cursor.peek_at(1) == Token::Word("unwrap".to_owned()) && !matches!(cursor.peek_at(2), Token::Sign(_)) {
+        } else if cursor.is_sign("|") && cursor.keyword_at(1) == "unwrap" && !matches!(cursor.peek_at(2), Token::Sign(_)) {
             parts.unwrap = Some(unwrap(cursor)?);
         } else if !stage::stage(cursor, &mut parts.stages)? {
             return Ok(parts);
@@ -103,7 +103,7 @@ fn unwrap(cursor: &mut Cursor<'_>) -> Result<Unwrap, ParseError> {
     if !cursor.takes("(") {
         return Ok(Unwrap { label: name, conversion: Conversion::Number, filters: Vec::new() });
     }
-    let conversion = match name.as_str() {
+    let conversion = match name.to_ascii_lowercase().as_str() {
         "duration" => Conversion::Duration,
         "duration_seconds" => Conversion::DurationSeconds,
         "bytes" => Conversion::Bytes,

@@ -7,16 +7,16 @@ use super::lexer::Token;
 use crate::line::{IpRange, JsonPath, LinePattern};
 use crate::query::{LabelFormat, LabelPick, LabelSource, LineFilter, LineTest, LogfmtOptions, Matcher, Parser, Pipeline, Selector, Stage, TextTest};
 use crate::regex::Regex;
-use crate::template::Template;
+use crate::template::{Template, with_now};
 
 /// `{app="shop", pod=~"web-.*"}`
 pub(super) fn selector(cursor: &mut Cursor<'_>) -> Result<Selector, ParseError> {
     if !cursor.takes("{") {
         return cursor.wanted("a selector such as {app=\"shop\"}");
     }
-    let mut matchers = Vec::new();
+    let (mut matchers, mut index) = (Vec::new(), None);
     while !cursor.takes("}") {
-        if !matchers.is_empty() {
+        if !matchers.is_empty() || index.is_some() {
             cursor.expect(",")?;
             // A trailing comma is allowed.
             if cursor.takes("}") {
@@ -25,11 +25,14 @@ pub(super) fn selector(cursor: &mut Cursor<'_>) -> Result<Selector, ParseError> 
         }
         let name = cursor.name()?;
         match text_test(cursor)? {
+            Some(TextTest::Is(value)) if name == Selector::INDEX && index.is_none() => index = Some(value),
+            Some(_) if name == Selector::INDEX => return cursor.wanted("one __index__ matcher, with ="),
             Some(test) => matchers.push(Matcher { name, test }),
             None => return cursor.wanted("=, !=, =~ or !~"),
         }
     }
-    Ok(Selector { matchers })
+    // An empty value means the default index, so that a dashboard variable can be left empty.
+    Ok(Selector { matchers, index: index.filter(|name| !name.is_empty()) })
 }
 
 /// Parses `="a"`, `!="a"`, `=~"a"` or `!~"a"` if one comes next.
@@ -61,11 +64,7 @@ pub(super) fn stage(cursor: &mut Cursor<'_>, stages: &mut Vec<Stage>) -> Result<
         Token::Sign("|") => {
             cursor.next();
             // A field may have the name of a stage. It is a field if a comparison follows.
-            let is_field = matches!(cursor.peek_at(1), Token::Sign("=" | "==" | "!=" | "=~" | "!~" | ">" | ">=" | "<" | "<="));
-            let keyword = match cursor.peek() {
-                Token::Word(word) if !is_field => word.clone(),
-                _ => String::new(),
-            };
+            let keyword = if cursor.is_comparison_at(1) { String::new() } else { cursor.keyword_at(0) };
             match named(cursor, &keyword)? {
                 Some(stage) => stage,
                 None => {
@@ -148,6 +147,7 @@ pub(super) fn ip(cursor: &mut Cursor<'_>) -> Result<IpRange, ParseError> {
 
 fn template(cursor: &mut Cursor<'_>) -> Result<Template, ParseError> {
     let text = cursor.quoted()?;
+    let text = cursor.now_ns.map(|now_ns| with_now(&text, now_ns)).unwrap_or(text);
     Template::parse(&text).map_err(|problem| cursor.error_before(problem))
 }
 

@@ -1,8 +1,8 @@
-//! Go time layouts, which describe a format by example of the time `Mon Jan 2 15:04:05 MST 2006`. All times are UTC.
+//! Go time layouts, which describe a format by example of the time `Mon Jan 2 15:04:05 MST 2006`. Times are written in UTC.
 
 use jiff::Timestamp;
 use jiff::fmt::strtime::{self, BrokenDownTime};
-use jiff::tz::Offset;
+use jiff::tz::TimeZone;
 
 /// Layout elements and their `strftime` equivalents. Of two with a common prefix, the longer comes first.
 const PARTS: [(&str, &str); 35] = [
@@ -48,19 +48,19 @@ pub(super) fn write(layout: &str, time: Timestamp) -> Result<String, String> {
     strtime::format(translate(layout, false), time).map_err(|error| error.to_string())
 }
 
-/// Parses a time. As in Go, the zone defaults to UTC and the date to year 0.
-pub(super) fn read(layout: &str, text: &str) -> Result<Timestamp, String> {
+/// Parses a time. `zone` applies if the text has no offset. As in Go, the date defaults to year 0.
+pub(super) fn read(layout: &str, text: &str, zone: &TimeZone) -> Option<Timestamp> {
     let format = translate(layout, true);
     // `Z` means a zero offset.
     let text = match text.strip_suffix('Z') {
         Some(rest) if format.ends_with("%:z") => format!("{rest}+00:00"),
         _ => text.to_owned(),
     };
-    let parsed = strtime::parse(&format, &text).map_err(|_| format!("{text:?} does not match the layout {layout:?}"))?;
-    to_timestamp(parsed).map_err(|error| error.to_string())
+    let zone = if format.contains("UTC") { TimeZone::UTC } else { zone.clone() };
+    to_timestamp(strtime::parse(&format, &text).ok()?, &zone).ok()
 }
 
-fn to_timestamp(mut parsed: BrokenDownTime) -> Result<Timestamp, jiff::Error> {
+fn to_timestamp(mut parsed: BrokenDownTime, zone: &TimeZone) -> Result<Timestamp, jiff::Error> {
     if parsed.year().is_none() {
         parsed.set_year(Some(0))?;
     }
@@ -72,7 +72,7 @@ fn to_timestamp(mut parsed: BrokenDownTime) -> Result<Timestamp, jiff::Error> {
         parsed.set_hour(Some(0))?;
     }
     if parsed.offset().is_none() {
-        parsed.set_offset(Some(Offset::UTC));
+        return zone.to_timestamp(parsed.to_datetime()?);
     }
     parsed.to_timestamp()
 }
@@ -123,6 +123,7 @@ mod tests {
 
     #[test]
     fn times_are_written_and_read_by_layouts() {
+        let read = |layout, text| read(layout, text, &TimeZone::UTC);
         let time: Timestamp = "2026-03-04T15:06:07.089Z".parse().unwrap();
         for (layout, text) in [
             ("2006-01-02T15:04:05.000Z07:00", "2026-03-04T15:06:07.089Z"),
@@ -136,6 +137,6 @@ mod tests {
         assert_eq!(read("2006-01-02", "2026-03-04").unwrap().to_string(), "2026-03-04T00:00:00Z");
         assert_eq!(read("15:04:05", "15:06:07.5").unwrap().to_string(), "0000-01-01T15:06:07.5Z");
         assert_eq!(read("2006-01-02T15:04:05Z07:00", "2026-03-04T16:06:07+01:00").unwrap().to_string(), "2026-03-04T15:06:07Z");
-        assert!(read("2006", "x").unwrap_err().contains("does not match the layout"));
+        assert_eq!(read("2006", "x"), None);
     }
 }

@@ -11,6 +11,7 @@ fn entry() -> Entry {
         timestamp_ns: 1_798_112_905_000_000_001,
         labels: Arc::new(labels.into_iter().collect()),
         metadata: Labels::new(),
+        implied: Vec::new(),
         line: "the line".to_owned(),
     }
 }
@@ -46,6 +47,20 @@ fn functions_take_what_comes_through_the_pipe_last() {
     ] {
         assert_eq!(render(template).unwrap(), text, "{template}");
     }
+}
+
+#[test]
+fn dates_are_read_in_a_zone_and_other_text_is_the_zero_time() {
+    for (zone, time) in [("Europe/Berlin", "10:00"), ("Nowhere", "12:00")] {
+        assert_eq!(render(&format!(r#"{{{{ toDateInZone "2006-01-02 15:04" "{zone}" "2026-07-01 12:00" | date "15:04" }}}}"#)).unwrap(), time);
+    }
+    assert_eq!(render(r#"{{ toDate "2006-01-02" .method }}"#).unwrap(), "0001-01-01 00:00:00 +0000 UTC");
+}
+
+#[test]
+fn now_is_replaced_only_where_it_is_called() {
+    let template = r#"now {{ now | unixEpoch }} {{ unixEpoch now }}{{ .now }} {{ "a\" now" }} {{ `now` }}{{/* " now */}} now"#;
+    assert_eq!(render(&with_now(template, 1_800_000_000_000_000_000)).unwrap(), r#"now 1800000000 1800000000 a" now now now"#);
 }
 
 #[test]
@@ -110,5 +125,6 @@ proptest! {
     ]), 0..16), any in ".{0,20}") {
         let _ = render(&pieces.concat());
         let _ = render(&any);
+        prop_assert_eq!(with_now(&pieces.concat(), 1), pieces.concat());
     }
 }

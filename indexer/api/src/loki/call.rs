@@ -2,7 +2,7 @@
 
 use super::Loki;
 use super::error::LokiError;
-use super::params::{LokiParams, is_categorized};
+use super::params::{LokiParams, is_categorized, is_drilldown};
 use crate::caller::{AuthenticatedCaller, credentials_of};
 use crate::otlp::read_body;
 use crate::tenant::tenants_of;
@@ -11,7 +11,8 @@ use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, Method};
 use siltstone_access::{AccessTarget, Permission};
 use siltstone_core::CallerScope;
-use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse, parse_selector};
+use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse_at, parse_selector};
+use siltstone_search::logql::{LogQlEngine, LogQlOptions};
 use std::collections::BTreeSet;
 
 /// The label that holds an entry's namespace.
@@ -22,6 +23,7 @@ pub(super) struct LokiRequest {
     pub(super) headers: HeaderMap,
     pub(super) caller: AuthenticatedCaller,
     pub(super) params: LokiParams,
+    now_ns: i64,
 }
 
 impl FromRequest<Loki> for LokiRequest {
@@ -39,12 +41,18 @@ impl LokiRequest {
         // Authenticate before reading the body.
         let caller = AuthenticatedCaller::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
         let form = if method == Method::POST || method == Method::PUT { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
-        Ok(Self { params: LokiParams::new(uri.query().unwrap_or_default(), &form), headers, caller })
+        Ok(Self { params: LokiParams::new(uri.query().unwrap_or_default(), &form), headers, caller, now_ns: loki.clock.now_ns() })
     }
 
-    /// The namespaces that the request restricts itself to, if any.
+    /// The tenants that the request restricts itself to, if any.
     pub(super) fn tenants(&self) -> Option<Vec<String>> {
         tenants_of(&self.headers)
+    }
+
+    /// Returns the engine with the settings of this request.
+    pub(super) fn engine(&self, loki: &Loki) -> Result<LogQlEngine, LokiError> {
+        let options = LogQlOptions { truncates: is_drilldown(&self.headers), interval_ns: self.params.interval_ns()?, ..loki.logql.options() };
+        Ok(loki.logql.for_request(options))
     }
 
     /// How lines are grouped into streams in the response.
@@ -55,7 +63,7 @@ impl LokiRequest {
     /// Parses the query and checks that its selectors are selective.
     pub(super) fn query(&self) -> Result<Query, LokiError> {
         let text = self.params.get("query").ok_or(LokiError::Missing { name: "query", expected: "a query such as {namespace=\"shop\"}" })?;
-        let query = parse(text)?;
+        let query = parse_at(text, self.now_ns)?;
         query.check_selectors()?;
         Ok(query)
     }
@@ -75,12 +83,26 @@ impl LokiRequest {
 
     /// Returns the caller's read scope over the namespaces that these selectors match.
     pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
-        let names = loki.namespaces(selectors);
+        let mut names = loki.namespaces(selectors);
+        if let Some(tenants) = self.tenants() {
+            names.extend(tenants.iter().cloned());
+            let scope = self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+            if tenants.iter().all(|tenant| scope.may_read(tenant)) {
+                return Ok(scope);
+            }
+            // Any readable namespace with entries of the tenant permits the request, even one that the selectors exclude.
+            names.extend(loki.namespaces(&[&Selector::default()]));
+        }
         Ok(self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?)
     }
 }
 
 impl Loki {
+    /// Returns the maximum number of lines in a response.
+    pub(super) fn lines_max(&self) -> usize {
+        self.answers.usage().limits().logql_lines_max
+    }
+
     /// Returns the existing namespaces that the selectors match, plus those they name explicitly, which may be created later.
     pub(super) fn namespaces(&self, selectors: &[&Selector]) -> BTreeSet<String> {
         let manifest = self.metadata.manifest();

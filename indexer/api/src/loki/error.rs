@@ -21,11 +21,11 @@ pub(super) enum LokiError {
     Parameter { name: &'static str, text: String, expected: &'static str },
     #[error("missing parameter {name}: expected {expected}")]
     Missing { name: &'static str, expected: &'static str },
-    #[error("the parameter {name} is not supported; omit it")]
-    Unsupported { name: &'static str },
     #[error("invalid time range: end must not be before start")]
     Time,
-    #[error("invalid parameter limit={limit}: a response can have at most {max} lines; add filters, or use a shorter time range")]
+    #[error(
+        "invalid parameter limit={limit}: a response can have at most {max} lines; page through the time range, or raise the server's --logql-lines"
+    )]
     Limit { limit: usize, max: usize },
     #[error("a log query needs a time range: log queries are not supported as instant queries, send them to query_range")]
     LinesAtOnce,
@@ -35,9 +35,9 @@ pub(super) enum LokiError {
     NoWebSocket,
     #[error("cannot tail logs: near and shard_like select from existing data and are not supported in a live tail")]
     NearInTail,
-    #[error("cannot tail logs: the selector and X-Scope-OrgID have no namespace in common")]
-    OtherTenant,
-    #[error("a delete needs exactly one namespace: set X-Scope-OrgID, or put namespace=\"NAME\" in the selector; if you use both, they must agree")]
+    #[error("cannot tail logs: too many namespaces were created since the tail started; reconnect")]
+    TailNamespaces,
+    #[error("a delete needs exactly one namespace or tenant: put namespace=\"NAME\" in the selector, or set X-Scope-OrgID to one tenant")]
     DeleteNamespace,
     #[error("a delete cannot be cancelled, because it takes effect immediately; only an earlier backup can restore the lines")]
     CancelDelete,

@@ -1,7 +1,7 @@
 //! Loki's HTTP API, as used by Grafana's Loki data source, Logs Drilldown, `logcli` and push clients.
 //!
 //! This module parses parameters and formats responses. Queries run in [`siltstone_search::logql`], and pushed entries take the same path as
-//! OTLP. Not supported: rules, which Grafana and Prometheus manage themselves.
+//! OTLP. Not supported: rules, which Grafana can manage itself.
 //!
 //! Source: Loki's documentation, "Loki HTTP API".
 
@@ -17,6 +17,9 @@ mod query;
 mod shape;
 mod streams;
 mod tail;
+mod volume;
+
+pub use streams::entry_of_loki_export;
 
 use super::otlp::OtlpReceiver;
 use crate::meter::LOKI_PUSH;
@@ -62,9 +65,13 @@ pub(super) fn routes(search: Result<Loki, RoleError>, ingest: Result<OtlpReceive
     let takes = match ingest {
         Ok(otlp) => {
             let bytes_max = otlp.bytes_max;
-            Router::new().route(LOKI_PUSH, post(push::push)).layer(DefaultBodyLimit::max(bytes_max)).with_state(otlp)
+            let routes = LOKI_PUSH.iter().fold(Router::new(), |routes, path| routes.route(path, post(push::push)));
+            routes.layer(DefaultBodyLimit::max(bytes_max)).with_state(otlp)
         }
-        Err(reason) => Router::new().route(LOKI_PUSH, any(move || async move { LokiError::from(reason).into_response() })),
+        Err(reason) => {
+            let reject = any(move || async move { LokiError::from(reason).into_response() });
+            LOKI_PUSH.iter().fold(Router::new(), |routes, path| routes.route(path, reject.clone()))
+        }
     };
     asks.merge(takes).merge(about::routes())
 }
@@ -73,14 +80,15 @@ fn asks(loki: Loki) -> Router {
     Router::new()
         .route("/loki/api/v1/query", on(GET_OR_POST, query::at))
         .route("/loki/api/v1/query_range", on(GET_OR_POST, query::range))
+        .route("/loki/api/v1/format_query", on(GET_OR_POST, query::format))
         .route("/loki/api/v1/explain", on(GET_OR_POST, query::explain))
         .route("/loki/api/v1/labels", on(GET_OR_POST, labels::names))
         .route("/loki/api/v1/label", on(GET_OR_POST, labels::names))
         .route("/loki/api/v1/label/{name}/values", on(GET_OR_POST, labels::values))
         .route("/loki/api/v1/series", on(GET_OR_POST, labels::series))
         .route("/loki/api/v1/index/stats", on(GET_OR_POST, labels::stats))
-        .route("/loki/api/v1/index/volume", on(GET_OR_POST, labels::volume))
-        .route("/loki/api/v1/index/volume_range", on(GET_OR_POST, labels::volume_range))
+        .route("/loki/api/v1/index/volume", on(GET_OR_POST, volume::total))
+        .route("/loki/api/v1/index/volume_range", on(GET_OR_POST, volume::range))
         .route("/loki/api/v1/detected_labels", on(GET_OR_POST, drilldown::labels))
         .route("/loki/api/v1/detected_fields", on(GET_OR_POST, drilldown::fields))
         .route("/loki/api/v1/detected_field/{name}/values", on(GET_OR_POST, drilldown::field_values))

@@ -15,9 +15,8 @@ const SINCE_NS: i64 = 3_600 * NS_PER_S;
 /// The number of steps in a range without an explicit step.
 const STEPS_DEFAULT: i64 = 250;
 
-/// The default and maximum number of lines in a response.
+/// The default number of lines in a response.
 const LINES_DEFAULT: usize = 100;
-const LINES_MAX: usize = 5_000;
 
 /// The header with which a client selects the response encoding.
 const ENCODING_HEADER: &str = "x-loki-response-encoding-flags";
@@ -43,9 +42,10 @@ impl LokiParams {
         self.0.iter().filter(|(name, value)| names.contains(&name.as_str()) && !value.is_empty()).map(|(_, value)| value.as_str())
     }
 
-    /// Rejects an unsupported parameter instead of silently ignoring it.
-    pub(super) fn refuse(&self, name: &'static str) -> Result<(), LokiError> {
-        if self.get(name).is_none_or(|value| value == "0" || value == "0s") { Ok(()) } else { Err(LokiError::Unsupported { name }) }
+    /// Returns the minimum time between two lines of a result.
+    pub(super) fn interval_ns(&self) -> Result<u64, LokiError> {
+        let expected = "a duration such as 15s, or a number of seconds";
+        Ok(self.read("interval", expected, |text| u64::try_from(duration_ns(text)?).ok())?.unwrap_or(0))
     }
 
     /// A time, in nanoseconds since the Unix epoch.
@@ -77,9 +77,9 @@ impl LokiParams {
     }
 
     /// Returns the line limit.
-    pub(super) fn lines(&self) -> Result<usize, LokiError> {
-        let limit = self.count("limit", LINES_DEFAULT)?;
-        if limit > LINES_MAX { Err(LokiError::Limit { limit, max: LINES_MAX }) } else { Ok(limit) }
+    pub(super) fn lines(&self, max: usize) -> Result<usize, LokiError> {
+        let limit = self.count("limit", LINES_DEFAULT.min(max))?;
+        if limit > max { Err(LokiError::Limit { limit, max }) } else { Ok(limit) }
     }
 
     /// Returns the sort direction.
@@ -123,6 +123,12 @@ fn duration_ns(text: &str) -> Option<i64> {
 pub(super) fn is_categorized(headers: &HeaderMap) -> bool {
     let flags = headers.get_all(ENCODING_HEADER).iter().filter_map(|flags| flags.to_str().ok());
     flags.flat_map(|flags| flags.split(',')).any(|flag| flag.trim() == super::shape::CATEGORIZE)
+}
+
+/// Whether Logs Drilldown sent the request. It can show a partial result.
+pub(super) fn is_drilldown(headers: &HeaderMap) -> bool {
+    let tags = headers.get_all("x-query-tags").iter().filter_map(|tags| tags.to_str().ok());
+    tags.flat_map(|tags| tags.split(',')).any(|tag| tag.trim().eq_ignore_ascii_case("source=grafana-lokiexplore-app"))
 }
 
 #[cfg(test)]
@@ -173,15 +179,15 @@ mod tests {
 
     #[test]
     fn limits_directions_and_what_is_not_there_are_checked() {
-        assert_eq!((params("").lines().ok(), params("limit=5000").lines().ok()), (Some(100), Some(5_000)));
+        assert_eq!((params("").lines(5_000).ok(), params("limit=5000").lines(5_000).ok()), (Some(100), Some(5_000)));
         for wrong in ["limit=0", "limit=-1", "limit=5001", "limit=many"] {
-            assert!(params(wrong).lines().is_err(), "{wrong}");
+            assert!(params(wrong).lines(5_000).is_err(), "{wrong}");
         }
         for (text, direction) in [("", Direction::Backward), ("direction=FORWARD", Direction::Forward), ("direction=backward", Direction::Backward)] {
             assert_eq!(params(text).direction().ok(), Some(direction), "{text}");
         }
         assert!(params("direction=up").direction().is_err());
-        assert!(params("interval=0s").refuse("interval").is_ok() && params("interval=5s").refuse("interval").is_err());
+        assert_eq!(["", "interval=5s", "interval=-5s"].map(|text| params(text).interval_ns().ok()), [Some(0), Some(5_000_000_000), None]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use axum::Json;
 use serde::ser::{Serialize, Serializer};
 use siltstone_logql::{Labels, MetricResult, StreamForm, StreamLine, streams, write_number};
-use siltstone_search::logql::{DetectedField, LogPattern, LogQlResult};
+use siltstone_search::logql::{DetectedField, LogPattern, LogQlEngine, LogQlReport, LogQlResult};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,20 +18,31 @@ const MS_PER_S: i64 = 1_000;
 pub(super) struct SuccessEnvelope<T> {
     status: &'static str,
     data: T,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    warnings: Option<[&'static str; 1]>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 /// Wraps a result in the envelope.
 pub(super) const fn success<T>(data: T) -> Json<SuccessEnvelope<T>> {
-    Json(SuccessEnvelope { status: "success", data, warnings: None })
+    Json(SuccessEnvelope { status: "success", data, warnings: Vec::new() })
 }
 
-/// Formats a query result, with a warning that Grafana shows if it is approximate.
-pub(super) fn query_response(answer: LogQlResult, form: StreamForm, time_ns: i64, took: Duration) -> Json<SuccessEnvelope<QueryData>> {
-    let warning = "quantiles are approximate (within 1 %), because their values do not fit into memory";
-    let warnings = matches!(answer, LogQlResult::ApproximateMetric(_)).then_some([warning]);
-    Json(SuccessEnvelope { status: "success", data: QueryData::new(answer, form, time_ns, took), warnings })
+/// Wraps a query result with the statistics and warnings of its engine. Grafana shows the warnings.
+pub(super) fn query_response(mut data: QueryData, engine: &LogQlEngine) -> Json<SuccessEnvelope<QueryData>> {
+    let (LogQlReport { is_approximate, is_truncated, unindexed_entries, lines, bytes }, mut warnings) = (engine.report(), Vec::new());
+    warnings.extend(siltstone_search::native::backfill_warning(unindexed_entries));
+    if is_approximate {
+        warnings.push("quantiles are approximate (within 1 %), because their values do not fit into memory".to_owned());
+    }
+    if is_truncated {
+        // Logs Drilldown recognizes a partial result by the words "maximum number of series".
+        warnings.push(format!("the result is partial: it exceeds the maximum number of series ({})", engine.options().series_max));
+    }
+    let summary = &mut data.stats.summary;
+    let per_second = |amount: u64| (amount as f64 / summary.exec_time.max(1e-6)) as u64;
+    (summary.lines_processed_per_second, summary.bytes_processed_per_second) = (per_second(lines), per_second(bytes));
+    (summary.total_lines_processed, summary.total_bytes_processed) = (lines, bytes);
+    Json(SuccessEnvelope { status: "success", data, warnings })
 }
 
 /// A query result.
@@ -99,11 +110,15 @@ struct Stats {
     summary: Summary,
 }
 
-#[derive(serde::Serialize)]
+#[derive(Default, serde::Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Summary {
     exec_time: f64,
     total_entries_returned: usize,
+    total_lines_processed: u64,
+    total_bytes_processed: u64,
+    lines_processed_per_second: u64,
+    bytes_processed_per_second: u64,
 }
 
 /// Labels as an object.
@@ -134,27 +149,25 @@ impl Serialize for Seconds {
 impl QueryData {
     /// Formats a query result. `time_ns` is the timestamp of an instant result.
     pub(super) fn new(answer: LogQlResult, form: StreamForm, time_ns: i64, took: Duration) -> Self {
-        use LogQlResult::{ApproximateMetric, Metric};
+        use LogQlResult::Metric;
         let (result_type, result, lines) = match answer {
             LogQlResult::Lines(lines) => {
                 let count = lines.len();
                 ("streams", QueryResultShape::Streams(streams(lines, form).into_iter().map(|stream| stream_shape(stream, form)).collect()), count)
             }
-            Metric(MetricResult::Number(value)) | ApproximateMetric(MetricResult::Number(value)) => {
-                ("scalar", QueryResultShape::Number(sample(time_ns, value)), 0)
-            }
-            Metric(MetricResult::Vector(samples)) | ApproximateMetric(MetricResult::Vector(samples)) => {
+            Metric(MetricResult::Number(value)) => ("scalar", QueryResultShape::Number(sample(time_ns, value)), 0),
+            Metric(MetricResult::Vector(samples)) => {
                 let samples = samples.into_iter().map(|found| VectorSample { metric: LabelMap(found.labels), value: sample(time_ns, found.value) });
                 ("vector", QueryResultShape::Vector(samples.collect()), 0)
             }
-            Metric(MetricResult::Matrix(series)) | ApproximateMetric(MetricResult::Matrix(series)) => {
+            Metric(MetricResult::Matrix(series)) => {
                 let values = |samples: Vec<(i64, f64)>| samples.into_iter().map(|(time_ns, value)| sample(time_ns, value)).collect();
                 let series = series.into_iter().map(|series| MatrixSeries { metric: LabelMap(series.labels), values: values(series.samples) });
                 ("matrix", QueryResultShape::Matrix(series.collect()), 0)
             }
         };
         let encoding_flags = (form == StreamForm::Categorized && result_type == "streams").then_some([CATEGORIZE]);
-        let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: lines };
+        let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: lines, ..Summary::default() };
         Self { result_type, encoding_flags, result, stats: Stats { summary } }
     }
 
@@ -162,7 +175,7 @@ impl QueryData {
     pub(super) fn of_volumes(volumes: Vec<(Labels, u64)>, time_ns: i64, took: Duration) -> Self {
         let sample =
             |(labels, bytes): (Labels, u64)| VectorSample { metric: LabelMap(Arc::new(labels)), value: Sample(Seconds(time_ns), bytes.to_string()) };
-        let summary = Summary { exec_time: took.as_secs_f64(), total_entries_returned: 0 };
+        let summary = Summary { exec_time: took.as_secs_f64(), ..Summary::default() };
         let result = QueryResultShape::Vector(volumes.into_iter().map(sample).collect());
         Self { result_type: "vector", encoding_flags: None, result, stats: Stats { summary } }
     }
@@ -233,13 +246,15 @@ pub(super) struct FieldShape {
     kind: &'static str,
     cardinality: u64,
     /// `null` for structured metadata.
-    parsers: Option<[&'static str; 1]>,
+    parsers: Option<Vec<&'static str>>,
+    #[serde(rename = "jsonPath", skip_serializing_if = "Vec::is_empty")]
+    json_path: Vec<String>,
 }
 
 impl From<DetectedField> for FieldShape {
     fn from(field: DetectedField) -> Self {
-        let DetectedField { name, kind, cardinality, parser, .. } = field;
-        Self { label: name, kind, cardinality, parsers: parser.map(|parser| [parser]) }
+        let DetectedField { name, kind, cardinality, parsers, json_path, .. } = field;
+        Self { label: name, kind, cardinality, parsers: (!parsers.is_empty()).then_some(parsers), json_path }
     }
 }
 
@@ -264,6 +279,7 @@ mod tests {
             stream: Arc::new(labels("app", "shop")),
             metadata: labels("detected_level", "error"),
             parsed: Labels::new(),
+            implied: Vec::new(),
             line: "no \"money\"".to_owned(),
         };
         let merged = json(LogQlResult::Lines(vec![line.clone()]), StreamForm::Merged);
@@ -293,7 +309,14 @@ mod tests {
 
     #[test]
     fn fields_of_structured_metadata_have_no_parser() {
-        let field = |parser| DetectedField { name: "took".to_owned(), kind: "duration", cardinality: 2, parser, values: Vec::new() };
+        let field = |parser: Option<_>| DetectedField {
+            name: "took".to_owned(),
+            kind: "duration",
+            cardinality: 2,
+            parsers: Vec::from_iter(parser),
+            json_path: Vec::new(),
+            values: Vec::new(),
+        };
         let json = |parser| serde_json::to_string(&FieldShape::from(field(parser))).expect("JSON");
         assert_eq!(json(None), r#"{"label":"took","type":"duration","cardinality":2,"parsers":null}"#);
         assert!(json(Some("json")).ends_with(r#""parsers":["json"]}"#));

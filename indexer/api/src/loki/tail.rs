@@ -1,14 +1,15 @@
 //! Live tail over a WebSocket.
 //!
-//! Lines are sent in arrival order, so none are delayed for late ones (`delay_for`). A namespace created later is included if the query names it
-//! explicitly.
+//! Lines are sent in arrival order, so none are delayed for late ones (`delay_for`). A namespace that is created later gets a tail of its own,
+//! which starts with the entries that it already has.
 //!
 //! Sources: RFC 6455, section 4.2.2; Loki's documentation, "Stream logs".
 
 use super::Loki;
-use super::call::{LokiRequest, may_mean};
+use super::call::{LokiRequest, NAMESPACE, may_mean};
 use super::error::LokiError;
 use super::shape::TailShape;
+use crate::caller::{AuthenticatedCaller, credentials_of};
 use crate::otlp::header_text;
 use crate::revoked::while_allowed;
 use crate::search::SearchService;
@@ -18,15 +19,18 @@ use axum::body::Bytes;
 use axum::extract::{Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use futures::{SinkExt, Stream, StreamExt};
+use futures::stream::{BoxStream, SelectAll};
+use futures::{SinkExt, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
-use siltstone_logql::{LogLine, LogQuery, Stage, StreamForm};
-use siltstone_search::logql::entry_of;
-use siltstone_search::native::{QueryRequest, TailFrame, TailParams};
-use std::pin::pin;
+use siltstone_access::{AccessTarget, Permission};
+use siltstone_core::CallerScope;
+use siltstone_format::manifest::is_namespace_name;
+use siltstone_logql::{Direction, LogLine, LogQuery, Query, Stage, StreamForm};
+use siltstone_search::logql::{LogQlResult, OtlpAliases, entry_of, is_of_tenants};
+use siltstone_search::native::{QueryRequest, TailFrame, TailParams, is_searched};
+use std::collections::BTreeSet;
 use std::time::Duration;
-use tokio::sync::watch;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
@@ -38,7 +42,11 @@ use tonic::metadata::MetadataMap;
 /// How far back a tail starts by default.
 const SINCE_NS: i64 = 3_600 * 1_000_000_000;
 
-/// The number of newest entries scanned for the initial lines.
+/// How often a tail checks for new namespaces, and how many times it may add some. Each addition polls the manifest separately.
+const DISCOVER_EVERY: Duration = Duration::from_secs(1);
+const ADDITIONS_MAX: usize = 256;
+
+/// The number of newest entries that the native tail starts with. Older initial lines come from a query.
 const BACKLOG_ENTRIES: u32 = 5_000;
 
 /// The ping interval. Pings detect dead clients and keep proxies from closing the connection.
@@ -56,31 +64,29 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
     if query.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Near(_) | Stage::ShardLike(_))) {
         return Err(LokiError::NearInTail);
     }
-    let lines_max = call.params.lines()?;
+    let lines_max = call.params.lines(loki.lines_max())?;
     let start_ns = call.params.time_ns("start")?.unwrap_or_else(|| loki.clock.now_ns().saturating_sub(SINCE_NS));
     let scope = call.scope(&loki, &[&query.selector]).await?;
-    let meant = match call.tenants() {
-        Some(tenants) => tenants.into_iter().filter(|name| may_mean(&query.selector, name)).collect(),
-        None => loki.namespaces(&[&query.selector]),
-    };
-    if meant.is_empty() && call.tenants().is_some() {
-        return Err(LokiError::OtherTenant);
+    let (mut meant, tenants) = (loki.namespaces(&[&query.selector]), call.tenants());
+    meant.extend(tenants.iter().flatten().filter(|name| is_namespace_name(name) && may_mean(&query.selector, name)).cloned());
+    let mut readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
+    if let Some(tenants) = &tenants {
+        readable = loki.logql.tenant_namespaces(&scope, tenants, readable).await?;
     }
-    let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
     // If no namespace is readable, pass them all, so that the error names one.
-    let namespaces = if readable.is_empty() { meant.into_iter().collect() } else { readable };
-    let ask = QueryRequest { namespaces, start_ns: Some(start_ns), ..QueryRequest::default() };
-    let service = SearchService { answers: loki.answers.clone(), authenticator: loki.authenticator.clone(), stop: loki.stop.clone() };
-    let check = service.check_of(MetadataMap::from_headers(call.headers.clone()), &ask);
+    let namespaces: Vec<String> = if readable.is_empty() { meant.iter().cloned().collect() } else { readable };
     let accept = accept.ok_or(LokiError::NoWebSocket)?;
-    let frames = loki.answers.tail(&scope, TailParams { ask, backlog: BACKLOG_ENTRIES })?;
-    let frames = while_allowed(frames.map(|frame| frame.map_err(status_of_answer)), check);
-    let (follow, stop) = (TailSession { query, form: call.form(), lines_max: Some(lines_max) }, loki.stop.clone());
+    let awaits_namespace = namespaces.is_empty() && query.selector.matchers.iter().all(|matcher| matcher.name != NAMESPACE);
+    let (aliases, form) = (OtlpAliases::used_in(&query), call.form());
+    let mut session = TailSession { loki, call, query, aliases, tenants, form, start_ns, lines_max, known: meant, frames: SelectAll::new() };
+    if !awaits_namespace {
+        session.follow(&scope, namespaces, true)?;
+    }
     tokio::spawn(async move {
         match upgrade.await {
             Ok(upgraded) => {
                 let socket = WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, None).await;
-                follow.run(socket, frames, stop).await;
+                session.run(socket).await;
             }
             Err(error) => tracing::debug!(%error, "failed to start a live tail"),
         }
@@ -98,25 +104,73 @@ fn accept_of(headers: &HeaderMap) -> Option<String> {
 
 /// A running tail.
 struct TailSession {
+    loki: Loki,
+    call: LokiRequest,
     query: LogQuery,
+    aliases: OtlpAliases,
+    tenants: Option<Vec<String>>,
     form: StreamForm,
-    /// The line limit for the first frame, which holds the backlog.
-    lines_max: Option<usize>,
+    start_ns: i64,
+    /// The maximum number of initial lines.
+    lines_max: usize,
+    /// The namespaces that are followed or were found to be unreadable.
+    known: BTreeSet<String>,
+    /// The frames of all native tails, each with whether it has the initial lines.
+    frames: SelectAll<BoxStream<'static, Result<(TailFrame, bool), Status>>>,
 }
 
 impl TailSession {
-    async fn run<F>(mut self, mut socket: WebSocketStream<TokioIo<Upgraded>>, frames: F, mut stop: watch::Receiver<bool>)
-    where
-        F: Stream<Item = Result<TailFrame, Status>>,
-    {
-        let mut frames = pin!(frames);
-        let mut pings = tokio::time::interval(PING_EVERY);
+    fn index(&self) -> &str {
+        self.query.selector.index.as_deref().unwrap_or_default()
+    }
+
+    /// Starts a native tail, which ends when the caller may no longer read its namespaces.
+    fn follow(&mut self, scope: &CallerScope, namespaces: Vec<String>, mut is_initial: bool) -> Result<(), LokiError> {
+        let ask = QueryRequest { namespaces, index: self.index().to_owned(), start_ns: Some(self.start_ns), ..QueryRequest::default() };
+        let service =
+            SearchService { answers: self.loki.answers.clone(), authenticator: self.loki.authenticator.clone(), stop: self.loki.stop.clone() };
+        let check = service.check_of(MetadataMap::from_headers(self.call.headers.clone()), &ask);
+        let frames = self.loki.answers.tail(scope, TailParams { ask, backlog: BACKLOG_ENTRIES })?;
+        let frames = frames.map(move |frame| frame.map(|frame| (frame, std::mem::take(&mut is_initial))).map_err(status_of_answer));
+        self.frames.push(while_allowed(frames, check).boxed());
+        Ok(())
+    }
+
+    /// Follows the readable namespaces that were created since the last call.
+    async fn discover(&mut self) -> Result<(), LokiError> {
+        let mut names = self.loki.namespaces(&[&self.query.selector]);
+        let manifest = self.loki.metadata.manifest();
+        names.retain(|name| !self.known.contains(name) && is_searched(&manifest, name, self.index()));
+        if names.is_empty() {
+            return Ok(());
+        }
+        if self.frames.len() > ADDITIONS_MAX {
+            return Err(LokiError::TailNamespaces);
+        }
+        // The token may have been revoked since the tail started.
+        let caller = AuthenticatedCaller::new(self.loki.authenticator.as_ref(), &credentials_of(&self.call.headers)).await?;
+        let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+        let readable: Vec<String> = names.iter().filter(|name| scope.may_read(name)).cloned().collect();
+        self.known.extend(names);
+        if readable.is_empty() { Ok(()) } else { self.follow(&scope, readable, false) }
+    }
+
+    async fn run(mut self, mut socket: WebSocketStream<TokioIo<Upgraded>>) {
+        let (mut pings, mut discoveries, mut stop) =
+            (tokio::time::interval(PING_EVERY), tokio::time::interval(DISCOVER_EVERY), self.loki.stop.clone());
         let end = loop {
             let message = tokio::select! {
-                frame = frames.next() => match frame {
-                    Some(Ok(frame)) => self.message(frame),
+                frame = self.frames.next(), if !self.frames.is_empty() => match frame {
+                    Some(Ok((frame, is_initial))) => match self.message(frame, is_initial).await {
+                        Ok(message) => message,
+                        Err(error) => break close(CloseCode::Error, &error.to_string()),
+                    },
                     Some(Err(status)) => break close(CloseCode::Error, status.message()),
                     None => break close(CloseCode::Away, "the server is shutting down"),
+                },
+                _ = discoveries.tick() => match self.discover().await {
+                    Ok(()) => None,
+                    Err(error) => break close(CloseCode::Error, &error.to_string()),
                 },
                 heard = socket.next() => match heard {
                     // Client messages are ignored. The library responds to pings.
@@ -137,17 +191,28 @@ impl TailSession {
     }
 
     /// Formats a frame, or returns `None` if it has nothing to send.
-    fn message(&mut self, TailFrame { rows, dropped }: TailFrame) -> Option<Message> {
-        let mut lines: Vec<LogLine> = rows.into_iter().filter_map(|row| self.query.line(&entry_of(row))).collect();
-        if let Some(max) = self.lines_max.take() {
-            lines.drain(..lines.len().saturating_sub(max));
+    async fn message(&mut self, TailFrame { mut rows, dropped }: TailFrame, is_initial: bool) -> Result<Option<Message>, LokiError> {
+        // A full backlog may have only some of the entries of its oldest timestamp, so those are left to the query too.
+        let oldest_ns = rows.first().and_then(|row| row.entry.timestamp_ns).filter(|_| is_initial && rows.len() >= BACKLOG_ENTRIES as usize);
+        rows.retain(|row| oldest_ns.is_none() || row.entry.timestamp_ns > oldest_ns);
+        let rows = rows.into_iter().filter(|row| self.tenants.as_ref().is_none_or(|tenants| is_of_tenants(&row.entry, tenants)));
+        let mut lines: Vec<LogLine> = rows.filter_map(|row| self.query.line(&entry_of(row, self.aliases))).collect();
+        if let Some(oldest_ns) = oldest_ns.filter(|_| lines.len() < self.lines_max) {
+            let (scope, query) = (self.call.scope(&self.loki, &[&self.query.selector]).await?, Query::Log(self.query.clone()));
+            let (end_ns, limit) = (oldest_ns.saturating_add(1), self.lines_max - lines.len());
+            let older = self.loki.logql.query_range(&scope, self.tenants.clone(), &query, self.start_ns, end_ns, 1, limit, Direction::Backward);
+            if let LogQlResult::Lines(older) = older.await? {
+                lines.splice(..0, older.into_iter().rev());
+            }
+        }
+        if is_initial {
+            lines.drain(..lines.len().saturating_sub(self.lines_max));
         }
         if lines.is_empty() && dropped == 0 {
-            return None;
+            return Ok(None);
         }
-        let text = serde_json::to_string(&TailShape::new(lines, self.form, dropped));
         // Serializing strings and numbers cannot fail.
-        text.ok().map(Message::text)
+        Ok(serde_json::to_string(&TailShape::new(lines, self.form, dropped)).ok().map(Message::text))
     }
 }
 

@@ -19,6 +19,10 @@ pub struct QueryLimits {
     pub waiting_max: usize,
     /// Queries that take at least this long are logged. Zero disables the log.
     pub slow: Duration,
+    /// The maximum number of series in a LogQL result.
+    pub logql_series_max: usize,
+    /// The maximum number of lines in a LogQL result.
+    pub logql_lines_max: usize,
 }
 
 impl Default for QueryLimits {
@@ -32,6 +36,9 @@ impl Default for QueryLimits {
             running_max,
             waiting_max: 1_024,
             slow: Duration::from_secs(5),
+            // Loki's defaults.
+            logql_series_max: 500,
+            logql_lines_max: 5_000,
         }
     }
 }

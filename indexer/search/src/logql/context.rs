@@ -1,8 +1,8 @@
 //! The view that a LogQL query runs on, and what is known about it before any row is read.
 
-use super::LogQlError;
 use super::groups::GroupBy;
 use super::narrow::IndexFilter;
+use super::{LogQlError, LogQlOptions, OtlpAliases};
 use crate::native::{AuthorizedView, SearchError};
 use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::plan::logql::{LineProgram, StageOptions};
@@ -26,6 +26,8 @@ pub(super) const PART_ROWS: usize = 64;
 /// The state of one LogQL query on a query thread.
 pub(super) struct LogQlContext {
     pub(super) view: Arc<AuthorizedView>,
+    /// Matches the entries of the request's tenants. Every filter must include it.
+    pub(super) tenants: Expr,
     /// The patterns of each `near="…"` of the query.
     pub(super) near: BTreeMap<String, Arc<[PatternHash]>>,
     /// Whether every row is read and evaluated, as a reference for tests.
@@ -34,6 +36,10 @@ pub(super) struct LogQlContext {
     pub(super) attributes: Option<BTreeSet<String>>,
     /// Whether a quantile came from a sketch.
     pub(super) is_approximate: Cell<bool>,
+    /// Whether series were omitted from the result.
+    pub(super) is_truncated: Cell<bool>,
+    pub(super) aliases: OtlpAliases,
+    pub(super) options: LogQlOptions,
 }
 
 impl LogQlContext {
@@ -51,7 +57,7 @@ impl LogQlContext {
 
     pub(super) fn stage_options(&self, plan: Option<&ColumnPlan<'_>>, narrowed: &IndexFilter) -> StageOptions {
         let stored = plan.and_then(|plan| self.columns_of(&GroupBy::these(plan.stored_names()), &BTreeSet::new()));
-        StageOptions { stored, checks_lines: !narrowed.is_exact }
+        StageOptions { stored, checks_lines: !narrowed.is_exact, aliases: self.aliases }
     }
 
     /// Returns the stages of a log query that leaves can apply, unless the index already does all they could.
@@ -72,7 +78,7 @@ impl LogQlContext {
     where
         F: FnMut(Entry) -> Result<bool, LogQlError>,
     {
-        let (mut streams, mut limit, mut after) = (StreamInterner::default(), expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX), None);
+        let (mut streams, mut limit, mut after) = (StreamInterner::new(self.aliases), expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX), None);
         loop {
             let hits = self.view.find(filter, ByTime { order, limit, after, stages: stages.cloned() })?;
             for part in hits.chunks(PART_ROWS) {

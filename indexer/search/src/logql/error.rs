@@ -21,6 +21,12 @@ pub enum LogQlError {
     /// A delete has a stage other than a line filter.
     #[error("a delete supports only a stream selector and line filters; to delete by the value of a field, use `siltstone delete`")]
     DeleteStage,
+    /// A delete names an index.
+    #[error("cannot delete with __index__, because an index can change while the delete runs; select the entries by their labels instead")]
+    DeleteIndex,
+    /// The selectors of a query name different indexes.
+    #[error("all selectors of a query must have the same __index__")]
+    MixedIndexes,
     /// The result has more streams than the limit.
     #[error("too many streams: there are more than {max}; narrow the selector or the time range")]
     TooManyStreams {
@@ -68,6 +74,8 @@ impl LogQlError {
             Self::Evaluate(error) => error.kind(),
             Self::LinesAtOneTime
             | Self::DeleteStage
+            | Self::DeleteIndex
+            | Self::MixedIndexes
             | Self::NoShard { .. }
             | Self::ShardTime { .. }
             | Self::ShardFilter { .. }

@@ -5,7 +5,7 @@ use super::context::LogQlContext;
 use super::narrow::IndexFilter;
 use super::series::function_of;
 use crate::plan::logql::SampleProgram;
-use siltstone_logql::{ColumnPlan, MetricEvaluator, MetricLimits, Query, Steps};
+use siltstone_logql::{ColumnPlan, MetricEvaluator, MetricLimits, Query, RangeOp, Steps};
 
 /// The plan of a log query, or of one range aggregation in a metric query.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
@@ -32,7 +32,11 @@ impl LogQlContext {
             plans.push(match self.count_of(range, &narrowed) {
                 Some(_) => LogQlPlan { lines: "none: the index counts them", ..plan_of(range.to_string(), &narrowed, None) },
                 None if function_of(range).is_err() => plan_of(range.to_string(), &narrowed, range.log.column_plan().as_ref()),
-                None => plan_of(range.to_string(), &narrowed, SampleProgram::column_plan(range).as_ref()),
+                None => {
+                    // Lines are read for their length even if columns supply everything else.
+                    let is_exact = narrowed.is_exact && !matches!(range.op, RangeOp::Bytes | RangeOp::BytesRate);
+                    plan_of(range.to_string(), &IndexFilter { is_exact, ..narrowed }, SampleProgram::column_plan(range).as_ref())
+                }
             });
         }
         Ok(plans)

@@ -4,6 +4,7 @@ use super::LogQlError;
 use super::context::{LogQlContext, PAGE_ROWS_MAX, may_mean};
 use crate::plan::aggregate::KeyColumn;
 use crate::plan::logql::labels::{CONTAINER, DEPLOYMENT, LEVEL, LEVEL_FIELDS, POD, SENT, SERVICE, StoredFields, label_name};
+use crate::plan::logql::otlp::{K8S_CONTAINER, K8S_DEPLOYMENT, K8S_POD, OTHER_WORKLOADS, SEVERITY_NUMBER, SEVERITY_TEXT, is_resource_label};
 use crate::query::{self, RowFilter};
 use siltstone_core::Severity;
 use siltstone_core::pattern::{PatternHash, Split, split};
@@ -135,7 +136,7 @@ impl LogQlContext {
                     needs_levels = true;
                     continue;
                 }
-                let (labels, metadata) = stored.labels();
+                let Entry { labels, metadata, .. } = stored.to_entry(self.aliases);
                 add(&mut groups, ask.names.group(namespace, pattern, &labels, &metadata), &counts);
             }
             if !needs_levels {
@@ -154,20 +155,25 @@ impl LogQlContext {
         let mut columns = Vec::new();
         let is_asked = |name: &str| match names {
             GroupBy::These(names) => names.iter().any(|other| other == name),
-            GroupBy::Stream => name != LEVEL,
+            GroupBy::Stream => ![LEVEL, SEVERITY_TEXT, SEVERITY_NUMBER].contains(&name),
             GroupBy::All => true,
         };
-        let tags = [(DEPLOYMENT, StoredColumn::Deployment), (POD, StoredColumn::Pod), (CONTAINER, StoredColumn::Container)];
-        columns.extend(tags.into_iter().filter(|(name, _)| is_asked(name) || is_asked(SERVICE)).map(|(_, column)| column));
-        if is_asked(LEVEL) {
+        let tags = [
+            (DEPLOYMENT, K8S_DEPLOYMENT, StoredColumn::Deployment),
+            (POD, K8S_POD, StoredColumn::Pod),
+            (CONTAINER, K8S_CONTAINER, StoredColumn::Container),
+        ];
+        columns
+            .extend(tags.into_iter().filter(|(name, alias, _)| is_asked(name) || is_asked(alias) || is_asked(SERVICE)).map(|(_, _, column)| column));
+        if [LEVEL, SEVERITY_TEXT, SEVERITY_NUMBER].into_iter().any(is_asked) {
             columns.push(StoredColumn::Severity);
         }
         let is_wanted = |name: &String| match names {
-            GroupBy::Stream => sent.contains(name),
-            _ => is_asked(&label_name(name)),
+            GroupBy::Stream => sent.contains(name) || is_resource_label(name),
+            _ => is_asked(&label_name(name)) || (is_asked(K8S_DEPLOYMENT) && OTHER_WORKLOADS.contains(&name.as_str())),
         };
         let wanted: Vec<&String> = attributes.iter().filter(|name| *name != SENT && is_wanted(name)).collect();
-        if wanted.len() > ATTRIBUTES_MAX {
+        if wanted.iter().filter(|name| !is_resource_label(name)).count() > ATTRIBUTES_MAX {
             return None;
         }
         columns.extend(wanted.into_iter().map(|name| StoredColumn::Attribute(name.clone())));

@@ -6,7 +6,8 @@ use super::{DetectedField, LogQlError};
 use crate::plan::logql::LineProgram;
 use crate::query::RowFilter;
 use siltstone_logql::{
-    Direction, ERROR_LABEL, Entry, Labels, LogLine, LogQuery, LogfmtOptions, Parser, Pipeline, Selector, Stage, parse_bytes, parse_duration_ns,
+    Direction, ERROR_LABEL, Entry, Labels, LogLine, LogQuery, LogfmtOptions, Parser, Pipeline, Selector, Stage, json_label_paths, parse_bytes,
+    parse_duration_ns,
 };
 use siltstone_query::TimeRange;
 use siltstone_segment::TimeOrder;
@@ -14,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of values retained per field.
 const VALUES_MAX: usize = 1_000;
+const JSON: &str = "json";
 
 impl LogQlContext {
     pub(super) fn lines(&self, query: &LogQuery, range: TimeRange, limit: usize, direction: Direction) -> Result<Vec<LogLine>, LogQlError> {
@@ -35,10 +37,12 @@ impl LogQlContext {
         direction: Direction,
     ) -> Result<Vec<LogLine>, LogQlError> {
         let order = if direction == Direction::Forward { TimeOrder::Oldest } else { TimeOrder::Newest };
-        let mut lines = Vec::new();
+        let mut lines: Vec<LogLine> = Vec::new();
         if limit > 0 {
             self.for_each_entry(filter, stages, order, limit, |entry| {
-                lines.extend(query.line(&entry));
+                if lines.last().is_none_or(|last| last.timestamp_ns.abs_diff(entry.timestamp_ns) >= self.options.interval_ns) {
+                    lines.extend(query.line(&entry));
+                }
                 Ok(lines.len() < limit)
             })?;
         }
@@ -49,23 +53,33 @@ impl LogQlContext {
     pub(super) fn fields(&self, query: &LogQuery, range: TimeRange, lines_max: usize) -> Result<Vec<DetectedField>, LogQlError> {
         let readers = LineParsers::new();
         let mut fields: BTreeMap<String, FieldStats> = BTreeMap::new();
-        let mut note = |labels: &Labels, parser| {
-            for (name, value) in labels.iter().filter(|(_, value)| !value.is_empty()) {
-                fields.entry(name.to_owned()).or_insert_with(|| FieldStats { parser, kind: None, values: BTreeSet::new() }).add(value);
-            }
-        };
         for line in self.lines(query, range, lines_max, Direction::Backward)? {
-            note(&line.metadata, None);
-            let (parser, labels) = readers.read(line.line);
-            note(&labels, Some(parser));
+            let LogLine { stream, metadata, implied, line, .. } = line;
+            for (name, value) in metadata.iter().filter(|(_, value)| !value.is_empty()) {
+                fields.entry(name.to_owned()).or_default().add(value);
+            }
+            // With the labels of its stream, a field has the name that it has in a query, such as `app_extracted`.
+            let entry = Entry { labels: stream, metadata, implied, line, ..Entry::default() };
+            let (parser, labels) = readers.read(&entry);
+            let mut paths = None;
+            for (name, value) in labels.iter().filter(|(_, value)| !value.is_empty()) {
+                let field = fields.entry(name.to_owned()).or_default();
+                field.add(value);
+                if field.parsers.insert(parser) && parser == JSON {
+                    let paths = paths.get_or_insert_with(|| json_label_paths(&entry.line));
+                    field.json_path = paths.get(name).or_else(|| paths.get(name.strip_suffix("_extracted")?)).cloned().unwrap_or_default();
+                }
+            }
         }
         Ok(fields.into_iter().map(|(name, seen)| seen.into_field(name)).collect())
     }
 }
 
 /// The type and values observed for a field.
+#[derive(Default)]
 struct FieldStats {
-    parser: Option<&'static str>,
+    parsers: BTreeSet<&'static str>,
+    json_path: Vec<String>,
     kind: Option<&'static str>,
     values: BTreeSet<String>,
 }
@@ -86,7 +100,14 @@ impl FieldStats {
 
     fn into_field(self, name: String) -> DetectedField {
         let values: Vec<String> = self.values.into_iter().collect();
-        DetectedField { name, kind: self.kind.unwrap_or("string"), cardinality: values.len() as u64, parser: self.parser, values }
+        DetectedField {
+            name,
+            kind: self.kind.unwrap_or("string"),
+            cardinality: values.len() as u64,
+            parsers: self.parsers.into_iter().collect(),
+            json_path: self.json_path,
+            values,
+        }
     }
 }
 
@@ -119,11 +140,10 @@ impl LineParsers {
     }
 
     /// Returns the name of the parser that accepts a line, and the line's fields.
-    fn read(&self, line: String) -> (&'static str, Labels) {
-        let entry = Entry { line, ..Entry::default() };
-        let parsed = |reader: &LogQuery| reader.line(&entry).map(|line| line.parsed).filter(|parsed| parsed.get(ERROR_LABEL).is_none());
+    fn read(&self, entry: &Entry) -> (&'static str, Labels) {
+        let parsed = |reader: &LogQuery| reader.line(entry).map(|line| line.parsed).filter(|parsed| parsed.get(ERROR_LABEL).is_none());
         match parsed(&self.json) {
-            Some(labels) => ("json", labels),
+            Some(labels) => (JSON, labels),
             None => ("logfmt", parsed(&self.logfmt).unwrap_or_default()),
         }
     }
@@ -135,14 +155,14 @@ mod tests {
 
     #[test]
     fn fields_of_lines_have_kinds() {
-        let readers = LineParsers::new();
-        let (parser, labels) = readers.read(r#"{"status":200,"http":{"took":"5ms"},"ok":true}"#.to_owned());
+        let read = |line: &str| LineParsers::new().read(&Entry { line: line.to_owned(), ..Entry::default() });
+        let (parser, labels) = read(r#"{"status":200,"http":{"took":"5ms"},"ok":true}"#);
         assert_eq!((parser, labels.to_string().as_str()), ("json", r#"{http_took="5ms", ok="true", status="200"}"#));
-        assert_eq!(readers.read("plain text".to_owned()), ("logfmt", Labels::new()));
+        assert_eq!(read("plain text"), ("logfmt", Labels::new()));
         for (value, kind) in [("5", "int"), ("5.5", "float"), ("true", "boolean"), ("5ms", "duration"), ("5KB", "bytes"), ("x5", "string")] {
             assert_eq!(kind_of(value), kind, "{value}");
         }
-        let mut seen = FieldStats { parser: None, kind: None, values: BTreeSet::new() };
+        let mut seen = FieldStats::default();
         ["5", "5.5", "5"].into_iter().for_each(|value| seen.add(value));
         let field = seen.into_field("took".to_owned());
         assert_eq!((field.kind, field.cardinality), ("float", 2));

@@ -16,7 +16,8 @@ type SeriesCounts = Vec<(Labels, Vec<u64>)>;
 
 impl LogQlContext {
     pub(super) fn metric(&self, metric: &Metric, steps: Steps) -> Result<MetricResult, LogQlError> {
-        let mut evaluator = MetricEvaluator::new(metric, steps, MetricLimits::default());
+        let limits = MetricLimits { series_max: self.options.series_max, truncates: self.options.truncates, ..MetricLimits::default() };
+        let mut evaluator = MetricEvaluator::new(metric, steps, limits);
         let ranges: Vec<RangeAggregation> = evaluator.ranges().cloned().collect();
         for (index, range) in ranges.iter().enumerate() {
             let narrowed = self.narrow(&range.log.needs())?;
@@ -34,6 +35,7 @@ impl LogQlContext {
                 })?;
             }
         }
+        self.is_truncated.set(evaluator.end_input()?);
         Ok(evaluator.finish()?)
     }
 

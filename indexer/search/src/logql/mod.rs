@@ -1,6 +1,6 @@
 //! Compiles LogQL to plans, which run on the same executor as native queries.
 //!
-//! A query opens the namespaces that its selectors match, the caller may read and the tenants allow. `narrow` derives its filter. `groups` and
+//! A query opens the namespaces that its selectors match and the caller may read. `narrow` derives its filter. `groups` and
 //! `series` turn range aggregations into aggregation plans, and `lines` pages through the rows of a log query. The evaluator of `siltstone_logql`
 //! combines series and formats lines.
 //!
@@ -14,24 +14,32 @@ mod groups;
 mod lines;
 mod metric;
 mod narrow;
+mod options;
 mod series;
 mod shard_filters;
 mod shards;
 mod streams;
+mod tenants;
+mod volume;
 mod windows;
 
+pub use crate::plan::logql::otlp::OtlpAliases;
 pub use error::LogQlError;
 pub use explain::LogQlPlan;
+pub use options::{LogQlOptions, LogQlReport};
+pub use tenants::is_of_tenants;
 
 use crate::native::{SearchEngine, SearchError};
 use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
+use crate::plan::logql::otlp::is_resource_label;
 use crate::query;
 use context::{LogQlContext, may_mean, range_of};
+use parking_lot::Mutex;
 use shard_filters::with_shard_lookback;
 use siltstone_core::CallerScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
 use siltstone_query::TimeRange;
-use siltstone_runtime::usage::{self, WorkContext};
+use siltstone_runtime::usage::{self, Resource, WorkContext};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -46,6 +54,8 @@ const NEAR_PATTERNS: usize = 20;
 pub struct LogQlEngine {
     answers: SearchEngine,
     is_plain: bool,
+    options: LogQlOptions,
+    report: Arc<Mutex<LogQlReport>>,
 }
 
 /// The result of a LogQL query.
@@ -55,14 +65,12 @@ pub enum LogQlResult {
     Lines(Vec<LogLine>),
     /// The result of a metric query.
     Metric(siltstone_logql::MetricResult),
-    /// The result of a metric query in which a quantile comes from a sketch, because its values did not fit into memory.
-    ApproximateMetric(siltstone_logql::MetricResult),
 }
 
 /// Converts a row to a LogQL entry.
 #[must_use]
-pub fn entry_of(row: query::FoundRow) -> siltstone_logql::Entry {
-    StreamInterner::default().entry_of(row.entry)
+pub fn entry_of(row: query::FoundRow, aliases: OtlpAliases) -> siltstone_logql::Entry {
+    StreamInterner::new(aliases).entry_of(row.entry)
 }
 
 /// Statistics of the data that a selector matches.
@@ -98,8 +106,10 @@ pub struct DetectedField {
     pub kind: &'static str,
     /// The number of distinct values in the sampled lines.
     pub cardinality: u64,
-    /// The parser that extracts it, `json` or `logfmt`, or `None` for structured metadata.
-    pub parser: Option<&'static str>,
+    /// The parsers that extract it, `json` and `logfmt`. Empty for structured metadata.
+    pub parsers: Vec<&'static str>,
+    /// The keys that lead to it in JSON lines.
+    pub json_path: Vec<String>,
     /// The values.
     pub values: Vec<String>,
 }
@@ -107,14 +117,32 @@ pub struct DetectedField {
 impl LogQlEngine {
     /// Creates a LogQL engine on top of the search service.
     #[must_use]
-    pub const fn new(answers: SearchEngine) -> Self {
-        Self { answers, is_plain: false }
+    pub fn new(answers: SearchEngine) -> Self {
+        Self { options: answers.usage().limits().into(), answers, is_plain: false, report: Arc::default() }
     }
 
     /// Creates a slow reference implementation that scans every row, for comparison in tests.
     #[must_use]
-    pub const fn plain(answers: SearchEngine) -> Self {
-        Self { answers, is_plain: true }
+    pub fn plain(answers: SearchEngine) -> Self {
+        Self { is_plain: true, ..Self::new(answers) }
+    }
+
+    /// Returns the settings, which default to the server's limits.
+    #[must_use]
+    pub const fn options(&self) -> LogQlOptions {
+        self.options
+    }
+
+    /// Returns an engine for one request, with its own settings and an empty report.
+    #[must_use]
+    pub fn for_request(&self, options: LogQlOptions) -> Self {
+        Self { options, report: Arc::default(), ..self.clone() }
+    }
+
+    /// Returns the warnings and statistics of the queries so far.
+    #[must_use]
+    pub fn report(&self) -> LogQlReport {
+        *self.report.lock()
     }
 
     /// Runs a range query. `limit` applies to log queries.
@@ -136,7 +164,7 @@ impl LogQlEngine {
             Query::Log(_) if start_ns == end_ns => Ok(LogQlResult::Lines(Vec::new())),
             Query::Log(log) => {
                 let (range, log) = (range_of(start_ns, end_ns)?, log.clone());
-                let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?;
+                let asked = self.open(scope, tenants, &query.selectors(), near_of(&log)).await?.seeing(&log);
                 asked.1.describe(&log.to_string());
                 // Without tests of labels, only the segments that have the first rows need to be opened.
                 let tests_labels = log.selector.matchers.iter().any(|matcher| matcher.name != NAMESPACE)
@@ -164,15 +192,12 @@ impl LogQlEngine {
     async fn metric(&self, scope: &CallerScope, tenants: Option<Vec<String>>, metric: &Metric, steps: Steps) -> Result<LogQlResult, LogQlError> {
         let near = metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect();
         let selectors: Vec<&Selector> = metric.ranges().into_iter().map(|range| &range.log.selector).collect();
-        let asked = self.open(scope, tenants, &selectors, near).await?;
+        let asked = self.open(scope, tenants, &selectors, near).await?.seeing(metric);
         let spans = metric.ranges().into_iter().map(|range| windows::span_of(range, &steps));
         let range = spans.reduce(|all, one| TimeRange { start_ns: all.start_ns.min(one.start_ns), end_ns: all.end_ns.max(one.end_ns) });
         asked.1.describe(&metric.to_string());
         let metric = metric.clone();
-        let evaluate = move |asked: &LogQlContext| {
-            let result = asked.metric(&metric, steps)?;
-            Ok(if asked.is_approximate.get() { LogQlResult::ApproximateMetric(result) } else { LogQlResult::Metric(result) })
-        };
+        let evaluate = move |asked: &mut LogQlContext| Ok(LogQlResult::Metric(asked.metric(&metric, steps)?));
         asked.work(range.unwrap_or(TimeRange::ALL), evaluate).await
     }
 
@@ -182,7 +207,7 @@ impl LogQlEngine {
             Query::Log(log) => near_of(log),
             Query::Metric(metric) => metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect(),
         };
-        let (asked, query) = (self.open(scope, tenants, &query.selectors(), near).await?, query.clone());
+        let (asked, query) = (self.open(scope, tenants, &query.selectors(), near).await?.seeing(query), query.clone());
         asked.work(TimeRange::ALL, move |asked| asked.explain(&query)).await
     }
 
@@ -195,8 +220,17 @@ impl LogQlEngine {
         start_ns: i64,
         end_ns: i64,
     ) -> Result<BTreeSet<String>, LogQlError> {
-        let selectors = [selector.cloned().unwrap_or_default()];
-        let series = self.series(scope, tenants, &selectors, start_ns, end_ns).await?;
+        let (range, selector) = (range_of(start_ns, end_ns)?, selector.cloned().unwrap_or_default());
+        let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
+        let list = {
+            let selectors = [selector.clone()];
+            move |asked: &mut LogQlContext| {
+                // Editors offer only the names that are listed, so the aliases are included if there are OpenTelemetry logs.
+                asked.aliases.resource |= asked.attributes.iter().flatten().any(|name| is_resource_label(name));
+                asked.series(&selectors, range)
+            }
+        };
+        let series = asked.work(with_shard_lookback(&selector, range), list).await?;
         Ok(series.iter().flat_map(|labels| labels.iter().map(|(name, _)| name.to_owned())).collect())
     }
 
@@ -211,7 +245,7 @@ impl LogQlEngine {
         end_ns: i64,
     ) -> Result<BTreeSet<String>, LogQlError> {
         let (range, selector, name) = (range_of(start_ns, end_ns)?, selector.cloned().unwrap_or_default(), name.to_owned());
-        let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
+        let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?.seeing(&format!("{selector} {name}"));
         let range = with_shard_lookback(&selector, range);
         asked.work(range, move |asked| asked.label_values(&name, &selector, range)).await
     }
@@ -245,19 +279,19 @@ impl LogQlEngine {
         asked.work(range, move |asked| asked.stats(&selector, range)).await
     }
 
-    /// Returns bytes grouped by the selector's labels, largest first.
+    /// Returns the bytes of the lines that a selector matches, grouped by some labels or else by stream, largest first.
     pub async fn volume(
         &self,
         scope: &CallerScope,
         tenants: Option<Vec<String>>,
         selector: &Selector,
+        by: Option<Vec<String>>,
         start_ns: i64,
         end_ns: i64,
-        limit: usize,
     ) -> Result<Vec<(Labels, u64)>, LogQlError> {
         let (range, selector) = (range_of(start_ns, end_ns)?, selector.clone());
         let asked = self.open(scope, tenants, &[&selector], Vec::new()).await?;
-        asked.work(range, move |asked| asked.volume(&selector, range, limit)).await
+        asked.work(range, move |asked| asked.volume(&selector, by.as_deref(), range)).await
     }
 
     /// Returns the most frequent patterns with their counts over time.
@@ -286,7 +320,7 @@ impl LogQlEngine {
         lines_max: usize,
     ) -> Result<Vec<DetectedField>, LogQlError> {
         let (range, query) = (range_of(start_ns, end_ns)?, query.clone());
-        let asked = self.open(scope, tenants, &[&query.selector], near_of(&query)).await?;
+        let asked = self.open(scope, tenants, &[&query.selector], near_of(&query)).await?.seeing(&query);
         asked.work(range, move |asked| asked.fields(&query, range, lines_max)).await
     }
 
@@ -298,39 +332,73 @@ impl LogQlEngine {
         selectors: &[&Selector],
         near: Vec<String>,
     ) -> Result<OpenedLogQlQuery, LogQlError> {
-        if let Some(tenants) = tenants.as_ref().filter(|tenants| !tenants.is_empty()) {
-            scope.check_read(tenants.iter().map(String::as_str)).map_err(SearchError::from)?;
+        let index = selectors.first().and_then(|selector| selector.index.as_deref());
+        if selectors.iter().any(|selector| selector.index.as_deref() != index) {
+            return Err(LogQlError::MixedIndexes);
         }
-        let is_meant = |name: &String| {
-            tenants.as_ref().is_none_or(|tenants| tenants.contains(name)) && selectors.iter().any(|selector| may_mean(selector, name))
-        };
-        let names = self.answers.readable_namespaces(scope).into_iter().filter(is_meant).collect();
+        let mut names = self.answers.readable_namespaces(scope);
+        names.retain(|name| selectors.iter().any(|selector| may_mean(selector, name)));
+        if let Some(tenants) = &tenants {
+            names = self.tenant_namespaces(scope, tenants, names).await?;
+        }
+        let tenants = tenants::tenant_filter(tenants.as_deref());
         let context = self.answers.usage().query();
-        let view = Arc::new(context.run(self.answers.open(scope, names)).await??);
+        let view = Arc::new(context.run(self.answers.open(scope, names, index.unwrap_or_default())).await??);
         let mut patterns = BTreeMap::new();
         for text in near {
             let hashes = context.run(self.answers.nearest_patterns(&view, &text, NEAR_PATTERNS)).await??;
             patterns.insert(text, hashes);
         }
+        let aliases = OtlpAliases::used_in(&selectors.iter().map(ToString::to_string).collect::<String>());
         // Attribute names are loaded later, on the query thread.
-        Ok(OpenedLogQlQuery(LogQlContext { view, near: patterns, is_plain: self.is_plain, attributes: None, is_approximate: false.into() }, context))
+        Ok(OpenedLogQlQuery(
+            LogQlContext {
+                view,
+                tenants,
+                near: patterns,
+                is_plain: self.is_plain,
+                attributes: None,
+                is_approximate: false.into(),
+                is_truncated: false.into(),
+                aliases,
+                options: self.options,
+            },
+            context,
+            Arc::clone(&self.report),
+        ))
     }
 }
 
 /// An opened query, ready to run on a query thread, where fetchers may block.
-struct OpenedLogQlQuery(LogQlContext, WorkContext);
+struct OpenedLogQlQuery(LogQlContext, WorkContext, Arc<Mutex<LogQlReport>>);
 
 impl OpenedLogQlQuery {
+    /// Enables the aliases that the whole query uses, rather than only its selectors.
+    fn seeing(mut self, query: &impl ToString) -> Self {
+        self.0.aliases = OtlpAliases::used_in(query);
+        self
+    }
+
     /// `range` contains all rows whose labels the work looks up by name.
     async fn work<T, F>(self, range: TimeRange, work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,
-        F: FnOnce(&LogQlContext) -> Result<T, LogQlError> + Send + 'static,
+        F: FnOnce(&mut LogQlContext) -> Result<T, LogQlError> + Send + 'static,
     {
-        let Self(mut asked, context) = self;
+        let Self(mut asked, context, report) = self;
         let work = move || {
             asked.attributes = query::attribute_names(asked.view.namespaces(), range)?;
-            work(&asked)
+            let result = work(&mut asked)?;
+            let (usage, views) = (WorkContext::current(), asked.view.namespaces());
+            let lines = usage.stages().iter().map(|stage| stage.rows).fold(usage.cost()[Resource::Rows], u64::max);
+            let mean_bytes = views.iter().map(|view| view.mean_body_bytes()).sum::<f64>() / views.len().max(1) as f64;
+            let mut report = report.lock();
+            report.is_approximate |= asked.is_approximate.get();
+            report.unindexed_entries = report.unindexed_entries.max(asked.view.unindexed_entries());
+            report.is_truncated |= asked.is_truncated.get();
+            report.lines = report.lines.saturating_add(lines);
+            report.bytes = report.bytes.saturating_add((lines as f64 * mean_bytes) as u64);
+            Ok(result)
         };
         let worked = context.run(async { usage::spawn_blocking(work).await }).await?;
         context.end_turn();

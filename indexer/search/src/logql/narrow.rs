@@ -7,6 +7,8 @@ use super::LogQlError;
 use super::context::LogQlContext;
 use super::shard_filters::reject_shard_filters;
 use crate::plan::logql::labels::{CONTAINER, DEPLOYMENT, LEVEL, NAMESPACE, POD, SERVICE, UNKNOWN_SERVICE, label_name, severity_of_word};
+use crate::plan::logql::otlp::{K8S_CONTAINER, K8S_DEPLOYMENT, K8S_NAMESPACE, K8S_POD, SEVERITY_NUMBER, SEVERITY_TEXT, unqualified};
+use crate::view::NamespaceView;
 use siltstone_core::Severity;
 use siltstone_logql::{
     LabelFilter, LabelOrigin, LabelPushdown, LabelTest, LineFilter, LineTest, Matcher, PushdownFilters, Regex, RequiredLiteral, TextTest,
@@ -32,13 +34,14 @@ impl LogQlContext {
         reject_shard_filters(needs)?;
         // The evaluator does not check these stages, so they always apply.
         let mut parts: Vec<Expr> = needs.near.iter().map(|text| self.of_near(text)).collect();
+        parts.push(self.tenants.clone());
         for uri in &needs.shards_like {
             parts.push(self.shards_like(uri, needs.matchers)?);
         }
         if self.is_plain {
             return Ok(IndexFilter { expr: Expr::And(parts), is_exact: false });
         }
-        let indexed = StoredLabels(self.attributes.as_ref()).narrow(needs);
+        let indexed = StoredLabels(self.attributes.as_ref(), self.view.namespaces()).narrow(needs);
         parts.push(indexed.expr);
         Ok(IndexFilter { expr: Expr::And(parts).simplify(), is_exact: indexed.is_exact })
     }
@@ -51,12 +54,12 @@ impl LogQlContext {
     }
 
     pub(super) fn of_matcher(&self, matcher: &Matcher) -> Expr {
-        StoredLabels(self.attributes.as_ref()).of_matcher(matcher)
+        StoredLabels(self.attributes.as_ref(), self.view.namespaces()).of_matcher(matcher)
     }
 }
 
-/// The names of the attributes that labels can refer to, or `None` if there are too many.
-pub(super) struct StoredLabels<'a>(pub(super) Option<&'a BTreeSet<String>>);
+/// The names of the attributes that labels can refer to, or `None` if there are too many; and the namespaces of the query.
+pub(super) struct StoredLabels<'a>(pub(super) Option<&'a BTreeSet<String>>, pub(super) &'a [NamespaceView]);
 
 impl StoredLabels<'_> {
     /// Returns the index expression for the matchers, line filters and label filters of a query.
@@ -104,15 +107,20 @@ impl StoredLabels<'_> {
             .collect();
         match name {
             NAMESPACE => return Expr::All,
-            DEPLOYMENT => any.push(equals(Field::Deployment)),
-            POD => any.push(equals(Field::Pod)),
-            CONTAINER => any.push(equals(Field::Container)),
+            K8S_NAMESPACE => {
+                let names = self.1.iter().map(NamespaceView::name).filter(|name| unqualified(name) == value);
+                any.extend(names.map(|name| Expr::Namespace(Predicate::Equals(Literal::quoted(name)))));
+            }
+            DEPLOYMENT | K8S_DEPLOYMENT => any.push(equals(Field::Deployment)),
+            POD | K8S_POD => any.push(equals(Field::Pod)),
+            CONTAINER | K8S_CONTAINER => any.push(equals(Field::Container)),
             SERVICE if value == UNKNOWN_SERVICE => return Expr::All,
             SERVICE => any.extend([Field::Deployment, Field::Container, Field::Pod].map(equals)),
-            LEVEL => {
+            SEVERITY_NUMBER => any.extend(value.parse().map(Severity::from_number).map(|severity| Expr::Severity(severity, severity))),
+            LEVEL | SEVERITY_TEXT => {
                 let first = severity_of_word(value);
                 // An entry without a severity takes its level from its line.
-                any.push(Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED));
+                any.extend((name == LEVEL).then_some(Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED)));
                 if first != Severity::UNSPECIFIED {
                     any.push(Expr::Severity(first, Severity::from_number(first.number() + 3)));
                 }

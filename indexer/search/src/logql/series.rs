@@ -70,7 +70,7 @@ impl LogQlContext {
             if let Some((position, namespace)) = groups.rejected {
                 // The line evaluator reports the line's error, if it has one.
                 let row = self.view.read(&Hit::new(namespace_places(views)(namespace)?, position.address, 0.0))?;
-                range.sample(&StreamInterner::default().entry_of(row.entry))?;
+                range.sample(&StreamInterner::new(self.aliases).entry_of(row.entry))?;
             }
             is_complete = groups.rejected.is_none() && self.add_series(range, function, &windows, groups, &mut found)?;
             Ok::<_, LogQlError>(is_complete)

@@ -68,7 +68,7 @@ fn selects_shards(matcher: &Matcher) -> bool {
 /// Returns the selector without `__shards__="true"`, or `None` if it does not have that matcher.
 pub(super) fn without_shards_matcher(selector: &Selector) -> Option<Selector> {
     let matchers: Vec<Matcher> = selector.matchers.iter().filter(|matcher| !selects_shards(matcher)).cloned().collect();
-    (matchers.len() < selector.matchers.len()).then_some(Selector { matchers })
+    (matchers.len() < selector.matchers.len()).then(|| Selector { matchers, index: selector.index.clone() })
 }
 
 /// Extends the range of a request for the labels of shards, because a shard that overlaps the range may start before it.

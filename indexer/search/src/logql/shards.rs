@@ -50,7 +50,7 @@ impl LogQlContext {
     pub(super) fn shards_like(&self, uri: &str, matchers: &[Matcher]) -> Result<Expr, LogQlError> {
         let all_time = self.over_all_time()?;
         let among = Expr::And(matchers.iter().map(|matcher| all_time.of_matcher(matcher)).collect());
-        let shards = RowFilter { expr: Expr::And(vec![among, is_shard()]), range: TimeRange::ALL };
+        let shards = RowFilter { expr: Expr::And(vec![among, is_shard(), self.tenants.clone()]), range: TimeRange::ALL };
         let Some(example) = self.example(uri, &shards)? else { return Ok(Expr::Nothing) };
         let mut nearest = Vec::new();
         for hit in self.nearest(&example, &shards, LIKE_SHARDS)? {
@@ -89,7 +89,7 @@ impl LogQlContext {
 
     /// Returns the first `limit` hits that pass the query. Only those take a rank.
     fn ranked_lines(&self, query: &LogQuery, hits: &[Hit], limit: usize) -> Result<Vec<LogLine>, LogQlError> {
-        let (mut streams, mut lines) = (StreamInterner::default(), Vec::new());
+        let (mut streams, mut lines) = (StreamInterner::new(self.aliases), Vec::new());
         for part in hits.chunks(PART_ROWS) {
             siltstone_runtime::usage::check()?;
             self.view.begin_part();
@@ -109,7 +109,17 @@ impl LogQlContext {
     /// The attributes of the query's time range are not enough to narrow all time.
     fn over_all_time(&self) -> Result<Self, LogQlError> {
         let attributes = query::attribute_names(self.view.namespaces(), TimeRange::ALL)?;
-        Ok(Self { view: self.view.clone(), near: self.near.clone(), is_plain: false, attributes, is_approximate: false.into() })
+        Ok(Self {
+            view: self.view.clone(),
+            tenants: self.tenants.clone(),
+            near: self.near.clone(),
+            is_plain: false,
+            attributes,
+            is_approximate: false.into(),
+            is_truncated: false.into(),
+            aliases: self.aliases,
+            options: self.options,
+        })
     }
 
     /// Finds the shard with this URI, or the newest of `shards` for an empty one. Returns `None` if it has no vector to compare with.
@@ -117,7 +127,10 @@ impl LogQlContext {
         let newest = |filter: &RowFilter| {
             self.view.find(filter, ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None }).map(|mut hits| hits.pop())
         };
-        let named = |uri: &str| newest(&RowFilter { expr: with_uri(Predicate::Equals(Literal::bare(uri))), range: TimeRange::ALL });
+        let named = |uri: &str| {
+            let expr = Expr::And(vec![with_uri(Predicate::Equals(Literal::bare(uri))), self.tenants.clone()]).simplify();
+            newest(&RowFilter { expr, range: TimeRange::ALL })
+        };
         // A pasted URI often has whitespace around it, but an object key may also end with a space.
         let example = match uri.trim() {
             "" => newest(shards)?,

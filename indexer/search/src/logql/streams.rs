@@ -1,4 +1,4 @@
-//! Metadata queries: streams, their labels and sizes, and their patterns. All are computed from counts, without reading rows.
+//! Metadata queries: streams, their labels and their patterns. They are computed from counts, without reading rows.
 
 use super::context::LogQlContext;
 use super::groups::{GroupBy, GroupCountRequest, LabelGroup, LabelGroupCounts};
@@ -19,13 +19,15 @@ const STREAMS_MAX: usize = 100_000;
 
 /// The maximum number of patterns in a result.
 const PATTERNS_MAX: usize = 300;
+/// The maximum number of stored patterns that they are merged from.
+const STORED_PATTERNS_MAX: usize = 1_000;
 
 /// The placeholder for a variable in a pattern.
 const PLACE: &str = "<_>";
 
 impl LogQlContext {
     /// Counts the streams that match a selector, grouped by `names`.
-    fn streams(&self, selector: &Selector, range: TimeRange, names: GroupBy) -> Result<LabelGroupCounts, LogQlError> {
+    pub(super) fn streams(&self, selector: &Selector, range: TimeRange, names: GroupBy) -> Result<LabelGroupCounts, LogQlError> {
         let of_shards = without_shards_matcher(selector);
         let selector = of_shards.as_ref().unwrap_or(selector);
         let expr = self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?.expr;
@@ -52,38 +54,11 @@ impl LogQlContext {
         Ok(self.streams(selector, range, names)?.into_keys().filter_map(value).collect())
     }
 
-    /// Bytes and chunks are estimated from namespace averages. They indicate how much a query would read, so reading it to find out would be
-    /// pointless.
     pub(super) fn stats(&self, selector: &Selector, range: TimeRange) -> Result<LogStats, LogQlError> {
-        let mut stats = LogStats::default();
-        for (group, counts) in self.streams(selector, range, GroupBy::Stream)? {
-            let entries: u64 = counts.iter().sum();
-            stats.streams += 1;
-            stats.entries += entries;
-            stats.bytes += self.bytes_of(&group, entries);
-        }
-        stats.chunks = stats.entries.div_ceil(CHUNK_ROWS_MAX as u64);
-        Ok(stats)
-    }
-
-    /// Returns bytes grouped by the selector's labels, or by stream for an empty selector, largest first. They are estimated from the namespace's
-    /// mean entry size.
-    pub(super) fn volume(&self, selector: &Selector, range: TimeRange, limit: usize) -> Result<Vec<(Labels, u64)>, LogQlError> {
-        let names = if selector.matchers.is_empty() { GroupBy::Stream } else { GroupBy::these(names_of(selector)) };
-        let mut volumes: BTreeMap<Labels, u64> = BTreeMap::new();
-        for (group, counts) in self.streams(selector, range, names)? {
-            let bytes = self.bytes_of(&group, counts.iter().sum());
-            *volumes.entry(group.labels).or_default() += bytes;
-        }
-        let mut volumes: Vec<(Labels, u64)> = volumes.into_iter().collect();
-        volumes.sort_by_key(|(_, bytes)| Reverse(*bytes));
-        volumes.truncate(limit);
-        Ok(volumes)
-    }
-
-    fn bytes_of(&self, group: &LabelGroup, entries: u64) -> u64 {
-        let view = self.view.namespaces().iter().find(|view| view.name() == group.namespace);
-        view.map_or(0, |view| (entries as f64 * view.mean_body_bytes()) as u64)
+        let streams = self.streams(selector, range, GroupBy::Stream)?;
+        let entries: u64 = streams.values().flatten().sum();
+        let bytes = self.volume(selector, Some(&[]), range)?.iter().map(|(_, bytes)| bytes).sum();
+        Ok(LogStats { streams: streams.len() as u64, chunks: entries.div_ceil(CHUNK_ROWS_MAX as u64), bytes, entries })
     }
 
     /// The most frequent patterns over time, by level.
@@ -110,30 +85,37 @@ impl LogQlContext {
         }
         let mut ranked: Vec<(u64, PatternHash)> = totals.into_iter().map(|(pattern, count)| (count, pattern)).collect();
         ranked.sort_by_key(|(count, _)| Reverse(*count));
-        ranked.truncate(PATTERNS_MAX);
-        let mut hashes: Vec<PatternHash> = ranked.iter().map(|(_, pattern)| *pattern).collect();
-        hashes.sort_unstable();
-        if hashes.is_empty() {
+        ranked.truncate(STORED_PATTERNS_MAX);
+        if ranked.is_empty() {
             return Ok(Vec::new());
         }
-        let of_them = Expr::Patterns(hashes.into());
-        let mut found: BTreeMap<(PatternHash, String), Vec<u64>> = BTreeMap::new();
+        let texts = self.texts_of(&Expr::And(vec![Expr::Time(range), any_pattern(ranked.iter().map(|(_, pattern)| *pattern))]))?;
+        let mut by_text: BTreeMap<&str, (u64, Vec<PatternHash>)> = BTreeMap::new();
+        for (count, pattern) in ranked {
+            let Some(text) = texts.get(&pattern) else { continue };
+            let (total, patterns) = by_text.entry(text).or_default();
+            *total += count;
+            patterns.push(pattern);
+        }
+        let mut ranked: Vec<_> = by_text.into_iter().collect();
+        ranked.sort_by_key(|(_, (count, _))| Reverse(*count));
+        ranked.truncate(PATTERNS_MAX);
+
+        let ranks: BTreeMap<PatternHash, usize> =
+            ranked.iter().enumerate().flat_map(|(rank, (_, (_, patterns)))| patterns.iter().map(move |pattern| (*pattern, rank))).collect();
+        let mut found: BTreeMap<(usize, String), Vec<u64>> = BTreeMap::new();
         let names = GroupBy::these(names_of(selector).chain([LEVEL]));
-        for (group, counts) in counted(&Expr::And(vec![of_them.clone(), expr]), cuts_ns.clone(), names)? {
-            let Some(pattern) = group.pattern else { continue };
+        for (group, counts) in counted(&Expr::And(vec![any_pattern(ranks.keys().copied()), expr]), cuts_ns.clone(), names)? {
+            let Some(rank) = group.pattern.and_then(|pattern| ranks.get(&pattern)) else { continue };
             let level = group.metadata.get(LEVEL).or_else(|| group.labels.get(LEVEL)).unwrap_or_default().to_owned();
-            let sums = found.entry((pattern, level)).or_insert_with(|| vec![0; counts.len()]);
+            let sums = found.entry((*rank, level)).or_insert_with(|| vec![0; counts.len()]);
             sums.iter_mut().zip(counts).for_each(|(sum, count)| *sum += count);
         }
-        let texts = self.texts_of(&Expr::And(vec![Expr::Time(range), of_them]))?;
-        let mut patterns = Vec::new();
-        for (_, pattern) in ranked {
-            for ((_, level), counts) in found.range((pattern, String::new())..).take_while(|((other, _), _)| *other == pattern) {
-                let samples = cuts_ns.iter().copied().zip(counts.iter().copied()).filter(|(_, count)| *count > 0).collect();
-                patterns.push(LogPattern { pattern: texts.get(&pattern).cloned().unwrap_or_default(), level: level.clone(), samples });
-            }
-        }
-        Ok(patterns)
+        let pattern = |((rank, level), counts): ((usize, String), Vec<u64>)| {
+            let samples = cuts_ns.iter().copied().zip(counts).filter(|(_, count)| *count > 0).collect();
+            LogPattern { pattern: ranked[rank].0.to_owned(), level, samples }
+        };
+        Ok(found.into_iter().map(pattern).collect())
     }
 
     /// Formats patterns in LogQL syntax, such as `GET <_> took <_>`.
@@ -146,15 +128,42 @@ fn names_of(selector: &Selector) -> impl Iterator<Item = &str> {
     selector.matchers.iter().map(|matcher| matcher.name.as_str())
 }
 
+fn any_pattern(patterns: impl Iterator<Item = PatternHash>) -> Expr {
+    let mut hashes: Vec<PatternHash> = patterns.collect();
+    hashes.sort_unstable();
+    Expr::Patterns(hashes.into())
+}
+
+/// Returns a line filter that matches all lines of a pattern. A placeholder matches any text, so `<_>.<_>` is written as one: otherwise it would be
+/// counted apart from `<_>`, whose filter finds its lines too.
 fn text_of(pattern: &[u8]) -> String {
-    let mut text = Vec::new();
+    let mut bytes = Vec::new();
     for piece in pieces(pattern) {
         match piece {
-            PatternPiece::Literal(bytes) => text.extend_from_slice(bytes),
-            PatternPiece::Slot => text.extend_from_slice(PLACE.as_bytes()),
+            PatternPiece::Literal(literal) => bytes.extend_from_slice(literal),
+            PatternPiece::Slot => bytes.extend_from_slice(PLACE.as_bytes()),
         }
     }
-    String::from_utf8_lossy(&text).into_owned()
+    let written = String::from_utf8_lossy(&bytes);
+    let (mut text, mut rest) = (String::new(), &*written);
+    while let Some(at) = rest.find('<') {
+        text.push_str(&rest[..at]);
+        // The syntax has no escapes, so a literal such as `<nil>` becomes a placeholder too.
+        let behind = rest[at + 1..].trim_start_matches(|letter: char| letter.is_ascii_alphanumeric() || letter == '_');
+        if behind.starts_with('>') && rest.len() - behind.len() > at + 1 {
+            let before = text.trim_end_matches(['.', ',', ':', '-', '+', '/', '_']);
+            if before.ends_with(PLACE) {
+                text.truncate(before.len())
+            } else {
+                text.push_str(PLACE)
+            }
+            rest = &behind[1..];
+        } else {
+            text.push('<');
+            rest = &rest[at + 1..];
+        }
+    }
+    text + rest
 }
 
 #[cfg(test)]
@@ -164,8 +173,14 @@ mod tests {
 
     #[test]
     fn a_pattern_reads_as_a_filter_of_lines() {
-        let mut parts = Split::default();
-        split(b"GET /cart took 5ms from 10.0.0.1", &mut parts);
-        assert_eq!(text_of(parts.pattern()), "GET /cart took <_> from <_>.<_>.<_>.<_>");
+        for (line, expected) in [
+            ("GET /cart took 5ms from 10.0.0.1", "GET /cart took <_> from <_>"),
+            ("2026-03-02T04:10:00.5Z error=<nil> <b><i>x</i> <> a<7", "<_> error=<_> <_>x</i> <> a<<_>"),
+        ] {
+            let mut parts = Split::default();
+            split(line.as_bytes(), &mut parts);
+            assert_eq!(text_of(parts.pattern()), expected);
+            assert!(siltstone_logql::LinePattern::without_names(expected).expect("a filter").matches(line), "{line}");
+        }
     }
 }

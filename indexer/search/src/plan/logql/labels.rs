@@ -1,9 +1,14 @@
 //! The mapping from entries to Loki labels, defined only here.
 //!
 //! A stream has `namespace`, `deployment`, `pod` and `container` if known, the labels that the sender supplied, and `service_name`. All other
-//! attributes are structured metadata, as is `detected_level`.
+//! attributes are structured metadata, as is `detected_level`. Entries that were not pushed as Loki streams also have the labels of `otlp`.
 
+use super::otlp::{
+    K8S_CONTAINER, K8S_DEPLOYMENT, K8S_NAMESPACE, K8S_POD, OTHER_WORKLOADS, OtlpAliases, SEVERITY_NUMBER, SEVERITY_TEXT, is_resource_label,
+    unqualified,
+};
 use rustc_hash::FxHashSet;
+use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::{Severity, Value};
 use siltstone_logql::{Entry, Labels};
 use siltstone_segment::StoredColumn;
@@ -64,29 +69,42 @@ impl StoredFields {
         stored
     }
 
-    /// The labels of the stream, and the structured metadata.
-    pub(crate) fn labels(&self) -> (Labels, Labels) {
+    /// Returns an entry with the labels and the structured metadata, but without a time and a line.
+    pub(crate) fn to_entry(&self, aliases: OtlpAliases) -> Entry {
+        let (labels, metadata, implied) = self.labels(aliases);
+        Entry { labels: Arc::new(labels), metadata, implied, ..Entry::default() }
+    }
+
+    /// Returns the labels of the stream, the structured metadata, and the names among them that a parsed field replaces.
+    fn labels(&self, aliases: OtlpAliases) -> (Labels, Labels, Vec<&'static str>) {
         let sent = self.attributes.iter().find(|(name, _)| name == SENT).map(|(_, names)| names.as_str());
-        let is_sent = |name: &str| sent.is_some_and(|sent| sent.split(',').any(|other| other == name));
-        let mut labels = Labels::new();
-        // A sender that sent no namespace label specified the namespace separately, and does not expect it among the labels.
-        if sent.is_none_or(|sent| sent.contains(NAMESPACE)) {
-            labels.set(NAMESPACE, self.namespace.as_str());
+        let is_label = |name: &str| sent.map_or_else(|| is_resource_label(name), |sent| sent.split(',').any(|other| other == name));
+        let aliases = if sent.is_none() { aliases } else { OtlpAliases::default() };
+        let mut implied = Vec::new();
+        if sent.is_some() || aliases.resource {
+            implied.extend([NAMESPACE, DEPLOYMENT, POD, CONTAINER].into_iter().filter(|name| !is_label(name)));
         }
+        let mut labels = Labels::new();
+        labels.set(NAMESPACE, self.namespace.as_str());
         for (name, value) in [(DEPLOYMENT, &self.deployment), (POD, &self.pod), (CONTAINER, &self.container)] {
             if !value.is_empty() {
                 labels.set(name, value.as_str());
             }
         }
-        for (name, value) in self.attributes.iter().filter(|(name, value)| is_sent(name) && !value.is_empty()) {
+        for (name, value) in self.attributes.iter().filter(|(name, value)| is_label(name) && !value.is_empty()) {
             labels.set(label_name(name), value.as_str());
+        }
+        if aliases.resource {
+            self.add_resource_aliases(&mut labels);
         }
         if labels.get(SERVICE).is_none() {
             let known = [&self.deployment, &self.container, &self.pod].into_iter().find(|name| !name.is_empty());
             labels.set(SERVICE, known.map_or(UNKNOWN_SERVICE, String::as_str));
         }
         let mut metadata = Labels::new();
-        for (name, value) in self.attributes.iter().filter(|(name, value)| name != SENT && !is_sent(name) && !value.is_empty()) {
+        for (name, value) in
+            self.attributes.iter().filter(|(name, value)| name != SENT && name != TENANT_ATTRIBUTE && !is_label(name) && !value.is_empty())
+        {
             let name = label_name(name);
             // If several names map to the same label name, the first wins. Metadata that repeats a label is omitted.
             if metadata.get(&name).is_none() && labels.get(&name) != Some(value.as_str()) {
@@ -99,7 +117,27 @@ impl StoredFields {
         } else if metadata.get(LEVEL).is_none() && labels.get(LEVEL).is_none() {
             metadata.set(LEVEL, UNKNOWN_LEVEL);
         }
-        (labels, metadata)
+        if aliases.severity && self.severity != Severity::UNSPECIFIED {
+            for (name, value) in [(SEVERITY_TEXT, self.severity.name().to_ascii_uppercase()), (SEVERITY_NUMBER, self.severity.number().to_string())] {
+                if metadata.get(name).is_none() {
+                    metadata.set(name, value);
+                    implied.push(name);
+                }
+            }
+        }
+        (labels, metadata, implied)
+    }
+
+    fn add_resource_aliases(&self, labels: &mut Labels) {
+        let is_other_kind = self.attributes.iter().any(|(name, value)| *value == self.deployment && OTHER_WORKLOADS.contains(&name.as_str()));
+        let deployment = if is_other_kind { "" } else { &self.deployment };
+        for (name, value) in
+            [(K8S_NAMESPACE, unqualified(&self.namespace)), (K8S_DEPLOYMENT, deployment), (K8S_POD, &self.pod), (K8S_CONTAINER, &self.container)]
+        {
+            if !value.is_empty() && labels.get(name).is_none() {
+                labels.set(name, value);
+            }
+        }
     }
 }
 
@@ -123,10 +161,16 @@ fn severity_of_line(line: &[u8]) -> Severity {
 }
 
 /// Interns stream labels, so that the entries of a stream share them.
-#[derive(Default)]
-pub(crate) struct StreamInterner(FxHashSet<Arc<Labels>>);
+pub(crate) struct StreamInterner {
+    known: FxHashSet<Arc<Labels>>,
+    aliases: OtlpAliases,
+}
 
 impl StreamInterner {
+    pub(crate) fn new(aliases: OtlpAliases) -> Self {
+        Self { known: FxHashSet::default(), aliases }
+    }
+
     pub(crate) fn entry_of(&mut self, entry: siltstone_core::Entry) -> Entry {
         let severity_of_line = if entry.severity == Severity::UNSPECIFIED { severity_of_line(&entry.body) } else { Severity::UNSPECIFIED };
         let stored = StoredFields {
@@ -142,20 +186,20 @@ impl StreamInterner {
                 .map(|(name, value)| (name, if let Value::Str(text) = value { text } else { value.to_string() }))
                 .collect(),
         };
-        let (labels, metadata) = stored.labels();
+        let (labels, metadata, implied) = stored.labels(self.aliases);
         let line = String::from_utf8(entry.body).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
-        Entry { timestamp_ns: entry.timestamp_ns.unwrap_or_default(), labels: self.share(labels), metadata, line }
+        Entry { timestamp_ns: entry.timestamp_ns.unwrap_or_default(), labels: self.share(labels), metadata, implied, line }
     }
 
     fn share(&mut self, labels: Labels) -> Arc<Labels> {
-        if let Some(known) = self.0.get(&labels) {
+        if let Some(known) = self.known.get(&labels) {
             return Arc::clone(known);
         }
-        if self.0.len() >= SHARED_MAX {
-            self.0.clear();
+        if self.known.len() >= SHARED_MAX {
+            self.known.clear();
         }
         let labels = Arc::new(labels);
-        self.0.insert(Arc::clone(&labels));
+        self.known.insert(Arc::clone(&labels));
         labels
     }
 }
@@ -174,7 +218,7 @@ mod tests {
             attributes: attributes.iter().map(|(name, value)| ((*name).to_owned(), Value::Str((*value).to_owned()))).collect(),
             ..StoredEntry::default()
         };
-        StreamInterner::default().entry_of(entry)
+        StreamInterner::new(OtlpAliases::default()).entry_of(entry)
     }
 
     #[test]
@@ -188,7 +232,7 @@ mod tests {
     fn labels_that_were_sent_are_labels_again() {
         let sent = [("app", "web"), ("loki.labels", "app,job"), ("job", "logs"), ("trace", "f00")];
         let of_tenant = entry(&sent, "", Severity::UNSPECIFIED, "plain");
-        assert_eq!(of_tenant.labels.to_string(), r#"{app="web", job="logs", service_name="unknown_service"}"#);
+        assert_eq!(of_tenant.labels.to_string(), r#"{app="web", job="logs", namespace="shop", service_name="unknown_service"}"#);
         assert_eq!(of_tenant.metadata.to_string(), r#"{detected_level="unknown", trace="f00"}"#);
         let sent = [("loki.labels", "namespace,service_name"), ("service_name", "pay")];
         assert_eq!(entry(&sent, "", Severity::UNSPECIFIED, "").labels.to_string(), r#"{namespace="shop", service_name="pay"}"#);

@@ -5,6 +5,7 @@
 
 mod extract;
 pub(crate) mod labels;
+pub(crate) mod otlp;
 mod samples;
 mod steps;
 mod stored;
@@ -12,6 +13,7 @@ mod stored;
 pub(crate) use samples::{SampleProgram, key_names, series_labels};
 
 use extract::LabelExtractor;
+use otlp::OtlpAliases;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
 use siltstone_logql::{ColumnPlan, LineFilter, LogQuery, Query, parse};
@@ -30,6 +32,7 @@ pub(crate) struct StageOptions {
     pub(crate) stored: Option<Vec<StoredColumn>>,
     /// Whether line filters must be applied, because the index only narrowed them.
     pub(crate) checks_lines: bool,
+    pub(crate) aliases: OtlpAliases,
 }
 
 /// The stages of a log query. They remove most rows that the query rejects; the caller evaluates the query on the rest.
@@ -75,7 +78,8 @@ impl<'a> StageFilter<'a> {
         options: &'a StageOptions,
         namespace: &'a str,
     ) -> Self {
-        let columns = plan.zip(options.stored.as_deref()).map(|(plan, stored)| (plan, StoredLabels::new(namespace, stored), extractor));
+        let columns =
+            plan.zip(options.stored.as_deref()).map(|(plan, stored)| (plan, StoredLabels::new(namespace, stored, options.aliases), extractor));
         Self { columns, lines: if options.checks_lines { query.needs().lines } else { Vec::new() } }
     }
 

@@ -61,7 +61,7 @@ impl AggregateInput for SampleProgram {
         // The line evaluator applies line filters itself.
         let mut filter = StageFilter::new(&range.log, plan, extractor.as_ref(), &self.options, namespace);
         filter.lines.retain(|_| by.is_some());
-        let mut streams = StreamInterner::default();
+        let mut streams = StreamInterner::new(self.options.aliases);
         Ok(Box::new(move |batch, rows| {
             let state = filter.run(batch, rows)?;
             let (mut columns, undecided) = match &by {
@@ -71,6 +71,9 @@ impl AggregateInput for SampleProgram {
                     union(&state.passed, &state.undecided),
                 ),
             };
+            if by.is_some() && matches!(range.op, RangeOp::Bytes | RangeOp::BytesRate) {
+                columns.values = vec![line_lengths(batch, &columns.rows)?];
+            }
             if !undecided.is_empty() {
                 columns = combine(columns, of_lines(range, batch, &undecided, namespace, &mut streams)?, batch.row_count());
             }
@@ -105,6 +108,18 @@ fn of_columns(ColumnState { mut passed, mut undecided, labels, sample }: ColumnS
     }
     let keys = by.iter().map(|label| labels[*label].clone().column(&passed, row_count)).collect();
     (InputColumns { rows: passed, keys, values, rejected: None }, undecided)
+}
+
+/// Returns the length that each row's body has as a line.
+fn line_lengths(batch: &dyn Batch, rows: &Block) -> Result<Arc<Column>, SegmentError> {
+    let mut builder = ColumnBuilder::new(batch.row_count());
+    if !rows.is_empty() {
+        for (row, body) in rows.iter().zip(batch.bodies(rows)?) {
+            let code = builder.add_number(String::from_utf8_lossy(&body).len() as f64);
+            builder.set(row, code);
+        }
+    }
+    Ok(Arc::new(builder.finish()))
 }
 
 /// Evaluates the whole pipeline on some rows.

@@ -68,12 +68,13 @@ impl ColumnState {
         Self { passed: Block::EMPTY, undecided: rows, labels: Vec::new(), sample: None }
     }
 
-    /// `stored` has a column for each label, and `parsed` one for each parser and label.
+    /// `stored` has the value of each label and then its implied rows, and `parsed` has a column for each parser and label.
     pub(super) fn run(plan: &ColumnPlan<'_>, rows: Block, stored: Vec<Arc<Column>>, parsed: Option<&ExtractedColumns>) -> Self {
         let names = &plan.wanted().names;
         let undecided = parsed.map_or(Block::EMPTY, |parsed| intersection(&rows, &parsed.undecided));
         let mut state = Self { passed: difference(&rows, &undecided), undecided, labels: vec![Label::default(); names.len()], sample: None };
         state.labels.iter_mut().zip(&stored).for_each(|(label, column)| label.fill(column, &rows));
+        let mut implied: Vec<Block> = stored.iter().skip(names.len()).map(|column| *column.present()).collect();
         let mut parsers = parsed.map_or(&[][..], |parsed| &parsed.columns).chunks_exact(names.len());
         for step in plan.steps() {
             let rows = state.passed;
@@ -81,6 +82,10 @@ impl ColumnState {
                 ColumnStep::Parse => {
                     let Some(columns) = parsers.next() else { continue };
                     state.labels[ERROR].remove(columns[ERROR].present());
+                    for ((label, implied), column) in state.labels.iter_mut().zip(&mut implied).zip(columns) {
+                        label.remove(&intersection(implied, column.present()));
+                        *implied = difference(implied, column.present());
+                    }
                     state.labels.iter_mut().zip(columns).for_each(|(label, column)| label.fill(column, &rows));
                 }
                 ColumnStep::Filter(filter) => state.passed = state.filter(filter, &rows),
@@ -92,7 +97,8 @@ impl ColumnState {
                     }
                 }
                 ColumnStep::Unwrap(label, conversion) => {
-                    let label = state.labels[*label].clone();
+                    let mut label = state.labels[*label].clone();
+                    label.remove(&label.select(&rows, Column::is_empty_text));
                     state.passed = intersection(&rows, &label.present());
                     state.fail(SAMPLE_ERROR, &label.select(&rows, |column, code| sample_of(column, code, *conversion).is_none()));
                     state.sample = Some((label, *conversion));
@@ -124,7 +130,8 @@ impl ColumnState {
             }
             ColumnFilter::Test(label, test) => {
                 let failed_before = intersection(rows, &self.labels[ERROR].present());
-                let (open, label) = (difference(rows, &failed_before), &self.labels[*label]);
+                let exempt = if matches!(test, LabelTest::Ip { .. }) { failed_before } else { Block::EMPTY };
+                let (open, label) = (difference(rows, &exempt), &self.labels[*label]);
                 let holds = |column: &Column, code: u16| match (test, column.floats()[usize::from(code)]) {
                     (LabelTest::Number(comparison, bound), number) if !number.is_nan() => Some(comparison.holds(&number, bound)),
                     _ => test.holds(column.text(code)?),
@@ -132,8 +139,8 @@ impl ColumnState {
                 let passed = label.select(&open, |column, code| holds(column, code) != Some(false));
                 let is_numeric = matches!(test, LabelTest::Number(..)) && label.0.iter().all(|(column, _)| column.is_numeric());
                 let failed = if is_numeric { Block::EMPTY } else { label.select(&passed, |column, code| holds(column, code).is_none()) };
-                self.fail(FILTER_ERROR, &failed);
-                union(&failed_before, &passed)
+                self.fail(FILTER_ERROR, &difference(&failed, &failed_before));
+                union(&exempt, &passed)
             }
         }
     }

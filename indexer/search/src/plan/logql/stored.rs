@@ -1,10 +1,11 @@
 //! Stream labels and structured metadata as columns. They are derived once for each distinct combination of stored values.
 
 use super::labels::{LEVEL_FIELDS, StoredFields};
+use super::otlp::OtlpAliases;
 use crate::plan::aggregate::{Combinations, list_of, write_key};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
-use siltstone_logql::{ColumnPlan, Entry};
+use siltstone_logql::ColumnPlan;
 use siltstone_segment::{Batch, Column, ColumnBuilder, SegmentError, StoredColumn};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -24,17 +25,19 @@ pub(super) struct StoredLabels<'a> {
     /// The stored columns, followed by the body fields that supply a missing severity.
     columns: Vec<StoredColumn>,
     stored_count: usize,
+    aliases: OtlpAliases,
     known: FxHashMap<Vec<u8>, StreamValues>,
     key: Vec<u8>,
 }
 
 impl<'a> StoredLabels<'a> {
-    pub(super) fn new(namespace: &'a str, stored: &[StoredColumn]) -> Self {
+    pub(super) fn new(namespace: &'a str, stored: &[StoredColumn], aliases: OtlpAliases) -> Self {
         let columns = stored.iter().cloned().chain(LEVEL_FIELDS.map(|name| StoredColumn::InBody(name.to_owned()))).collect();
-        Self { namespace, columns, stored_count: stored.len(), known: FxHashMap::default(), key: Vec::new() }
+        Self { namespace, columns, stored_count: stored.len(), aliases, known: FxHashMap::default(), key: Vec::new() }
     }
 
-    /// Returns the rows that the selector accepts, and a column for each label of the plan.
+    /// Returns the rows that the selector accepts, and two columns for each label of the plan: first all values, then for each label a
+    /// column that is present where it is implied.
     pub(super) fn read(&mut self, batch: &dyn Batch, among: &Block, plan: &ColumnPlan<'_>) -> Result<(Block, Vec<Arc<Column>>), SegmentError> {
         let (stored, levels) = self.columns.split_at(self.stored_count);
         let mut columns = stored.iter().map(|column| batch.column(column)).collect::<Result<Vec<_>, _>>()?;
@@ -74,7 +77,7 @@ impl<'a> StoredLabels<'a> {
             }
             Arc::new(builder.finish())
         };
-        Ok((selected, (0..plan.wanted().names.len()).map(label).collect()))
+        Ok((selected, (0..2 * plan.wanted().names.len()).map(label).collect()))
     }
 
     fn values_of(&mut self, columns: &[Arc<Column>], code_in: impl Fn(&Column) -> u16, plan: &ColumnPlan<'_>) -> StreamValues {
@@ -83,9 +86,10 @@ impl<'a> StoredLabels<'a> {
         if let Some(known) = self.known.get(&self.key) {
             return known.clone();
         }
-        let (labels, metadata) = StoredFields::of_columns(self.namespace, &self.columns, values()).labels();
-        let entry = Entry { labels: Arc::new(labels), metadata, ..Entry::default() };
-        let found: StreamValues = plan.stored(&entry).map(|values| values.into_iter().map(|value| Arc::new(Column::constant(value))).collect());
+        let entry = StoredFields::of_columns(self.namespace, &self.columns, values()).to_entry(self.aliases);
+        let implied = plan.wanted().names.iter().map(|name| entry.implied.contains(&name.as_str()).then_some("implied"));
+        let found: StreamValues =
+            plan.stored(&entry).map(|values| values.into_iter().chain(implied).map(|value| Arc::new(Column::constant(value))).collect());
         if self.known.len() >= COMBINATIONS_MAX {
             self.known.clear();
         }
