@@ -29,6 +29,7 @@ stringData:
         jsonData:
           httpHeaderName1: Authorization
           tlsAuthWithCACert: true
+          manageAlerts: false
           maxLines: 1000
         secureJsonData:
           httpHeaderValue1: Bearer change-me
