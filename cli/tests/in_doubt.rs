@@ -182,9 +182,10 @@ fn an_import_of_which_nothing_was_taken_fails_and_says_what_to_do() {
     let mapping = data.path().join("empty.toml");
     std::fs::write(&mapping, "").unwrap();
     assert_eq!(import(&server, &["--mapping", mapping.to_str().unwrap()], b"x\n").status.code(), Some(2));
-    let directory = cli_with(&["import", data.path().to_str().unwrap(), "--namespace", "shop"], Some(server.grpc), None);
+    let empty = tempfile::tempdir().unwrap();
+    let directory = cli_with(&["import", empty.path().to_str().unwrap(), "--namespace", "shop"], Some(server.grpc), None);
     assert_eq!(directory.status.code(), Some(1));
-    assert!(text(&directory.stderr).contains("it is a directory"), "{}", text(&directory.stderr));
+    assert!(text(&directory.stderr).contains("found no log files in"), "{}", text(&directory.stderr));
 }
 
 #[test]

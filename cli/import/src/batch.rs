@@ -181,6 +181,8 @@ pub struct SourceSummary {
     pub lines: u64,
     /// Blank lines. They produce no entries and do not count as rejected.
     pub lines_blank: u64,
+    /// Lines that continue the entry of an earlier line, as in a stack trace.
+    pub lines_joined: u64,
     /// Lines that were unterminated in an earlier import and were read again because they had grown.
     pub lines_grown: u64,
     /// Decompressed bytes.
@@ -199,6 +201,10 @@ pub struct SourceSummary {
     pub timestamps_ahead: u64,
     /// Entries with an unrecognized severity. The value is kept as an attribute.
     pub severities_unreadable: u64,
+    /// The number of vectors in the entries.
+    pub vectors: u64,
+    /// Kubernetes objects in a cluster dump that were skipped because they are not events.
+    pub objects_skipped: u64,
     /// Entry counts by detected line format.
     pub kinds: BTreeMap<LineKind, u64>,
     /// The rejected lines.

@@ -22,7 +22,7 @@ pub enum ImportError {
         source_name: String,
     },
     /// The path is a directory.
-    #[error("failed to open {source_name}: it is a directory; specify the files in it, for example {source_name}/*.log")]
+    #[error("failed to open {source_name}: it is a directory, which can neither be followed nor have vectors; specify the files in it")]
     IsDirectory {
         /// The source's name.
         source_name: String,
@@ -59,6 +59,20 @@ pub enum ImportError {
         /// The decompressor's error message.
         detail: String,
     },
+    /// A document ends within a record or a list.
+    #[error("failed to read {source_name}: the JSON document is truncated; the preceding records were read")]
+    Incomplete {
+        /// The source's name.
+        source_name: String,
+    },
+    /// An archive or one of its members is truncated or corrupt.
+    #[error("failed to unpack {source_name}: {detail}")]
+    Archive {
+        /// The name of the archive or member.
+        source_name: String,
+        /// A description of the problem.
+        detail: String,
+    },
     /// The vectors file is not a two-dimensional float array, or its row count differs from the number of records.
     #[error("failed to read vectors from {source_name}: {detail}")]
     Npy {
@@ -82,7 +96,7 @@ pub enum ImportError {
         offset: u64,
     },
     /// The content has an unsupported format.
-    #[error("failed to read {source_name}: it looks like {what}, which is not supported; {advice}")]
+    #[error("failed to read {source_name}: it looks like {what}; {advice}")]
     Unsupported {
         /// The source's name.
         source_name: String,
@@ -113,8 +127,8 @@ pub enum ImportError {
         /// The source's name.
         source_name: String,
     },
-    /// Copying a Parquet stream to a temporary file failed.
-    #[error("failed to copy {source_name} to a temporary file (required for Parquet): {error}")]
+    /// Copying a Parquet stream or an archive member to a temporary file failed.
+    #[error("failed to copy {source_name} to a temporary file: {error}; set TMPDIR to use another directory")]
     Spool {
         /// The source's name.
         source_name: String,
@@ -137,7 +151,9 @@ impl ImportError {
             Self::NotRegular { .. } | Self::IsDirectory { .. } | Self::NotParquet { .. } | Self::Npy { .. } | Self::OtherContent { .. } => {
                 ErrorKind::InvalidInput
             }
-            Self::Truncated { .. } | Self::Damaged { .. } | Self::Parquet { .. } => ErrorKind::Corrupt,
+            Self::Truncated { .. } | Self::Damaged { .. } | Self::Incomplete { .. } | Self::Archive { .. } | Self::Parquet { .. } => {
+                ErrorKind::Corrupt
+            }
             Self::Changed { .. } => ErrorKind::Conflict,
             Self::Unsupported { .. } | Self::LeftOut { .. } => ErrorKind::Unsupported,
             Self::Spool { error, .. } => match error.kind() {

@@ -21,6 +21,10 @@ pub enum LineKind {
     Access,
     /// A CSV row under a header line.
     Csv,
+    /// A line exported from Loki, with its labels.
+    Loki,
+    /// An OpenTelemetry log record.
+    Otlp,
     /// Text with a timestamp.
     Dated,
     /// Other text.
@@ -40,6 +44,8 @@ impl LineKind {
             Self::Klog => "klog",
             Self::Access => "access log",
             Self::Csv => "CSV",
+            Self::Loki => "Loki export",
+            Self::Otlp => "OTLP",
             Self::Dated => "text with a time",
             Self::Text => "text without a time",
         }

@@ -1,7 +1,8 @@
 //! Converts log sources into batches of entries. Supports files and streams of text, NDJSON or Parquet, optionally compressed with gzip or zstd.
 //!
-//! Data flows through the modules in this order: `input` (raw bytes, identity, decompression, format detection), `lines` (lines of bounded
-//! length), `reader` or `parquet` (entries from lines or rows, using `entry`, which applies the mapping), `source` (batches).
+//! Data flows through the modules in this order: `bundle` (the files of a directory or archive), `input` (raw bytes, identity, decompression,
+//! format detection), `lines` or `document` (lines or records of bounded length), `reader` or `parquet` (entries from lines or rows, using
+//! `entry`, which applies the mapping), `source` (batches).
 //!
 //! A log is resumed where an earlier import ended ([`AnySource`], [`BatchLedger`]). Data that may already have been sent is split into the same
 //! batches with the same (producer, sequence) keys, so a server that remembers the keys stores no duplicates (AK-2). A Parquet file is identified
@@ -31,6 +32,8 @@
 #![cfg_attr(not(feature = "parquet"), allow(dead_code, unused_imports, reason = "some shared code is only used for Parquet"))]
 
 mod batch;
+mod bundle;
+mod document;
 mod entry;
 mod error;
 mod input;
@@ -48,8 +51,10 @@ mod parquet;
 mod parquet;
 mod reader;
 mod source;
+mod splitter;
 
 pub use batch::{AfterBatch, Batch, LineRejectionReason, RejectedLine, RejectedLines, SourceSummary};
+pub use bundle::{ArchiveMember, Bundle, BundleFile, BundleItem, SkipReason};
 pub use error::{ImportError, MappingError};
 pub use input::{Compression, Follow, Format, HashProgress, Input, PRODUCER_PREFIX, Pause, SourceId, SourceMetadata, decompressed};
 pub use kind::LineKind;
@@ -57,5 +62,5 @@ pub use limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, ENTRY_BYTES_MAX, LINE_BYTES
 pub use log::{AnySource, BatchEnd, BatchLedger, LogSource, RejectionCounts, ResumeOutcome, StoredRejections, add_rejection_counts};
 pub use mapping::{Field, Mapping};
 pub use npy::{NpyRows, VectorsFile, read_vector};
-pub use options::ImportOptions;
+pub use options::{DateOrder, ImportOptions, LokiLine, PushDecoders};
 pub use source::ImportSource;

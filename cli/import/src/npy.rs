@@ -1,7 +1,7 @@
 //! Vectors in a separate NPY file that accompanies a source, one row per record.
 //!
-//! Rows are read one at a time, in record order. Arrays must be two-dimensional, in C order, and hold 16-, 32- or 64-bit floats; anything else is
-//! an error. Source: NumPy's "NEP 1: a simple file format for NumPy arrays".
+//! Rows are read one at a time, in record order. Arrays must be two-dimensional and hold 16-, 32- or 64-bit floats; anything else is an error.
+//! Source: NumPy's "NEP 1: a simple file format for NumPy arrays".
 
 use crate::error::ImportError;
 use crate::input::{HashProgress, fault_to_error, hash_content};
@@ -18,6 +18,9 @@ const MAGIC: &[u8] = b"\x93NUMPY";
 const HEADER_BYTES_MAX: u64 = 64 << 10;
 
 const BUFFER_BYTES: usize = 256 << 10;
+
+/// How much of a column-major array is transposed at a time. Each block takes one read per column.
+const BLOCK_BYTES: usize = if cfg!(test) { 16 } else { 8 << 20 };
 
 /// A file with the vectors for the records of a source.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,6 +69,8 @@ pub struct NpyRows {
     dimension: usize,
     rows_read: u64,
     row: Vec<u8>,
+    /// For an array in Fortran order: the offset of the data, and the current block of rows, column by column.
+    columns: Option<(u64, Vec<u8>)>,
     hash: blake3::Hash,
 }
 
@@ -99,7 +104,8 @@ impl NpyRows {
         file.seek(SeekFrom::Start(header.end)).map_err(seek_error)?;
         let row = vec![0; header.dimension * header.number.bytes()];
         let Header { number, rows, dimension, .. } = header;
-        Ok(Self { name, file: BufReader::with_capacity(BUFFER_BYTES, file), number, rows, dimension, rows_read: 0, row, hash: content.hash })
+        let columns = header.is_column_major.then(|| (header.end, Vec::new()));
+        Ok(Self { name, file: BufReader::with_capacity(BUFFER_BYTES, file), number, rows, dimension, rows_read: 0, row, columns, hash: content.hash })
     }
 
     /// Returns the number of rows.
@@ -124,11 +130,31 @@ impl NpyRows {
         if self.rows_read == self.rows {
             return Ok(None);
         }
-        let read = self.file.read_exact(&mut self.row);
+        let read = self.read_row();
         let bytes = self.rows_read * self.row.len() as u64;
         read.map_err(|error| ImportError::Read { source_name: self.name.clone(), bytes, error })?;
         self.rows_read += 1;
         Ok(Some(self.number.floats(&self.row)))
+    }
+
+    fn read_row(&mut self) -> std::io::Result<()> {
+        let Some((start, block)) = &mut self.columns else { return self.file.read_exact(&mut self.row) };
+        let (width, block_rows) = (self.number.bytes(), (BLOCK_BYTES / self.row.len()).max(1) as u64);
+        let at = (self.rows_read % block_rows) as usize;
+        if at == 0 {
+            let column_bytes = block_rows.min(self.rows - self.rows_read) as usize * width;
+            block.resize(column_bytes * self.dimension, 0);
+            // Bypass the buffer, which would read ahead after every seek.
+            let file = self.file.get_mut();
+            for (index, column) in (0..).zip(block.chunks_exact_mut(column_bytes)) {
+                file.seek(SeekFrom::Start(*start + (index * self.rows + self.rows_read) * width as u64))?;
+                file.read_exact(column)?;
+            }
+        }
+        for (value, column) in self.row.chunks_exact_mut(width).zip(block.chunks_exact(block.len() / self.dimension)) {
+            value.copy_from_slice(&column[at * width..][..width]);
+        }
+        Ok(())
     }
 
     /// Checks that the number of records read equals the number of rows.
@@ -163,6 +189,7 @@ pub fn read_vector(bytes: &[u8]) -> Result<Vec<f32>, String> {
 
 struct Header {
     number: NpyFloatType,
+    is_column_major: bool,
     dimensions: usize,
     rows: u64,
     dimension: usize,
@@ -188,9 +215,7 @@ impl Header {
             "<f8" => NpyFloatType::F64,
             other => return Err(format!("unsupported data type {other}; expected little-endian 16-, 32- or 64-bit floats (<f2, <f4, <f8)")),
         };
-        if !after(text, "'fortran_order'")?.starts_with("False") {
-            return Err("the array is in Fortran order; convert it with numpy.ascontiguousarray before saving".to_owned());
-        }
+        let is_column_major = after(text, "'fortran_order'")?.starts_with("True");
         let shape = after(text, "'shape'")?;
         let shape = shape.strip_prefix('(').and_then(|shape| shape.split_once(')')).ok_or("the header has no shape")?.0;
         let sizes: Vec<u64> = shape.split(',').map(str::trim).filter(|size| !size.is_empty()).map_while(|size| size.parse().ok()).collect();
@@ -202,7 +227,7 @@ impl Header {
         };
         let dimension = usize::try_from(dimension).ok().filter(|dimension| (1..=VECTOR_DIMENSION_MAX).contains(dimension));
         let dimension = dimension.ok_or_else(|| format!("the shape is ({shape}); a vector must have 1 to {VECTOR_DIMENSION_MAX} values"))?;
-        Ok(Self { number, dimensions: sizes.len(), rows, dimension, end: (begin + len) as u64 })
+        Ok(Self { number, is_column_major, dimensions: sizes.len(), rows, dimension, end: (begin + len) as u64 })
     }
 }
 

@@ -52,7 +52,6 @@ fn what_is_no_array_of_rows_is_said() {
         (b"PAR1 and so on".to_vec(), "not an NPY file"),
         (file("<i4", "False", "(2, 2)", &data), "unsupported data type <i4"),
         (file(">f4", "False", "(2, 2)", &data), "little-endian"),
-        (file("<f4", "True", "(2, 2)", &data), "Fortran"),
         (file("<f4", "False", "(4,)", &data), "one dimension; expected two"),
         (file("<f4", "False", "(2, 2, 1)", &data), "two dimensions"),
         (file("<f4", "False", "(4, 0)", &[]), "1 to 4096"),
@@ -127,4 +126,35 @@ fn one_vector_is_read_from_an_array_or_a_list() {
         let error = read_vector(&bytes).unwrap_err();
         assert!(error.contains(part), "{error}");
     }
+}
+
+#[test]
+fn an_array_in_fortran_order_has_the_same_rows() {
+    let read = rows(&file("<f4", "True", "(5, 2)", &floats(&[1.0, 2.0, 3.0, 4.0, 5.0, 10.0, 20.0, 30.0, 40.0, 50.0])));
+    assert_eq!(read.unwrap(), [[1.0, 10.0], [2.0, 20.0], [3.0, 30.0], [4.0, 40.0], [5.0, 50.0]]);
+}
+
+fn vectors_of(name: &str, text: &'static str, options: &ImportOptions) -> (Vec<(String, Vec<f32>)>, u64) {
+    let input = Input::Stream { name: name.to_owned(), id: crate::SourceId::Run(String::new()), stream: Box::new(text.as_bytes()) };
+    let batch = ImportSource::open(input, options, &mut |_| {}).unwrap().next_batch().unwrap().unwrap();
+    let seen = |entry: &Entry| (String::from_utf8_lossy(&entry.body).into_owned(), entry.vectors.iter().flat_map(|it| it.values.clone()).collect());
+    (batch.entries.iter().map(seen).collect(), batch.refused.total())
+}
+
+#[test]
+fn the_header_of_a_table_needs_no_row() {
+    let vectors = written(&file("<f4", "False", "(2, 1)", &floats(&[1.0, 2.0])));
+    let vectors = Some(VectorsFile { path: vectors.path().to_owned(), field: "v".to_owned() });
+    let options = ImportOptions { namespace: "n".into(), vectors, ..ImportOptions::default() };
+    let read = vectors_of("a.csv", "id,text\n1,\"low\nfuel\"\n2,flat tyre\n", &options);
+    assert_eq!(read, (vec![("low\nfuel".to_owned(), vec![1.0]), ("flat tyre".to_owned(), vec![2.0])], 0));
+}
+
+#[test]
+fn a_chosen_key_or_column_is_a_vector() {
+    let options = ImportOptions { namespace: "n".into(), vector_columns: Some(vec!["v".into()]), ..ImportOptions::default() };
+    let wanted = (vec![("a".to_owned(), vec![0.5, -2.0]), ("b".to_owned(), vec![1e-3, 4.0]), ("c".to_owned(), vec![])], 1);
+    let json = "{\"text\":\"a\",\"v\":[0.5,-2]}\n{\"text\":\"b\",\"v\":\"[1e-3, 4]\"}\n{\"text\":\"c\",\"v\":null}\n{\"text\":\"d\",\"v\":[\"x\"]}\n";
+    assert_eq!(vectors_of("a.jsonl", json, &options), wanted);
+    assert_eq!(vectors_of("a.csv", "text,v\na,\"[0.5,-2]\"\nb,[ 1.0e-03  4. ]\nc,\nd,7\n", &options), wanted);
 }

@@ -1,25 +1,29 @@
 //! Reads a source as a sequence of batches.
 
 use crate::batch::{AfterBatch, Batch, RejectedLine, SourceSummary};
+use crate::document::{DocumentLayout, DocumentReader};
 use crate::entry::{ParsedEntry, RecordRejection};
 use crate::error::ImportError;
 use crate::input::{self, Compression, Format, HashProgress, Input, OpenedSource, Pause, fault_to_error, open, producer_of, released_producer};
 use crate::kind::LineKind;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX};
 use crate::lines::{Lines, TAIL_BYTES};
-use crate::log::HEAD_BYTES;
 use crate::npy::NpyRows;
 use crate::options::ImportOptions;
 use crate::parquet::ParquetRows;
 use crate::reader::{LineReader, ReadItem};
+use crate::splitter::Splitter;
+use siltstone_core::Value;
 use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::collections::VecDeque;
-use std::io::Read;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A timestamp without a zone is less than a day ahead. Anything further ahead indicates a wrong clock or a wrongly inferred year.
 const AHEAD_NS_MAX: i64 = 86_400 * 1_000_000_000;
+
+/// Only the end of a longer path is stored, because it does not count toward the size of a batch.
+const FILE_PATH_BYTES_MAX: usize = 256;
 
 /// A source that is being read, batch by batch.
 ///
@@ -37,6 +41,8 @@ pub struct ImportSource {
     row: Option<ReadItem>,
     vectors: Option<NpyRows>,
     vector_field: String,
+    /// The value of `log.file.path`, if entries get that attribute.
+    file_path: Option<String>,
     /// The producer name that the first release used for this source.
     released_producer: Option<String>,
     /// The number of non-blank lines or rows.
@@ -60,7 +66,7 @@ pub struct ImportSource {
 }
 
 enum Content {
-    Lines(Lines<Box<dyn Read + Send>>),
+    Lines(Splitter),
     Parquet(Box<ParquetRows>),
 }
 
@@ -71,7 +77,7 @@ pub(crate) struct LineSourceParts {
     pub(crate) format: Format,
     pub(crate) raw_bytes: Arc<AtomicU64>,
     pub(crate) raw_bytes_total: Option<u64>,
-    pub(crate) lines: Lines<Box<dyn Read + Send>>,
+    pub(crate) lines: Splitter,
     pub(crate) reader: LineReader,
     pub(crate) head: Vec<u8>,
     pub(crate) position: ReadPosition,
@@ -119,9 +125,13 @@ impl ImportSource {
     /// # Errors
     /// Fails if the source cannot be opened or read, or has an unsupported format.
     pub fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<Self, ImportError> {
-        let OpenedSource { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total } = open(input, options, progress)?;
+        let OpenedSource { name, facts, identity, compression, format, content, sample, raw_bytes, raw_bytes_total } =
+            open(input, options, progress)?;
         let content = match content {
-            input::Content::Stream(stream) => Content::Lines(Lines::new(stream)),
+            input::Content::Stream(stream) => Content::Lines(match DocumentLayout::of(&sample, options, &facts) {
+                Some(layout) => Splitter::Document(Box::new(DocumentReader::new(stream, layout, &ReadPosition::default(), options, &facts))),
+                None => Splitter::Lines(Lines::new(stream)),
+            }),
             input::Content::File { file, expected } => Content::Parquet(Box::new(ParquetRows::open(file, expected, &name)?)),
         };
         let vectors = options.vectors.as_ref().map(|file| NpyRows::open(&file.path)).transpose()?;
@@ -131,9 +141,14 @@ impl ImportSource {
         // The first release did not support shards, and would have given this source the same name as when read as log lines.
         let released_producer = (!options.mapping.is_of_shards()).then(|| released_producer(&identity, options, format, vectors_id));
         let position = ReadPosition { producer, ..ReadPosition::default() };
-        let reader = LineReader::new(format, options, &facts);
+        let reader = LineReader::new(format, options, &facts).with_sample(&sample, options);
         let source = Self::new(name, compression, format, (raw_bytes, raw_bytes_total), content, reader, position);
-        Ok(Self { vectors, vector_field, released_producer, ..source })
+        Ok(Self { vectors, vector_field, released_producer, ..source }.with_file_path(options))
+    }
+
+    pub(crate) fn with_file_path(self, options: &ImportOptions) -> Self {
+        let end = |path: &String| path[path.ceil_char_boundary(path.len().saturating_sub(FILE_PATH_BYTES_MAX))..].to_owned();
+        Self { file_path: options.file_path.as_ref().map(end), ..self }
     }
 
     pub(crate) fn of_lines(parts: LineSourceParts) -> Self {
@@ -164,6 +179,7 @@ impl ImportSource {
             row: None,
             vectors: None,
             vector_field: String::new(),
+            file_path: None,
             released_producer: None,
             records: 0,
             room: 0,
@@ -244,13 +260,13 @@ impl ImportSource {
     pub fn next_batch(&mut self) -> Result<Option<Batch>, ImportError> {
         let sequence = self.position.sequence + self.summary.batches + 1;
         let mut batch = Batch { sequence, entries: Vec::with_capacity(self.room), ..Batch::default() };
-        let mut entry_bytes = 0;
+        let (mut entries, mut entry_bytes) = (0, 0);
         // Lines of two streams may be interleaved. A batch can end only where everything before has been returned, and nothing after.
         let (mut can_end, mut reached) = (true, (0, 0));
         let mut is_cut = false;
         let mut alike = LineKindRun::default();
         while !self.is_done {
-            let is_full = batch.entries.len() >= BATCH_ENTRIES_MAX || batch.bytes_read >= BATCH_BYTES_MAX || entry_bytes >= BATCH_BYTES_MAX;
+            let is_full = entries >= BATCH_ENTRIES_MAX || batch.bytes_read >= BATCH_BYTES_MAX || entry_bytes >= BATCH_BYTES_MAX;
             if is_full && can_end && self.ends.is_empty() {
                 break;
             }
@@ -291,6 +307,8 @@ impl ImportSource {
                     batch.refused.push(RejectedLine { line: place.number, offset: place.offset, reason: *reason, detail: std::mem::take(detail) });
                 }
                 Some(Ok(made)) => {
+                    // An entry without a size must not move the batch boundaries: see `ParquetRows`.
+                    entries += usize::from(made.bytes > 0);
                     entry_bytes += made.bytes as u64;
                     note(made, &mut self.summary);
                     if made.kinds != alike.kinds {
@@ -314,6 +332,9 @@ impl ImportSource {
             }
         }
         alike.count(&mut self.summary);
+        if let Content::Lines(lines) = &self.content {
+            self.summary.objects_skipped = lines.objects_skipped();
+        }
         if batch.lines == 0 && !is_cut {
             self.summary.raw_bytes_read = self.raw_bytes_read();
             return self.failed.take().map_or(Ok(None), Err);
@@ -334,6 +355,12 @@ impl ImportSource {
             end.head = FileFingerprint::of(&self.head);
             batch.has_grown_line = lines.grown() > self.summary.lines_grown;
             self.summary.lines_grown = lines.grown();
+        }
+        if let Some(path) = &self.file_path {
+            // An entry that a collector exported may already name its original file.
+            for entry in batch.entries.iter_mut().filter(|entry| entry.attributes.iter().all(|(name, _)| name != "log.file.path")) {
+                entry.attributes.push(("log.file.path".to_owned(), Value::Str(path.clone())));
+            }
         }
         let latest_ns = self.reader.maker().reference_ns(None).map_or(i64::MAX, |ns| ns.saturating_add(AHEAD_NS_MAX));
         self.summary.timestamps_ahead += batch.entries.iter().filter(|entry| entry.timestamp_ns > Some(latest_ns)).count() as u64;
@@ -419,13 +446,9 @@ impl ImportSource {
             if let Some(error) = self.failed.take() {
                 return Err(error);
             }
-            match lines.next() {
-                Ok(Some((line, place))) => {
-                    self.reader.take(&line, place);
-                    learn_head(&mut self.head, lines, place.end);
-                    continue;
-                }
-                Ok(None) => {}
+            match lines.feed(&mut self.reader, &mut self.head) {
+                Ok(true) => continue,
+                Ok(false) => {}
                 Err(error) => match Pause::of(&error) {
                     Some(Pause::Short) => return Ok(Next::Pause),
                     Some(pause) => {
@@ -452,22 +475,13 @@ fn first_step<'s>(row: &'s mut Option<ReadItem>, reader: &'s mut LineReader) -> 
 
 fn note(made: &ParsedEntry, summary: &mut SourceSummary) {
     summary.body_bytes += made.entry.body.len() as u64;
+    summary.vectors += made.entry.vectors.len() as u64;
     summary.timestamps_unreadable += u64::from(made.notes.timestamp_unreadable);
     summary.zones_unknown += u64::from(made.notes.zone_unknown);
     summary.timestamps_missing += u64::from(made.entry.timestamp_ns.is_none() && !made.notes.timestamp_unreadable);
+    summary.lines_joined += u64::from(made.notes.lines_joined);
     summary.timestamps_taken += u64::from(made.notes.timestamp_taken);
     summary.severities_unreadable += u64::from(made.notes.severity_unreadable);
-}
-
-/// Extends the recorded head of a log that was shorter than `HEAD_BYTES` when it was opened.
-fn learn_head<R: Read>(head: &mut Vec<u8>, lines: &Lines<R>, end: u64) {
-    let known = head.len();
-    if known < HEAD_BYTES
-        && end > known as u64
-        && let Some(more) = lines.bytes(known as u64, end.min(HEAD_BYTES as u64))
-    {
-        head.extend_from_slice(more);
-    }
 }
 
 #[cfg(test)]

@@ -4,9 +4,9 @@ use crate::limits::ENTRY_BYTES_MAX;
 use flate2::Compression as Level;
 use flate2::write::GzEncoder;
 use proptest::prelude::*;
-use siltstone_core::{Entry, Severity, Value};
+use siltstone_core::{Entry, Severity};
 use std::fs;
-use std::io::{Cursor, Write};
+use std::io::{Cursor, Read, Write};
 use std::path::Path;
 
 fn assert_send<T: Send>() {}
@@ -336,7 +336,7 @@ fn what_cannot_be_opened_says_why() {
     let error = open_file(folder.path(), &in_namespace()).err().unwrap();
     assert!(matches!(error, ImportError::IsDirectory { .. }) && error.to_string().contains("directory"));
     let error = open_bytes("a.log", b"PK\x03\x04", &in_namespace()).err().unwrap();
-    assert_eq!(error.to_string(), "failed to read a.log: it looks like a zip archive, which is not supported; unpack it and import the contents");
+    assert!(error.to_string().contains("import an archive by its file name"), "{error}");
     let error = open_bytes("a", &gzip(&gzip(b"x")), &in_namespace()).err().unwrap();
     assert!(matches!(error, ImportError::Unsupported { .. }));
 }

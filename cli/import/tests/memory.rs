@@ -74,6 +74,13 @@ fn memory_grows_neither_with_a_line_nor_with_a_source() {
     assert_eq!((entries, too_long), (400_000, 0));
     assert!(large_bytes < small_bytes + (64 << 10), "{small_bytes} bytes for 20,000 lines, {large_bytes} for 400,000");
 
+    let record = b"{\"namespace\":\"n\",\"time\":1778486400,\"body\":\"one of many records in a document that is a single line\"},";
+    let document =
+        |left| (&b"{\"Records\":["[..]).chain(Repeating { line: record, at: 0, left }).chain(&b"{\"namespace\":\"n\",\"body\":\"x\"}]}"[..]);
+    let ((_, _, small_bytes), (entries, _, large_bytes)) = (import(document(25_000)), import(document(65_000)));
+    assert_eq!(entries, 65_001);
+    assert!(large_bytes < small_bytes + (2 << 20), "{small_bytes} bytes for 25,000 records, {large_bytes} for 65,000");
+
     let long = io::repeat(b'x').take(100_000_000);
     let (entries, too_long, long_bytes) = import(line.chain(long).chain(&b"\n"[..]).chain(&line[..]));
     assert_eq!((entries, too_long), (2, 1));

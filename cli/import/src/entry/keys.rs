@@ -4,13 +4,11 @@ use super::shard;
 use super::source_value::{SourceValue, bytes_of_list};
 use crate::mapping::{Field, MappedKey};
 use crate::options::ImportOptions;
-use siltstone_core::Severity;
-use siltstone_line::severity::{self, SeverityScale};
+use siltstone_core::{Entry, Severity};
+use siltstone_line::severity::SeverityScale;
 use siltstone_line::timestamp::ParsedTimestamp;
+use siltstone_line::{HeaderKey, HeaderKeys, KeyRole, LineContext, RAW_LINE_KEYS, SEVERITY_KEYS, TIME_KEYS};
 use std::cell::Cell;
-
-/// Smaller numbers are durations or counts, not log timestamps.
-const YEAR_1973_NS: i64 = 100_000_000_000_000_000;
 
 /// The keys used by common loggers and shippers, in order of preference and matched case-insensitively. Used for fields without an explicit mapping.
 ///
@@ -18,57 +16,8 @@ const YEAR_1973_NS: i64 = 100_000_000_000_000_000;
 /// Serilog, hclog, tracing, klog and `MongoDB`; the Elastic Common Schema; journald's export format; Kubernetes audit events; typical nginx JSON;
 /// and the envelopes of Fluent Bit, Vector, Filebeat, Loki, Splunk and Google Cloud Logging.
 const KNOWN: [(Field, &[&str]); 7] = [
-    (
-        Field::Timestamp,
-        &[
-            "@timestamp",
-            "timestamp",
-            "time",
-            "ts",
-            "datetime",
-            "asctime",
-            "@t",
-            "t.$date",
-            "__REALTIME_TIMESTAMP",
-            "timeMillis",
-            "instant.epochSecond",
-            "timestamp.seconds",
-            "timestampSeconds",
-            "time_iso8601",
-            "time_local",
-            "record.time.timestamp",
-            "requestReceivedTimestamp",
-            "eventTime",
-            "event_time",
-            "log_time",
-            "_time",
-            "date",
-            "t",
-        ],
-    ),
-    (
-        Field::Severity,
-        &[
-            "severity",
-            "level",
-            "log.level",
-            "levelname",
-            "level_name",
-            "loglevel",
-            "log_level",
-            "severity_text",
-            "severityText",
-            "severity_number",
-            "severityNumber",
-            "lvl",
-            "PRIORITY",
-            "@l",
-            "@level",
-            "record.level.name",
-            "l",
-            "s",
-        ],
-    ),
+    (Field::Timestamp, TIME_KEYS),
+    (Field::Severity, SEVERITY_KEYS),
     (
         Field::Namespace,
         &[
@@ -148,10 +97,16 @@ fn bucket(path: &str) -> usize {
 }
 
 impl FieldKeys {
-    pub(super) fn new(options: &ImportOptions) -> Self {
+    /// `container` holds the tags of a container's log. Its lines may name other namespaces and pods, as a controller's do, but cannot move there.
+    pub(super) fn new(options: &ImportOptions, container: Option<&Entry>) -> Self {
         let mapping = &options.mapping;
         let mut keys = Self { keys: Vec::new(), buckets: std::array::from_fn(|_| Vec::new()) };
-        mapping.keys().into_iter().for_each(|key| keys.push(key, true));
+        let is_tag = |field: Field| matches!(field, Field::Namespace | Field::Deployment | Field::Pod | Field::Container);
+        let is_fixed = |field: Field, path: &str| {
+            let names_own_workload = |tags: &Entry| path == "service.name" && tags.deployment.is_empty();
+            is_tag(field) && !mapping.names(field) && container.is_some_and(|tags| !names_own_workload(tags))
+        };
+        mapping.keys().into_iter().filter(|key| !is_fixed(key.field, &key.path)).for_each(|key| keys.push(key, true));
         let of_shards: &[(Field, &[&str])] = if mapping.is_of_shards() { &shard::KNOWN } else { &[] };
         for (field, paths) in KNOWN.iter().chain(of_shards).filter(|(field, _)| mapping.fields().contains(field)) {
             // A value that the caller specifies for all entries takes precedence over shipper conventions.
@@ -165,7 +120,7 @@ impl FieldKeys {
             if mapping.names(*field) || !given.is_empty() {
                 continue;
             }
-            for path in *paths {
+            for path in paths.iter().filter(|path| !is_fixed(*field, path)) {
                 match mapping.is_of_shards() {
                     true => shard::spellings(mapping, *field, path).into_iter().for_each(|key| keys.push(key, false)),
                     false => keys.push(mapping.key(*field, path), false),
@@ -198,6 +153,23 @@ impl FieldKeys {
         &self.keys[at]
     }
 
+    /// Parses the value of the key with this index as a severity. `name` is its spelling in the record; `has_key` reports the other keys.
+    pub(super) fn severity_of(&self, at: usize, name: &str, value: &SourceValue<'_>, has_key: &dyn Fn(&str) -> bool) -> Option<Severity> {
+        let key = self.keys[at].header_key(KeyRole::Severity, at);
+        match value {
+            SourceValue::Text(text) => self.severity(key, name, text, has_key),
+            SourceValue::Bytes(bytes) => self.severity(key, name, std::str::from_utf8(bytes).ok()?, has_key),
+            SourceValue::Number(text) => self.numeric_severity(key, name, text.parse().ok()?, has_key),
+            SourceValue::Int(number) => self.numeric_severity(key, name, *number, has_key),
+            SourceValue::Bool(_) | SourceValue::Float(_) | SourceValue::Time(_) | SourceValue::Json(_) => None,
+        }
+    }
+
+    /// Returns whether the mapping names a key nested in this one.
+    pub(super) fn maps_within(&self, name: &str) -> bool {
+        self.keys.iter().take_while(|known| known.is_mapped).any(|known| known.key.path.strip_prefix(name).is_some_and(|rest| rest.starts_with('.')))
+    }
+
     /// Whether the mapping names this key.
     pub(super) fn is_mapped(&self, path: &str) -> bool {
         self.find(path).is_some_and(|at| self.keys[at].is_mapped)
@@ -210,19 +182,18 @@ impl KnownKey {
         !self.is_mapped && self.key.path.len() == 1
     }
 
+    const fn header_key(&self, role: KeyRole, rank: usize) -> HeaderKey {
+        HeaderKey { role, rank, is_mapped: self.is_mapped, is_weak: self.is_weak(), unit: self.key.unit }
+    }
+
     /// Parses a value as a timestamp. Returns `None` if the key is only conventional and the value is not a plausible timestamp.
     pub(super) fn timestamp(&self, value: &SourceValue<'_>, written_ns: Option<i64>, reference_ns: Option<i64>) -> Option<ParsedTimestamp> {
-        let stamp = value.timestamp(self.key.unit, written_ns.or(reference_ns));
-        if self.is_mapped {
-            return Some(stamp);
+        let (key, context) = (self.header_key(KeyRole::Time, 0), LineContext { written_ns, reference_ns });
+        if let SourceValue::Text(text) = value {
+            return key.timestamp(text, context);
         }
-        let ParsedTimestamp::At(ns) = stamp else { return Some(stamp).filter(|_| !self.is_weak()) };
-        let is_number = match value {
-            SourceValue::Text(text) => text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.'),
-            value => matches!(value, SourceValue::Int(_) | SourceValue::Number(_) | SourceValue::Float(_)),
-        };
-        let is_duration = is_number && ns < YEAR_1973_NS;
-        (!is_duration && written_ns.is_none_or(|written_ns| is_near(ns, written_ns))).then_some(stamp)
+        let is_number = matches!(value, SourceValue::Int(_) | SourceValue::Number(_) | SourceValue::Float(_));
+        key.if_plausible(value.timestamp(key.unit, context.reference()), is_number, context)
     }
 
     /// Returns whether a value can be the body: any value if the key is mapped, otherwise only text (including journald byte lists).
@@ -238,32 +209,25 @@ impl KnownKey {
 
     /// Returns whether shippers use this key for an application's entire log line rather than just its message.
     pub(super) fn is_raw(&self) -> bool {
-        !self.is_mapped && matches!(self.key.path.as_str(), "message" | "log" | "line" | "_raw" | "textPayload" | "@message")
-    }
-
-    /// Parses a value as a severity.
-    pub(super) fn severity(&self, value: &SourceValue<'_>) -> Option<Severity> {
-        let of_number = |number: i64| {
-            let mut scale = self.scale.get();
-            let severity = scale.read(number);
-            self.scale.set(scale);
-            severity
-        };
-        let of_text = |text: &str| severity::of_text(text).or_else(|| of_number(text.trim().parse().ok()?));
-        match value {
-            // MongoDB writes its levels in uppercase; a lowercase letter under "s" could be anything.
-            SourceValue::Text(text) if self.is_weak() && text.len() == 1 && !text.as_bytes()[0].is_ascii_uppercase() => None,
-            SourceValue::Text(text) => of_text(text),
-            SourceValue::Bytes(bytes) => of_text(std::str::from_utf8(bytes).ok()?),
-            SourceValue::Number(text) => of_number(text.parse().ok()?),
-            SourceValue::Int(number) => of_number(*number),
-            SourceValue::Bool(_) | SourceValue::Float(_) | SourceValue::Time(_) | SourceValue::Json(_) => None,
-        }
+        !self.is_mapped && RAW_LINE_KEYS.contains(&self.key.path.as_str())
     }
 }
 
-/// Returns whether two timestamps refer to about the same moment. A timestamp that lacks its zone can be hours off the write time.
-pub(crate) const fn is_near(ns: i64, other_ns: i64) -> bool {
-    const NEAR_NS: u64 = 600_000_000_000;
-    ns.abs_diff(other_ns) < NEAR_NS
+impl HeaderKeys for FieldKeys {
+    fn header_key(&self, name: &str) -> Option<HeaderKey> {
+        let at = self.find(name)?;
+        match self.keys[at].key.field {
+            Field::Timestamp => Some(self.keys[at].header_key(KeyRole::Time, at)),
+            Field::Severity => Some(self.keys[at].header_key(KeyRole::Severity, at)),
+            _ => None,
+        }
+    }
+
+    fn with_scale(&self, key: HeaderKey, read: &mut dyn FnMut(&mut SeverityScale) -> Option<Severity>) -> Option<Severity> {
+        let known = self.keys.get(key.rank)?;
+        let mut scale = known.scale.get();
+        let severity = read(&mut scale);
+        known.scale.set(scale);
+        severity
+    }
 }

@@ -1,29 +1,31 @@
 //! Builds an entry from the keys and values of one line or row. The mapping, logger conventions, defaults and rejection rules are shared by all
 //! formats.
 
+mod export;
 mod keys;
 mod parsed_entry;
 mod shard;
 mod source_value;
 mod tags;
 
-pub(crate) use keys::{KeyMatch, is_near};
+pub(crate) use keys::KeyMatch;
 pub(crate) use parsed_entry::{LineEnvelope, ParseNotes, ParsedEntry};
 pub(crate) use source_value::{SourceValue, text_or_hexadecimal};
+pub(crate) use tags::PathTags;
 
 use crate::batch::LineRejectionReason;
 use crate::input::SourceMetadata;
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::mapping::Field;
-use crate::options::ImportOptions;
+use crate::options::{DateOrder, ImportOptions, PushDecoders};
 use keys::FieldKeys;
-use parsed_entry::vector_of;
+use parsed_entry::{vector_in, vector_of};
 use shard::ShardFields;
 use siltstone_core::{Entry, EntryVector, Severity, Value};
 use siltstone_line::timestamp::ParsedTimestamp;
-use std::borrow::Cow;
+use siltstone_line::{HeaderKeys, LineContext};
 use std::collections::HashMap;
-use tags::{PathTags, deployment_of_pod};
+use tags::deployment_of_pod;
 
 /// Objects nested deeper than this are kept as JSON text instead of being flattened. This bounds the work, because each level is scanned again,
 /// and such deep paths are not queried in practice.
@@ -58,6 +60,10 @@ pub(crate) struct EntryFactory {
     vector_columns: Option<Vec<String>>,
     /// Whether the records describe log shards.
     is_of_shards: bool,
+    /// Whether the source is one container's log.
+    is_container_log: bool,
+    date_order: Option<DateOrder>,
+    push_decoders: Option<PushDecoders>,
     /// The approximate time at which the lines were written.
     reference_ns: Option<i64>,
     /// Default field values. The body and attributes are empty.
@@ -66,7 +72,10 @@ pub(crate) struct EntryFactory {
 
 impl EntryFactory {
     pub(crate) fn new(options: &ImportOptions, facts: &SourceMetadata) -> Self {
-        let tags = facts.path.as_deref().map(PathTags::of).unwrap_or_default();
+        Self::with_tags(options, facts, &facts.path.as_deref().map(PathTags::of).unwrap_or_default())
+    }
+
+    pub(crate) fn with_tags(options: &ImportOptions, facts: &SourceMetadata, tags: &PathTags) -> Self {
         let given_or = |given: &str, told: &str| if given.is_empty() { told.to_owned() } else { given.to_owned() };
         let deployment = if options.pod.is_empty() { deployment_of_pod(&tags.pod).unwrap_or_default() } else { "" };
         let fallback = Entry {
@@ -78,7 +87,10 @@ impl EntryFactory {
             ..Entry::default()
         };
         Self {
-            keys: FieldKeys::new(options),
+            keys: FieldKeys::new(options, tags.is_container().then_some(&fallback)),
+            is_container_log: tags.is_container(),
+            date_order: options.date_order,
+            push_decoders: options.push_decoders,
             is_body_mapped: options.mapping.names(Field::Body),
             has_vectors: options.vectors.is_some(),
             vector_columns: options.vector_columns.clone(),
@@ -90,12 +102,34 @@ impl EntryFactory {
 
     /// Returns the reference time for a line: its write time if known, otherwise that of the source.
     pub(crate) fn reference_ns(&self, written_ns: Option<i64>) -> Option<i64> {
-        written_ns.or(self.reference_ns)
+        self.context(written_ns).reference()
+    }
+
+    /// Returns the context of a line with this write time.
+    pub(crate) const fn context(&self, written_ns: Option<i64>) -> LineContext {
+        LineContext { written_ns, reference_ns: self.reference_ns }
     }
 
     /// Returns whether there is a default namespace.
     pub(crate) const fn has_namespace(&self) -> bool {
         !self.fallback.namespace.is_empty()
+    }
+
+    pub(crate) const fn is_container_log(&self) -> bool {
+        self.is_container_log
+    }
+
+    pub(crate) const fn date_order(&self) -> Option<DateOrder> {
+        self.date_order
+    }
+
+    pub(crate) const fn push_decoders(&self) -> Option<PushDecoders> {
+        self.push_decoders
+    }
+
+    /// Returns whether the mapping names a key nested in this one.
+    pub(crate) fn maps_within(&self, name: &str) -> bool {
+        self.keys.maps_within(name)
     }
 
     /// Builds an entry from a bare body and the timestamp and severity detected in it.
@@ -125,24 +159,14 @@ impl EntryFactory {
         self.keys.find(path).map(|at| self.keys.get(at)).filter(|known| !known.is_weak()).map(|known| known.key.field)
     }
 
-    /// Finds the timestamp and severity among the fields of a line.
-    pub(crate) fn time_and_severity<'f, F>(&self, fields: F, outer: &LineEnvelope) -> (Option<ParsedTimestamp>, Option<Severity>)
-    where
-        F: Iterator<Item = (Cow<'f, str>, SourceValue<'f>)>,
-    {
-        let (mut stamp, mut severity) = (None, None);
-        for (name, value) in fields {
-            let Some(known) = self.keys.find(&name).map(|at| self.keys.get(at)) else { continue };
-            match known.key.field {
-                Field::Timestamp if stamp.is_none() => stamp = known.timestamp(&value, outer.timestamp_ns, self.reference_ns),
-                Field::Severity if severity.is_none() => severity = known.severity(&value),
-                _ => {}
-            }
-            if stamp.is_some() && severity.is_some() {
-                break;
-            }
-        }
-        (stamp, severity)
+    /// Returns the keys of timestamps and severities under the mapping.
+    pub(crate) fn header_keys(&self) -> &dyn HeaderKeys {
+        &self.keys
+    }
+
+    /// Returns whether the user chose the vector columns.
+    pub(crate) const fn has_vector_columns(&self) -> bool {
+        self.vector_columns.is_some()
     }
 
     /// Returns whether a list of floats with this name is imported as a vector.
@@ -217,8 +241,12 @@ impl<'a> RecordBuilder<'a> {
         }
     }
 
-    /// Adds any other value as an attribute.
+    /// Adds any other value as an attribute, or as a vector if the user chose its key as one.
     pub(crate) fn attribute(&mut self, path: &str, value: &SourceValue<'_>) -> Result<(), RecordRejection> {
+        if self.maker.vector_columns.as_ref().is_some_and(|columns| columns.iter().any(|column| column == path)) {
+            let values = vector_in(path, value)?;
+            return if values.is_empty() { Ok(()) } else { self.vector(path, values) };
+        }
         self.bytes += path.len() + value.bytes();
         if self.bytes > ENTRY_BYTES_MAX {
             let detail = format!("more than {ENTRY_BYTES_MAX} bytes when flattened");
@@ -243,8 +271,11 @@ impl<'a> RecordBuilder<'a> {
         let mut entry = Entry::default();
         let (mut body, mut severity, mut notes) = (None, None, ParseNotes::default());
         let mut shard = ShardFields::default();
+        // GELF's message key identifies its numeric levels.
+        let is_gelf = found.iter().any(|found| maker.keys.get(found.at).key.path == "short_message");
         for FieldCandidate { at, name, value } in &mut found {
             let known = maker.keys.get(*at);
+            let has_key = |key: &str| is_gelf && key == "short_message" || self.attributes.iter().any(|(name, _)| name == key);
             match known.key.field {
                 Field::Timestamp => match known.timestamp(value, self.written_ns, maker.reference_ns) {
                     Some(ParsedTimestamp::At(ns)) if entry.timestamp_ns.is_none() => {
@@ -257,7 +288,7 @@ impl<'a> RecordBuilder<'a> {
                         notes.zone_unknown |= stamp == ParsedTimestamp::UnknownZone;
                     }
                 },
-                Field::Severity => match known.severity(value) {
+                Field::Severity => match maker.keys.severity_of(*at, name.as_deref().unwrap_or(&known.key.path), value, &has_key) {
                     Some(told) if severity.is_none() => {
                         severity = Some(told);
                         continue;

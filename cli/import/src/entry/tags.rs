@@ -1,6 +1,7 @@
-//! Derives namespace, pod and container from Kubernetes node log paths, including copies of those directories.
+//! Derives namespace, pod and container from the path of a container's log.
 //!
-//! Sources: the kubelet's `/var/log/pods/NAMESPACE_POD_UID/CONTAINER/N.log` and `/var/log/containers/POD_NAMESPACE_CONTAINER-ID.log`.
+//! Sources: the kubelet's `/var/log/pods/NAMESPACE_POD_UID/CONTAINER/N.log` and `/var/log/containers/POD_NAMESPACE_CONTAINER-ID.log`, including
+//! copies of those directories; the output of `oc adm must-gather` and `oc adm inspect`.
 
 use std::path::Path;
 
@@ -17,10 +18,16 @@ impl PathTags {
     pub(crate) fn of(path: &Path) -> Self {
         let mut names = path.iter().rev().map(|name| name.to_str().unwrap_or_default());
         let (file, container, pod) = (names.next().unwrap_or_default(), names.next().unwrap_or_default(), names.next().unwrap_or_default());
-        of_pod_directory(pod, container, file).or_else(|| of_container_file(file)).unwrap_or_default()
+        of_pod_directory(pod, container, file).or_else(|| of_container_file(file)).or_else(|| of_must_gather(path)).unwrap_or_default()
     }
 
-    fn new(namespace: &str, pod: &str, container: &str) -> Option<Self> {
+    /// Returns whether the tags identify a container.
+    pub(crate) const fn is_container(&self) -> bool {
+        !self.pod.is_empty()
+    }
+
+    /// Returns `None` unless all three are Kubernetes names.
+    pub(crate) fn new(namespace: &str, pod: &str, container: &str) -> Option<Self> {
         let is_name = |name: &str| !name.is_empty() && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'.'));
         let tags = Self { namespace: namespace.to_owned(), pod: pod.to_owned(), container: container.to_owned() };
         [namespace, pod, container].into_iter().all(is_name).then_some(tags)
@@ -44,6 +51,15 @@ fn of_container_file(file: &str) -> Option<PathTags> {
     let mut parts = name.split('_');
     let (Some(pod), Some(namespace), Some(container), None) = (parts.next(), parts.next(), parts.next(), parts.next()) else { return None };
     if id.len() == 64 && id.bytes().all(|byte| byte.is_ascii_hexdigit()) { PathTags::new(namespace, pod, container) } else { None }
+}
+
+/// `namespaces/NAMESPACE/pods/POD/CONTAINER/CONTAINER/logs/`, then `current.log`, `previous.log` or `rotated/…`.
+fn of_must_gather(path: &Path) -> Option<PathTags> {
+    let names: Vec<&str> = path.parent()?.iter().map(|name| name.to_str().unwrap_or_default()).collect();
+    match names.strip_suffix(&["rotated"]).unwrap_or(&names) {
+        [.., "namespaces", namespace, "pods", pod, _, container, "logs"] => PathTags::new(namespace, pod, container),
+        _ => None,
+    }
 }
 
 /// Returns the Deployment of a pod if its name is unambiguous, as in `checkout-7d4b9c6f5d-x2x4z`. Kubernetes generates both suffixes without
@@ -85,6 +101,9 @@ mod tests {
             (format!("copy/cart-0_shop_my-app-{id}.log.1"), named("shop", "cart-0", "my-app")),
             (format!("/var/log/pods/shop_cart-0_{UID}/app/notes.txt"), None),
             (format!("/var/log/pods/shop_cart-0_{UID}/app/old.log"), None),
+            ("gather/namespaces/shop/pods/cart-0/app/app/logs/previous.log".to_owned(), named("shop", "cart-0", "app")),
+            ("namespaces/shop/pods/cart-0/app/app/logs/rotated/0.log.20260302-041523.gz".to_owned(), named("shop", "cart-0", "app")),
+            ("gather/namespaces/shop/pods/cart-0/cart-0.yaml".to_owned(), None),
             ("/var/log/nginx/access.log".to_owned(), None),
             ("a_b_c/d/0.log".to_owned(), None),
             ("my_own_app-7.log".to_owned(), None),

@@ -110,14 +110,15 @@ fn begins_with_object(sample: &[u8]) -> bool {
 /// Recognizes unsupported formats. Returns a description and a suggested workaround.
 fn unsupported(sample: &[u8]) -> Option<(&'static str, &'static str)> {
     const UNPACK: &str = "unpack it and import the contents";
+    const BY_NAME: &str = "import an archive by its file name and without --follow or --vectors, and save a spreadsheet as CSV";
     const CONVERT: &str = "convert it to UTF-8, for example with iconv";
     match sample {
         [0xfd, b'7', b'z', b'X', b'Z', ..] => Some(("xz data", UNPACK)),
         [b'B', b'Z', b'h', b'1'..=b'9', b'1', b'A', b'Y', ..] => Some(("bzip2 data", UNPACK)),
-        [b'P', b'K', 3, 4, ..] => Some(("a zip archive", UNPACK)),
+        [b'P', b'K', 3, 4, ..] => Some(("a zip archive or an Office document", BY_NAME)),
         [0x04, 0x22, 0x4d, 0x18, ..] => Some(("lz4 data", UNPACK)),
         [0x1f, 0x8b, ..] => Some(("gzip data nested in compressed data", UNPACK)),
-        _ if sample.get(257..262) == Some(b"ustar") => Some(("a tar archive", UNPACK)),
+        _ if sample.get(257..262) == Some(b"ustar") => Some(("a tar archive", BY_NAME)),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(("UTF-16 text", CONVERT)),
         _ => None,
     }

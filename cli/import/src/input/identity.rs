@@ -121,6 +121,9 @@ pub(crate) fn key_of(place: &LogLocation<'_>, options: &ImportOptions) -> String
         hasher.update(blake3::hash(key.path.as_bytes()).as_bytes());
         hasher.update(&[key.field as u8, key.unit.map_or(0, |unit| unit as u8 + 1)]);
     }
+    if let Some(order) = options.date_order {
+        hasher.update(b"date order").update(&[order as u8]);
+    }
     half_hex(&hasher)
 }
 

@@ -21,10 +21,12 @@ pub(crate) use pause::is_pause;
 pub(crate) use raw::{RawReader, ReadFault, fault_to_error};
 pub(crate) use released::{End as ReleasedEnd, FirstReleaseReader, released_producer};
 
+use crate::bundle::ArchiveMember;
 use std::fmt;
 use std::fs::File;
 use std::io::Read;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 /// Source metadata that helps with parsing but is not part of the content identity.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -58,6 +60,13 @@ pub enum Input {
         /// The copy.
         path: PathBuf,
     },
+    /// A file in an archive.
+    Member {
+        /// The name used in messages.
+        name: String,
+        /// Its content and identity.
+        member: Arc<ArchiveMember>,
+    },
     /// Standard input.
     Stdin {
         /// The source identity.
@@ -87,7 +96,7 @@ impl Input {
         match self {
             Self::File(path) | Self::Growing { path, .. } => path.display().to_string(),
             Self::Stdin { .. } => "stdin".to_owned(),
-            Self::Copy { name, .. } | Self::Stream { name, .. } => name.clone(),
+            Self::Copy { name, .. } | Self::Member { name, .. } | Self::Stream { name, .. } => name.clone(),
         }
     }
 }

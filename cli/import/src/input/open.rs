@@ -23,6 +23,8 @@ pub(crate) struct OpenedSource {
     pub(crate) compression: Compression,
     pub(crate) format: Format,
     pub(crate) content: Content,
+    /// The first bytes of the content.
+    pub(crate) sample: Vec<u8>,
     /// Raw bytes read so far.
     pub(crate) raw_bytes: Arc<AtomicU64>,
     /// The raw size of the source, if known.
@@ -45,19 +47,20 @@ pub(crate) enum Content {
 pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<OpenedSource, ImportError> {
     let name = input.name();
     let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
-    let is_copy = matches!(input, Input::Copy { .. });
+    let mut hashed = |mut file: File| {
+        let content = hash_content(&mut file, progress).map_err(|error| fault_to_error(error, &name, 0))?;
+        let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
+        Ok::<_, ImportError>((Box::new(file) as Box<dyn Read + Send>, SourceIdentity::Content(content), Some((twin, content))))
+    };
     let (stream, identity, file): (Box<dyn Read + Send>, _, _) = match input {
         Input::Stdin { id } => (Box::new(io::stdin()), SourceIdentity::Id(id), None),
         Input::Stream { id, stream, .. } => (stream, SourceIdentity::Id(id), None),
-        Input::File(path) | Input::Growing { path, .. } | Input::Copy { path, .. } => {
-            let mut file = open_file(&path, &name, options, &mut facts)?;
-            if is_copy {
-                // The next run uses a different copy.
-                facts = SourceMetadata { path: Some(name.clone().into()), reference_ns: options.now_ns };
-            }
-            let content = hash_content(&mut file, progress).map_err(|error| fault_to_error(error, &name, 0))?;
-            let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
-            (Box::new(file), SourceIdentity::Content(content), Some((twin, content)))
+        Input::File(path) | Input::Growing { path, .. } => hashed(open_file(&path, &name, options, &mut facts)?)?,
+        Input::Member { member, .. } => hashed(member.open(&name, &mut facts)?)?,
+        Input::Copy { path, .. } => {
+            // The next run uses a different copy, so only the name identifies it.
+            facts.path = Some(name.clone().into());
+            hashed(open_file(&path, &name, options, &mut SourceMetadata::default())?)?
         }
     };
     let expected = file.as_ref().map(|(_, content)| *content);
@@ -68,13 +71,14 @@ pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnM
     }
     let begun = SampledStream::new(raw, &name, options)?;
     let (compression, format, raw_bytes) = (begun.compression, begun.format, Arc::clone(&begun.raw_bytes));
+    let sample = begun.sample.clone();
     let raw_bytes_total = expected.map(|content| content.bytes);
     let content = match (format, file) {
         (Format::Parquet, Some((file, content))) if begun.is_plain_parquet => Content::File { file, expected: Some(content) },
         (Format::Parquet, _) => Content::File { file: spool(begun.into_stream(), &name, &raw_bytes)?, expected: None },
         _ => Content::Stream(Box::new(begun.into_stream())),
     };
-    Ok(OpenedSource { name, facts, identity, compression, format, content, raw_bytes, raw_bytes_total })
+    Ok(OpenedSource { name, facts, identity, compression, format, content, sample, raw_bytes, raw_bytes_total })
 }
 
 /// Opens a regular file and records its metadata.

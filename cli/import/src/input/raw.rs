@@ -21,6 +21,8 @@ pub(crate) enum ReadFault {
     Damaged(Compression, String),
     #[error("the content before byte {0} differs from the earlier import")]
     OtherContent(u64),
+    #[error("the JSON document is truncated")]
+    Incomplete,
 }
 
 impl From<ReadFault> for io::Error {
@@ -37,6 +39,7 @@ pub(crate) fn fault_to_error(error: io::Error, source_name: &str, bytes: u64) ->
         Ok(ReadFault::Truncated(compression)) => ImportError::Truncated { source_name, compression, bytes },
         Ok(ReadFault::Damaged(compression, detail)) => ImportError::Damaged { source_name, compression, bytes, detail },
         Ok(ReadFault::OtherContent(offset)) => ImportError::OtherContent { source_name, offset },
+        Ok(ReadFault::Incomplete) => ImportError::Incomplete { source_name },
         Err(error) => ImportError::Read { source_name, bytes, error },
     }
 }

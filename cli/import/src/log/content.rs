@@ -87,6 +87,21 @@ impl LogOrigin {
         }
     }
 
+    /// Returns whether the content can still be read from its start.
+    pub(super) const fn has_start(&self) -> bool {
+        matches!(self, Self::File { .. } | Self::Stream { offset: 0, .. })
+    }
+
+    /// Returns the content from its start, or `None` if the position belongs to another log. For a stream, the caller must verify that.
+    pub(super) fn start_if_at(&mut self, position: &ReadPosition) -> io::Result<Option<ContentAt>> {
+        if let Self::File { file, compression, .. } = self
+            && (Self::File { file: file.try_clone()?, follow: None, compression: *compression }).at(position)?.is_none()
+        {
+            return Ok(None);
+        }
+        self.at(&ReadPosition::default())
+    }
+
     /// Returns whether `tail` matches the bytes before an offset. Always true for a stream, which cannot be checked without consuming it.
     pub(super) fn may_have(&self, offset: u64, tail: FileFingerprint) -> io::Result<bool> {
         let Self::File { file, compression, .. } = self else { return Ok(true) };

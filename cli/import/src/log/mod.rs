@@ -10,6 +10,7 @@ mod rejections;
 pub use ledger::{BatchEnd, BatchLedger};
 pub use rejections::{RejectionCounts, StoredRejections, add_rejection_counts};
 
+use crate::document::{DocumentLayout, DocumentReader};
 use crate::error::ImportError;
 use crate::input::{
     Compression, FirstReleaseReader, Format, HashProgress, Input, LogLocation, RawReader, SampledStream, SourceId, SourceIdentity, SourceMetadata,
@@ -19,10 +20,13 @@ use crate::lines::Lines;
 use crate::options::ImportOptions;
 use crate::reader::{LineReader, ReadItem};
 use crate::source::{ImportSource, LineSourceParts};
+use crate::splitter::Splitter;
 use content::{ContentAt, LogOrigin, begin_of};
 use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::cmp::Reverse;
 use std::io::{self, Cursor, Read};
+use std::path::Path;
+use std::sync::Arc;
 
 /// The number of leading bytes that distinguish a file from others with the same name.
 pub(crate) const HEAD_BYTES: usize = 1 << 10;
@@ -50,38 +54,63 @@ impl AnySource {
         }
         let name = input.name();
         let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
-        let (path, follow, id, stream): (_, _, _, Box<dyn Read + Send>) = match input {
-            Input::File(path) | Input::Copy { path, .. } => (path, None, None, Box::new(io::empty())),
-            Input::Growing { path, follow } => (path, Some(follow), None, Box::new(io::empty())),
-            Input::Stdin { id } => (std::path::PathBuf::new(), None, Some(id), Box::new(io::stdin())),
-            Input::Stream { id, stream, .. } => (std::path::PathBuf::new(), None, Some(id), stream),
+        let (file, follow, whole) = match input {
+            Input::Stdin { id } => return Self::of_stream(name, id, Box::new(io::stdin()), options, progress),
+            Input::Stream { id, stream, .. } => return Self::of_stream(name, id, stream, options, progress),
+            Input::File(ref path) | Input::Copy { ref path, .. } => (open_file(path, &name, options, &mut facts)?, None, input),
+            Input::Growing { path, follow } => (open_file(&path, &name, options, &mut facts)?, Some(follow), Input::File(path)),
+            Input::Member { ref member, .. } => (member.open(&name, &mut facts)?, None, input),
         };
-        if let Some(id) = id {
-            let begun = SampledStream::new(RawReader::new(stream, None), &name, options)?;
-            if begun.format == Format::Parquet {
-                let input = Input::Stream { name, id, stream: Box::new(begun.into_stream()) };
-                return ImportSource::open(input, options, progress).map(Box::new).map(Self::Whole);
-            }
-            let (SourceId::Given(text) | SourceId::Run(text)) = &id;
-            let key = key_of(&LogLocation::Id(text), options);
-            let (compression, format, sample) = (begun.compression, begun.format, begun.sample.clone());
-            let raw_bytes = begun.raw_bytes.clone();
-            let origin = LogOrigin::Stream { stream: Some(Box::new(begun.into_stream())), offset: 0, raw_bytes };
-            let (options, date, id) = (options.clone(), String::new(), Some(id));
-            return Ok(Self::Log(Box::new(LogSource { name, facts, options, key, id, date, compression, format, sample, origin })));
-        }
-        let file = open_file(&path, &name, options, &mut facts)?;
         let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
         let SampledStream { compression, format, sample, .. } = SampledStream::new(RawReader::new(Box::new(twin), None), &name, options)?;
         if format == Format::Parquet {
-            return ImportSource::open(Input::File(path), options, progress).map(Box::new).map(Self::Whole);
+            return ImportSource::open(whole, options, progress).map(Box::new).map(Self::Whole);
         }
-        let path = facts.path.as_deref().unwrap_or(&path);
-        let (place, date) = LogLocation::of(path);
+        let (place, date) = LogLocation::of(facts.path.as_deref().unwrap_or(Path::new(&name)));
         let key = key_of(&place, options);
         let origin = LogOrigin::File { file, follow, compression };
-        let (options, id) = (options.clone(), None);
-        Ok(Self::Log(Box::new(LogSource { name, facts, options, key, id, date, compression, format, sample, origin })))
+        let mut log = LogSource { name, facts, options: options.clone(), key, id: None, is_member: false, date, compression, format, sample, origin };
+        // Equal text with timestamps is the same log. Without them it may be yesterday's and today's "done", so the archive tells them apart.
+        if let Input::Member { member, .. } = whole {
+            log.is_member = true;
+            if log.date.is_empty() && log.first_timestamp_ns().is_none() && DocumentLayout::of(&log.sample, options, &log.facts).is_none() {
+                log.date.clone_from(&member.archive);
+            }
+        }
+        Ok(Self::Log(Box::new(log)))
+    }
+
+    fn of_stream(
+        name: String,
+        id: SourceId,
+        stream: Box<dyn Read + Send>,
+        options: &ImportOptions,
+        progress: &mut dyn FnMut(HashProgress),
+    ) -> Result<Self, ImportError> {
+        let begun = SampledStream::new(RawReader::new(stream, None), &name, options)?;
+        if begun.format == Format::Parquet {
+            let input = Input::Stream { name, id, stream: Box::new(begun.into_stream()) };
+            return ImportSource::open(input, options, progress).map(Box::new).map(Self::Whole);
+        }
+        let (SourceId::Given(text) | SourceId::Run(text)) = &id;
+        let key = key_of(&LogLocation::Id(text), options);
+        let (compression, format, sample) = (begun.compression, begun.format, begun.sample.clone());
+        let raw_bytes = begun.raw_bytes.clone();
+        let origin = LogOrigin::Stream { stream: Some(Box::new(begun.into_stream())), offset: 0, raw_bytes };
+        let (facts, options) = (SourceMetadata { path: None, reference_ns: options.now_ns }, options.clone());
+        Ok(Self::Log(Box::new(LogSource {
+            name,
+            facts,
+            options,
+            key,
+            id: Some(id),
+            is_member: false,
+            date: String::new(),
+            compression,
+            format,
+            sample,
+            origin,
+        })))
     }
 }
 
@@ -93,7 +122,9 @@ pub struct LogSource {
     key: String,
     /// The id, if this is a stream.
     id: Option<SourceId>,
-    /// The digits of any date that rotation added to the file name.
+    /// Whether it comes from an archive.
+    is_member: bool,
+    /// What distinguishes files with the same name and start: the digits of a rotation date, or the digest of an archive's name.
     date: String,
     compression: Compression,
     format: Format,
@@ -138,8 +169,12 @@ impl LogSource {
     /// Returns the first timestamp found in the first lines.
     #[must_use]
     pub fn first_timestamp_ns(&self) -> Option<i64> {
-        let mut reader = LineReader::new(self.format, &self.options, &self.facts);
-        let steps = read_text(&mut reader, &self.sample);
+        self.timestamp_in(&self.sample)
+    }
+
+    fn timestamp_in(&self, start: &[u8]) -> Option<i64> {
+        let mut reader = LineReader::new(self.format, &self.options, &self.facts).with_sample(&self.sample, &self.options);
+        let steps = read_text(&mut reader, start);
         steps.iter().find_map(|step| if let Some(Ok(made)) = &step.outcome { made.entry.timestamp_ns } else { None })
     }
 
@@ -151,7 +186,7 @@ impl LogSource {
         let mut fitting: Vec<usize> = (0..known.len()).filter(|&index| fits(&known[index].0, &self.sample, &self.date)).collect();
         // Files with the same head are distinguished by the bytes before the position, so the furthest matching position wins.
         fitting.sort_by_key(|&index| Reverse(known[index].1.read_to.map_or(known[index].0.offset, |(offset, _)| offset)));
-        for index in fitting {
+        for &index in &fitting {
             let (position, refusals) = &known[index];
             if let Some((offset, tail)) = refusals.read_to
                 && !self.origin.may_have(offset, tail).map_err(|error| fault_to_error(error, &self.name, 0))?
@@ -162,7 +197,21 @@ impl LogSource {
                 return Ok(ResumeOutcome::Known(index, Box::new(self.source(content, position))));
             }
         }
+        if let Some(&index) = fitting.first()
+            && self.is_earlier_snapshot(&known[index].0).map_err(|error| fault_to_error(error, &self.name, 0))?
+        {
+            let nothing = ContentAt { stream: Box::new(io::empty()), before: Vec::new(), raw_bytes: Arc::default(), raw_bytes_total: Some(0) };
+            let position = ReadPosition { open_bytes: 0, batch_ends: Vec::new(), ..known[index].0.clone() };
+            return Ok(ResumeOutcome::Known(index, Box::new(self.source((nothing, None), &position))));
+        }
         Ok(ResumeOutcome::New(Box::new(self)))
+    }
+
+    /// Returns whether this is an archive's older copy of a log that was already read further. It ends before the bytes that identify the
+    /// position, so a timestamp in the matching head must rule out another log with the same banner.
+    fn is_earlier_snapshot(&self, position: &ReadPosition) -> io::Result<bool> {
+        let head = self.sample.get(..position.head.bytes as usize).unwrap_or_default();
+        Ok(self.is_member && self.timestamp_in(head).is_some() && !self.origin.may_have(position.offset, FileFingerprint::default())?)
     }
 
     /// Reads the log from its start as a new log, to be sent under this producer.
@@ -222,28 +271,37 @@ impl LogSource {
         })
     }
 
-    fn content_at(&mut self, position: &ReadPosition) -> Result<Option<ContentAt>, ImportError> {
-        self.origin.at(position).map_err(|error| fault_to_error(error, &self.name, 0))
+    /// Returns the content after a position, or all of it for a document.
+    fn content_at(&mut self, position: &ReadPosition) -> Result<Option<(ContentAt, Option<DocumentLayout>)>, ImportError> {
+        let layout = DocumentLayout::of(&self.sample, &self.options, &self.facts).filter(|_| self.origin.has_start());
+        let content = if layout.is_some() { self.origin.start_if_at(position) } else { self.origin.at(position) };
+        Ok(content.map_err(|error| fault_to_error(error, &self.name, 0))?.map(|content| (content, layout)))
     }
 
-    fn source(self, content: ContentAt, position: &ReadPosition) -> ImportSource {
+    fn source(self, (content, layout): (ContentAt, Option<DocumentLayout>), position: &ReadPosition) -> ImportSource {
         let Self { name, facts, options, date, compression, format, sample, .. } = self;
         let ContentAt { stream, before, raw_bytes, raw_bytes_total } = content;
-        let begin = begin_of(position);
         let mut reader = LineReader::new(format, &options, &facts);
-        // An unterminated line precedes the position and is read again.
-        let (before, open) = before.split_at(before.len().saturating_sub((begin.offset - begin.stream_offset()) as usize));
-        if before.len() as u64 == begin.stream_offset() {
-            read_text(&mut reader, before);
+        let lines = if let Some(layout) = layout {
+            Splitter::Document(Box::new(DocumentReader::new(stream, layout, position, &options, &facts)))
         } else {
-            read_text(&mut reader, &sample[..sample.len().min(FIRST_BYTES)]);
-            read_text(&mut reader, &before[memchr::memchr(b'\n', before).map_or(before.len(), |at| at + 1)..]);
-        }
-        let lines = Lines::from(Box::new(Cursor::new(open.to_vec()).chain(stream)) as Box<dyn Read + Send>, begin, before);
+            reader = reader.with_sample(&sample, &options);
+            let begin = begin_of(position);
+            // An unterminated line precedes the position and is read again.
+            let (before, open) = before.split_at(before.len().saturating_sub((begin.offset - begin.stream_offset()) as usize));
+            if before.len() as u64 == begin.stream_offset() {
+                read_text(&mut reader, before);
+            } else {
+                read_text(&mut reader, &sample[..sample.len().min(FIRST_BYTES)]);
+                read_text(&mut reader, &before[memchr::memchr(b'\n', before).map_or(before.len(), |at| at + 1)..]);
+            }
+            Splitter::Lines(Lines::from(Box::new(Cursor::new(open.to_vec()).chain(stream)), begin, before))
+        };
         let mut head = sample;
         head.truncate(HEAD_BYTES);
         let position = ReadPosition { date, ..position.clone() };
-        ImportSource::of_lines(LineSourceParts { name, compression, format, raw_bytes, raw_bytes_total, lines, reader, head, position })
+        let parts = LineSourceParts { name, compression, format, raw_bytes, raw_bytes_total, lines, reader, head, position };
+        ImportSource::of_lines(parts).with_file_path(&options)
     }
 }
 

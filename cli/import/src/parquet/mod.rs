@@ -19,6 +19,7 @@ use crate::lines::LineSpan;
 use column::FlatColumn;
 use nested::NestedColumns;
 use parquet::file::reader::{FileReader, SerializedFileReader};
+use siltstone_core::{Value, VectorFault};
 use std::fs::File;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -26,6 +27,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 const ROWS_AT_A_TIME: usize = 128;
 
 /// The rows of a Parquet file.
+///
+/// Released versions read every list of floats as a vector. A file is identified by its content, so its batches must still end at the same rows:
+/// an irregular list has the size of a vector, and a row that was rejected for such a list has no size.
 pub(crate) struct ParquetRows {
     source_name: String,
     reader: SerializedFileReader<File>,
@@ -35,6 +39,8 @@ pub(crate) struct ParquetRows {
     rows_total: u64,
     row_group: usize,
     group: Option<RowGroupColumns>,
+    /// The columns of float lists that are attributes although the user chose no vector columns.
+    irregular: Vec<String>,
     rows_done: u64,
     is_done: bool,
 }
@@ -69,6 +75,7 @@ impl ParquetRows {
             rows_total,
             row_group: 0,
             group: None,
+            irregular: Vec::new(),
             rows_done: 0,
             is_done: false,
         })
@@ -90,7 +97,7 @@ impl ParquetRows {
             if let Some(group) = &mut self.group {
                 if group.rows_left > 0 {
                     let rows_done = self.rows_done;
-                    let (made, bytes) = guard(|| group.next(maker)).map_err(|detail| fault(detail, rows_done))?;
+                    let (made, bytes) = guard(|| group.next(maker, &self.irregular)).map_err(|detail| fault(detail, rows_done))?;
                     self.rows_done += 1;
                     let place = LineSpan::new(self.rows_done, rows_done, bytes);
                     return Ok(Some((made, place)));
@@ -103,6 +110,10 @@ impl ParquetRows {
             }
             let (reader, row_group) = (&self.reader, self.row_group);
             let group = guard(|| RowGroupColumns::open(reader, row_group)).map_err(|detail| fault(detail, self.rows_done))?;
+            if self.rows_done == 0 && !maker.has_vector_columns() && group.nested.as_ref().is_some_and(NestedColumns::has_float_lists) {
+                let first = || Ok(RowGroupColumns::open(reader, row_group)?.nested.map(NestedColumns::irregular).unwrap_or_default());
+                self.irregular = guard(first).map_err(|detail| fault(detail, 0))?;
+            }
             self.group = Some(group);
             self.row_group += 1;
         }
@@ -137,7 +148,7 @@ impl RowGroupColumns {
     }
 
     /// Returns the next row as an entry or a rejection, and the size of its values.
-    fn next(&mut self, maker: &EntryFactory) -> Result<(EntryResult, u64), String> {
+    fn next(&mut self, maker: &EntryFactory, irregular: &[String]) -> Result<(EntryResult, u64), String> {
         if self.rows_decoded == 0 {
             let rows = self.rows_left.min(ROWS_AT_A_TIME);
             for column in &mut self.flat {
@@ -149,7 +160,7 @@ impl RowGroupColumns {
         self.rows_decoded -= 1;
         let takes_vector = |name: &str| maker.takes_vector(name);
         let takes_whole = |name: &str| maker.takes_whole(name);
-        let nested = self.nested.as_mut().map(|nested| nested.next(&takes_vector, &takes_whole)).transpose()?.unwrap_or_default();
+        let nested = self.nested.as_mut().map(|nested| nested.next(&takes_vector, &takes_whole, irregular)).transpose()?.unwrap_or_default();
         let mut gather = maker.gather(None);
         let mut bytes = 0;
         let mut result = Ok(());
@@ -172,11 +183,19 @@ impl RowGroupColumns {
                 };
             }
         }
+        let mut has_size = true;
         for (name, values) in nested.vectors {
             bytes += (values.len() * size_of::<f32>()) as u64;
+            if irregular.contains(&name) && VectorFault::of(&values).is_some() {
+                has_size = false;
+                continue;
+            }
             result = result.and_then(|()| gather.vector(&name, values));
         }
-        let made = result.and_then(|()| gather.finish(RecordText::Typed)).and_then(|made| {
+        let made = result.and_then(|()| gather.finish(RecordText::Typed)).and_then(|mut made| {
+            made.entry.vectors.retain(|vector| !irregular.contains(&vector.field));
+            made.entry.attributes.extend(nested.irregular.into_iter().map(|(name, text)| (name, Value::Str(text))));
+            made.bytes = if has_size { made.bytes } else { 0 };
             if made.entry.body.len() > LINE_BYTES_MAX {
                 let detail = format!("the body has {} bytes; the limit is {LINE_BYTES_MAX}", made.entry.body.len());
                 return Err(RecordRejection { reason: LineRejectionReason::LineTooLong, detail });

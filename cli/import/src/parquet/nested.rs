@@ -8,6 +8,7 @@ use parquet::record::Field;
 use parquet::record::reader::{ReaderIter, TreeBuilder};
 use parquet::schema::types::{SchemaDescPtr, SchemaDescriptor, Type};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 use std::sync::Arc;
 
@@ -25,6 +26,8 @@ pub(super) struct NestedValues {
     pub(super) values: Vec<(String, SourceValue<'static>)>,
     /// Vectors, by name. A null element becomes NaN.
     pub(super) vectors: Vec<(String, Vec<f32>)>,
+    /// The JSON text of those vectors that are in an irregular column.
+    pub(super) irregular: Vec<(String, String)>,
 }
 
 impl NestedColumns {
@@ -40,8 +43,38 @@ impl NestedColumns {
         Ok(Self { rows, float_lists })
     }
 
+    pub(super) const fn has_float_lists(&self) -> bool {
+        !self.float_lists.is_empty()
+    }
+
+    /// Returns the columns whose short lists of floats vary in length within the first rows. They are measurements rather than vectors, which
+    /// have one length apart from a few faulty rows.
+    pub(super) fn irregular(self) -> Vec<String> {
+        const ROWS: usize = 1_000;
+        const LENGTH_MAX: usize = 64;
+        let mut lengths: BTreeMap<String, BTreeMap<usize, usize>> = BTreeMap::new();
+        for row in self.rows.take(ROWS).map_while(Result::ok) {
+            for (name, field) in row.get_column_iter().filter(|(name, _)| self.float_lists.contains(name)) {
+                if let Field::ListInternal(list) = field
+                    && !list.elements().is_empty()
+                {
+                    *lengths.entry(name.clone()).or_default().entry(list.len()).or_default() += 1;
+                }
+            }
+        }
+        let is_irregular = |counts: &BTreeMap<usize, usize>| {
+            counts.keys().all(|length| *length < LENGTH_MAX) && counts.values().all(|count| 10 * count < 9 * counts.values().sum::<usize>())
+        };
+        lengths.into_iter().filter(|(_, counts)| is_irregular(counts)).map(|(name, _)| name).collect()
+    }
+
     /// Returns the next row's values. `takes_vector` selects the float lists that are vectors, `takes_whole` the fields that are not flattened.
-    pub(super) fn next(&mut self, takes_vector: &dyn Fn(&str) -> bool, takes_whole: &dyn Fn(&str) -> bool) -> Result<NestedValues, String> {
+    pub(super) fn next(
+        &mut self,
+        takes_vector: &dyn Fn(&str) -> bool,
+        takes_whole: &dyn Fn(&str) -> bool,
+        irregular: &[String],
+    ) -> Result<NestedValues, String> {
         let row = self.rows.next().ok_or("the list and map columns have fewer rows than the other columns")?.map_err(|error| error.to_string())?;
         let mut nested = NestedValues::default();
         for (name, field) in row.get_column_iter() {
@@ -52,6 +85,11 @@ impl NestedColumns {
                 // An empty list, like null, yields no vector.
                 if !list.elements().is_empty() {
                     nested.vectors.push((name.clone(), list.elements().iter().map(number_of).collect()));
+                    if irregular.contains(name) {
+                        let mut text = String::new();
+                        write_json(field, &mut text);
+                        nested.irregular.push((name.clone(), text));
+                    }
                 }
             } else {
                 flatten(name.clone(), field, if takes_whole(name) { FLATTENED_LEVELS_MAX } else { 0 }, &mut nested.values);

@@ -250,3 +250,17 @@ fn lists_of_floats_are_vectors_and_stand_in_for_a_body() {
     assert!(entries.iter().all(|entry| entry.vectors.is_empty()));
     assert_eq!(entries[0].attributes, [text("embedding", "[0.5,-1]")]);
 }
+
+#[test]
+fn lists_of_varying_length_are_attributes_and_batches_end_where_they_did_as_vectors() {
+    let list = |row: usize| (0..=row % 3).map(|retry| Some(retry as f64 / 2.0)).collect();
+    let bytes = with_lists(&(0..3_300).map(|row| (Some("retried"), Some(list(row)))).collect::<Vec<_>>());
+    let options = ImportOptions { namespace: "n".into(), ..ImportOptions::default() };
+    let (entries, refused) = read_all(stream(&bytes), &options).unwrap();
+    assert_eq!((entries.len(), refused.total()), (3_300, 0));
+    assert!(entries.iter().all(|entry| entry.vectors.is_empty()));
+    assert_eq!([&entries[0].attributes[..], &entries[2].attributes].concat(), [text("embedding", "[0]"), text("embedding", "[0,0.5,1]")]);
+    let as_vectors = ImportOptions { vector_columns: Some(vec!["embedding".into()]), ..options.clone() };
+    let first_rows = |options| ImportSource::open(stream(&bytes), options, &mut |_| {}).unwrap().next_batch().unwrap().unwrap().lines;
+    assert_eq!((first_rows(&options), first_rows(&as_vectors)), (3_000, 3_000));
+}

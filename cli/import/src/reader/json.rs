@@ -12,12 +12,22 @@ use std::fmt;
 
 /// Builds an entry from a line. `written_ns` is its write time, if known.
 pub(crate) fn entry_from_json(line: &[u8], maker: &EntryFactory, written_ns: Option<i64>) -> EntryResult {
+    entry_with_fields(line, &[], maker, written_ns)
+}
+
+/// Builds an entry from a line and further values under conventional keys. A value is dropped if its key fills no field.
+pub(super) fn entry_with_fields(line: &[u8], fields: &[(&str, String)], maker: &EntryFactory, written_ns: Option<i64>) -> EntryResult {
     let text = std::str::from_utf8(line).map_err(|error| RecordRejection {
         reason: LineRejectionReason::InvalidUtf8,
         detail: format!("invalid byte at column {}", error.valid_up_to() + 1),
     })?;
     let read = |object_text: &str| {
         let mut object = Object { line: object_text, gather: maker.gather(written_ns), path: String::new(), levels: 0, refused: None };
+        for (key, value) in fields {
+            if let Some(slot) = object.gather.slot(key) {
+                object.gather.fill(slot, key, SourceValue::Text(Cow::Borrowed(value)));
+            }
+        }
         match object.read(object_text) {
             Ok(()) => object.gather.finish(RecordText::Object(text)),
             Err(error) => {

@@ -7,12 +7,15 @@
 mod container;
 mod json;
 mod pending;
+mod record;
 mod table;
+mod table_time;
 mod text;
 mod trace;
+mod w3c;
 
 use crate::batch::LineRejectionReason;
-use crate::entry::{EntryFactory, EntryResult, LineEnvelope, ParsedEntry, RecordRejection};
+use crate::entry::{EntryFactory, EntryResult, LineEnvelope, ParseNotes, ParsedEntry, RecordRejection};
 use crate::input::{Format, SourceMetadata};
 use crate::kind::LineKind;
 use crate::limits::LINE_BYTES_MAX;
@@ -21,12 +24,11 @@ use crate::options::ImportOptions;
 use container::{ContainerLine, json_after_timestamp};
 use json::LineContinuation;
 use pending::{ContinuationKind, OutputStream, PartialRecord, PendingQueue};
-use siltstone_line::plain::UncoloredPrefix;
-use siltstone_line::severity;
-use siltstone_line::timestamp::iso_timestamp_at_start;
+use siltstone_line::{LineHeader, read_line, read_usual_line};
 use table::CsvTable;
-use text::{LineHeader, without_colours};
-use trace::{OpenEntry, severity_of_trace};
+use text::{kind_of, notes_of, without_colours};
+use trace::OpenEntry;
+use w3c::W3cColumns;
 
 /// The result of reading one or more lines.
 pub(crate) struct ReadItem {
@@ -57,8 +59,11 @@ pub(crate) struct LineReader {
     last_ns: Option<i64>,
     /// The structure of the source, inferred from its first line.
     frame: SourceStructure,
+    /// The first bytes of the source, which confirm a table's header.
+    sample: Vec<u8>,
     /// Whether the last line was text after a timestamp. If so, the next one probably is too.
     is_dated: bool,
+    w3c: W3cColumns,
 }
 
 /// The maximum number of lines that spreadsheets and consoles write above a header, such as a title, the author and the export date.
@@ -72,8 +77,6 @@ enum SourceStructure {
     },
     Lines,
     Table(CsvTable),
-    /// One JSON array of objects, each on one or more lines.
-    Array,
 }
 
 impl LineReader {
@@ -94,7 +97,9 @@ impl LineReader {
             held: PendingQueue::new(),
             last_ns: None,
             frame: SourceStructure::Unknown { titles: 0 },
+            sample: Vec::new(),
             is_dated: false,
+            w3c: W3cColumns::default(),
         }
     }
 
@@ -125,6 +130,12 @@ impl LineReader {
                 }
             }
         }
+        self.complete_before(&place);
+    }
+
+    /// Completes the items that nothing after this position can continue.
+    #[inline]
+    fn complete_before(&mut self, place: &LineSpan) {
         if self.held.is_full(place.end) { self.finish() } else { self.held.find_complete(Some(place.number)) }
     }
 
@@ -221,12 +232,20 @@ impl LineReader {
         if text.is_empty() {
             return self.add_blank(stream, place);
         }
+        if self.w3c.take_directive(text, self.last_ns.is_none()) {
+            return self.add_blank(stream, place);
+        }
+        if let Some((timestamp_ns, attributes)) = self.w3c.row(text) {
+            let outcome = self.maker.entry_of_body(line, timestamp_ns, None, ParseNotes::default());
+            outer.attributes.extend(attributes);
+            return self.add_record(outcome, outer, LineKind::Access, stream, place);
+        }
         if let SourceStructure::Unknown { titles } = self.frame {
             let may_begin = stream == OutputStream::Only && self.last_ns.is_none() && titles <= TITLE_LINES_MAX;
-            self.frame = if may_begin { SourceStructure::after_titles(titles, line, &self.maker) } else { SourceStructure::Lines };
-            // Excel specifies the delimiter on a separate line.
-            let is_hint = matches!(text, [b's', b'e', b'p', b'=', _]);
-            if is_hint || matches!(self.frame, SourceStructure::Table(_) | SourceStructure::Array) {
+            self.frame = if may_begin { SourceStructure::after_titles(titles, line, &self.sample, &self.maker) } else { SourceStructure::Lines };
+            // Excel specifies the delimiter on a separate line, and PowerShell the type of the rows.
+            let is_hint = matches!(text, [b's', b'e', b'p', b'=', _]) || text.starts_with(b"#TYPE ");
+            if is_hint || matches!(self.frame, SourceStructure::Table(_)) {
                 return self.add_blank(stream, place);
             }
         }
@@ -235,7 +254,6 @@ impl LineReader {
                 return self.hold(PartialRecord::new(line, ContinuationKind::Row, std::mem::take(outer)), stream, place);
             }
             SourceStructure::Table(_) => return self.read_row(line, place),
-            SourceStructure::Array if text == b"]" => return self.add_blank(stream, place),
             _ => {}
         }
         let (object, behind_time) = match text[0] {
@@ -258,7 +276,7 @@ impl LineReader {
             }
             // The first line of a multi-line object, unless it continues a text entry.
             let written_ns = outer.timestamp_ns;
-            if text == b"{" && !self.held.open(stream, place.number).is_some_and(|item| item.takes(line, line, written_ns)) {
+            if text == b"{" && !self.held.open(stream, place.number).is_some_and(|item| item.takes(line, line, &LineHeader::TEXT, written_ns)) {
                 return self.hold(PartialRecord::new(line, ContinuationKind::Object, std::mem::take(outer)), stream, place);
             }
         }
@@ -320,12 +338,12 @@ impl LineReader {
         if !made.notes.is_raw || made.notes.has_severity && made.entry.timestamp_ns.is_some() {
             return;
         }
-        let start = LineHeader::of(&without_colours(&made.entry.body), self.detect_timestamps, &self.maker, outer);
+        let start = self.header_of(&made.entry.body, outer);
         if !made.notes.has_severity {
             made.entry.severity = start.severity.unwrap_or(made.entry.severity);
         }
         if !made.notes.timestamp_unreadable {
-            made.entry.timestamp_ns = made.entry.timestamp_ns.or_else(|| start.timestamp_ns(outer));
+            made.entry.timestamp_ns = made.entry.timestamp_ns.or_else(|| start.timestamp_ns(self.maker.context(outer.timestamp_ns)));
         }
     }
 
@@ -350,47 +368,39 @@ impl LineReader {
         self.add_record(outcome, &mut LineEnvelope::default(), LineKind::Csv, OutputStream::Only, place);
     }
 
-    /// Fast path for a line that is certainly text after a timestamp. Skips the other checks and produces the same entry as [`read`](Self::read).
+    /// Fast path for a line that starts with a timestamp and a level. Produces the same entry as [`read`](Self::read).
     fn read_dated(&mut self, line: &[u8], place: &LineSpan) -> bool {
-        let Some((stamp, time_bytes)) = iso_timestamp_at_start(line, self.maker.reference_ns(None)) else { return false };
-        // The timestamp may be followed by a container stream name, an object or a request.
-        let is_text = matches!(line[time_bytes..], [b' ', behind, ..] if !matches!(behind, b's' | b'{' | b'"'));
-        if !is_text || self.held.has_parts() {
-            return false;
-        }
-        let severity = match severity::behind_time(line, time_bytes) {
-            None if UncoloredPrefix::of(line).is_some() => return false,
-            None => severity::of_plain(line, Some(time_bytes)),
-            severity => severity,
-        };
-        let start = LineHeader { kind: LineKind::Dated, stamp: Some(stamp), severity };
-        let mut outcome = self.maker.entry_of_body(line, stamp.ns(), severity, start.notes());
+        let context = self.maker.context(None);
+        let Some(header) = read_usual_line(line, context).filter(|_| !self.held.has_parts()) else { return false };
+        let mut outcome = self.maker.entry_of_body(line, header.timestamp_ns(context), header.severity, notes_of(&header));
         if let Ok(made) = &mut outcome {
-            made.kinds = [Some(start.kind), None];
+            made.kinds = [Some(LineKind::Dated), None];
         }
-        self.add(outcome, Some(OpenEntry::dated(severity.unwrap_or_default())), OutputStream::Only, place);
+        self.add(outcome, Some(OpenEntry::new(line, &header, None)), OutputStream::Only, place);
         true
+    }
+
+    fn header_of(&self, line: &[u8], outer: &LineEnvelope) -> LineHeader {
+        let header = read_line(line, self.maker.context(outer.timestamp_ns), self.maker.header_keys());
+        LineHeader { timestamp: header.timestamp.filter(|_| self.detect_timestamps), ..header }
     }
 
     fn read_text(&mut self, line: &[u8], outer: &mut LineEnvelope, stream: OutputStream, place: LineSpan) {
         let plain = without_colours(line);
-        let start = LineHeader::of(&plain, self.detect_timestamps, &self.maker, outer);
-        let (joins, written_ns) = (self.mode == Mode::Detect && self.detect_timestamps, outer.timestamp_ns);
+        let header = self.header_of(&plain, outer);
+        let (joins, written_ns, kind) = (self.mode == Mode::Detect && self.detect_timestamps, outer.timestamp_ns, kind_of(&header));
         if joins
-            && start.kind == LineKind::Text
             && let Some(item) = self.held.open(stream, place.number)
-            && item.takes(&plain, line, written_ns)
+            && item.takes(&plain, line, &header, written_ns)
         {
             return item.add_line(line, &place);
         }
-        self.is_dated = joins && start.kind == LineKind::Dated && stream == OutputStream::Only && matches!(self.frame, SourceStructure::Lines);
-        let severity = start.severity.or_else(|| severity_of_trace(&plain));
-        let mut outcome = self.maker.entry_of_body(line, start.timestamp_ns(outer), severity, start.notes());
+        self.is_dated = joins && kind == LineKind::Dated && stream == OutputStream::Only && matches!(self.frame, SourceStructure::Lines);
+        let mut outcome = self.maker.entry_of_body(line, header.timestamp_ns(self.maker.context(written_ns)), header.severity, notes_of(&header));
         if let Ok(made) = &mut outcome {
-            made.apply_envelope(outer, start.kind);
+            made.apply_envelope(outer, kind);
         }
-        let open = joins.then(|| OpenEntry::new(&plain, start.stamp.is_some(), severity.unwrap_or_default(), written_ns));
-        self.add(outcome, open, stream, &place);
+        self.add(outcome, joins.then(|| OpenEntry::new(&plain, &header, written_ns)), stream, &place);
     }
 
     fn add(&mut self, mut outcome: EntryResult, open: Option<OpenEntry>, stream: OutputStream, place: &LineSpan) {
@@ -414,10 +424,9 @@ impl LineReader {
 }
 
 impl SourceStructure {
-    fn after_titles(titles: usize, line: &[u8], maker: &EntryFactory) -> Self {
-        match CsvTable::of_header(line, maker) {
+    fn after_titles(titles: usize, line: &[u8], sample: &[u8], maker: &EntryFactory) -> Self {
+        match CsvTable::of_header(line, sample, maker) {
             Some(table) => Self::Table(table),
-            None if titles == 0 && line.trim_ascii() == b"[" => Self::Array,
             None => Self::Unknown { titles: titles + 1 },
         }
     }

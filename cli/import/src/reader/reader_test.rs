@@ -328,8 +328,7 @@ fn objects_over_several_lines_and_in_arrays_are_objects() {
     let indented: String = object.lines().map(|line| format!("  {line}\n")).collect();
     for text in [
         format!("{object}\n{object}\n"),
-        format!("[\n{},\n{}\n]\n", indented.trim_end(), indented.trim_end()),
-        "[\n{\"msg\":\"a\"},\n{\"msg\":\"a\"}\n]\n".to_owned(),
+        format!("{},\n{}\n", indented.trim_end(), indented.trim_end()),
         "[{\"msg\":\"a\"}, {\"msg\":\"a\"}]\n".to_owned(),
     ] {
         assert_eq!(bodies(&text), ["a", "a"], "{text}");

@@ -4,9 +4,10 @@ use super::ImportCommand;
 use crate::args::ServerArgs;
 use crate::failure::Failure;
 use clap::{Args, ValueEnum};
-use siltstone_core::Severity;
+use siltstone_api::{entry_of_loki_export, entry_of_otlp_export};
+use siltstone_core::{Clock, Severity, SystemClock};
 use siltstone_format::manifest::is_namespace_name;
-use siltstone_import::{Format, ImportOptions, Mapping, VectorsFile};
+use siltstone_import::{DateOrder, Format, ImportOptions, Mapping, PushDecoders, VectorsFile};
 use std::path::PathBuf;
 
 // A subcommand is recognised only directly after `import`. Anywhere else the word is a file name, as it was before subcommands existed.
@@ -15,7 +16,7 @@ use std::path::PathBuf;
 pub(crate) struct ImportArgs {
     #[command(subcommand)]
     pub what: Option<ImportCommand>,
-    /// Files to import; - reads standard input.
+    /// Files, directories, or tar or zip archives to import; - reads standard input.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Default namespace for entries that have none. Without it, such entries are rejected and counted.
@@ -46,6 +47,9 @@ pub(crate) struct ImportArgs {
     /// Do not detect timestamps at the start of plain text lines.
     #[arg(long)]
     pub no_detect_timestamps: bool,
+    /// Order of dates such as 3/2/2026 in a CSV table. Default: inferred from the first rows.
+    #[arg(long, value_enum, value_name = "ORDER")]
+    pub date_order: Option<DateOrderArg>,
     /// Precomputed vectors (embeddings), as an NPY file of 16, 32 or 64 bit floats. Row i belongs to record i (blank lines do not count).
     /// Requires exactly one FILE.
     #[arg(long, value_name = "FILE.npy")]
@@ -53,8 +57,8 @@ pub(crate) struct ImportArgs {
     /// Name of the vector field for --vectors.
     #[arg(long, value_name = "NAME", default_value = "vector", requires = "vectors")]
     pub vector_field: String,
-    /// Parquet column of float lists to import as a vector; other such columns become attributes. Can be repeated. Default: all float list
-    /// columns are vectors.
+    /// JSON key, or CSV or Parquet column, whose list of numbers is imported as a vector. Can be repeated. Default: the Parquet columns whose
+    /// lists of floats have one length.
     #[arg(long = "vector-column", value_name = "NAME")]
     pub vector_columns: Vec<String>,
     /// Stable ID for standard input, so that repeating the import does not create duplicates. Reuse an ID only for the same content.
@@ -86,6 +90,21 @@ pub(crate) enum FormatArg {
     /// Apache Parquet.
     Parquet,
 }
+
+/// Order of a numeric date.
+#[derive(ValueEnum, Clone, Copy, Debug)]
+pub(crate) enum DateOrderArg {
+    /// Month, day, year.
+    Mdy,
+    /// Day, month, year.
+    Dmy,
+}
+
+/// The clock only decides the unit of numeric timestamps.
+const PUSH_DECODERS: PushDecoders = PushDecoders {
+    otlp: |request| entry_of_otlp_export(request, SystemClock.now_ns()),
+    loki: |line| entry_of_loki_export(line.labels, line.timestamp_ns, line.text, line.metadata, SystemClock.now_ns()),
+};
 
 impl ImportArgs {
     /// Builds the options for reading sources.
@@ -136,6 +155,12 @@ impl ImportArgs {
             vectors,
             vector_columns: (!self.vector_columns.is_empty()).then(|| self.vector_columns.clone()),
             now_ns: None,
+            date_order: self.date_order.map(|order| match order {
+                DateOrderArg::Mdy => DateOrder::MonthFirst,
+                DateOrderArg::Dmy => DateOrder::DayFirst,
+            }),
+            push_decoders: Some(PUSH_DECODERS),
+            file_path: None,
         })
     }
 }

@@ -1,7 +1,9 @@
 //! `siltstone import`: sends batches with idempotency keys, so that a repeated or interrupted import creates no duplicates (AK-2).
 
 mod args;
+mod bundle;
 mod follow;
+mod pace;
 mod positions;
 mod progress;
 mod report;
@@ -51,6 +53,7 @@ pub(crate) struct ImportOutcome {
     /// Rejections by earlier imports, for lines that were not read again.
     pub refused_earlier: RejectionCounts,
     pub remarks: ImportWarnings,
+    pub bundles: bundle::BundleTotals,
 }
 
 /// Warnings to report in addition to the counts.
@@ -64,6 +67,8 @@ pub(crate) struct ImportWarnings {
     pub lines_grown: u64,
     /// Number of read positions of other logs that the server evicted.
     pub positions_forgotten: u64,
+    /// Directories and archives in which no log file was found.
+    pub without_logs: Vec<String>,
 }
 
 pub(crate) async fn import(args: &ImportArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
@@ -113,6 +118,7 @@ async fn import_with(
                     }
                     match is_stdin(file) {
                         true => importer.import_stdin(&mut outcome).await?,
+                        false if args.vectors.is_none() => bundle::import_path(&importer, file, &mut outcome).await?,
                         false => importer.import(&file.display().to_string(), |_| Input::File(file.clone()), &mut outcome).await?,
                     }
                 }
@@ -139,6 +145,7 @@ async fn import_with(
     };
     let refused = outcome.refused();
     let is_in_vain = refused > 0 && outcome.sent.taken() == 0;
+    let ended = ended.and_then(|()| outcome.check_bundles());
     report::report(args, screen, &outcome, ended.as_ref().err(), started.elapsed())?;
     ended?;
     if is_in_vain {
@@ -205,7 +212,7 @@ async fn wait_until_visible(client: &Client, sent: &WriteTotals) -> Result<(), F
     let (Some(token), false) = (&sent.token, sent.namespaces.is_empty()) else {
         return Ok(());
     };
-    let namespaces: Vec<_> = sent.namespaces.iter().cloned().collect();
+    let namespaces: Vec<_> = sent.namespaces.keys().cloned().collect();
     for group in namespaces.chunks(NAMESPACES_PER_CHECK) {
         let spec = QuerySpec { namespaces: group.to_vec(), min_commit: token.clone(), ..QuerySpec::default() };
         match client.search().count(CountRequest { spec: Some(spec) }).await {
@@ -223,7 +230,7 @@ async fn wait_until_visible(client: &Client, sent: &WriteTotals) -> Result<(), F
 impl ImportOutcome {
     /// Merges the result of another source.
     fn join(&mut self, done: Result<(Self, Result<(), Failure>), JoinError>) -> Result<(), Failure> {
-        let (Self { sent, read, refused_earlier, remarks }, ended) =
+        let (Self { sent, read, refused_earlier, remarks, .. }, ended) =
             done.map_err(|error| Failure::failed(format!("failed to import a source: {error}")))?;
         self.sent.add(sent);
         self.read.extend(read);
@@ -233,6 +240,20 @@ impl ImportOutcome {
         self.remarks.lines_grown += remarks.lines_grown;
         self.remarks.positions_forgotten += remarks.positions_forgotten;
         ended
+    }
+
+    /// Fails if a part of a directory or archive could not be read, or if there was nothing to read at all.
+    fn check_bundles(&self) -> Result<(), Failure> {
+        if self.bundles.unreadable > 0 {
+            let what = counted(self.bundles.unreadable, "file or directory", "files or directories");
+            return Err(Failure::failed(format!("failed to read {what} completely; see the errors above")));
+        }
+        match self.remarks.without_logs.first().filter(|_| self.read.is_empty()) {
+            Some(name) => Err(Failure::failed(
+                [format!("found no log files in {name}")].into_iter().chain(report::skipped(self)).collect::<Vec<_>>().join("\n  "),
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Sums a counter over all sources.

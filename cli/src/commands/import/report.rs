@@ -12,6 +12,10 @@ use std::time::Duration;
 /// Number of rejected lines shown per file. All of them are counted.
 const SAMPLES_SHOWN: usize = 5;
 
+/// Number of files whose rejected lines are shown, and of namespaces listed in the text summary.
+const FILES_SHOWN: usize = 10;
+const NAMESPACES_SHOWN: usize = 20;
+
 /// Prints the summary. The JSON form is printed even if the import failed.
 pub(super) fn report(
     args: &ImportArgs,
@@ -39,6 +43,12 @@ pub(super) fn report(
     if let Some(kinds) = kinds(outcome) {
         screen.line(&format!("read as {kinds}"))?;
     }
+    if let joined @ 1.. = outcome.sum(|summary| summary.lines_joined) {
+        screen.line(&format!("{} joined to a preceding entry; --format text keeps lines apart", counted(joined, "line was", "lines were")))?;
+    }
+    for line in namespaces(args, outcome).into_iter().chain(files(args, outcome)) {
+        screen.line(&line)?;
+    }
     if sent.duplicates > 0 {
         let before = if args.files.iter().any(|file| is_stdin(file)) { " under this source id" } else { "" };
         screen.line(&format!("{} already imported{before}", counted(sent.duplicates, "entry was", "entries were")))?;
@@ -51,6 +61,12 @@ pub(super) fn report(
     if unreadable > 0 {
         let zones = if zones > 0 { format!(" ({} with an unknown or ambiguous time zone)", grouped(zones)) } else { String::new() };
         screen.line(&format!("{} an unrecognized timestamp{zones}", counted(unreadable, "line had", "lines had")))?;
+    }
+    let is_of_table = |summary: &SourceSummary| summary.kinds.contains_key(&LineKind::Csv) && summary.timestamps_unreadable > summary.zones_unknown;
+    if args.date_order.is_none() && outcome.read.iter().any(|(_, summary)| is_of_table(summary)) {
+        screen.line(
+            "  help: a date such as 3/2/2026 is ambiguous without --date-order mdy or dmy; choose another column with --map timestamp=COLUMN",
+        )?;
     }
     let ahead = outcome.sum(|summary| summary.timestamps_ahead);
     if ahead > 0 {
@@ -71,6 +87,43 @@ pub(super) fn report(
         screen.line(&format!("commit token {token}  (pass it to a query with --min-commit)"))?;
     }
     Ok(())
+}
+
+/// Lists the number of entries by namespace, largest first, unless all went to the one that the user named.
+fn namespaces(args: &ImportArgs, outcome: &ImportOutcome) -> Option<String> {
+    let mut counts: Vec<_> = outcome.sent.namespaces.iter().collect();
+    counts.iter().find(|(name, _)| **name != args.namespace)?;
+    counts.sort_by_key(|(_, entries)| Reverse(**entries));
+    let mut texts: Vec<String> = counts.iter().take(NAMESPACES_SHOWN).map(|(name, entries)| format!("{name} ({})", grouped(**entries))).collect();
+    if counts.len() > NAMESPACES_SHOWN {
+        texts.push(format!("and {} more, which --json lists", counts.len() - NAMESPACES_SHOWN));
+    }
+    Some(format!("written to {} {}", if counts.len() == 1 { "namespace" } else { "namespaces" }, texts.join(", ")))
+}
+
+/// Describes what was found in directories and archives, and what the input lacked.
+fn files(args: &ImportArgs, outcome: &ImportOutcome) -> Vec<String> {
+    let mut lines = Vec::new();
+    if outcome.bundles.files > 0 {
+        lines.push(format!("found {} in directories and archives", counted(outcome.bundles.files, "log file", "log files")));
+    }
+    lines.extend(skipped(outcome));
+    lines.extend(outcome.remarks.without_logs.iter().map(|name| format!("found no log files in {name}")));
+    let objects = outcome.sum(|summary| summary.objects_skipped);
+    if objects > 0 {
+        lines.push(format!("skipped {} other than events", counted(objects, "Kubernetes object", "Kubernetes objects")));
+    }
+    if !args.vector_columns.is_empty() && outcome.sum(|summary| summary.entries) > 0 && outcome.sum(|summary| summary.vectors) == 0 {
+        lines.push(format!("no entry has a vector: found no list of numbers under {}", args.vector_columns.join(" or ")));
+    }
+    lines
+}
+
+/// Returns a line for each reason for which files were skipped.
+pub(super) fn skipped(outcome: &ImportOutcome) -> impl Iterator<Item = String> {
+    outcome.bundles.skipped.iter().map(|(reason, (count, first))| {
+        format!("skipped {} ({reason}): {}{}", counted(*count, "file", "files"), first.escape_debug(), if *count > 1 { ", …" } else { "" })
+    })
 }
 
 /// Lists the detected line formats, most common first.
@@ -121,7 +174,7 @@ fn refusals(screen: &mut Screen, outcome: &ImportOutcome) -> Result<(), Failure>
     for (reason, count) in &outcome.reasons() {
         screen.line(&format!("  {:>12}  {reason}", grouped(*count)))?;
     }
-    for (name, summary) in &outcome.read {
+    for (name, summary) in outcome.read.iter().filter(|(_, summary)| summary.refused.total() > 0).take(FILES_SHOWN) {
         for sample in summary.refused.samples().iter().take(SAMPLES_SHOWN) {
             let detail = if sample.detail.is_empty() { String::new() } else { format!(" ({})", sample.detail) };
             screen.line(&format!("  {name}: line {}, byte {}: {}{detail}", sample.line, sample.offset, sample.reason.as_str()))?;
@@ -145,13 +198,19 @@ fn json_of(outcome: &ImportOutcome, failure: Option<&Failure>, elapsed: Duration
     let sum = |count: fn(&SourceSummary) -> u64| outcome.sum(count);
     let mut object = json!({
         "accepted": sent.accepted, "duplicates": sent.duplicates, "refused": outcome.refused(), "refused_by_reason": outcome.reasons(),
-        "body_bytes": sent.body_bytes, "elapsed_s": elapsed.as_secs_f64(), "commit_token": sent.token, "namespaces": sent.namespaces,
+        "body_bytes": sent.body_bytes, "elapsed_s": elapsed.as_secs_f64(), "commit_token": sent.token, "namespaces": sent.namespaces.keys().collect::<Vec<_>>(),
+        "accepted_by_namespace": sent.namespaces,
+        "lines_joined": sum(|summary| summary.lines_joined),
         "timestamps_observed": sent.timestamps_observed, "timestamps_missing": sum(|summary| summary.timestamps_missing),
         "timestamps_unreadable": sum(|summary| summary.timestamps_unreadable), "severities_unreadable": sum(|summary| summary.severities_unreadable),
         "timestamps_ahead": sum(|summary| summary.timestamps_ahead),
     });
     if let Some(kinds) = kinds(outcome) {
         object["read_as"] = json!(kinds);
+    }
+    if outcome.bundles.files > 0 || !outcome.bundles.skipped.is_empty() {
+        let skipped: BTreeMap<_, _> = outcome.bundles.skipped.iter().map(|(reason, (count, _))| (reason.to_string(), count)).collect();
+        object["files"] = json!({"read": outcome.bundles.files, "unreadable": outcome.bundles.unreadable, "skipped_by_reason": skipped});
     }
     let remarks = remarks(&outcome.remarks);
     if !remarks.is_empty() {

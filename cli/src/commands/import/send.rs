@@ -1,6 +1,7 @@
 //! Sends the batches of a source concurrently, retrying each until it is acknowledged.
 
 use super::ImportProgress;
+use super::pace::{LimitRejection, RequestPacer};
 use super::positions::{PositionWrite, PositionWriter};
 use super::retry::{ImportRetryPolicy, StopSignal};
 use crate::client::Client;
@@ -9,8 +10,9 @@ use siltstone_core::entry::SHARD_URI_ATTRIBUTE;
 use siltstone_core::{Entry, Value};
 use siltstone_import::{AfterBatch, Batch, ImportError, ImportSource, RejectionCounts, SourceSummary};
 use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::time::Duration;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinSet};
 
@@ -49,6 +51,8 @@ pub(crate) struct SourceResult {
     pub failure: Option<Failure>,
     /// Another import took over the source.
     pub is_taken_over: bool,
+    /// The failure is in the source, and everything before it was delivered.
+    pub is_unreadable: bool,
 }
 
 /// Totals of the server's write responses.
@@ -58,8 +62,8 @@ pub(crate) struct WriteTotals {
     pub duplicates: u64,
     /// For each reason, the count and the server's message for the first rejection.
     pub refused: BTreeMap<String, (u64, String)>,
-    /// The namespaces that accepted entries.
-    pub namespaces: BTreeSet<String>,
+    /// The number of accepted entries in each namespace.
+    pub namespaces: BTreeMap<String, u64>,
     /// Bytes of the accepted entries' bodies.
     pub body_bytes: u64,
     /// Accepted entries that had no timestamp and were given the observed time.
@@ -89,7 +93,7 @@ impl WriteTotals {
         for part in response.accepted_parts {
             self.body_bytes += part.body_bytes;
             self.timestamps_observed += part.timestamps_observed;
-            self.namespaces.insert(part.namespace);
+            *self.namespaces.entry(part.namespace).or_default() += part.entries;
         }
         self.token = newest(self.token.take(), (!response.commit_token.is_empty()).then_some(response.commit_token));
         response.accepted + response.duplicates + response.refused
@@ -101,7 +105,9 @@ impl WriteTotals {
         self.duplicates += other.duplicates;
         self.body_bytes += other.body_bytes;
         self.timestamps_observed += other.timestamps_observed;
-        self.namespaces.extend(other.namespaces);
+        for (namespace, entries) in other.namespaces {
+            *self.namespaces.entry(namespace).or_default() += entries;
+        }
         for (reason, (count, message)) in other.refused {
             self.refused.entry(reason).or_insert((0, message)).0 += count;
         }
@@ -146,7 +152,7 @@ pub(crate) async fn send_source(
     let reader = tokio::task::spawn_blocking(move || read_all(source, &batches, &stop));
     let (taken, refused) = (sent.taken(), sent.refused_by_server());
     let delivered = {
-        let mut sender = Sender { way, producer, requests: InFlightRequests::default(), progress, sent: &mut *sent };
+        let mut sender = Sender { way, producer, requests: InFlightRequests::default(), pacer: Arc::default(), progress, sent: &mut *sent };
         sender.progress.begin(total);
         let delivered = sender.send_batches(inbox, keeper.as_deref_mut()).await;
         sender.progress.end();
@@ -165,14 +171,15 @@ pub(crate) async fn send_source(
         Err(_) => (SourceSummary::default(), None),
     };
     let is_taken_over = matches!(delivered, Ok(PositionWrite::ByOther));
-    SourceResult { read, failure: delivered.err().or(broken), is_taken_over }
+    let is_unreadable = delivered.is_ok() && broken.is_some();
+    SourceResult { read, failure: delivered.err().or(broken), is_taken_over, is_unreadable }
 }
 
 fn read_failure(error: &ImportError, read: &SourceSummary) -> Failure {
     let before = crate::output::counted(read.entries, "entry", "entries");
     let help = match error {
         ImportError::Read { .. } => "repeat the import once the input is readable; it creates no duplicates",
-        ImportError::Truncated { .. } => "repeat the import once the input is complete; it creates no duplicates",
+        ImportError::Truncated { .. } | ImportError::Incomplete { .. } => "repeat the import once the input is complete; it creates no duplicates",
         // Such a source is identified by a hash of its whole content, so a repaired file counts as a different source.
         _ => "a repaired file counts as a new source, so importing it duplicates them",
     };
@@ -184,6 +191,7 @@ struct Sender<'a> {
     way: &'a SendOptions,
     producer: String,
     requests: InFlightRequests,
+    pacer: Arc<RequestPacer>,
     progress: ImportProgress,
     sent: &'a mut WriteTotals,
 }
@@ -229,8 +237,8 @@ impl Sender<'_> {
         let id_of = |entry: &Entry| self.way.replaces_shards.then(|| shard_uri(entry)).flatten().unwrap_or_default();
         let entries = batch.entries.into_iter().map(|entry| LogEntry { id: id_of(&entry), ..wire_entry(entry) }).collect();
         let request = WriteRequest { producer: self.producer.clone(), sequence, entries, flush: last == Some(sequence), in_order: true };
-        let (client, retry_policy) = (self.way.client.clone(), self.way.retry_policy);
-        self.requests.running.spawn(async move { (sequence, deliver(&client, &retry_policy, request).await) });
+        let (client, retry_policy, pacer) = (self.way.client.clone(), self.way.retry_policy, self.pacer.clone());
+        self.requests.running.spawn(async move { (sequence, deliver(&client, &retry_policy, &pacer, request).await) });
     }
 
     /// Waits for one response.
@@ -321,12 +329,24 @@ fn read_all(mut source: ImportSource, batches: &mpsc::Sender<Batch>, stop: &Stop
 }
 
 /// Sends one request, retrying until it gets a response. The idempotency key makes retries safe.
-async fn deliver(client: &Client, retry_policy: &ImportRetryPolicy, request: WriteRequest) -> Result<WriteResponse, Failure> {
+async fn deliver(client: &Client, retry_policy: &ImportRetryPolicy, pacer: &RequestPacer, request: WriteRequest) -> Result<WriteResponse, Failure> {
     let call = || {
         let (mut ingest, request) = (client.ingest(), request.clone());
         async move { ingest.write(request).await }
     };
-    retry_policy.until_taken(call).await.map_err(|status| {
+    let mut over_quota_since = None;
+    let outcome = loop {
+        pacer.turn().await;
+        let outcome = retry_policy.until_taken(call).await.inspect(|_| pacer.accepted());
+        let Some((status, rejection)) = outcome.as_ref().err().and_then(|status| Some((status, LimitRejection::of(status)?))) else { break outcome };
+        if rejection.is_quota && over_quota_since.get_or_insert_with(Instant::now).elapsed() >= retry_policy.0 {
+            break outcome;
+        }
+        if pacer.rejected(&rejection) {
+            eprintln!("note: slowing down: {}", crate::output::printable(status.message().as_bytes()));
+        }
+    };
+    outcome.map_err(|status| {
         let failure = Failure::from_status(&status);
         Failure::failed(format!(
             "failed to write entries: {}\n  help: acknowledged entries are stored; fix the cause and repeat the import, which creates no duplicates",

@@ -71,6 +71,7 @@ impl ShardsArgs {
     pub(super) fn as_import(&self) -> ImportArgs {
         ImportArgs {
             what: None,
+            date_order: None,
             files: Vec::new(),
             namespace: self.namespace.clone(),
             deployment: self.deployment.clone(),

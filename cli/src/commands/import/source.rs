@@ -8,12 +8,13 @@ use super::{ImportOutcome, ImportProgress};
 use crate::failure::Failure;
 use siltstone_format::manifest::ReadPosition;
 use siltstone_import::{
-    AnySource, ImportError, ImportOptions, ImportSource, Input, LogSource, PRODUCER_PREFIX, ResumeOutcome, SourceId, StoredRejections, VectorsFile,
-    add_rejection_counts,
+    AnySource, Format, ImportError, ImportOptions, ImportSource, Input, LogSource, PRODUCER_PREFIX, ResumeOutcome, SourceId, StoredRejections,
+    VectorsFile, add_rejection_counts,
 };
 use siltstone_proto::v1::{GetProducerRequest, GetProducerResponse};
+use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 use tonic::Code;
@@ -25,6 +26,10 @@ pub(super) struct Importer {
     options: ImportOptions,
     /// Whether files are followed beyond their current end.
     follows: bool,
+    /// Concurrent progress bars would overwrite each other.
+    is_concurrent: bool,
+    /// Set when a source could not be opened or read.
+    failed_to_read: Arc<AtomicBool>,
     /// A unique id of this process.
     run: String,
     stdin_id: SourceId,
@@ -41,7 +46,17 @@ type OpenedLog = (ImportSource, PositionWriter);
 
 impl Importer {
     pub(super) fn new(way: SendOptions, options: ImportOptions, run: String, stdin_id: SourceId, follows: bool) -> Self {
-        Self { way, options, follows, run, stdin_id, unpositioned_ms: Arc::default(), producers: Arc::default() }
+        Self {
+            way,
+            options,
+            follows,
+            is_concurrent: follows,
+            failed_to_read: Arc::default(),
+            run,
+            stdin_id,
+            unpositioned_ms: Arc::default(),
+            producers: Arc::default(),
+        }
     }
 
     /// Returns an importer for a source whose vectors are in the given file.
@@ -49,6 +64,28 @@ impl Importer {
         let mut importer = self.clone();
         importer.options.vectors = vectors;
         importer
+    }
+
+    /// Returns an importer for one file of a directory or archive.
+    pub(super) fn for_file(&self, file_path: Option<String>, is_concurrent: bool) -> Self {
+        Self { options: ImportOptions { file_path, ..self.options.clone() }, is_concurrent, failed_to_read: Arc::default(), ..self.clone() }
+    }
+
+    pub(super) fn has_failed_to_read(&self) -> bool {
+        self.failed_to_read.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether an older version imported the raw bytes of an archive, as it did with an explicit format.
+    pub(super) async fn has_read_as_lines(&self, path: &Path) -> Result<bool, Failure> {
+        if self.options.format.is_none_or(|format| format == Format::Parquet) {
+            return Ok(false);
+        }
+        let input = Input::File(path.to_owned());
+        let open = self.blocking("the archive", move |options, _| AnySource::open(input, options, &mut |_| {}));
+        let AnySource::Log(log) = open.await?.0 else { return Ok(false) };
+        let Some(known) = StoredPositions::ask(&self.way.client, &self.way.retry_policy, log.key()).await? else { return Ok(false) };
+        let positions = known.decode()?;
+        Ok(matches!(self.blocking("the archive", move |_, _| log.read_on(&positions)).await?.0, ResumeOutcome::Known(..)))
     }
 
     /// Imports standard input to its end.
@@ -71,6 +108,7 @@ impl Importer {
             let ended = self.import_once(name, input(own.clone()), outcome, is_first).await;
             own.set();
             let ended = ended?;
+            self.failed_to_read.fetch_or(ended.is_unreadable, Ordering::Relaxed);
             outcome.read.push((name.to_owned(), ended.read));
             match ended.failure {
                 Some(failure) => return Err(failure),
@@ -223,7 +261,7 @@ impl Importer {
     }
 
     /// Runs file I/O on a blocking thread.
-    async fn blocking<T>(
+    pub(super) async fn blocking<T>(
         &self,
         name: &str,
         work: impl FnOnce(&ImportOptions, &mut ImportProgress) -> Result<T, ImportError> + Send + 'static,
@@ -231,9 +269,9 @@ impl Importer {
     where
         T: Send + 'static,
     {
-        // Concurrent progress bars would overwrite each other.
-        let (mut progress, options) = (if self.follows { ImportProgress::hidden() } else { ImportProgress::new(name) }, self.options.clone());
+        let (mut progress, options) = (if self.is_concurrent { ImportProgress::hidden() } else { ImportProgress::new(name) }, self.options.clone());
         let done = tokio::task::spawn_blocking(move || work(&options, &mut progress).map(|done| (done, progress))).await;
+        self.failed_to_read.fetch_or(matches!(done, Ok(Err(_))), Ordering::Relaxed);
         done.map_err(|error| Failure::failed(format!("failed to read {name}: {error}")))?.map_err(|error| Failure::failed(error.to_string()))
     }
 }

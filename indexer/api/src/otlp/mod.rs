@@ -14,11 +14,12 @@ mod value;
 pub(super) use decompress::unpacked;
 pub(super) use failure::RequestFailure;
 pub(super) use grpc::OtlpService;
-pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, tenant_of, text as header_text};
+pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_without_ingest, text as header_text};
 pub use map::OtlpMapping;
 
 use super::caller::{AuthenticatedCaller, credentials_of};
 use super::rejection_log::{RejectionLog, agent_of};
+use super::tenant::{NamespacePolicy, WriteOrigin};
 use axum::http::HeaderMap;
 use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse};
@@ -30,12 +31,14 @@ use std::sync::Arc;
 /// The maximum number of reasons in a response, each with an example. The count of rejected records is always exact.
 const REASONS_MAX: usize = 5;
 
-/// The state shared by the OTLP and Loki push handlers.
+/// The state shared by the handlers of OTLP, Loki's push and `_bulk`.
 #[derive(Clone)]
 pub(super) struct OtlpReceiver {
     pub(super) ingest: Ingest,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) mapping: OtlpMapping,
+    pub(super) namespaces: NamespacePolicy,
+    pub(super) clock: Arc<dyn siltstone_core::Clock>,
     pub(super) refused: RejectionLog,
     /// The maximum size of a request, both compressed and decompressed.
     pub(super) bytes_max: usize,
@@ -46,17 +49,16 @@ impl OtlpReceiver {
         AuthenticatedCaller::new(self.authenticator.as_ref(), &credentials_of(headers)).await
     }
 
-    /// Writes the records of a request that `caller` may write. `tenant` is the namespace of records that have none.
+    /// Writes the records of a request that `caller` may write.
     async fn take(
         &self,
         caller: &AuthenticatedCaller,
         headers: &HeaderMap,
-        tenant: &str,
+        origin: WriteOrigin,
         request: ExportLogsServiceRequest,
     ) -> Result<ExportLogsServiceResponse, RequestFailure> {
-        let mut arrivals = arrivals_of(request.resource_logs, self.mapping)?;
-        arrivals.iter_mut().filter(|arrival| arrival.entry.namespace.is_empty()).for_each(|arrival| arrival.entry.namespace.push_str(tenant));
-        Ok(response_of(&self.write(caller, headers, arrivals).await?))
+        let arrivals = arrivals_of(request.resource_logs, self.mapping, self.ingest.now_ns())?;
+        Ok(response_of(&self.write(caller, headers, origin, arrivals).await?))
     }
 
     /// Writes entries and returns the rejected ones.
@@ -64,13 +66,20 @@ impl OtlpReceiver {
         &self,
         caller: &AuthenticatedCaller,
         headers: &HeaderMap,
-        arrivals: Vec<IncomingEntry>,
+        origin: WriteOrigin,
+        mut arrivals: Vec<IncomingEntry>,
     ) -> Result<Vec<RejectedEntry>, RequestFailure> {
+        arrivals.iter_mut().for_each(|arrival| self.namespaces.assign(&mut arrival.entry, &origin.tenant));
         // Entries without a namespace need no permission check, because they are rejected.
         let names = arrivals.iter().map(|arrival| arrival.entry.namespace.as_str()).filter(|name| !name.is_empty()).collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();
         let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await?;
-        let receipt = self.ingest.write(&scope, None, arrivals).await?;
+        // Without timestamps, equal requests can be different events.
+        let has_times = arrivals.iter().all(|arrival| arrival.entry.timestamp_ns.or(arrival.observed_ns).is_some());
+        let receipt = match origin.digest.filter(|_| has_times) {
+            Some(digest) => self.ingest.write_once(&scope, digest, arrivals).await?,
+            None => self.ingest.write(&scope, None, arrivals).await?,
+        };
         self.refused.note(scope.principal(), agent_of(headers), &receipt.refusals);
         Ok(receipt.refusals)
     }
@@ -110,4 +119,13 @@ pub(super) fn reasons_of(refusals: &[RejectedEntry]) -> String {
     reasons.sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
     let told: Vec<_> = reasons.iter().take(REASONS_MAX).map(|(code, (count, example))| format!("{count} x {code}: {example}")).collect();
     told.join("; ")
+}
+
+/// Converts the first record of an OTLP/JSON request as the receiver does, for imports of files that a collector exported.
+pub fn entry_of_otlp_export(request: &[u8], now_ns: i64) -> Result<siltstone_core::Entry, String> {
+    let request = json::request_of(request).map_err(|error| error.to_string())?;
+    let arrivals = arrivals_of(request.resource_logs, OtlpMapping::default(), now_ns).map_err(|error| error.to_string())?;
+    let IncomingEntry { mut entry, observed_ns, .. } = arrivals.into_iter().next().ok_or("expected a log record")?;
+    entry.timestamp_ns = entry.timestamp_ns.or(observed_ns);
+    Ok(entry)
 }
