@@ -96,6 +96,11 @@ async fn usage_is_counted_by_namespace_work_and_pool_and_adds_up_to_what_the_sto
             wait_until(&format!("{namespace} has {resource} of {work}"), || of_namespace(resource, &["night", namespace, work]) > 0);
         }
     }
+    wait_until("seconds and nanoseconds agree", || {
+        let told = metrics(&server);
+        let seconds = told.lines().find(|line| line.starts_with("siltstone_indexer_usage_cpu_seconds_total{") && line.contains("\"query\""));
+        seconds.unwrap().ends_with(&format!(" {}", sum(&told, "usage_cpu_nanoseconds_total", &["query"]) as f64 / 1e9))
+    });
     wait_until("the sums agree", || {
         let told = metrics(&server);
         let sum = |name, values: &[&str]| sum(&told, name, values);

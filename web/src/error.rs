@@ -39,8 +39,14 @@ pub enum WebError {
     /// The request may be cross-site.
     #[error("rejected a request with host or origin {site:?}: without tokens, this server only accepts localhost or 127.0.0.1")]
     OtherSite {
-        /// Its `Host` or `LogOrigin`.
+        /// Its `Host` or `Origin`.
         site: String,
+    },
+    /// A web page sent an MCP request.
+    #[error("rejected an MCP request with origin {origin:?}: web pages may use MCP only from localhost")]
+    OtherOrigin {
+        /// Its `Origin`.
+        origin: String,
     },
     /// The MCP server failed or is not built in.
     #[error("failed to serve MCP: {0}")]
@@ -60,7 +66,7 @@ impl WebError {
         match self {
             Self::Parameter { .. } => StatusCode::BAD_REQUEST,
             Self::NotFound { .. } => StatusCode::NOT_FOUND,
-            Self::OtherSite { .. } => StatusCode::FORBIDDEN,
+            Self::OtherSite { .. } | Self::OtherOrigin { .. } => StatusCode::FORBIDDEN,
             Self::Mcp(_) => StatusCode::NOT_IMPLEMENTED,
             Self::Call(status) => match status.code() {
                 Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,

@@ -64,7 +64,7 @@ fn lines(frames: impl Stream<Item = Value> + Send + 'static) -> Response {
     ([("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")], Body::from_stream(lines)).into_response()
 }
 
-/// Rejects cross-site requests. With DNS rebinding, the attacker's name is still in `Host`; a cross-origin request has it in `LogOrigin`.
+/// Rejects cross-site requests. With DNS rebinding, the attacker's name is still in `Host`; a cross-origin request has it in `Origin`.
 pub(crate) async fn reject_cross_site(request: Request, next: Next) -> Result<Response, WebError> {
     for name in [header::HOST, header::ORIGIN] {
         if let Some(site) = request.headers().get(name).filter(|site| !is_local(site.as_bytes())) {
@@ -74,7 +74,7 @@ pub(crate) async fn reject_cross_site(request: Request, next: Next) -> Result<Re
     Ok(next.run(request).await)
 }
 
-fn is_local(site: &[u8]) -> bool {
+pub(crate) fn is_local(site: &[u8]) -> bool {
     let uri = Uri::try_from(site).unwrap_or_default();
     let host = uri.host().unwrap_or_default();
     host.eq_ignore_ascii_case("localhost") || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())

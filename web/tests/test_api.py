@@ -201,6 +201,12 @@ def test_a_server_without_tokens_answers_no_other_site(tmp_path: Path) -> None:
             assert [server.send(path, headers=headers)[0] for headers in ({"host": "other.example"}, {"origin": "http://other.example"})] == [403] * 2
 
 
+def test_mcp_rejects_web_pages_of_other_sites_even_with_a_token(server: Server) -> None:
+    for headers in ({"origin": "https://other.example"}, {"origin": "null"}, {"origin": "http://other.example", "host": "other.example"}):
+        assert server.send("/mcp", headers=headers)[0] == 403
+    assert server.send("/api/v1/namespaces", headers={"origin": "https://other.example"})[0] == 200
+
+
 def test_the_examples_of_the_manual_have_the_fields_that_it_shows(server: Server) -> None:
     manual = (Path(__file__).parents[2] / "docs/reference/http-api.md").read_text()
     examples = re.findall(r"^    curl (?:-N )?\$API/(\w+)(.*)\n((?:    [^c].*\n)+)", manual, re.MULTILINE)

@@ -10,4 +10,4 @@ mod text;
 pub use families::MetricFamilies;
 pub use prometheus::proto::MetricFamily;
 pub use serve::{MetricsSource, serve};
-pub use text::{CONTENT_TYPE, encode};
+pub use text::encode;

@@ -1,9 +1,9 @@
 //! The metrics server. It serves only these endpoints, without authentication.
 
-use crate::text::{CONTENT_TYPE, encode};
+use crate::text::TextFormat;
 use async_trait::async_trait;
 use hyper::body::Incoming;
-use hyper::header::{CONTENT_TYPE as CONTENT_TYPE_HEADER, HeaderValue};
+use hyper::header::{ACCEPT, CONTENT_TYPE, HeaderValue};
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
@@ -66,7 +66,10 @@ pub async fn serve(listener: TcpListener, report: Arc<dyn MetricsSource>) {
 async fn answer(report: &dyn MetricsSource, request: &Request<Incoming>) -> Response<String> {
     let text = "text/plain; charset=utf-8";
     let (status, kind, body) = match (request.method(), request.uri().path()) {
-        (&Method::GET, "/metrics") => (StatusCode::OK, CONTENT_TYPE, encode(&report.metrics().await)),
+        (&Method::GET, "/metrics") => {
+            let format = TextFormat::negotiate(request.headers().get(ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default());
+            (StatusCode::OK, format.content_type(), format.encode(&report.metrics().await))
+        }
         (&Method::GET, path @ ("/healthz" | "/readyz")) => {
             let trouble = if path == "/healthz" { report.not_well().await } else { report.not_ready().await };
             match trouble {
@@ -79,6 +82,6 @@ async fn answer(report: &dyn MetricsSource, request: &Request<Incoming>) -> Resp
     };
     let mut response = Response::new(body);
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE_HEADER, HeaderValue::from_static(kind));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
     response
 }

@@ -8,10 +8,11 @@ mod tools;
 
 use crate::WebError;
 use crate::backend::{Backend, proxy};
-use crate::http::read_body;
+use crate::http::{is_local, read_body};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
+use axum::http::header;
 use axum::response::Response;
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, Implementation, ListToolsResult, PaginatedRequestParams,
@@ -65,6 +66,9 @@ pub(crate) fn routes(backend: Backend) -> Router {
 
 async fn answer(State(backend): State<Backend>, request: Request) -> Result<Response, WebError> {
     let (head, body) = request.into_parts();
+    if let Some(origin) = head.headers.get_all(header::ORIGIN).iter().find(|origin| is_foreign_page(origin.as_bytes())) {
+        return Err(WebError::OtherOrigin { origin: String::from_utf8_lossy(origin.as_bytes()).into_owned() });
+    }
     let backend = backend.as_caller(&head.headers);
     // Clients expect an invalid token to be rejected when they connect. An empty request fails right after the token check, so it is cheap.
     if let Err(status) = backend.search().fields(FieldsRequest::default()).await
@@ -78,8 +82,27 @@ async fn answer(State(backend): State<Backend>, request: Request) -> Result<Resp
     Ok(service.handle(Request::from_parts(head, Body::from(read_body(body).await?))).await.map(Body::new))
 }
 
+/// Returns whether an origin is a web page that is not on the caller's machine. An origin equal to `Host` is no exception, because DNS rebinding
+/// produces exactly that. Desktop applications send no origin, or one with a scheme of their own, which no page can have.
+fn is_foreign_page(origin: &[u8]) -> bool {
+    let origin = origin.to_ascii_lowercase();
+    let is_application = origin.contains(&b':') && !origin.starts_with(b"http:") && !origin.starts_with(b"https:");
+    !is_application && !is_local(&origin)
+}
+
 /// Serves one assistant on standard input and output, with the permissions of a client, until it disconnects.
 pub async fn serve_stdio(client: &Client) -> Result<(), WebError> {
     let running = Server(Backend::new(proxy(client))).serve(rmcp::transport::stdio()).await.map_err(|error| WebError::Mcp(error.to_string()))?;
     running.waiting().await.map(drop).map_err(|error| WebError::Mcp(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_foreign_page;
+
+    #[test]
+    fn local_pages_and_applications_are_not_foreign() {
+        assert!(!["http://localhost:6274", "HTTPS://127.0.0.1", "vscode-file://vscode-app"].iter().any(|origin| is_foreign_page(origin.as_bytes())));
+        assert!(["null", "", "HTTP://other.example", "https://localhost.example"].iter().all(|origin| is_foreign_page(origin.as_bytes())));
+    }
 }

@@ -3,7 +3,7 @@
 use super::{LimitError, NamespaceUsage, Resource, UsageTracker};
 use crate::metrics::PREFIX;
 use prometheus::core::Collector;
-use prometheus::{IntCounterVec, Opts};
+use prometheus::{CounterVec, Opts};
 use siltstone_metrics::{MetricFamilies, MetricFamily};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,19 +28,21 @@ impl UsageTracker {
 
         let report = self.report();
         let busiest = busiest(&report.namespaces, self.0.config.metric_namespaces_max);
-        for resource in Resource::ALL {
-            let (name, help) = describe(resource);
+        // Prometheus recommends seconds. The counters in nanoseconds are released, so they stay.
+        let in_seconds = [(Resource::CpuNs, "cpu_seconds", 1e9), (Resource::GpuNs, "gpu_seconds", 1e9)];
+        for (resource, name, divisor) in Resource::ALL.map(|resource| (resource, describe(resource).0, 1.0)).into_iter().chain(in_seconds) {
+            let help = describe(resource).1;
             let counters = |family: &str, labels: &[&str]| {
                 let named = Opts::new(format!("{PREFIX}_{family}_{name}_total"), help).const_label("pool", report.pool);
-                IntCounterVec::new(named, labels).expect("its name and labels are constants")
+                CounterVec::new(named, labels).expect("its name and labels are constants")
             };
             // Not `namespace`, which Prometheus uses for the namespace of the pod.
             let (totals, namespaces) = (counters("usage", &["work"]), counters("namespace_usage", &["work", "log_namespace"]));
             for (kind, cost) in &report.totals {
-                totals.with_label_values(&[kind.as_str()]).inc_by(cost[resource]);
+                totals.with_label_values(&[kind.as_str()]).inc_by(cost[resource] as f64 / divisor);
             }
             for account in report.namespaces.iter().filter(|account| account.cost[resource] > 0 && busiest.contains(account.namespace.as_str())) {
-                namespaces.with_label_values(&[account.kind.as_str(), account.namespace.as_str()]).inc_by(account.cost[resource]);
+                namespaces.with_label_values(&[account.kind.as_str(), account.namespace.as_str()]).inc_by(account.cost[resource] as f64 / divisor);
             }
             families.extend(totals.collect().into_iter().chain(namespaces.collect()).filter(|family| !family.get_metric().is_empty()));
         }
