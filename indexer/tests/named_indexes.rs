@@ -93,6 +93,15 @@ async fn sealing_and_merging_build_only_the_subscribing_indexes_and_leave_nothin
     assert_eq!((prose.queued_entries, prose.entries, prose.fields.text, prose.fields.numeric, prose.segments), (0, 80, 80, 80, 1));
     assert_eq!(unrelated, IndexStatus { examined_entries: 240, ..IndexStatus::default() });
     assert_eq!((bed.results("unrelated").await, bed.results("default").await.0), (([0; 3], None), [240, 0, 120]));
+    let page = siltstone_metrics::encode(&bed.indexer.metrics());
+    for sample in [
+        "index_queued_entries{index=\"shop/unrelated\"} 0\n".to_owned(),
+        format!("index_bytes{{index=\"shop/prose\"}} {}\n", prose.bytes),
+        "index_fields_total{index=\"shop/prose\",type=\"numeric\"} 80\n".to_owned(),
+        "index_cpu_seconds_total{index=\"shop/prose\"} ".to_owned(),
+    ] {
+        assert!(page.contains(&sample), "no {sample} in\n{page}");
+    }
     assert_eq!(bed.indexer.problems().latest(), Vec::<String>::new());
 }
 
@@ -109,4 +118,20 @@ async fn results_are_complete_and_equal_before_and_after_a_backfill_that_failed_
     bed.group.set_faults(|_| ProposalFault::None);
     until("the backfill is complete", || status(&bed.group, "prose").queued_entries == 0).await;
     assert_eq!((bed.results("prose").await, status(&bed.group, "prose").entries), (scanned, 20), "IX-2");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_seal_builds_the_oldest_indexes_and_leaves_the_rest_to_the_backfill() {
+    let bed = Bed::start().await;
+    let names: Vec<_> = (0..10).map(|number| format!("index-{number}")).collect();
+    for name in &names {
+        create(&bed.group, name, "shop/checkout").await;
+    }
+    bed.group.set_faults(|command| if is_backfill(command) { ProposalFault::Refused } else { ProposalFault::None });
+    bed.write().await;
+    assert!(bed.indexer.settle().await.is_err());
+    let entries = || names.iter().map(|name| status(&bed.group, name).entries).collect::<Vec<_>>();
+    assert_eq!((entries(), bed.results("index-9").await.0), (vec![20, 20, 20, 20, 20, 20, 20, 20, 0, 0], [20, 10, 5]));
+    bed.group.set_faults(|_| ProposalFault::None);
+    until("the backfill is complete", || entries() == [20; 10]).await;
 }

@@ -14,6 +14,9 @@ use siltstone_segment::{IndexLeaf, IndexMapping, IndexSegmentBuilder, Leaf, Text
 use siltstone_testkit::{Line, words};
 use std::sync::Arc;
 
+/// Those of the generated words.
+const STOP_WORDS: [&str; 8] = ["to", "a", "retry", "be", "do", "as", "at", "an"];
+
 fn mapping(prefixes: &[&str], fields: Vec<(&str, FieldKind)>) -> IndexMapping {
     let prefixes = prefixes.iter().map(|prefix| KeyPrefix::parse(prefix, None)).collect();
     let fields = fields.into_iter().map(|(name, kind)| IndexField { name: name.to_owned(), kind }).collect();
@@ -66,13 +69,17 @@ impl Declared {
     }
 
     /// Returns `None` for a condition that has only stop words.
-    fn is_match(&self, expr: &Expr, row: &Row) -> Option<bool> {
+    fn is_match(&self, expr: &Expr, row: &Row, has_other_words: bool) -> Option<bool> {
         match expr {
-            Expr::And(parts) => parts.iter().filter_map(|part| self.is_match(part, row)).reduce(|all, one| all && one),
-            Expr::Or(parts) => parts.iter().filter_map(|part| self.is_match(part, row)).reduce(|any, one| any || one),
-            Expr::Not(part) => self.is_match(part, row).map(|is_match| !is_match),
-            Expr::Boost(part, _) => self.is_match(part, row),
-            Expr::Text(text) if !self.texts.is_empty() => self.texts.iter().try_fold(false, |any, field| Some(has_text(*field, text, row)? | any)),
+            Expr::And(parts) => parts.iter().filter_map(|part| self.is_match(part, row, has_other_words)).reduce(|all, one| all && one),
+            Expr::Or(parts) => parts.iter().filter_map(|part| self.is_match(part, row, has_other_words)).reduce(|any, one| any || one),
+            Expr::Not(part) => self.is_match(part, row, false).map(|is_match| !is_match),
+            Expr::Boost(part, _) => self.is_match(part, row, has_other_words),
+            Expr::Text(text) if !self.texts.is_empty() => {
+                let found: Vec<_> = self.texts.iter().map(|field| has_text(*field, text, row)).collect();
+                let is_optional = has_other_words && matches!(text, Text::Term(_)) && found.contains(&None);
+                found.into_iter().flatten().reduce(|any, one| any || one).filter(|_| !is_optional)
+            }
             Expr::Field(Field::Attribute(name), predicate) => {
                 let values = || referee::values_of(row, name).into_iter();
                 match (self.texts.iter().find(|(field, _)| field == name), referee::text_of(predicate), predicate) {
@@ -102,7 +109,7 @@ fn has_text((name, is_english): (&str, bool), text: &Text, row: &Row) -> Option<
         true => Stemmer::create(Algorithm::English).stem(word).into_owned(),
         false => word.to_owned(),
     };
-    let is_stop_word = |word: &str| is_english && ["to", "a", "retry", "be", "do", "as", "at", "an"].contains(&word);
+    let is_stop_word = |word: &str| is_english && STOP_WORDS.contains(&word);
     let terms = |words: &[String]| words.iter().filter(|word| !is_stop_word(word)).map(|word| stem(word)).collect::<Vec<_>>();
     let own = terms(&if name == "body" { words(&row.body) } else { words(texts_of(row, name).join(" ").as_bytes()) });
     let has_phrase =
@@ -117,6 +124,13 @@ fn has_text((name, is_english): (&str, bool), text: &Text, row: &Row) -> Option<
             Some(own.iter().any(|term| !term.chars().any(is_whole_word) && matcher.is_match(term)))
         }
         Text::Span(_) => unreachable!("the oracle skips spans"),
+    }
+}
+
+fn has_other_words(expr: &Expr) -> bool {
+    match expr {
+        Expr::Text(text) => !matches!(text, Text::Term(word) if STOP_WORDS.contains(&word.as_str())),
+        _ => !matches!(expr, Expr::Not(_)) && expr.parts().iter().any(has_other_words),
     }
 }
 
@@ -136,7 +150,7 @@ proptest! {
         let mut entries = referee::all(&case);
         entries.retain(|found| declared.contains(found.row));
         prop_assert!(declared.texts.is_empty() || statistics.rows == entries.len() as u64);
-        entries.retain(|found| if has_span(expr) { rows.contains(&found.position.address) } else { declared.is_match(expr, found.row) != Some(false) });
+        entries.retain(|found| if has_span(expr) { rows.contains(&found.position.address) } else { declared.is_match(expr, found.row, has_other_words(expr)) != Some(false) });
         prop_assert_eq!(&rows, &entries.iter().map(|found| found.position.address).collect::<Vec<_>>(), "{}", expr);
         let best = top_k(&live, &case, &terms, &statistics);
         prop_assert_eq!(best.len(), rows.len().min(case.limit));
@@ -201,11 +215,21 @@ fn each_field_has_its_own_analyzer() {
 }
 
 #[test]
+fn the_stop_words_of_one_field_remain_words_of_the_others() {
+    let index = Arc::new(mapping(&["shop/"], vec![("body", FieldKind::Text(TextOptions::default())), ("msg", english())]));
+    let memory = Memory::of_lines(&LINES.map(|body| Line { body: body.to_owned(), ..Line::default() }), 1, Formats::V2);
+    let leaf = built(&index, &memory, None, 100).remove(0);
+    let counts = ["the", "refund -the", "refund \"was the\"", "the refund"].map(|query| leaf.count(&parse(query)).unwrap());
+    assert_eq!(counts, [1, 1, 0, 2]);
+}
+
+#[test]
 fn stop_words_do_not_count_and_are_not_highlighted() {
     let (index, leaf) = catalog();
-    let only_stop_words =
-        ["the", "it OR was", "the severity:error", "part:it", "the refund", "*"].map(|query| index.has_only_stop_words(&parse(query)));
-    assert_eq!(only_stop_words, [true, true, true, false, false, false]);
+    let prose = mapping(&["shop/"], vec![("body", english())]);
+    let queries = ["the", "it OR was", "the timestamp>2026-01-01", "the severity:error", "the refund", "*"];
+    assert_eq!(queries.map(|query| prose.has_only_stop_words(&parse(query))), [true, true, true, false, false, false]);
+    assert!(!index.has_only_stop_words(&parse("the")), "the keyword field has no stop words");
     let TextStatistics { rows, row_frequencies, .. } = leaf.statistics(&index.scoring_terms(&parse("the refunded"))).unwrap();
     // The second term is that of the keyword field.
     assert_eq!((rows, row_frequencies), (6, vec![3, 0]));

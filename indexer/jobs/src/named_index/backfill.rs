@@ -24,7 +24,7 @@ use tokio::sync::Mutex;
 
 /// A round takes this many segments per thread, and then plans again, because the newest ones go first.
 const ROUND_SEGMENTS_PER_THREAD: usize = 4;
-/// Smaller pieces would take longer to merge than to build.
+/// With less memory than for this many chunks per thread, fewer threads are used. Smaller pieces would take longer to merge than to build.
 const THREAD_CHUNKS_MIN: usize = 16;
 /// Planning visits every segment of the subscribed namespaces, and the manifest changes with every flush.
 const IDLE_PAUSE: Duration = Duration::from_millis(100);
@@ -46,7 +46,7 @@ pub(crate) struct Backfiller {
 impl Backfiller {
     /// Creates a backfiller that shares the epoch of the merge job. Its threads together hold about `chunks_max` chunks in memory.
     pub(crate) fn new(chunks_max: usize, job: Arc<JobSession>, store: Arc<dyn ObjectStore>, packs: Arc<PackCache>) -> Self {
-        let (writer, threads) = (CoverageWriter::new(&job, &store), crate::build::build_threads());
+        let (writer, threads) = (CoverageWriter::new(&job, &store), crate::build::build_threads().min(chunks_max / THREAD_CHUNKS_MIN).max(1));
         Self {
             committer: Committer::new(job.clone(), store),
             job,

@@ -9,6 +9,9 @@ use siltstone_segment::{BuiltIndexSegment, IndexMapping, IndexSegmentBuilder, Se
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The most indexes that one pass builds. This bounds its memory, and the time for which one namespace delays a seal. The backfill builds the rest.
+const PASS_INDEXES_MAX: usize = 8;
+
 /// A segment of a named index that is not stored yet.
 pub(crate) struct NewIndexSegment {
     pub(super) index: Arc<IndexRecord>,
@@ -42,6 +45,8 @@ pub(crate) struct IndexBuilders {
     catalog: IndexCatalog,
     name: Arc<str>,
     coverage: NewCoverage,
+    /// The oldest missing index. A pass that cannot build it makes no progress.
+    first: IndexId,
     piece_chunks_max: usize,
     builders: BTreeMap<IndexId, (Arc<IndexRecord>, IndexSegmentBuilder, u64)>,
 }
@@ -52,9 +57,10 @@ impl IndexBuilders {
     pub(crate) fn new(manifest: &Manifest, namespace: NamespaceId, segment: SegmentId, chunks_max: usize) -> Option<Self> {
         let found = manifest.namespace(namespace)?;
         let expected = found.indexed_as_of(segment);
-        let piece_chunks_max = chunks_max.checked_div(defined_after(manifest, &found.name, expected).len())?.max(1);
+        let missing = defined_after(manifest, &found.name, expected);
+        let (first, piece_chunks_max) = (missing.first()?.id, (chunks_max / missing.len().min(PASS_INDEXES_MAX)).max(1));
         let coverage = NewCoverage { namespace, segment, expected, as_of: manifest.version, segments: Vec::new() };
-        Some(Self { catalog: manifest.indexes.clone(), name: Arc::clone(&found.name), coverage, piece_chunks_max, builders: BTreeMap::new() })
+        Some(Self { catalog: manifest.indexes.clone(), name: Arc::clone(&found.name), coverage, first, piece_chunks_max, builders: BTreeMap::new() })
     }
 
     /// Returns the missing indexes that subscribe to any of some rows.
@@ -70,19 +76,36 @@ impl IndexBuilders {
     /// Adds a chunk to the indexes that subscribe to its rows. Chunks must be added in ascending order.
     pub(crate) fn add(&mut self, chunk: ChunkId, rows: &Rows, offsets: &[u16]) -> Result<(), SegmentError> {
         for index in self.subscribers(rows) {
-            let (_, builder, cpu_us) = self.builders.entry(index.id).or_insert_with(|| {
+            if index.id.0 > self.coverage.as_of.0 {
+                break;
+            }
+            let id = index.id;
+            let (_, builder, cpu_us) = self.builders.entry(id).or_insert_with(|| {
                 let mapping = IndexMapping::new(Arc::clone(&index), &self.name, WordSearch::Declared);
                 (index, IndexSegmentBuilder::new(mapping, self.coverage.namespace, self.piece_chunks_max), 0)
             });
-            timed(cpu_us, || builder.add(chunk, rows, offsets))?;
+            match timed(cpu_us, || builder.add(chunk, rows, offsets)) {
+                Err(error) if id == self.first => return Err(error),
+                Err(_) => self.stop_before(id),
+                Ok(()) => self.builders.keys().nth(PASS_INDEXES_MAX).copied().into_iter().for_each(|excess| self.stop_before(excess)),
+            }
         }
         Ok(())
     }
 
+    /// Leaves an index and all newer ones to a later pass.
+    fn stop_before(&mut self, index: IndexId) {
+        self.builders.split_off(&index);
+        self.coverage.as_of = CommitIndex(index.0.saturating_sub(1));
+    }
+
     pub(crate) fn finish(mut self) -> Result<NewCoverage, SegmentError> {
-        for (index, builder, mut cpu_us) in self.builders.into_values() {
-            let built = timed(&mut cpu_us, || builder.finish())?;
-            self.coverage.segments.extend(built.map(|built| NewIndexSegment { index, built, cpu_us, inputs_cpu_us: None }));
+        while let Some((id, (index, builder, mut cpu_us))) = self.builders.pop_first() {
+            match timed(&mut cpu_us, || builder.finish()) {
+                Err(error) if id == self.first => return Err(error),
+                Err(_) => self.stop_before(id),
+                Ok(built) => self.coverage.segments.extend(built.map(|built| NewIndexSegment { index, built, cpu_us, inputs_cpu_us: None })),
+            }
         }
         Ok(self.coverage)
     }

@@ -1,6 +1,6 @@
 //! Restricts a view to a named index. Plans need no knowledge of it: its leaves evaluate their filters as the index defines them.
 
-use super::leaves::{LeafData, LeafRef};
+use super::leaves::LeafRef;
 use super::{NamespaceView, View};
 use siltstone_format::manifest::{DEFAULT_INDEX, IndexRecord, NamespaceManifest, SegmentCoverage, SegmentRecord};
 use siltstone_query::Expr;
@@ -17,6 +17,8 @@ pub(crate) struct LeafIndex {
     pub(super) mapping: Arc<IndexMapping>,
     /// The index's segment for the leaf. Without one, the rows are scanned.
     pub(super) segment: Option<Arc<SegmentRecord>>,
+    /// Whether the backfill has yet to reach the leaf.
+    is_queued: bool,
 }
 
 impl View {
@@ -45,9 +47,8 @@ impl View {
     /// The number of sealed entries that are scanned because the backfill of the selected index has not reached them.
     #[must_use]
     pub fn unindexed_entries(&self) -> u64 {
-        let indexed = self.namespaces.iter().filter(|view| view.index().is_some_and(|index| index.record().definition.has_segments()));
-        let leaves = indexed.flat_map(NamespaceView::leaves).filter(|leaf| leaf.segment().is_some());
-        leaves.filter(|leaf| leaf.index.as_ref().is_some_and(|index| index.segment.is_none())).map(|leaf| leaf.rows).sum()
+        let leaves = self.namespaces.iter().filter(|view| view.index().is_some()).flat_map(NamespaceView::leaves);
+        leaves.filter(|leaf| leaf.index.as_ref().is_some_and(|index| index.is_queued)).map(|leaf| leaf.rows).sum()
     }
 
     /// Rejects a query that has only stop words, because it would match every entry (RQ-1).
@@ -78,15 +79,17 @@ impl NamespaceView {
     }
 }
 
-/// Returns `None` for a segment without entries of the index.
+/// Returns `None` for a segment that affects no result.
 fn indexed(leaf: &LeafRef, namespace: &NamespaceManifest, mapping: &Arc<IndexMapping>) -> Option<LeafRef> {
-    let segment = match &leaf.data {
-        LeafData::Segment(record, _) if mapping.record().definition.has_segments() => match namespace.coverage_of(record.id, mapping.record().id) {
-            SegmentCoverage::Empty => return None,
-            SegmentCoverage::Queued => None,
-            SegmentCoverage::Built(built) => Some(Arc::new(built.segment.clone())),
-        },
-        _ => None,
-    };
-    Some(LeafRef { index: Some(LeafIndex { mapping: Arc::clone(mapping), segment }), ..leaf.clone() })
+    let (index, mut used) = (mapping.record(), LeafIndex { mapping: Arc::clone(mapping), segment: None, is_queued: false });
+    if let Some(record) = leaf.segment().filter(|_| index.definition.has_segments()) {
+        match namespace.coverage_of(record.id, index.id) {
+            SegmentCoverage::Empty if index.definition.text_fields().next().is_some() => return None,
+            // Without text fields, scores depend on the statistics of all segments (IX-2).
+            SegmentCoverage::Empty => {}
+            SegmentCoverage::Queued => used.is_queued = true,
+            SegmentCoverage::Built(built) => used.segment = Some(Arc::new(built.segment.clone())),
+        }
+    }
+    Some(LeafRef { index: Some(used), ..leaf.clone() })
 }

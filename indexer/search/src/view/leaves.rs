@@ -8,7 +8,7 @@ use super::placement::{Placement, ViewSize};
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::analyze::ANALYZER_VERSION;
-use siltstone_core::{Epoch, NamespaceId};
+use siltstone_core::{Epoch, ErrorKind, NamespaceId};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::read::{self, ReadError, SegmentCache, VectorIndexCache};
 use siltstone_runtime::usage::WorkContext;
@@ -131,10 +131,13 @@ impl ViewContext {
         let segment = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
         let current = |segment| SegmentLeaf::new(segment, chunks.clone()).excluding(leaf.deleted.clone());
         let leaf: Arc<dyn Leaf> = match (segment.footer().analyzer_version(), built) {
-            (ANALYZER_VERSION, Some((mapping, record))) => {
-                let own = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
-                Arc::new(IndexLeaf::new(Arc::clone(mapping), current(segment), own))
-            }
+            (ANALYZER_VERSION, Some((mapping, record))) => match inner.segments.open(&self.manifest, chunks.namespace(), record).await {
+                Err(error) if error.kind() == ErrorKind::Corrupt => {
+                    tracing::warn!(%error, index = %mapping.record().name, "scanning instead of using a corrupt segment; drop the index and create it again");
+                    scanned(Arc::new(current(segment)))
+                }
+                own => Arc::new(IndexLeaf::new(Arc::clone(mapping), current(segment), own?)),
+            },
             (ANALYZER_VERSION, None) => scanned(Arc::new(current(segment))),
             _ => scanned(Arc::new(OutdatedSegment::new(segment, chunks.clone()).excluding(leaf.deleted.clone()))),
         };

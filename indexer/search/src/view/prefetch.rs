@@ -60,8 +60,8 @@ impl ViewContext {
         let LeafData::Segment(record, chunks) = &leaf.data else { return Ok(()) };
         let segments = &self.views.inner.segments;
         if let Some(own) = leaf.index.as_ref().and_then(|index| index.segment.as_ref()) {
-            // Its terms differ from the words of the filter, so only its footer and tables are known to be needed.
-            segments.prefetch(&self.manifest, chunks.namespace(), own, &Expr::All).await?;
+            // Its terms differ from the words of the filter, so only its footer and tables are known to be needed. Opening it handles errors.
+            let _ = segments.prefetch(&self.manifest, chunks.namespace(), own, &Expr::All).await;
         }
         let needs_packs = self.has_disk_cache() && required_id(expr).is_none();
         let first = match packs {

@@ -23,6 +23,14 @@ pub enum WordSearch {
     Default,
 }
 
+/// How the words of a subexpression are used.
+#[derive(Clone, Copy)]
+struct WordContext {
+    boost: Boost,
+    /// Whether a single word is dropped if any field ignores it, and not only if all do.
+    is_optional: bool,
+}
+
 /// The entries and fields of a named index in one namespace.
 pub struct IndexMapping {
     record: Arc<IndexRecord>,
@@ -67,22 +75,13 @@ impl IndexMapping {
             return ScoringTerms::of(expr);
         }
         // Evaluating the filter reports an error.
-        self.condition(expr, Boost::NONE).ok().flatten().map(|condition| ScoringTerms::of(&condition.scored())).unwrap_or_default()
+        self.translate(expr).ok().flatten().map(|condition| ScoringTerms::of(&condition.scored())).unwrap_or_default()
     }
 
-    /// Whether a query has words, and the index ignores all of them.
+    /// Whether a query has no other conditions than stop words and a time range, so that it would match every entry.
     #[must_use]
     pub fn has_only_stop_words(&self, expr: &Expr) -> bool {
-        fn ignored(mapping: &IndexMapping, expr: &Expr, found: &mut BTreeSet<bool>) {
-            let is_searched = |name: &str| mapping.searched_fields().iter().any(|field| field.name == name);
-            if matches!(expr, Expr::Text(_)) || matches!(expr, Expr::Field(Field::Attribute(name), _) if is_searched(name)) {
-                found.insert(matches!(mapping.condition(expr, Boost::NONE), Ok(None)));
-            }
-            expr.parts().iter().for_each(|part| ignored(mapping, part, found));
-        }
-        let mut found = BTreeSet::new();
-        ignored(self, expr, &mut found);
-        found.first() == Some(&true)
+        matches!(self.translate(&expr.split_time().0), Ok(None))
     }
 
     /// Returns an expression whose highlights in a body include the inflected forms of the query's words, and none of its stop words.
@@ -114,23 +113,30 @@ impl IndexMapping {
 
     pub(super) fn divide(&self, expr: &Expr) -> Result<DividedFilter, SegmentError> {
         let (expr, range) = expr.split_time();
-        Ok(DividedFilter::new(self.condition(&expr, Boost::NONE)?, range, &self.membership))
+        Ok(DividedFilter::new(self.translate(&expr)?, range, &self.membership))
+    }
+
+    /// A word that only some fields ignore is optional among other words, because requiring it would lose the entries that have it in those fields.
+    fn translate(&self, expr: &Expr) -> Result<Option<Condition>, SegmentError> {
+        let fields = self.searched_fields();
+        let is_kept = |word: &str| fields.iter().all(|field| field.term(word).is_some());
+        self.condition(expr, WordContext { boost: Boost::NONE, is_optional: fields.len() > 1 && has_word(expr, &is_kept) })
     }
 
     /// Returns `None` for a part that has only stop words, which is then ignored.
-    fn condition(&self, expr: &Expr, boost: Boost) -> Result<Option<Condition>, SegmentError> {
-        let all = |parts: &[Expr]| parts.iter().filter_map(|part| self.condition(part, boost).transpose()).collect::<Result<Vec<_>, _>>();
+    fn condition(&self, expr: &Expr, context: WordContext) -> Result<Option<Condition>, SegmentError> {
+        let all = |parts: &[Expr]| parts.iter().filter_map(|part| self.condition(part, context).transpose()).collect::<Result<Vec<_>, _>>();
         let stored = || Some(Condition::On(Side::Stored, expr.clone()));
         Ok(match expr {
             Expr::And(parts) => Condition::join(all(parts)?, true),
             Expr::Or(parts) => Condition::join(all(parts)?, false),
-            Expr::Not(part) => self.condition(part, boost)?.map(Condition::negated),
-            Expr::Boost(part, more) => self.condition(part, boost.times(*more))?,
-            Expr::Text(text) if !self.searched_fields().is_empty() => self.words(self.searched_fields(), text, boost)?,
+            Expr::Not(part) => self.condition(part, WordContext { is_optional: false, ..context })?.map(Condition::negated),
+            Expr::Boost(part, more) => self.condition(part, WordContext { boost: context.boost.times(*more), ..context })?,
+            Expr::Text(text) if !self.searched_fields().is_empty() => self.words(self.searched_fields(), text, context)?,
             Expr::Field(Field::Attribute(name), predicate) if name != BODY_FIELD => {
                 let text = if let Predicate::Span(span) = predicate { Some(Text::Span(span.clone())) } else { text_within(predicate) };
                 match (self.searched_fields().iter().find(|field| field.name == *name), text) {
-                    (Some(field), Some(text)) => self.words(std::slice::from_ref(field), &text, boost)?,
+                    (Some(field), Some(text)) => self.words(std::slice::from_ref(field), &text, context)?,
                     _ => self.value(name, predicate).or_else(stored),
                 }
             }
@@ -138,10 +144,18 @@ impl IndexMapping {
         })
     }
 
-    fn words(&self, fields: &[FieldAnalyzer], text: &Text, boost: Boost) -> Result<Option<Condition>, SegmentError> {
+    fn words(
+        &self,
+        fields: &[FieldAnalyzer],
+        text: &Text,
+        WordContext { boost, is_optional }: WordContext,
+    ) -> Result<Option<Condition>, SegmentError> {
         let translated = fields.iter().map(|field| WordTranslator { field, matchers: &self.matchers }.text(text)).collect::<Result<Vec<_>, _>>()?;
-        // A word that one field ignores cannot be required, or entries that have it only there would be lost.
-        let Some(any) = translated.into_iter().collect::<Option<Vec<_>>>().map(|any| Expr::Or(any).simplify()) else { return Ok(None) };
+        let any: Vec<Expr> = translated.into_iter().flatten().collect();
+        if any.is_empty() || (any.len() < fields.len() && is_optional && matches!(text, Text::Term(_))) {
+            return Ok(None);
+        }
+        let any = Expr::Or(any).simplify();
         Ok(Some(Condition::On(Side::Projected, if boost == Boost::NONE { any } else { Expr::Boost(Box::new(any), boost) })))
     }
 
@@ -154,6 +168,16 @@ impl IndexMapping {
             }
             _ => None,
         }
+    }
+}
+
+/// Whether an expression searches for a word that is accepted, or for anything else than a single word. Exclusions do not count.
+fn has_word(expr: &Expr, accepts: &dyn Fn(&str) -> bool) -> bool {
+    match expr {
+        Expr::Text(Text::Term(word)) => accepts(word),
+        Expr::Text(_) => true,
+        Expr::Not(_) => false,
+        _ => expr.parts().iter().any(|part| has_word(part, accepts)),
     }
 }
 
