@@ -5,8 +5,8 @@ mod apis;
 use crate::support::indexers::Indexers;
 use crate::support::{Server, settle, text, wait_until};
 use serde_json::{Value, json};
-use siltstone_proto::v1::SettleRequest;
 use siltstone_proto::v1::admin_client::AdminClient;
+use siltstone_proto::v1::{IndexDefinition, PutIndexRequest, SettleRequest};
 
 /// Deployments and bodies. An index of `shop/checkout` with stemming finds the first two for `refund`; the default index finds the first and last.
 const LINES: [(&str, &str); 4] = [
@@ -223,4 +223,16 @@ async fn a_caller_changes_and_sees_only_the_indexes_of_its_namespaces() {
     server.ok(&words(&by("owner", "index create own -n cart")));
     assert!(failure(&server, &by("owner", "index drop own")).1.contains("cart/own, shop/own"));
     server.ok(&words(&by("owner", "index drop own -n cart")));
+
+    // `shop` has the cluster indexes `all`, `both` and `pair`, so these reach its limit of 64.
+    let mut admin = AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap();
+    for number in 0..61 {
+        let definition = Some(IndexDefinition { prefixes: vec!["shop/none".to_owned(), "cart/".to_owned()], fields: Vec::new() });
+        let request = PutIndexRequest { name: format!("extra-{number}"), definition, ..PutIndexRequest::default() };
+        admin.put_index(authorized("token-of-the-owner", request)).await.unwrap();
+    }
+    let create = "index create last --prefix shop/,cart/";
+    assert!(failure(&server, &by("owner", create)).1.contains("the maximum number"));
+    server.ok(&words(&by("owner", "index update pair --stemming english")));
+    server.ok(&words(&by("administrator", create)));
 }

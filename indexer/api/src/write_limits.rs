@@ -3,12 +3,17 @@
 use super::caller::{AuthenticatedCaller, status_of_auth};
 use super::status::status_of;
 use siltstone_access::{AccessTarget, Permission};
-use siltstone_format::manifest::{DEFAULT_INDEX, IndexName, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, Manifest, WriteLimit};
+use siltstone_format::manifest::{
+    DEFAULT_INDEX, IndexName, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, Manifest, OWNED_INDEXES_MAX, WriteLimit,
+};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_proto::v1;
 use std::collections::BTreeSet;
 use std::num::NonZeroU64;
 use tonic::Status;
+
+/// A limit may name an index that does not exist. Without a bound, one namespace could use up the settings of the cluster.
+const OWNED_INDEX_LIMITS_MAX: usize = 2 * OWNED_INDEXES_MAX;
 
 /// A call of one of the write limit methods.
 pub(super) struct WriteLimitCall<'a> {
@@ -37,6 +42,9 @@ impl WriteLimitCall<'_> {
         let mut wire = request.limit.unwrap_or_default();
         let target = self.authorized(wire.target.take().unwrap_or_default()).await?;
         let limit = limit_of(target.level, &wire)?;
+        if exceeds_index_limits(self.metadata.manifest().write_limits().map(|(other, _)| other), &target) {
+            return Err(invalid(&format!("namespace {:?} already has {OWNED_INDEX_LIMITS_MAX} index limits; unset one first", target.namespace)));
+        }
         let manifest = self.put(&target, Some(limit.encode())).await?;
         let mut hints = other_limits(&manifest, &target);
         if !target.namespace.is_empty() && manifest.namespace_by_name(&target.namespace).is_none() {
@@ -98,6 +106,13 @@ impl WriteLimitCall<'_> {
         }
         Ok(target)
     }
+}
+
+/// Whether setting a limit would give its namespace too many index limits of its own.
+fn exceeds_index_limits(existing: impl Iterator<Item = LimitTarget>, target: &LimitTarget) -> bool {
+    let is_owned = |limit: &LimitTarget| limit.level == LimitLevel::Index && limit.owner == LimitOwner::Namespace;
+    let is_sibling = |other: &LimitTarget| is_owned(other) && other.namespace == target.namespace && other.index != target.index;
+    is_owned(target) && existing.filter(is_sibling).count() >= OWNED_INDEX_LIMITS_MAX
 }
 
 fn denied(target: &LimitTarget) -> Status {
@@ -165,4 +180,27 @@ fn wire_limit(manifest: &Manifest, target: LimitTarget, limit: WriteLimit) -> v1
     };
     let target = v1::WriteLimitTarget { level: level.as_str().to_owned(), namespace, index, owner: owner.as_str().to_owned() };
     v1::WriteLimit { target: Some(target), ..values }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn index_limit(namespace: &str, owner: LimitOwner, number: usize) -> LimitTarget {
+        LimitTarget { index: format!("index-{number}"), ..LimitTarget::new(LimitLevel::Index, namespace, owner) }
+    }
+
+    #[test]
+    fn a_namespace_has_a_bounded_number_of_index_limits_and_can_still_change_them() {
+        let full = || (0..OWNED_INDEX_LIMITS_MAX).map(|number| index_limit("shop", LimitOwner::Namespace, number));
+        assert!(exceeds_index_limits(full(), &index_limit("shop", LimitOwner::Namespace, OWNED_INDEX_LIMITS_MAX)));
+        for allowed in [
+            index_limit("shop", LimitOwner::Namespace, 0),
+            index_limit("shop", LimitOwner::Cluster, OWNED_INDEX_LIMITS_MAX),
+            index_limit("bank", LimitOwner::Namespace, OWNED_INDEX_LIMITS_MAX),
+            LimitTarget::new(LimitLevel::Shard, "shop", LimitOwner::Namespace),
+        ] {
+            assert!(!exceeds_index_limits(full(), &allowed), "{allowed:?}");
+        }
+    }
 }

@@ -6,7 +6,7 @@ use super::names::{MANAGER, ResourceNames};
 use super::observed::BootstrapMode;
 use super::reconcile::Context;
 use super::retention::{AppliedSettings, Settings, apply, wanted};
-use super::write_limits::index_setting;
+use super::write_limits::{bounded, index_setting};
 use crate::crd::{Condition, LogNamespace, LogNamespaceStatus, SearchCluster};
 use crate::watched::WatchCaches;
 use jiff::SignedDuration;
@@ -67,7 +67,7 @@ async fn index_limits(watched: &WatchCaches) -> Settings {
     let _ = tokio::time::timeout(INDEXES_WAIT, listed).await;
     let own = watched.indexes.state().into_iter().map(|index| (index.namespace(), index.name_any(), index.spec.write_limit.clone()));
     let shared = watched.cluster_indexes.iter().flat_map(Store::state).map(|index| (None, index.name_any(), index.spec.write_limit.clone()));
-    own.chain(shared).filter_map(|(namespace, name, limit)| index_setting(namespace.as_deref(), &name, &limit?)).collect()
+    bounded(own.chain(shared).filter_map(|(namespace, name, limit)| index_setting(namespace.as_deref(), &name, &limit?)).collect())
 }
 
 /// Writes the status of each LogNamespace, once all clusters have been updated.

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The key prefix of the markers. There is one for each setting that the operator manages.
-const NOTED: &str = "kubernetes/";
+pub(super) const NOTED: &str = "kubernetes/";
 
 /// Values by key.
 pub(crate) type Settings = BTreeMap<String, Vec<u8>>;

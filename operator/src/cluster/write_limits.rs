@@ -2,12 +2,18 @@
 //! they never replace those of the SearchCluster.
 
 use super::amounts::bytes_of;
-use super::retention::Settings;
+use super::retention::{NOTED, Settings};
 use crate::crd::{LogNamespace, NamespaceWriteLimits, SearchCluster, WritePolicy, WriteRateLimit};
 use kube::ResourceExt;
-use siltstone_format::manifest::{DEFAULT_INDEX, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, WriteLimit};
+use siltstone_format::manifest::{
+    DEFAULT_INDEX, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, OWNED_INDEXES_MAX, SETTING_KEY_LEN_MAX, WriteLimit,
+};
+use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::sync::Arc;
+
+/// Kubernetes accepts any number of LogIndexes. Without a bound, one namespace could use up the settings of the cluster.
+const OWNED_INDEX_LIMITS_MAX: usize = 2 * OWNED_INDEXES_MAX;
 
 /// Returns the settings for the limits of a cluster and of all LogNamespaces.
 pub(super) fn settings(cluster: &SearchCluster, namespaces: &[Arc<LogNamespace>]) -> Settings {
@@ -30,6 +36,18 @@ pub(crate) fn index_setting(namespace: Option<&str>, index: &str, limit: &WriteR
     setting(&LimitTarget { index: index.to_owned(), ..LimitTarget::new(LimitLevel::Index, namespace.unwrap_or_default(), owner) }, rate_of(limit))
 }
 
+/// Removes the index limits that exceed the maximum number for their namespace.
+pub(super) fn bounded(mut index_limits: Settings) -> Settings {
+    let mut counts = BTreeMap::<String, usize>::new();
+    index_limits.retain(|key, _| {
+        let Some(target) = LimitTarget::from_key(key).filter(|target| target.owner == LimitOwner::Namespace) else { return true };
+        let count = counts.entry(target.namespace).or_default();
+        *count += 1;
+        *count <= OWNED_INDEX_LIMITS_MAX
+    });
+    index_limits
+}
+
 /// Whether a key is that of a limit which the cluster or this namespace owns.
 pub(super) fn is_managed_from(key: &str, namespace: &str) -> bool {
     LimitTarget::from_key(key).is_some_and(|target| target.owner == LimitOwner::Cluster || target.namespace == namespace)
@@ -47,9 +65,11 @@ fn of_namespace(name: &str, owner: LimitOwner, limits: &NamespaceWriteLimits) ->
     .collect()
 }
 
-/// An invalid target is skipped, because the group would reject it and block the settings of all other namespaces.
+/// A target is skipped if it is invalid or the key of its marker is too long. The group would reject it, which would block the settings of all
+/// other namespaces.
 fn setting(target: &LimitTarget, limit: WriteLimit) -> Option<(String, Vec<u8>)> {
-    target.check().is_ok().then(|| (target.key(), limit.encode()))
+    let key = target.key();
+    (target.check().is_ok() && NOTED.len() + key.len() <= SETTING_KEY_LEN_MAX).then(|| (key, limit.encode()))
 }
 
 fn rate_of(limit: &WriteRateLimit) -> WriteLimit {
@@ -68,6 +88,19 @@ fn size_of_text(size: &str) -> Option<NonZeroU64> {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn the_indexes_of_one_namespace_cannot_block_the_settings_of_others() {
+        let limit = WriteRateLimit { entries_per_second: Some(10), ..WriteRateLimit::default() };
+        let keys = (200..=253).filter_map(|len| index_setting(Some("shop"), &"x".repeat(len), &limit)).map(|(key, _)| format!("{NOTED}{key}"));
+        assert_eq!(keys.map(|key| key.len()).max(), Some(SETTING_KEY_LEN_MAX));
+
+        let many = |namespace: Option<&str>| -> Settings {
+            (0..200).filter_map(|number| index_setting(namespace, &format!("index-{number}"), &limit)).collect()
+        };
+        let all: Settings = [None, Some("bank"), Some("shop")].into_iter().flat_map(many).collect();
+        assert_eq!(bounded(all).len(), 200 + 2 * OWNED_INDEX_LIMITS_MAX);
+    }
 
     #[test]
     fn a_log_namespace_adds_limits_and_replaces_none() {

@@ -14,7 +14,7 @@ use prost::Message;
 use siltstone_access::{AccessTarget, AuthError, Permission};
 use siltstone_core::{ErrorKind, IndexId, Principal};
 use siltstone_format::command::CommandBody;
-use siltstone_format::manifest::{DEFAULT_INDEX, DefinitionError, IndexDefinition, IndexName, KeyPrefix, Manifest};
+use siltstone_format::manifest::{DEFAULT_INDEX, DefinitionError, IndexDefinition, IndexName, KeyPrefix, Manifest, OWNED_INDEXES_MAX};
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_proto::v1;
 use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod};
@@ -128,6 +128,10 @@ impl IndexCall {
             Some(_) => return Err(IndexError::Changed { name: name.clone() }),
             None => {}
         }
+        // Otherwise the administrator of two namespaces could use up the indexes of the whole cluster.
+        if name.owner.is_none() && definition.as_ref().is_some_and(|definition| exceeds_cluster_indexes(&before, name, definition)) {
+            self.check_administers_all("another cluster index of a namespace that has the maximum number").await?;
+        }
         // The compare-and-swap ensures that the replaced definition is the one whose permissions were checked.
         let command = CommandBody::PutIndex { name: name.clone(), definition: definition.clone(), expected };
         RetryPolicy::default().repeat(|| self.metadata.apply(command.clone())).await?;
@@ -153,6 +157,15 @@ impl IndexCall {
         let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await?;
         if scope.administers_all() { Ok(()) } else { Err(IndexError::AllNamespaces { principal: scope.principal().clone(), what }) }
     }
+}
+
+/// Whether a cluster index is added to a namespace that already has as many of them as it can own. Concurrent calls can overshoot.
+fn exceeds_cluster_indexes(manifest: &Manifest, name: &IndexName, definition: &IndexDefinition) -> bool {
+    definition.prefixes.iter().filter_map(KeyPrefix::namespace).any(|namespace| {
+        let indexes = manifest.indexes.of_namespace(namespace);
+        let count = indexes.iter().filter(|record| record.name.owner.is_none()).count();
+        count >= OWNED_INDEXES_MAX && indexes.iter().all(|record| record.name != *name)
+    })
 }
 
 /// Serves the operator on the peer port, whose callers are trusted like members. The bodies are protobuf, because the operator may run
