@@ -107,3 +107,23 @@ fn a_directory_is_read_in_order_and_follows_links_only_to_container_logs() {
     }
     assert_eq!(items(&logs), ["hidden", "/a.log: a", "/b/z.log: z", "/c.log: c", "link", "link"]);
 }
+
+#[test]
+fn the_kubelets_link_names_the_container_of_a_docker_log() {
+    let directory = tempfile::tempdir().unwrap();
+    let container = directory.path().join("pods/depot_crane-0_0123456789abcdef0123456789abcdef/app");
+    std::fs::create_dir_all(&container).unwrap();
+    let line = r#"{"log":"{\"msg\":\"scaled\",\"namespace\":\"yard\"}\n","stream":"stdout","time":"2026-05-11T08:00:00Z"}"#;
+    for (link, target) in [("0.log", "abc-json.log"), ("1.log", "secret")] {
+        std::fs::write(directory.path().join(target), format!("{line}\n")).unwrap();
+        std::os::unix::fs::symlink(directory.path().join(target), container.join(link)).unwrap();
+    }
+    let options = ImportOptions::default();
+    let found: Vec<_> = Bundle::open(&directory.path().join("pods"), &options).unwrap().unwrap().map(Result::unwrap).collect();
+    let [BundleItem::File(file), BundleItem::Skipped(_, SkipReason::Link)] = found.as_slice() else { panic!("{found:?}") };
+    for input in [file.input(), Input::File(container.join("0.log"))] {
+        let batch = ImportSource::open(input, &options, &mut |_| {}).unwrap().next_batch().unwrap().unwrap();
+        let entry = &batch.entries[0];
+        assert_eq!([entry.namespace.as_str(), entry.pod.as_str(), entry.container.as_str()], ["depot", "crane-0", "app"]);
+    }
+}

@@ -81,6 +81,9 @@ pub struct BundleFile {
     pub bytes: u64,
     /// The canonical path.
     path: PathBuf,
+    /// The symbolic link through which it was found.
+    link: Option<PathBuf>,
+    tags: PathTags,
     member: Option<Arc<ArchiveMember>>,
 }
 
@@ -88,7 +91,8 @@ impl BundleFile {
     /// Returns the input to open.
     #[must_use]
     pub fn input(&self) -> Input {
-        self.member.clone().map_or_else(|| Input::File(self.path.clone()), |member| Input::Member { name: self.name.clone(), member })
+        let file = || Input::File(self.link.as_ref().unwrap_or(&self.path).clone());
+        self.member.clone().map_or_else(file, |member| Input::Member { name: self.name.clone(), member })
     }
 
     /// Returns a value that is equal for the rotated files of one log, which share their read positions.
@@ -103,8 +107,8 @@ impl BundleFile {
 
     /// Returns whether the path names the pod and container.
     #[must_use]
-    pub fn is_container_log(&self) -> bool {
-        PathTags::of(&self.path).is_container()
+    pub const fn is_container_log(&self) -> bool {
+        self.tags.is_container()
     }
 }
 
@@ -170,8 +174,10 @@ impl Bundle {
     fn visit_path(&mut self, path: &Path) -> Result<Option<BundleItem>, ImportError> {
         let name = path.display().to_string();
         let kind = std::fs::symlink_metadata(path).map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
-        // The kubelet's /var/log/containers consists of links to container logs.
-        let is_container_link = || path.is_file() && std::fs::canonicalize(path).is_ok_and(|target| PathTags::of(&target).is_container());
+        // The kubelet's /var/log/containers consists of links to container logs. So does /var/log/pods if the runtime is Docker.
+        let is_docker_log = |target: &Path| target.to_string_lossy().ends_with("-json.log") && PathTags::of(path).is_container();
+        let is_log = |target: PathBuf| PathTags::of(&target).is_container() || is_docker_log(&target);
+        let is_container_link = || path.is_file() && std::fs::canonicalize(path).is_ok_and(is_log);
         let skip = match path.file_name().map(|name| name.to_string_lossy()) {
             Some(name) if is_hidden(&name) => Some(SkipReason::Hidden),
             _ if kind.is_dir() => return self.list(path).map(|()| None),
@@ -200,7 +206,7 @@ impl Bundle {
             return Ok(Some(BundleItem::Skipped(name, reason)));
         }
         let modified_ns = header.modified_s.filter(|seconds| *seconds >= MODIFIED_S_MIN).and_then(|seconds| seconds.checked_mul(1_000_000_000));
-        let facts = SourceMetadata { path: Some(path), reference_ns: modified_ns.or(archive.facts.reference_ns) };
+        let facts = SourceMetadata { path: Some(path), link: None, reference_ns: modified_ns.or(archive.facts.reference_ns) };
         let copy = archive.reader.copy(&name);
         // Only a zip archive can be read past a corrupt member.
         if matches!(archive.reader, ArchiveReader::Zip(_)) || !matches!(copy, Err(ImportError::Archive { .. })) {
@@ -225,9 +231,9 @@ impl Bundle {
             Err(ImportError::Unsupported { what, .. }) => return Ok(Some(BundleItem::Skipped(name, SkipReason::Unsupported(what)))),
             sampled => drop(sampled?),
         }
-        let path = facts.path.clone().unwrap_or_default();
+        let (path, link, tags) = (facts.path.clone().unwrap_or_default(), facts.link.clone(), facts.tags());
         let member = archive.map(|archive| Arc::new(ArchiveMember { copy: file, facts, archive }));
-        Ok(Some(BundleItem::File(BundleFile { name, bytes, path, member })))
+        Ok(Some(BundleItem::File(BundleFile { name, bytes, path, link, tags, member })))
     }
 }
 

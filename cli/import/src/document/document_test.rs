@@ -108,6 +108,20 @@ fn a_log_line_that_contains_a_list_stays_one_entry() {
 }
 
 #[test]
+fn an_object_that_is_split_keeps_its_own_status() {
+    let entries = read(r#"{"order":1,"status":"failed","total":5,"steps":[{"time":"2026-05-11T08:00:00Z"}]}"#);
+    assert_eq!((attribute(&entries[0], "status").as_deref(), attribute(&entries[0], "total").as_deref()), (Some("failed"), Some("5")));
+    assert_eq!(attribute(&read(r#"{"status":"Complete","results":[{"time":"2026-05-11T08:00:00Z"}]}"#)[0], "status"), None);
+}
+
+#[test]
+fn secrets_in_a_list_of_any_objects_are_skipped() {
+    let list = r#"{"apiVersion":"v1","items":[{"apiVersion":"v1","data":{"key":"eA=="},"kind":"Secret"},{"message":"kept"}],"kind":"List"}"#;
+    let (entries, summary, _) = read_stream(list.as_bytes(), &options());
+    assert_eq!((bodies(&entries), summary.objects_skipped), (vec!["kept"], 1));
+}
+
+#[test]
 fn loki_and_otlp_records_keep_their_context() {
     let stream = r#"{"stream":{"app":"kiosk"},"values":[["1778486400000000000","one\ntwo",{"structuredMetadata":{"trace":"f0"}}]]}"#;
     let response = format!(r#"{{"status":"success","data":{{"resultType":"streams","result":[{stream},{stream}],"stats":{{"summary":{{}}}}}}}}"#);

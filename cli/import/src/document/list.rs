@@ -140,7 +140,12 @@ impl RecordList {
             && member(object, "apiVersion", b'"').is_some()
             && text_of(object, "kind").is_some_and(|kind| kind.ends_with("List") && !matches!(kind.as_str(), "List" | "EventList"));
         let is_small = |other: &&Member<'_>| other.name.len() + other.value.len() <= ATTRIBUTE_BYTES_MAX;
-        let attributes = others(list.name).into_iter().filter(is_small).filter_map(attribute_of).take(ATTRIBUTES_MAX).collect();
+        // Next to members of its own, or a list of its own, these describe the object rather than a response.
+        let mut kept = others(list.name);
+        if !kept.is_empty() || !LIST_NAMES.contains(&list.name) {
+            kept.extend(object.iter().filter(|other| matches!(other.name, "status" | "total" | "kind")));
+        }
+        let attributes = kept.into_iter().filter(is_small).filter_map(attribute_of).take(ATTRIBUTES_MAX).collect();
         Some(Self { kind: if is_of_objects { ListKind::Objects } else { ListKind::Records { attributes } }, start: list.start, depth: 1 })
     }
 }

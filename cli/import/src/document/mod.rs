@@ -19,7 +19,7 @@ use crate::options::ImportOptions;
 use crate::reader::LineReader;
 use list::{ListKind, RecordList};
 use record::{RecordEnvelope, invalid, read_element, read_loki_line};
-use scan::{ValueEnd, ValueScanner, first_value, members};
+use scan::{Member, ValueEnd, ValueScanner, first_value, members, text_of};
 use siltstone_format::manifest::ReadPosition;
 use std::io::{self, Read};
 use text::{logcli_line, section_end, section_start};
@@ -266,7 +266,8 @@ impl DocumentReader {
         match parent {
             _ if !self.is_wanted(&place) => {}
             _ if is_broken => reader.take_export(Err(invalid("the record is cut off".to_owned())), crate::LineKind::Json, place),
-            ListKind::Objects => self.objects_skipped += u64::from(place.end > self.resume_offset),
+            // `kubectl get -o json` calls every list a `List`, so secrets are also recognized one by one.
+            list if matches!(list, ListKind::Objects) || is_secret(&object) => self.objects_skipped += u64::from(place.end > self.resume_offset),
             // A resource or scope without records.
             ListKind::OtlpResources | ListKind::OtlpScopes { .. } => {}
             list => read_element(value, &object, list, reader, place),
@@ -410,6 +411,10 @@ impl DocumentReader {
         self.reached = place.end;
         Step::Fed
     }
+}
+
+fn is_secret(object: &[Member<'_>]) -> bool {
+    text_of(object, "kind").as_deref() == Some("Secret") && text_of(object, "apiVersion").is_some()
 }
 
 fn without_terminator(line: &[u8]) -> &[u8] {

@@ -72,7 +72,7 @@ pub(crate) struct EntryFactory {
 
 impl EntryFactory {
     pub(crate) fn new(options: &ImportOptions, facts: &SourceMetadata) -> Self {
-        Self::with_tags(options, facts, &facts.path.as_deref().map(PathTags::of).unwrap_or_default())
+        Self::with_tags(options, facts, &facts.tags())
     }
 
     pub(crate) fn with_tags(options: &ImportOptions, facts: &SourceMetadata, tags: &PathTags) -> Self {

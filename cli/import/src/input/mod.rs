@@ -22,6 +22,7 @@ pub(crate) use raw::{RawReader, ReadFault, fault_to_error};
 pub(crate) use released::{End as ReleasedEnd, FirstReleaseReader, released_producer};
 
 use crate::bundle::ArchiveMember;
+use crate::entry::PathTags;
 use std::fmt;
 use std::fs::File;
 use std::io::Read;
@@ -33,9 +34,18 @@ use std::sync::Arc;
 pub struct SourceMetadata {
     /// The canonical path of a file; Kubernetes log directories identify the pod. `None` for a stream.
     pub path: Option<PathBuf>,
+    /// The symbolic link through which the file was opened. With Docker as the runtime, only the kubelet's link names the pod.
+    pub link: Option<PathBuf>,
     /// The approximate write time in nanoseconds since the Unix epoch: a file's modification time, or else the caller's clock. Used for dates
     /// that lack a year.
     pub reference_ns: Option<i64>,
+}
+
+impl SourceMetadata {
+    /// Returns the container that the path or the link names. All tags are empty if neither does.
+    pub(crate) fn tags(&self) -> PathTags {
+        self.path.iter().chain(&self.link).map(|path| PathTags::of(path)).find(PathTags::is_container).unwrap_or_default()
+    }
 }
 
 /// Turns a file into a stream that continues past its current end.

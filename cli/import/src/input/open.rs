@@ -46,7 +46,7 @@ pub(crate) enum Content {
 /// Opens a source that is identified by its content or its id.
 pub(crate) fn open(input: Input, options: &ImportOptions, progress: &mut dyn FnMut(HashProgress)) -> Result<OpenedSource, ImportError> {
     let name = input.name();
-    let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
+    let mut facts = SourceMetadata { path: None, link: None, reference_ns: options.now_ns };
     let mut hashed = |mut file: File| {
         let content = hash_content(&mut file, progress).map_err(|error| fault_to_error(error, &name, 0))?;
         let twin = file.try_clone().map_err(|error| ImportError::Open { source_name: name.clone(), error })?;
@@ -93,6 +93,7 @@ pub(crate) fn open_file(path: &Path, name: &str, options: &ImportOptions, facts:
         return Err(ImportError::NotRegular { source_name: name.to_owned() });
     }
     facts.path = Some(std::fs::canonicalize(path).map_err(open_error)?);
+    facts.link = if path.is_symlink() { std::path::absolute(path).ok() } else { None };
     facts.reference_ns = kind.modified().ok().and_then(ns_of).or(options.now_ns);
     File::open(path).map_err(open_error)
 }

@@ -53,7 +53,7 @@ impl AnySource {
             return ImportSource::open(input, options, progress).map(Box::new).map(Self::Whole);
         }
         let name = input.name();
-        let mut facts = SourceMetadata { path: None, reference_ns: options.now_ns };
+        let mut facts = SourceMetadata { path: None, link: None, reference_ns: options.now_ns };
         let (file, follow, whole) = match input {
             Input::Stdin { id } => return Self::of_stream(name, id, Box::new(io::stdin()), options, progress),
             Input::Stream { id, stream, .. } => return Self::of_stream(name, id, stream, options, progress),
@@ -97,7 +97,7 @@ impl AnySource {
         let (compression, format, sample) = (begun.compression, begun.format, begun.sample.clone());
         let raw_bytes = begun.raw_bytes.clone();
         let origin = LogOrigin::Stream { stream: Some(Box::new(begun.into_stream())), offset: 0, raw_bytes };
-        let (facts, options) = (SourceMetadata { path: None, reference_ns: options.now_ns }, options.clone());
+        let (facts, options) = (SourceMetadata { path: None, link: None, reference_ns: options.now_ns }, options.clone());
         Ok(Self::Log(Box::new(LogSource {
             name,
             facts,

@@ -53,7 +53,7 @@ fn read_with(text: &[u8], options: &ImportOptions, facts: &SourceMetadata) -> Re
 }
 
 pub(super) fn read(text: &str) -> Read {
-    read_with(text.as_bytes(), &options(), &SourceMetadata { path: None, reference_ns: Some(MINUTE_NS) })
+    read_with(text.as_bytes(), &options(), &SourceMetadata { path: None, link: None, reference_ns: Some(MINUTE_NS) })
 }
 
 /// Returns each entry's second within the test minute, its severity and its body.
@@ -370,7 +370,7 @@ fn kinds_of_text_give_their_time_and_severity() {
 #[test]
 fn the_folders_of_a_node_give_the_tags_unless_the_options_do() {
     let path = PathBuf::from("/var/log/pods/bank_till-7d4b9c6f5d-x2x4z_8f0c3f1e-5f0a-4a3c-9b0e-2d7c6a1b4e5f/app/0.log");
-    let facts = SourceMetadata { path: Some(path), reference_ns: None };
+    let facts = SourceMetadata { path: Some(path), link: None, reference_ns: None };
     let tags = |options: &ImportOptions| {
         let entry = read_with(b"2026-03-02T04:02:01Z stdout F ready\n", options, &facts).entries.remove(0);
         [entry.namespace, entry.deployment, entry.pod, entry.container]
@@ -447,7 +447,7 @@ proptest! {
     #[test]
     fn what_is_not_looked_for_behind_a_line_with_a_time_is_not_there(text in any_log()) {
         let read = |looks_for_all: bool| {
-            let mut reader = LineReader::new(Format::Text, &options(), &SourceMetadata { path: None, reference_ns: Some(MINUTE_NS) });
+            let mut reader = LineReader::new(Format::Text, &options(), &SourceMetadata { path: None, link: None, reference_ns: Some(MINUTE_NS) });
             let (mut lines, mut steps) = (Lines::new(text.as_bytes()), Vec::new());
             while let Some((line, place)) = lines.next().unwrap() {
                 reader.is_dated &= !looks_for_all;
