@@ -128,6 +128,17 @@ fn parser_errors_count_if_the_query_asks_for_them_or_has_all_its_labels() {
 }
 
 #[test]
+fn truncated_json_is_not_counted_for_a_filter_that_it_does_not_match() {
+    let line = r#"{"code":"abc","peer":"192.0.2.1","trace":"at ma"#;
+    let entries: Vec<Entry> = log(1).into_iter().map(|entry| Entry { line: line.to_owned(), ..entry }).collect();
+    for (filter, is_counted) in [("code >= 500", false), ("peer = ip(`10.0.0.0/8`)", false), ("peer = ip(`192.0.2.0/24`)", true)] {
+        let query = metric(&format!("sum(count_over_time({{app=`a`}} | json | {filter} [9s]))"));
+        let expected = is_counted.then(|| MetricResult::Vector(vec![Sample { labels: Arc::default(), value: 1.0 }]));
+        assert_eq!(evaluate(&query, Steps::instant(9 * S), MetricLimits::default(), &entries).ok(), expected, "{filter}");
+    }
+}
+
+#[test]
 fn a_truncated_result_has_complete_series() {
     let (query, steps) = (metric(r#"sum by (n) (count_over_time({app="a"} | logfmt [3s]))"#), Steps::range(0, 20 * S, S).unwrap());
     for (series_max, is_truncated) in [(4, true), (6, false)] {

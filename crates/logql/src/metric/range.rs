@@ -5,7 +5,7 @@ use super::{EvalError, Sample, Steps};
 use crate::entry::Entry;
 use crate::labels::Labels;
 use crate::line::{ERROR_DETAILS_LABEL, ERROR_LABEL, Line, LineError};
-use crate::query::{Conversion, Grouping, LabelFilter, RangeAggregation, RangeOp, Stage, TextTest, Unwrap};
+use crate::query::{Conversion, Grouping, LabelFilter, LabelTest, RangeAggregation, RangeOp, Stage, TextTest, Unwrap};
 use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -145,7 +145,8 @@ impl RangeAggregation {
         let stages = &self.log.pipeline.stages;
         let filters = stages.iter().filter_map(|stage| if let Stage::Labels(filter) = stage { Some(filter) } else { None });
         let filters = filters.chain(self.unwrap.iter().flat_map(|unwrap| &unwrap.filters));
-        let mut needed: Vec<&str> = filters.flat_map(LabelFilter::tests).map(|(name, _)| name).collect();
+        let tests: Vec<(&str, &LabelTest)> = filters.flat_map(LabelFilter::tests).collect();
+        let mut needed: Vec<&str> = tests.iter().map(|(name, _)| *name).collect();
         needed.extend(self.unwrap.as_ref().map(|unwrap| unwrap.label.as_str()));
         let by = if let Some(Grouping::By(names)) = &self.grouping { Some(names) } else { None };
         needed.extend(by.into_iter().flatten().map(String::as_str));
@@ -155,7 +156,12 @@ impl RangeAggregation {
         // A template may read any label.
         let has_templates = stages.iter().any(|stage| matches!(stage, Stage::LineFormat(_) | Stage::LabelFormat(_)));
         let is_complete = by.is_some() && !has_templates && !needed.is_empty() && needed.iter().all(|name| line.is_parsed(name));
-        error == LineError::Json.name() && is_complete
+        // An invalid value passes its filter, and any address passes after an error. Counting such a line would hide that it did not match.
+        let is_decided = tests.iter().all(|(name, test)| match line.get(name).and_then(|value| test.holds(value)) {
+            Some(holds) => holds || !matches!(test, LabelTest::Ip { .. }),
+            None => false,
+        });
+        error == LineError::Json.name() && is_complete && is_decided
     }
 }
 

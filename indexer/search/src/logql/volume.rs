@@ -2,17 +2,20 @@
 
 use super::LogQlError;
 use super::context::LogQlContext;
-use super::groups::GroupBy;
+use super::groups::{GroupBy, LabelGroupCounts};
 use crate::plan::logql::labels::NAMESPACE;
 use siltstone_logql::{Labels, Matcher, PushdownFilters, Selector, TextTest};
-use siltstone_query::TimeRange;
+use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::TimeOrder;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A sample of a group consists of this many consecutive lines from each of several parts of the time range.
 const RUN_LINES: usize = 128;
 const RUNS_MAX: usize = 16;
+
+/// The most combinations of label values that are listed in a filter.
+const COMBINATIONS_MAX: usize = 64;
 
 /// The entries of one namespace that have the same values of the requested labels.
 #[derive(Default)]
@@ -29,7 +32,9 @@ impl LogQlContext {
         let names = by.map_or(GroupBy::Stream, |by| GroupBy::these(of_selector.chain(by).map(String::as_str)));
         let key_of = |namespace: &str, labels: &Labels| (namespace.to_owned(), by.map_or_else(|| labels.clone(), |by| labels.only(by)));
         let mut sizes: BTreeMap<(String, Labels), StreamSize> = BTreeMap::new();
-        for (group, counts) in self.streams(selector, range, names)? {
+        let streams = self.streams(selector, range, names)?;
+        let mut of_streams = self.of_matched_values(selector, &streams);
+        for (group, counts) in streams {
             sizes.entry(key_of(&group.namespace, &group.labels)).or_default().entries += counts.iter().sum::<u64>();
         }
 
@@ -39,10 +44,13 @@ impl LogQlContext {
         } else if sizes.values().map(|size| size.entries).sum::<u64>() <= lines_max as u64 {
             vec![(selector.clone(), range, lines_max)]
         } else {
+            // Each sample already selects the values of its group.
+            of_streams = Expr::All;
             sample_reads(selector, &sizes, range, lines_max)
         };
         for (selector, range, mut lines_left) in reads {
-            let narrowed = self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?;
+            let mut narrowed = self.narrow(&PushdownFilters { matchers: &selector.matchers, ..PushdownFilters::default() })?;
+            narrowed.expr = Expr::And(vec![narrowed.expr, of_streams.clone()]);
             self.for_each_entry(&self.filter_of(&selector, &narrowed, range), None, TimeOrder::Newest, lines_left, |entry| {
                 let size = sizes.get_mut(&key_of(entry.labels.get(NAMESPACE).unwrap_or_default(), &entry.labels));
                 if let Some(size) = size.filter(|_| selector.matches(&entry.labels)) {
@@ -65,6 +73,18 @@ impl LogQlContext {
         let mut volumes: Vec<(Labels, u64)> = volumes.into_iter().collect();
         volumes.sort_by_key(|(_, bytes)| Reverse(*bytes));
         Ok(volumes)
+    }
+
+    /// Selects the label values that a selector matched. The index cannot evaluate a regular expression or `!=`, so the lines of other streams would
+    /// otherwise use up the lines that may be read.
+    fn of_matched_values(&self, selector: &Selector, streams: &LabelGroupCounts) -> Expr {
+        let names: Vec<String> = selector.matchers.iter().map(|matcher| matcher.name.clone()).collect();
+        let combinations: BTreeSet<Labels> = streams.keys().map(|group| group.labels.only(&names)).collect();
+        if self.is_plain || combinations.len() > COMBINATIONS_MAX {
+            return Expr::All;
+        }
+        let equals = |name: &str, value: &str| self.of_matcher(&Matcher { name: name.to_owned(), test: TextTest::Is(value.to_owned()) });
+        Expr::Or(combinations.iter().map(|labels| Expr::And(labels.iter().map(|(name, value)| equals(name, value)).collect())).collect())
     }
 }
 
