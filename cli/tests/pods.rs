@@ -100,8 +100,10 @@ fn every_metric_of_the_page_is_served_and_counts_what_happens() {
     let named: Vec<&str> = page.split('`').filter(|word| word.starts_with("siltstone_indexer_")).collect();
     assert!(named.len() > 20, "{named:?}");
     // An event that never happened has no sample, and a labelled metric then does not appear at all.
-    let never = ["siltstone_indexer_refused_entries_total"];
-    for name in named.iter().filter(|name| !never.contains(name)) {
+    // The tests of named indexes and of write limits check their own.
+    let never =
+        ["siltstone_indexer_refused_entries_total", "siltstone_indexer_index_", "siltstone_indexer_write_limit_", "siltstone_indexer_storage_quota_"];
+    for name in named.iter().filter(|name| !never.iter().any(|start| name.starts_with(start))) {
         let name = name.strip_suffix("_total").unwrap_or(name);
         assert!(told.contains(&format!("# TYPE {name} ")), "the page names {name}, which is not served:\n{told}");
     }

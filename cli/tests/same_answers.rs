@@ -117,7 +117,16 @@ impl Asked {
         let (listener, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());
         let grpc = listener.local_addr().unwrap();
         let (authenticator, mapping) = (tokens.clone(), OtlpMapping::default());
-        let config = ServeConfig { grpc: listener, http, tls: None, authenticator, mapping, namespaces: Default::default(), gateway: None, connections_max: 64 };
+        let config = ServeConfig {
+            grpc: listener,
+            http,
+            tls: None,
+            authenticator,
+            mapping,
+            namespaces: Default::default(),
+            gateway: None,
+            connections_max: 64,
+        };
         let (stop, stopped) = watch::channel(false);
         let startup = Startup::default();
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock.clone(), stopped));

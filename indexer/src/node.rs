@@ -2,7 +2,7 @@
 
 use crate::config::{IndexerConfig, RequestConfig};
 use crate::error::IndexerError;
-use crate::metrics::{CallMetrics, memory_families, row_families};
+use crate::metrics::{CallMetrics, index_families, memory_families, row_families};
 use crate::row_finder::ViewRowFinder;
 use crate::settle::Settler;
 use futures::future::BoxFuture;
@@ -243,6 +243,7 @@ impl Indexer {
         let Inner { runtime, views, embedder, call_metrics, ingest_metrics, job_metrics, .. } = self.inner.as_ref();
         let mut families = MetricFamilies::new(PREFIX);
         row_families(&mut families, &runtime.metadata.manifest(), runtime.clock.now_ms());
+        index_families(&mut families, &runtime.metadata.manifest());
         self.gpu_pool().add_metrics(&mut families);
         memory_families(&mut families, &views.held());
         if let Some(cache) = runtime.readers.packs.disk_cache() {
@@ -255,7 +256,7 @@ impl Indexer {
         [
             families.into_vec(),
             call_metrics.collect(),
-            ingest_metrics.collect(),
+            ingest_metrics.collect(&runtime.metadata.manifest()),
             job_metrics.collect(),
             runtime.usage.metrics(),
             self.costs().metrics(),

@@ -291,7 +291,16 @@ async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinH
     let (grpc, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());
     let address = grpc.local_addr().unwrap();
     let authenticator = Arc::new(AllowAllOnLoopback::for_binds(&[address]).unwrap());
-    let config = ServeConfig { grpc, http, tls: None, authenticator, mapping: OtlpMapping::default(), namespaces: Default::default(), gateway: None, connections_max: 8 };
+    let config = ServeConfig {
+        grpc,
+        http,
+        tls: None,
+        authenticator,
+        mapping: OtlpMapping::default(),
+        namespaces: Default::default(),
+        gateway: None,
+        connections_max: 8,
+    };
     let (stop, stopped) = watch::channel(false);
     let startup = Startup::default();
     let clock: Arc<dyn Clock> = bed.clock.clone();

@@ -45,7 +45,16 @@ impl TestServer {
         let (grpc, http) = (bind(any).await.unwrap(), bind(any).await.unwrap());
         let channel = Endpoint::from_shared(format!("http://{}", grpc.local_addr().unwrap())).unwrap().timeout(BOUND).connect_lazy();
         let authenticator = Arc::new(NamespaceTokens);
-        let config = ServeConfig { grpc, http, tls: None, authenticator, mapping: OtlpMapping::default(), namespaces: Default::default(), gateway: None, connections_max: 8 };
+        let config = ServeConfig {
+            grpc,
+            http,
+            tls: None,
+            authenticator,
+            mapping: OtlpMapping::default(),
+            namespaces: Default::default(),
+            gateway: None,
+            connections_max: 8,
+        };
         let (startup, (stop, stopped)) = (Startup::default(), watch::channel(false));
         tokio::spawn(serve(config, startup.clone(), Arc::new(ManualClock::at_ns(MONDAY_NS + 86_400 * SECOND_NS)), stopped));
         startup.open(bed.indexer.clone()).await;

@@ -3,7 +3,7 @@
 use crate::answers::{Bed, MONDAY_NS, SECOND_NS, reader};
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
 use siltstone_logql::{Direction, MetricResult, Query, parse, parse_selector};
-use siltstone_search::logql::{LogQlEngine, LogQlResult};
+use siltstone_search::logql::{LogQlEngine, LogQlOptions, LogQlResult};
 use std::fmt::Debug;
 
 pub(crate) const ENTRIES: i64 = 1_200;
@@ -140,6 +140,13 @@ async fn indexes_answer_as_rows_do() {
             }
         }
         assert_eq!(empty, [r#"{namespace="nowhere"}"#; 2], "the others find something");
+
+        // The lines of other streams do not count against those that may be measured.
+        let some_pods = parse_selector(r#"{pod=~"pa.*"}"#).unwrap();
+        let exact = plain.stats(&scope, None, &some_pods, MONDAY_NS, END_NS).await.unwrap();
+        assert!(exact.entries > 0);
+        let limited = quick.for_request(LogQlOptions { measured_lines_max: exact.entries as usize, ..quick.options() });
+        assert_eq!(limited.stats(&scope, None, &some_pods, MONDAY_NS, END_NS).await.unwrap(), exact);
 
         for text in ["", r#"{namespace="shop"}"#, r#"{app="web", pod=~"web.*"}"#, r#"{service_name=~".+"}"#] {
             let selector = parse_selector(text).unwrap();

@@ -87,7 +87,8 @@ impl Bed {
             http,
             tls: None,
             authenticator: Arc::new(Names),
-            mapping: OtlpMapping::default(), namespaces: Default::default(),
+            mapping: OtlpMapping::default(),
+            namespaces: Default::default(),
             gateway: None,
             connections_max: 100,
         };

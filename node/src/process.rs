@@ -4,7 +4,8 @@ use crate::descriptors;
 use crate::report::Reporting;
 use crate::{FatalNodeError, Node, NodeConfig, NodeError, NodeParts, PeerConfig};
 use siltstone_api::{
-    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
+    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup,
+    StaticTokens,
 };
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
@@ -239,7 +240,8 @@ impl Process {
             }),
         };
         let (stop, stopped) = watch::channel(false);
-        let config = ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, gateway, connections_max: descriptors::connections_max(descriptors) };
+        let config =
+            ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, gateway, connections_max: descriptors::connections_max(descriptors) };
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
         let node = tokio::select! {
             node = Node::start(node, parts) => node.map_err(|error| ProcessError::from(Box::new(error))),

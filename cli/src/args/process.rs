@@ -72,6 +72,11 @@ fn roles_under_a_group(text: &str) -> Result<Roles, String> {
     Ok(roles)
 }
 
+fn namespace_name(text: &str) -> Result<String, String> {
+    let is_valid = siltstone_format::manifest::is_namespace_name(text);
+    is_valid.then(|| text.to_owned()).ok_or_else(|| "expected a-z, 0-9, '-', '.' and '_', with a letter or digit at both ends".to_owned())
+}
+
 /// Listen addresses, resource limits and access control of a server.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct PortArgs {
@@ -108,6 +113,12 @@ pub(crate) struct PortArgs {
     /// For a single process with a directory store, the default is 1h and the minimum 1m.
     #[arg(long, env = "SILTSTONE_PURGE_DEADLINE", value_name = "DURATION", value_parser = super::limits::parse_duration)]
     pub purge_deadline: Option<std::time::Duration>,
+    /// Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default: they are rejected.
+    #[arg(long, env = "SILTSTONE_DEFAULT_NAMESPACE", value_name = "NS", value_parser = namespace_name)]
+    pub default_namespace: Option<String>,
+    /// Store the records of a request with X-Scope-OrgID in the namespace TENANT/NAMESPACE, for example to keep several clusters apart.
+    #[arg(long, env = "SILTSTONE_TENANT_NAMESPACES")]
+    pub tenant_namespaces: bool,
     /// JSON file that configures authentication tokens and their permissions. A non-loopback listen address requires this or --access.
     #[arg(long, env = "SILTSTONE_TOKENS", value_name = "FILE")]
     pub tokens: Option<PathBuf>,
@@ -138,6 +149,8 @@ impl Default for PortArgs {
             cache_bytes: None,
             vector_layout: IndexLayout::default(),
             purge_deadline: None,
+            default_namespace: None,
+            tenant_namespaces: false,
             tokens: None,
             access: None,
             serve_cert: None,

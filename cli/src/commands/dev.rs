@@ -41,6 +41,10 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
         tokens: ports.tokens.clone(),
         access,
         gateway,
+        namespaces: siltstone_node::NamespacePolicy {
+            prefix_with_tenant: ports.tenant_namespaces,
+            default_namespace: ports.default_namespace.clone(),
+        },
         ..ProcessConfig::new(node, ports.listen)
     };
     Process::start(config).await.map_err(|error| failure_of(&error))

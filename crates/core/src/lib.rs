@@ -29,7 +29,8 @@ pub use error::{ErrorKind, text_with_causes, with_causes};
 pub use failure_log::FailureLogLimiter;
 pub use features::feature_disabled;
 pub use ids::{
-    BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId, WriterId,
+    BatchId, ChunkId, CommitIndex, CommitToken, Epoch, Incarnation, IndexId, NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId,
+    WriterId,
 };
 pub use ip::IpRange;
 pub use model::{ModelId, ModelIdError};

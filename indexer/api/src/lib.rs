@@ -31,8 +31,8 @@ mod search;
 mod startup;
 mod status;
 mod table;
-mod write_limits;
 mod tenant;
+mod write_limits;
 
 pub use loki::entry_of_loki_export;
 pub use otlp::{OtlpMapping, entry_of_otlp_export};

@@ -86,7 +86,8 @@ impl BulkChunks {
         let (id, mut writer, mut parts) = (ObjectId(first_id), ObjectWriter::new(ObjectKind::Object), Vec::new());
         for ((namespace, chunks), next_id) in self.0.into_iter().zip((first_id + 1..).step_by(2)) {
             let inputs = chunks.iter().map(|(chunk, _)| ChunkEnd { chunk: chunk.chunk, end_offset: chunk.end_offset }).collect();
-            let (pack, segment) = build_unit((namespace, version), chunks, id, PackId(next_id), SegmentId(next_id + 1), &mut |_, _, _| {})?.place(&mut writer);
+            let (pack, segment) =
+                build_unit((namespace, version), chunks, id, PackId(next_id), SegmentId(next_id + 1), &mut |_, _, _| {})?.place(&mut writer);
             parts.push(NamespaceSeal { namespace, inputs, packs: vec![pack], segments: vec![segment] });
         }
         let finished = writer.finish();

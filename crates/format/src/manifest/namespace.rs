@@ -55,7 +55,7 @@ impl NamespaceManifest {
             chunks: Map::new_sync(),
             packs: SmallMap::default(),
             segments: SmallMap::default(),
-index_coverage: Map::new_sync(),
+            index_coverage: Map::new_sync(),
             vectors: SmallMap::default(),
             vector_fields: Map::new_sync(),
             vector_indexes: Map::new_sync(),

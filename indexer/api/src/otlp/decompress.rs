@@ -59,7 +59,13 @@ mod tests {
         zlib.write_all(&text).expect("memory");
         let (gzip, zlib) = (gzip.finish().expect("memory"), zlib.finish().expect("memory"));
         let raw = zlib[2..zlib.len() - 4].to_vec();
-        let packed = [("", text.clone()), ("deflate", raw), ("GZIP ", gzip), ("Deflate", zlib), ("zstd", zstd::encode_all(text.as_slice(), 1).expect("memory"))];
+        let packed = [
+            ("", text.clone()),
+            ("deflate", raw),
+            ("GZIP ", gzip),
+            ("Deflate", zlib),
+            ("zstd", zstd::encode_all(text.as_slice(), 1).expect("memory")),
+        ];
         for (encoding, body) in packed {
             assert_eq!(unpacked(encoding, body.clone().into(), 1_000).expect(encoding), text, "{encoding}");
             let short = unpacked(encoding, body.into(), 999);

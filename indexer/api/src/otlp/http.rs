@@ -123,4 +123,3 @@ fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, 
     };
     decoded.map_err(|error| RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}")))
 }
-

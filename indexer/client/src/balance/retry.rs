@@ -42,6 +42,7 @@ impl Retryability {
             Some(
                 ("Search", _)
                 | ("Costs", "GetCosts")
+                | ("Admin", "ListWriteLimits")
                 | ("Ingest", "GetReadPositions" | "GetProducer")
                 | ("Admin", "Status" | "Settle" | "ListModels" | "GetRetention" | "GetDeleteStatus"),
             ) => Self::Always,

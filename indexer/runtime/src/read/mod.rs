@@ -24,7 +24,7 @@ pub use packs::{ChunkVectors, CopiedChunk, PackCache, PackedChunk};
 pub use parts::{PartReader, ReadSize};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
-pub use vector_indexes::{IndexData, OpenedIndex, VectorIndexCache};
+pub use vector_indexes::{IndexData, OpenedIndex, VectorIndexCache, metric_of, stored_metric};
 
 use crate::usage::WorkContext;
 use std::sync::Arc;

@@ -114,7 +114,8 @@ pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: 
 pub fn find(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize, given: Option<ResumePoint>) -> Result<Vec<Hit>, QueryError> {
     // In a named index, a condition on a text field scores too.
     let mut indexed = views.iter().filter_map(NamespaceView::index).map(|index| index.scoring_terms(&filter.expr));
-    let (terms, skipped) = (indexed.find(|terms| !terms.is_empty()).unwrap_or_else(|| ScoringTerms::of(&filter.expr)), given.map_or(0, |given| given.rows));
+    let (terms, skipped) =
+        (indexed.find(|terms| !terms.is_empty()).unwrap_or_else(|| ScoringTerms::of(&filter.expr)), given.map_or(0, |given| given.rows));
     if let Some(order) = order.by_time(&terms) {
         let collector = ByTime { order, limit: limit.saturating_sub(skipped), after: given.map(|given| given.last), stages: None };
         return Ok(first_rows(views, filter, collector)?.into_iter().map(|(place, row)| Hit::new(place, row.address, 0.0)).collect());
