@@ -109,9 +109,9 @@ fn a_log_line_that_contains_a_list_stays_one_entry() {
 
 #[test]
 fn an_object_that_is_split_keeps_its_own_status() {
-    let entries = read(r#"{"order":1,"status":"failed","total":5,"steps":[{"time":"2026-05-11T08:00:00Z"}]}"#);
+    let entries = read(r#"{"order":1,"status":"failed","total":5,"steps":[{"time":"2026-05-11T08:00:00Z","step":"pay"}]}"#);
     assert_eq!((attribute(&entries[0], "status").as_deref(), attribute(&entries[0], "total").as_deref()), (Some("failed"), Some("5")));
-    assert_eq!(attribute(&read(r#"{"status":"Complete","results":[{"time":"2026-05-11T08:00:00Z"}]}"#)[0], "status"), None);
+    assert_eq!(attribute(&read(r#"{"status":"Complete","results":[{"time":"2026-05-11T08:00:00Z","step":"pay"}]}"#)[0], "status"), None);
 }
 
 #[test]

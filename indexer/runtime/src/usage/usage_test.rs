@@ -85,7 +85,8 @@ fn of_thousands_of_namespaces_the_busiest_have_series() {
         usage.book(WorkKind::Query, &[(format!("team-{number}"), 1)], WorkCost::of(Resource::CpuNs, number));
     }
     let families = usage.metrics();
-    let series: Vec<_> = families.iter().filter(|family| family.name().contains("namespace_usage")).flat_map(|family| family.get_metric()).collect();
+    let series: Vec<_> =
+        families.iter().filter(|family| family.name().contains("namespace_usage_cpu_nano")).flat_map(|family| family.get_metric()).collect();
     assert_eq!((series.len(), usage.report().namespaces.len()), (100, 3_000));
     assert!(series.iter().all(|series| series.get_counter().get_value() > 2_900.0));
 }
