@@ -22,7 +22,7 @@ struct Args {
     #[arg(long, env = "SILTSTONE_PROGRAM", default_value = "target/release/siltstone")]
     program: PathBuf,
     /// The first rate, in requests per second. A request has 1,000 entries, or 40 with vectors.
-    #[arg(long, default_value = "25")]
+    #[arg(long, default_value = "35")]
     rate: String,
     /// The duration of each step.
     #[arg(long, default_value = "9s")]
@@ -96,7 +96,7 @@ fn measure(args: &Args, directory: &Path, setup: &Setup) -> Result<(f64, String)
         run(&format!("index create index-{number} {arguments}"))?;
     }
     let (files, batch) = if setup.has_vectors { ("few.ndjson --vectors vectors.npy", 40.0) } else { ("entries.ndjson", 1e3) };
-    let ladder = format!("--rate {} --step {} --growth 2 --bisect --p99-factor 2 --steady-queue", args.rate, args.step);
+    let ladder = format!("--rate {} --step {} --growth 1.5 --bisect --p99-factor 2 --steady-queue", args.rate, args.step);
     let (load, queued_max) = std::thread::scope(|scope| {
         let (load, mut queued_max) = (scope.spawn(|| run(&format!("load -n shop --writes {files} --batch {batch} {ladder} -o json"))), 0.0_f64);
         while !load.is_finished() {

@@ -11,6 +11,8 @@ const SAMPLE_EVERY: Duration = Duration::from_millis(200);
 /// The server collects entries for this long before it seals them, so the queue rises and falls with this period.
 const SEAL_PERIOD: Duration = Duration::from_secs(2);
 
+/// The low point is what arrives while one seal runs, and the duration of a seal varies by about this much.
+const SEAL_JITTER: Duration = Duration::from_millis(500);
 /// The fraction of the written entries that may remain in a queue that counts as steady.
 const GROWTH_MAX: f64 = 0.03;
 
@@ -41,7 +43,7 @@ impl QueueTrend {
     /// A server that does not report its queue counts as overloaded.
     fn of(lows: [Option<u64>; 2], third: Duration, entries_per_s: f64) -> Self {
         // A short step may miss the low point of a period.
-        let seconds = GROWTH_MAX * third.as_secs_f64() + SEAL_PERIOD.saturating_sub(third).as_secs_f64();
+        let seconds = GROWTH_MAX * third.as_secs_f64() + (SEAL_JITTER + SEAL_PERIOD.saturating_sub(third)).as_secs_f64();
         let growth_max = 2 * CHUNK_ROWS_MAX as u64 + (entries_per_s * seconds) as u64;
         Self { lows, is_steady: matches!(lows, [Some(before), Some(after)] if after.saturating_sub(before) <= growth_max) }
     }
@@ -69,7 +71,7 @@ mod tests {
     #[test]
     fn a_queue_is_steady_unless_its_low_point_rises_or_is_unknown() {
         let is_steady = |lows, seconds| QueueTrend::of(lows, Duration::from_secs(seconds), 100_000.0).is_steady;
-        assert!(is_steady([Some(900_000), Some(905_000)], 3) && is_steady([Some(50_000), Some(0)], 3) && is_steady([Some(0), Some(30_000)], 1));
-        assert!(!is_steady([Some(0), Some(30_000)], 3) && !is_steady([Some(0), None], 3));
+        assert!(is_steady([Some(900_000), Some(940_000)], 3) && is_steady([Some(50_000), Some(0)], 3) && is_steady([Some(0), Some(70_000)], 1));
+        assert!(!is_steady([Some(0), Some(70_000)], 3) && !is_steady([Some(0), None], 3));
     }
 }
