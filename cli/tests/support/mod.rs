@@ -23,7 +23,7 @@ pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "in vain: {what}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "timed out: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }

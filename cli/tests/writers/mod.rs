@@ -62,7 +62,7 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut(u64) -> bool) {
         if holds(round).await {
             return;
         }
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "in vain: {what}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "timed out: {what}");
         sleep(Duration::from_millis(100)).await;
     }
 }
