@@ -51,7 +51,9 @@ async fn each_incident_is_among_the_first_three_changes_of_its_hour() {
         let folder = tempfile::tempdir().unwrap();
         let server = Server::start(folder.path(), &[]);
         for incident in import_day(&server, &Config::day(seed, DEMO_LINES, END_MS)) {
-            let changes = changes_in_hour(&server, &incident, 3).await.changes;
+            let ChangesResponse { changes, suspects, .. } = changes_in_hour(&server, &incident, 3).await;
+            let is_suspected = suspects.iter().take(3).any(|suspect| suspect.deployment == incident.root_cause.1);
+            assert!(is_suspected || days.is_some(), "{}: {suspects:#?}", incident.name);
             let (mut rank, mut has_cause) = (None, false);
             for (at, change) in changes.iter().enumerate() {
                 if is_of(&server, change, &incident).await {

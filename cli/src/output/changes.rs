@@ -1,4 +1,4 @@
-//! Prints changes: patterns, most surprising first, then rollouts.
+//! Prints changes: suspects, then patterns, most surprising first, then shifts and rollouts.
 
 use super::table::{INDENT, laid_out, short_time};
 use super::text::{harmless, padded, width_of};
@@ -6,11 +6,14 @@ use super::{Screen, counted, grouped, printable, summary, time_text};
 use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_core::Severity;
-use siltstone_proto::v1::{Change, ChangeKind, ChangesResponse};
-use siltstone_render::{VARIABLE, change_message, changes_json, kind_name, rollout_text, severity_of};
+use siltstone_proto::v1::{Change, ChangeKind, ChangesResponse, EvidenceKind};
+use siltstone_render::{VARIABLE, change_message, changes_json, kind_name, rollout_text, severity_of, suspects_summary};
 
 /// Maximum number of terminal lines per change.
 const LINES_MAX: usize = 2;
+
+/// Only the first suspects are shown with their evidence.
+const DETAILED_SUSPECTS: usize = 3;
 
 pub(crate) fn print(screen: &mut Screen, output: Output, answer: &ChangesResponse) -> Result<(), Failure> {
     match output {
@@ -32,8 +35,45 @@ fn label(change: &Change) -> String {
     }
 }
 
+fn at(time_ns: i64) -> String {
+    short_time(&time_text(time_ns, 0), "21:00:31")
+}
+
+fn suspects(screen: &mut Screen, answer: &ChangesResponse) -> Result<(), Failure> {
+    if answer.suspects.is_empty() {
+        screen.note(&suspects_summary(&[]));
+        return Ok(());
+    }
+    let (detailed, others) = answer.suspects.split_at(answer.suspects.len().min(DETAILED_SUSPECTS));
+    screen.line("SUSPECTS")?;
+    for (suspect, rank) in detailed.iter().zip(1..) {
+        screen.line(&format!("{rank}. {} since {}", screen.paint("1", &place(&suspect.namespace, &suspect.deployment)), at(suspect.at_ns)))?;
+        let fields = suspect.fields.iter().map(|value| {
+            let [share, other_share] = [value.share, value.other_share].map(|share| (100.0 * share).round());
+            format!("{}={} in {share}% of these lines and {other_share}% of its others", value.field, value.value)
+        });
+        for text in suspect.evidence.iter().map(|evidence| evidence.message.clone()).chain(fields) {
+            let text = vec![harmless(&text).into_owned()];
+            let (lines, more) = match screen.look.width.map(|width| width.saturating_sub(INDENT)) {
+                Some(width) => laid_out(&text, width, width, LINES_MAX),
+                None => (text, String::new()),
+            };
+            screen.line(&format!("{:INDENT$}{}{}", "", lines.join(&format!("\n{:INDENT$}", "")), screen.paint("2", &more)))?;
+        }
+        if let Some(evidence) = suspect.evidence.first() {
+            // Not wrapped, so that it can be copied.
+            screen.line(&format!("{:INDENT$}{}", "", screen.paint("2", &format!("query: {}", harmless(&evidence.query)))))?;
+        }
+    }
+    if !others.is_empty() {
+        let names: Vec<_> = others.iter().map(|suspect| place(&suspect.namespace, &suspect.deployment)).collect();
+        screen.line(&format!("Also affected: {}", names.join(", ")))?;
+    }
+    screen.line("")
+}
+
 fn table(screen: &mut Screen, answer: &ChangesResponse) -> Result<(), Failure> {
-    let at = |time_ns| short_time(&time_text(time_ns, 0), "21:00:31");
+    suspects(screen, answer)?;
     let changes = answer.changes.iter().filter_map(|change| {
         let row = change.example.as_ref()?;
         let level = Some(severity_of(row)).filter(|level| *level != Severity::UNSPECIFIED).map_or("-", Severity::name);
@@ -44,7 +84,15 @@ fn table(screen: &mut Screen, answer: &ChangesResponse) -> Result<(), Failure> {
     let rollouts = answer.rollouts.iter().map(|rollout| {
         ["rollout".to_owned(), String::new(), at(rollout.at_ns), String::new(), place(&rollout.namespace, &rollout.deployment), rollout_text(rollout)]
     });
-    let mut rows: Vec<_> = changes.chain(rollouts).collect();
+    let shifts = answer.shifts.iter().map(|shift| {
+        let label = match shift.kind() {
+            EvidenceKind::Slowdown => "slower",
+            EvidenceKind::MissingStep => "missing",
+            _ => "shift",
+        };
+        [label.to_owned(), String::new(), at(shift.at_ns), String::new(), place(&shift.namespace, &shift.deployment), shift.message.clone()]
+    });
+    let mut rows: Vec<_> = changes.chain(shifts).chain(rollouts).collect();
     if !rows.is_empty() {
         rows.insert(0, ["CHANGE", "COUNT", "AT", "LEVEL", "WHERE", "PATTERN"].map(str::to_owned));
     }

@@ -43,7 +43,9 @@ impl ComparisonPeriods {
         let start_ns = start_ns.map_or(end_ns - HOUR_NS, bounded).max(first_ns.min(end_ns - WINDOW_PARTS as i64));
         let end_ns = end_ns.max(start_ns + WINDOW_PARTS as i64);
         let baseline_ns = baseline_ns.unwrap_or(start_ns.saturating_sub((end_ns - start_ns).saturating_mul(BASELINE_WINDOWS).max(HOUR_NS)));
-        Self { baseline_ns: baseline_ns.max(first_ns).min(start_ns - BASELINE_PARTS as i64), start_ns, end_ns }
+        // A baseline may start earlier than any window, as long as the length of both still fits in 64 bits.
+        let earliest_ns = logs_ns.0.min(first_ns).max(end_ns.saturating_sub(i64::MAX));
+        Self { baseline_ns: baseline_ns.max(earliest_ns).min(start_ns - BASELINE_PARTS as i64), start_ns, end_ns }
     }
 
     /// Whether the logs start before the window.
@@ -66,6 +68,12 @@ impl ComparisonPeriods {
             None => between(self.baseline_ns, self.start_ns, part, BASELINE_PARTS),
             Some(part) => between(self.start_ns, self.end_ns, part, WINDOW_PARTS),
         }
+    }
+
+    /// Returns a function that finds the bucket of a time.
+    pub(crate) fn bucket_finder(&self) -> impl Fn(i64) -> Option<usize> + use<> {
+        let cuts_ns: [i64; PARTS + 1] = std::array::from_fn(|part| self.cut_ns(part));
+        move |time_ns| cuts_ns.partition_point(|cut_ns| *cut_ns <= time_ns).checked_sub(1).filter(|part| *part < PARTS)
     }
 
     /// Length of a window bucket divided by the length of a baseline bucket.

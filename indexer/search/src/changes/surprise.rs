@@ -14,7 +14,7 @@ const DRIFT: f64 = 1.5;
 const SURPRISE_MIN: f64 = 5.5;
 
 /// Multiple-comparison penalty: a range is the best of 78 candidates, and this is ln(78).
-const STRETCH_PENALTY: f64 = 4.4;
+pub(super) const STRETCH_PENALTY: f64 = 4.4;
 
 /// Estimating traffic requires at least this many ordinary patterns, each with at least this many entries in the baseline.
 const TRAFFIC_PATTERNS_MIN: usize = 8;

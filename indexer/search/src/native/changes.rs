@@ -2,10 +2,11 @@
 
 use super::request::limit_of;
 use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
-use crate::changes::{ComparisonPeriods, PARTS};
+use crate::changes::{ComparisonPeriods, Diagnosis, PARTS};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::CallerScope;
+use siltstone_query::Expr;
 use siltstone_runtime::usage::{self, WorkContext};
 
 /// A request to compare a time window with the baseline before it.
@@ -30,10 +31,12 @@ pub struct Comparison {
     pub changes: Changes,
     /// Deployment rollouts.
     pub rollouts: Rollouts,
+    /// Suspects and shifts. Empty with `all_patterns`.
+    pub diagnosis: Diagnosis,
 }
 
 impl SearchEngine {
-    /// Returns the patterns that appeared, disappeared or changed rate, and the rollouts in the same period.
+    /// Returns the patterns that appeared, disappeared or changed rate, the rollouts in the same period, and the suspects.
     pub async fn changes(&self, scope: &CallerScope, ask: ChangesParams) -> Result<QueryResponse<Comparison>, SearchError> {
         self.as_query(async {
             let ChangesParams { ask, new_since_ns, limit, all_patterns } = ask;
@@ -59,15 +62,22 @@ impl SearchEngine {
                     }
                     _ => None,
                 };
+                let rows = (!all_patterns).then(|| query::rows_by_time(views, &Expr::All, &periods)).transpose()?;
                 let (changes, rollouts) =
-                    usage::join(|| query::changes(views, &filter.expr, &periods, all_patterns, limit), || query::rollouts(views, &periods));
+                    usage::join(|| query::changes(views, &filter.expr, &periods, rows.as_ref(), limit), || query::rollouts(views, &periods));
+                let ((changes, errors), rollouts) = (changes?, rollouts?);
+                let (diagnosis, is_complete) = match rows.filter(|_| changes.rows_total > 0) {
+                    Some(rows) => query::suspects(views, &filter.expr, &periods, &rows, errors, &rollouts.rollouts, limit)?,
+                    None => (Diagnosis::default(), true),
+                };
+                let incomplete = (!is_complete).then(|| "slowdowns and missing steps were not examined: not enough memory".to_owned());
                 let silent_ns = logs_ns.map(|(_, last_ns)| last_ns).filter(|last_ns| *last_ns < periods.cut_ns(PARTS - 1));
                 let hint = hint.or(silent_ns.map(|last_ns| format!("nothing was logged in these namespaces after {}", time_text(last_ns))));
-                Ok((Comparison { periods, changes: changes?, rollouts: rollouts? }, hint))
+                Ok((Comparison { periods, changes, rollouts, diagnosis }, [hint, incomplete]))
             };
-            let (QueryResponse { found: (mut found, hint), mut info }, _) =
+            let (QueryResponse { found: (mut found, hints), mut info }, _) =
                 self.ask(&asked, compare, |(found, _)| found.changes.rows_total == 0).await?;
-            info.hints.extend(hint);
+            info.hints.extend(hints.into_iter().flatten());
             info.hints
                 .extend(found.rollouts.is_partial.then(|| "not all rollouts are shown: select fewer namespaces or a shorter time range".to_owned()));
             for change in &mut found.changes.changes {

@@ -5,7 +5,8 @@ use super::prefetch::open_segments;
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::changes::{
-    BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, GroupTemplate, PARTS, Series, compare, group_variants, traffic_factor,
+    BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, ErrorGroup, GroupTemplate, PARTS, RisenErrors, SERVER_ERRORS_TEXT,
+    STATUS_FIELDS, Series, Workload, compare, group_variants, having, is_failure, risen_errors, traffic_factor, variants_query,
 };
 use crate::plan::aggregate::KeyColumn;
 use crate::plan::fields::severity_of;
@@ -14,10 +15,9 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity};
-use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{StoredColumn, TimeOrder};
-use siltstone_vector::fusion::TextOutcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,16 +27,11 @@ const SERIES_MAX: usize = 100_000;
 /// The memory overhead of a pattern while variants are grouped, excluding its text and counts.
 const PATTERN_BYTES: usize = 512;
 
-/// A generated query must fit into a link. It lists up to this many pattern ids, and otherwise uses a limited number of short phrases.
-const IDS_MAX: usize = 6;
-const PHRASES_MAX: usize = 5;
-const PHRASE_BYTES_MAX: usize = 120;
-
 /// The status is a pattern variable, so an access log that goes from 200 to 502 keeps the same patterns. These statuses are counted separately.
 const SERVER_ERRORS: [&str; 4] = ["500", "502", "503", "504"];
-const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
-const STATUS_FIELDS: [&str; 7] =
-    ["status", "status_code", "statusCode", "res.statusCode", "response_code", "http.status_code", "http.response.status_code"];
+
+/// The maximum number of findings about errors. Each needs a separate search.
+const ERRORS_MAX: usize = 48;
 
 /// A change in a group of patterns of one deployment and level that differ only by names.
 #[derive(Clone, PartialEq, Debug)]
@@ -84,19 +79,29 @@ struct ChangeGroup {
 /// A group with its rank and verdict.
 type RankedChangeGroup = (f64, ChangeAssessment, ChangeGroup);
 
-/// Finds the `limit` most surprising changes; with `all_patterns`, the most frequent patterns of the window, changed or not.
-pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods, all_patterns: bool, limit: usize) -> Result<Changes, QueryError> {
+/// Finds the `limit` most surprising changes, and the errors whose share of `all_rows` has risen most. Without `all_rows`, it finds the most
+/// frequent patterns of the window instead, changed or not.
+pub(crate) fn changes(
+    views: &[NamespaceView],
+    expr: &Expr,
+    periods: &ComparisonPeriods,
+    all_rows: Option<&Series>,
+    limit: usize,
+) -> Result<(Changes, Vec<RisenErrors>), QueryError> {
     let filter = RowFilter { expr: expr.clone(), range: TimeRange { start_ns: periods.baseline_ns, end_ns: periods.end_ns } };
     open_segments(views, &filter)?;
     // Two threads process the namespaces, largest first, so that they finish at about the same time.
     let mut waiting: Vec<_> = views.iter().enumerate().collect();
     waiting.sort_by_cached_key(|(_, view)| view.manifest().totals.rows);
-    let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new())));
+    let (waiting, ranking) = (Mutex::new(waiting), Mutex::new((Changes::default(), Vec::new(), Vec::new())));
     let work = || {
         std::iter::from_fn(|| waiting.lock().pop()).try_for_each(|(namespace, view)| {
-            let ranked = rank_namespace(namespace, view, &filter.for_namespace(view.name()), periods, all_patterns);
-            let (rows, ranked) = ranked.inspect_err(|_| waiting.lock().clear())?;
-            let (found, best) = &mut *ranking.lock();
+            let ranked = rank_namespace(namespace, view, &filter.for_namespace(view.name()), periods, all_rows);
+            let (rows, ranked, risen) = ranked.inspect_err(|_| waiting.lock().clear())?;
+            let (found, best, errors) = &mut *ranking.lock();
+            errors.extend(risen);
+            errors.sort_by(|left: &RisenErrors, right| right.strength().total_cmp(&left.strength()).then(left.workload.cmp(&right.workload)));
+            errors.truncate(ERRORS_MAX);
             found.rows_total += rows;
             found.changes_total += ranked.len() as u64;
             best.extend(ranked);
@@ -107,7 +112,7 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods
     };
     let (here, beside) = usage::join(work, work);
     here.and(beside)?;
-    let (mut found, best) = ranking.into_inner();
+    let (mut found, best, errors) = ranking.into_inner();
     let hits = best.iter().map(|(_, verdict, group)| group.example(views, expr, verdict, periods)).collect::<Result<Vec<_>, _>>()?;
     prefetch(views, &hits.iter().flatten().cloned().collect::<Vec<_>>());
     for ((_, verdict, group), hit) in best.into_iter().zip(hits) {
@@ -121,17 +126,18 @@ pub fn changes(views: &[NamespaceView], expr: &Expr, periods: &ComparisonPeriods
         let query = group.query(&example.entry, &template);
         found.changes.push(FoundChange { verdict, template, variants: group.patterns.len(), series: group.series, at_ns, query, example });
     }
-    Ok(found)
+    Ok((found, errors))
 }
 
-/// Returns a namespace's row count in the window and its groups with a positive rank.
+/// Returns a namespace's row count in the window, its groups with a positive rank, and its errors that have risen.
 fn rank_namespace(
     namespace: usize,
     view: &NamespaceView,
     expr: &Expr,
     periods: &ComparisonPeriods,
-    all_patterns: bool,
-) -> Result<(u64, Vec<RankedChangeGroup>), QueryError> {
+    all_rows: Option<&Series>,
+) -> Result<(u64, Vec<RankedChangeGroup>, Vec<RisenErrors>), QueryError> {
+    let all_patterns = all_rows.is_none();
     let patterns = || groups_of(namespace, view, expr, periods);
     let (groups, errors) =
         if all_patterns { (patterns(), Ok(Vec::new())) } else { usage::join(patterns, || server_errors(namespace, view, expr, periods)) };
@@ -143,7 +149,22 @@ fn rank_namespace(
         let verdict = compare(&group.series, group.severity, traffic, periods);
         (if all_patterns { group.window_rows() as f64 } else { verdict.score }, verdict, group)
     });
-    Ok((rows, ranked.filter(|(rank, ..)| *rank > 0.0).collect()))
+    let mut ranked: Vec<_> = ranked.collect();
+    let errors = all_rows.map(|all_rows| errors_of(view.name(), &ranked, all_rows)).unwrap_or_default();
+    ranked.retain(|(rank, ..)| *rank > 0.0);
+    Ok((rows, ranked, errors))
+}
+
+fn errors_of(namespace: &str, groups: &[RankedChangeGroup], all_rows: &Series) -> Vec<RisenErrors> {
+    let errors = groups.iter().filter(|(.., group)| group.severity >= Severity::WARN).map(|(_, verdict, group)| ErrorGroup {
+        deployment: group.deployment.as_deref().unwrap_or_default(),
+        is_warning: group.severity < Severity::ERROR && !group.patterns.is_empty(),
+        patterns: group.patterns.iter().map(|(hash, bytes)| (*hash, &**bytes)).collect(),
+        series: &group.series,
+        is_more_frequent: matches!(verdict.kind, ChangeKind::New | ChangeKind::More),
+    });
+    let server_errors = groups.iter().find(|(.., group)| group.patterns.is_empty()).map(|(.., group)| format!("({})", group.condition));
+    risen_errors(namespace, &errors.collect::<Vec<_>>(), all_rows, &server_errors.unwrap_or_default())
 }
 
 /// Counts rows by columns and by the time parts of both periods. Returns `None` if there are too many groups.
@@ -190,9 +211,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Comp
             members.iter().for_each(|member| series.iter_mut().zip(patterns[*member].2.iter()).for_each(|(sum, rows)| *sum += rows));
             let patterns: Vec<_> = members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
             let condition = Expr::And(vec![Expr::Severity(severity, severity), Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect())]);
-            // Without a level, infer failures from the words.
-            let is_failure = severity == Severity::UNSPECIFIED && TextOutcome::of(&String::from_utf8_lossy(&patterns[0].1)) == TextOutcome::Failure;
-            let severity = if is_failure { Severity::ERROR } else { severity };
+            let severity = if is_failure(severity, &patterns[0].1) { severity.max(Severity::ERROR) } else { severity };
             groups.push(ChangeGroup { namespace, deployment: deployment.clone(), severity, patterns, condition, series });
         }
     }
@@ -212,14 +231,6 @@ fn server_errors(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &
         ChangeGroup { namespace, deployment, severity, patterns: Vec::new(), condition: condition.clone(), series: *series }
     });
     Ok(groups.collect())
-}
-
-/// Matches rows with this value of a field, or without the field if `value` is `None`.
-pub(super) fn having(field: Field, value: Option<&str>) -> Expr {
-    match value {
-        Some(value) => Expr::Field(field, Predicate::Equals(Literal::bare(value.to_owned()))),
-        None => Expr::Not(Box::new(Expr::Field(field, Predicate::Exists))),
-    }
 }
 
 impl ChangeGroup {
@@ -251,13 +262,11 @@ impl ChangeGroup {
     }
 
     fn query(&self, example: &Entry, template: &GroupTemplate) -> String {
-        let (namespace, deployment) = (Expr::Namespace(Predicate::Equals(Literal::bare(example.namespace.clone()))), self.of_deployment());
+        let place = Workload { namespace: example.namespace.clone(), deployment: self.deployment.as_deref().unwrap_or_default().to_owned() }.query();
         if self.patterns.is_empty() {
-            return format!("{namespace} {deployment} ({})", self.condition);
+            return format!("{place} ({})", self.condition);
         }
-        let patterns = Expr::Patterns(self.patterns.iter().map(|(hash, _)| *hash).collect());
-        let phrases = template.phrases(PHRASE_BYTES_MAX).into_iter().take(PHRASES_MAX).map(|phrase| format!("\"{}\"", phrase.replace('"', "\\\"")));
-        let words = Some(phrases.collect::<Vec<_>>().join(" ")).filter(|words| self.patterns.len() > IDS_MAX && !words.is_empty());
-        format!("{namespace} {deployment} severity:{} {}", example.severity.name(), words.unwrap_or_else(|| patterns.to_string()))
+        let patterns: Vec<_> = self.patterns.iter().map(|(hash, _)| *hash).collect();
+        format!("{place} severity:{} {}", example.severity.name(), variants_query(&patterns, template))
     }
 }

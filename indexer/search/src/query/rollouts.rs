@@ -1,9 +1,9 @@
 //! Rollout detection. Counts rows by pod and version, and finds the first entry of each new revision.
 
 use super::QueryError;
-use super::changes::{having, series_by};
+use super::changes::series_by;
 use super::search::first_in;
-use crate::changes::{ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES};
+use crate::changes::{ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES, having};
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_segment::{StoredColumn, TimeOrder};

@@ -1,0 +1,134 @@
+//! Finds the errors and warnings that are new or much more frequent. Unlike other evidence, they are counted exactly.
+
+use super::evidence::{Evidence, EvidenceKind, Finding, Onset, Workload, excerpt, number_text, variants_query};
+use super::periods::{BASELINE_PARTS, PARTS, Series};
+use super::shares::{EARLY_PARTS, Rise, Shares};
+use super::steps::SteppedSample;
+use super::variants::GroupTemplate;
+use siltstone_core::pattern::PatternHash;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+pub(crate) const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
+
+/// Warnings count half as much as errors.
+const WARNING_WEIGHT: f64 = 0.5;
+
+/// The query for new errors covers this many groups, the most frequent ones.
+const QUERIED_GROUPS_MAX: usize = 4;
+
+/// A group of pattern variants at warning level or above, or a deployment's HTTP server errors.
+pub(crate) struct ErrorGroup<'a> {
+    pub(crate) deployment: &'a str,
+    pub(crate) is_warning: bool,
+    /// Sorted by hash. Empty for server errors.
+    pub(crate) patterns: Vec<(PatternHash, &'a [u8])>,
+    pub(crate) series: &'a Series,
+    /// Whether it has also risen per unit of time. Otherwise a higher share only means that other entries are missing.
+    pub(crate) is_more_frequent: bool,
+}
+
+/// Errors of one deployment that have risen.
+#[derive(Clone, Debug)]
+pub(crate) struct RisenErrors {
+    pub(crate) workload: Workload,
+    /// Sorted. Empty for server errors.
+    pub(crate) patterns: Vec<PatternHash>,
+    /// Whether they were absent from the baseline, so that their first entry is their onset.
+    pub(crate) is_new: bool,
+    is_warning: bool,
+    rise: Rise,
+    count: u64,
+    example: String,
+    condition: String,
+}
+
+/// `rows` counts all entries. `server_errors` is the query for that kind of group.
+pub(crate) fn risen_errors(namespace: &str, groups: &[ErrorGroup<'_>], rows: &Series, server_errors: &str) -> Vec<RisenErrors> {
+    let normal = if rows[..EARLY_PARTS].iter().any(|count| *count > 0) { EARLY_PARTS } else { BASELINE_PARTS };
+    let mut found = Vec::new();
+    let mut test = |mut members: Vec<&ErrorGroup<'_>>, bad: Series, is_new: bool| {
+        let Some(mut rise) = (Shares { bad, total: *rows }).rise() else { return };
+        if is_new {
+            rise.parts = whole_run(&members, rise.parts);
+        }
+        let in_window = |group: &ErrorGroup<'_>| group.series[rise.parts.start.max(BASELINE_PARTS)..rise.parts.end].iter().sum::<u64>();
+        members.retain(|group| in_window(group) > 0);
+        members.sort_by_key(|group| Reverse(in_window(group)));
+        let Some(first) = members.first() else { return };
+        let template = |group: &ErrorGroup<'_>| GroupTemplate::of(group.patterns.iter().map(|(_, bytes)| *bytes));
+        let hashes = |group: &ErrorGroup<'_>| group.patterns.iter().map(|(hash, _)| *hash).collect::<Vec<_>>();
+        let queries: Vec<_> = members.iter().take(QUERIED_GROUPS_MAX).map(|group| variants_query(&hashes(group), &template(group))).collect();
+        let (example, condition) = match queries.as_slice() {
+            _ if first.patterns.is_empty() => (SERVER_ERRORS_TEXT.to_owned(), server_errors.to_owned()),
+            [only] => (excerpt(&template(first)), only.clone()),
+            _ => (excerpt(&template(first)), format!("(({}))", queries.join(") OR ("))),
+        };
+        let mut patterns: Vec<_> = members.iter().flat_map(|group| hashes(group)).collect();
+        patterns.sort_unstable();
+        let workload = Workload { namespace: namespace.to_owned(), deployment: first.deployment.to_owned() };
+        let count = members.iter().map(|group| in_window(group)).sum();
+        found.push(RisenErrors { workload, patterns, is_new, is_warning: first.is_warning, rise, count, example, condition });
+    };
+    // New patterns are tested together, because an incident spreads over several. Rare ones appear all the time: those that occurred only once
+    // in the baseline estimate how often (Good and Turing).
+    let mut new: BTreeMap<_, (Vec<_>, Series)> = BTreeMap::new();
+    for group in groups {
+        let usual: u64 = group.series[..normal].iter().sum();
+        let is_new = usual == 0 && !group.patterns.is_empty();
+        if is_new || (usual == 1 && !group.patterns.is_empty()) {
+            let (members, bad) = new.entry((group.deployment, group.is_warning)).or_insert((Vec::new(), [0; PARTS]));
+            let is_current = is_new && group.series[BASELINE_PARTS..].iter().any(|count| *count > 0);
+            members.extend(is_current.then_some(group));
+            bad.iter_mut().zip(group.series).take(if is_current { PARTS } else { normal }).for_each(|(sum, count)| *sum += count);
+        }
+        if !is_new && group.is_more_frequent {
+            test(vec![group], *group.series, false);
+        }
+    }
+    new.into_values().for_each(|(members, bad)| test(members, bad, true));
+    found
+}
+
+/// The most surprising buckets can omit the sparse beginning and end of new errors, and with it their first entry. Rare patterns are ignored,
+/// because some occur in every bucket.
+fn whole_run(groups: &[&ErrorGroup<'_>], parts: Range<usize>) -> Range<usize> {
+    let repeated: Vec<_> = groups.iter().filter(|group| group.series[parts.clone()].iter().sum::<u64>() > 1).collect();
+    let has_entries = |part: &usize| repeated.iter().any(|group| group.series[*part] > 0);
+    let before = (EARLY_PARTS..parts.start).rev().take_while(has_entries).count();
+    parts.start - before..parts.end + (parts.end..PARTS).take_while(has_entries).count()
+}
+
+impl RisenErrors {
+    pub(crate) fn strength(&self) -> f64 {
+        self.rise.surprise * if self.is_warning { WARNING_WEIGHT } else { 1.0 }
+    }
+
+    /// The buckets in which they have risen.
+    pub(crate) fn parts(&self) -> Range<usize> {
+        self.rise.parts.clone()
+    }
+
+    /// `first_ns` is the time of their first entry, if they are new.
+    pub(crate) fn into_finding(self, first_ns: Option<i64>, sample: &SteppedSample) -> Finding {
+        let (strength, periods) = (self.strength(), &sample.periods);
+        let Self { workload, patterns, is_new, is_warning, rise, count, example, condition } = self;
+        let lines = sample.lines_of(&workload).filter(|line| {
+            let (part, entry) = (sample.lines[*line].part, &sample.lines[*line].entry);
+            rise.parts.contains(&part)
+                && if patterns.is_empty() { entry.is_server_error } else { patterns.binary_search(&entry.pattern_hash()).is_ok() }
+        });
+        let lines = lines.collect();
+        let noun = if is_warning { "warnings" } else { "errors" };
+        let message = if is_new || rise.before.bad == 0.0 {
+            format!("{count} new {noun}, such as {example}")
+        } else {
+            format!("{count} {noun}, {} times the usual share: {example}", number_text((rise.during.value() / rise.before.value()).round()))
+        };
+        let onset = first_ns.map_or_else(|| Onset::approximate(&rise, periods), |first_ns| Onset::exact(first_ns, &rise, periods));
+        let (query, at_ns) = (format!("{} {condition}", workload.query()), first_ns.unwrap_or(periods.cut_ns(rise.parts.start)));
+        let evidence = Evidence { kind: EvidenceKind::NewErrors, workload, message, query, at_ns, count, caller: None, values: None };
+        Finding { is_warning, ..Finding::new(evidence, strength, onset, lines) }
+    }
+}

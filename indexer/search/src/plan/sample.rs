@@ -1,0 +1,179 @@
+//! The collector that samples entries for change detection.
+
+use super::fields::{column_of, severity_of};
+use super::{Collector, LeafInput, StateMemory};
+use crate::changes::{FieldRole, NumberSource, NumberUnit, POD_FIELD, Sample, SampleScope, SampledLine, SampledNumber};
+use crate::changes::{duration_ms, durations_in, is_request_id};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use siltstone_core::Value;
+use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_query::{EntryField, Expr};
+use siltstone_segment::{Batch, Column, SegmentError, StoredColumn};
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// These bound the size of a sampled line. Longer names and values are ignored, and patterns are cut.
+const TEXT_BYTES_MAX: usize = 128;
+const PATTERN_BYTES_MAX: usize = 512;
+const NUMBERS_MAX: usize = 12;
+const TAGS_MAX: usize = 6;
+
+/// Fields are only extracted from bodies up to this size, and durations from this much of their start.
+const PARSED_BYTES_MAX: usize = 16 << 10;
+const SCANNED_BYTES_MAX: usize = 1 << 10;
+
+/// The field names whose role is remembered during a scan.
+const ROLES_MAX: usize = 4_096;
+
+/// Samples the matches in some time slices.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct SampleLines {
+    pub(crate) scope: SampleScope,
+    /// The fields that may have a trace id, in order of precedence.
+    pub(crate) trace_fields: Vec<String>,
+    /// The attributes to read.
+    pub(crate) attributes: Vec<String>,
+}
+
+impl Collector for SampleLines {
+    const NAME: &'static str = "sample lines";
+    type State = Sample;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Sample) -> Result<(), SegmentError> {
+        let mut roles = FxHashMap::default();
+        input.scan(|batch| {
+            if self.scope.slices.iter().any(|slice| slice.overlaps(batch.time_bounds_ns())) {
+                let chosen = self.choose(input, batch, state)?;
+                if !chosen.is_empty() {
+                    self.read(batch, chosen, &mut roles, state)?;
+                    state.trim_if_full();
+                }
+            }
+            Ok(true)
+        })
+    }
+
+    fn merge(&self, state: &mut Sample, other: Sample, _: &StateMemory) {
+        state.merge(other);
+    }
+
+    fn is_divisible(&self, _: &Expr) -> bool {
+        true
+    }
+}
+
+fn text_at(column: &Column, row: u16) -> Option<&str> {
+    column.text(column.code(row)).filter(|text| !text.is_empty() && text.len() <= TEXT_BYTES_MAX)
+}
+
+impl SampleLines {
+    /// Returns the rows of a batch that belong to the sample, ascending, with lines that have only their keys and times.
+    fn choose(&self, input: &LeafInput<'_>, batch: &dyn Batch, sample: &mut Sample) -> Result<Vec<(u16, SampledLine)>, SegmentError> {
+        let times = batch.timestamps()?;
+        let rows: Block =
+            batch.matches().iter().filter(|row| self.scope.slices.iter().any(|slice| slice.contains(times[usize::from(*row)]))).collect();
+        let column = |name: &String| column_of(batch, input.namespace_name, &EntryField::Named(name.clone()), &rows);
+        let (ids, pods) = (self.trace_fields.iter().map(column).collect::<Result<Vec<_>, _>>()?, batch.column(&StoredColumn::Pod)?);
+        let chosen = rows.iter().filter_map(|row| {
+            let time_ns = times[usize::from(row)];
+            let id = self.trace_fields.iter().zip(&ids).find_map(|(name, ids)| Some((name, text_at(ids, row).filter(|id| is_request_id(id))?)));
+            let key = match id {
+                Some((_, id)) => xxh3_64(id.as_bytes()),
+                None => xxh3_64_with_seed(text_at(&pods, row).unwrap_or_default().as_bytes(), time_ns as u64),
+            };
+            (key <= self.scope.key_max && sample.accepts(key)).then(|| {
+                let trace_field = id.map(|(name, id)| {
+                    sample.intern(id.as_bytes());
+                    sample.intern(name.as_bytes())
+                });
+                let pod = text_at(&pods, row).map(|pod| (sample.intern(POD_FIELD.as_bytes()), sample.intern(pod.as_bytes())));
+                (row, SampledLine { key, trace_field, time_ns, namespace: input.namespace, tags: pod.into_iter().collect(), ..Default::default() })
+            })
+        });
+        Ok(chosen.collect())
+    }
+
+    fn read(
+        &self,
+        batch: &dyn Batch,
+        chosen: Vec<(u16, SampledLine)>,
+        roles: &mut FxHashMap<String, FieldRole>,
+        sample: &mut Sample,
+    ) -> Result<(), SegmentError> {
+        let rows: Block = chosen.iter().map(|(row, _)| *row).collect();
+        let (deployments, severities) = (batch.column(&StoredColumn::Deployment)?, batch.column(&StoredColumn::Severity)?);
+        let mut attributes = Vec::new();
+        for name in &self.attributes {
+            let column = batch.column(&StoredColumn::Attribute(name.clone()))?;
+            attributes.extend((!column.present().is_empty()).then_some((name, column)));
+        }
+        let mut parts = Split::default();
+        for ((row, mut line), body) in chosen.into_iter().zip(batch.bodies(&rows)?) {
+            line.deployment = sample.intern(deployments.text(deployments.code(row)).unwrap_or_default().as_bytes());
+            line.severity = severity_of(text_at(&severities, row)).number();
+            split(&body, &mut parts);
+            line.pattern = (PatternHash::of(parts.pattern()).0, sample.intern(shortened(parts.pattern())));
+            let in_body = if body.len() <= PARSED_BYTES_MAX { siltstone_line::fields(&body) } else { Vec::new() };
+            let mut add = |name: &String, value: &Value| {
+                let role = roles.get(name).copied().unwrap_or_else(|| {
+                    let role = if name.len() <= TEXT_BYTES_MAX { FieldRole::of(name) } else { FieldRole::Ignored };
+                    if roles.len() < ROLES_MAX {
+                        roles.insert(name.clone(), role);
+                    }
+                    role
+                });
+                add_field(&mut line, name, role, value, sample);
+            };
+            for (name, column) in &attributes {
+                column.value(column.code(row)).iter().for_each(|value| add(name, value));
+            }
+            in_body.iter().for_each(|(name, value)| add(name, value));
+            // A duration in the text is usually the same as the one in a field.
+            if line.numbers.iter().all(|number| number.unit == NumberUnit::None) {
+                let text = String::from_utf8_lossy(&body[..body.len().min(SCANNED_BYTES_MAX)]);
+                for (slot, value) in (0..NUMBERS_MAX.saturating_sub(line.numbers.len()) as u8).zip(durations_in(&text)) {
+                    line.numbers.push(SampledNumber { source: NumberSource::Slot(slot), unit: NumberUnit::Milliseconds, value: value as f32 });
+                }
+            }
+            sample.lines.push(line);
+        }
+        Ok(())
+    }
+}
+
+/// Cuts a long pattern between two words.
+fn shortened(pattern: &[u8]) -> &[u8] {
+    let Some(start) = pattern.get(..PATTERN_BYTES_MAX) else { return pattern };
+    &start[..start.iter().rposition(|byte| byte.is_ascii_punctuation() || byte.is_ascii_whitespace()).unwrap_or(0)]
+}
+
+/// If an entry has a field twice, the first value counts.
+fn add_field(line: &mut SampledLine, name: &str, role: FieldRole, value: &Value, sample: &mut Sample) {
+    let number = || match value {
+        Value::Int(number) => Some(*number as f64),
+        Value::Float(number) => Some(*number),
+        Value::Str(text) => text.parse().ok(),
+        Value::Bool(_) => None,
+    };
+    let text = if let Value::Str(text) = value { Some(text.as_str()).filter(|text| text.len() <= TEXT_BYTES_MAX) } else { None };
+    match (role, text) {
+        (FieldRole::SpanId, Some(id)) if line.span == 0 => line.span = xxh3_64(id.as_bytes()),
+        (FieldRole::Status, _) => line.is_server_error |= number().is_some_and(|status| [500.0, 502.0, 503.0, 504.0].contains(&status)),
+        (FieldRole::Tag, Some(text)) if line.tags.len() < TAGS_MAX => {
+            let name = sample.intern(name.as_bytes());
+            if line.tags.iter().all(|(known, _)| *known != name) {
+                line.tags.push((name, sample.intern(text.as_bytes())));
+            }
+        }
+        (FieldRole::Number(unit, factor), _) if line.numbers.len() < NUMBERS_MAX => {
+            let measured = number().map(|number| (unit, number * factor)).or_else(|| Some((NumberUnit::Milliseconds, duration_ms(text?)?)));
+            let Some((unit, value)) = measured else { return };
+            let source = NumberSource::Field(sample.intern(name.as_bytes()));
+            if line.numbers.iter().all(|known| known.source != source) {
+                line.numbers.push(SampledNumber { source, unit, value: value as f32 });
+            }
+        }
+        _ => {}
+    }
+}
