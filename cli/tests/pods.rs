@@ -20,7 +20,11 @@ const UNSAID: [(&str, &str); 8] = [
 
 /// Starts a single-member group, and returns it with its address.
 fn member(data: &Path) -> (Process, String) {
-    let free = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    member_on("127.0.0.1:0", data)
+}
+
+fn member_on(address: &str, data: &Path) -> (Process, String) {
+    let free = TcpListener::bind(address).unwrap().local_addr().unwrap().to_string();
     let mut command = Command::new(SILTSTONE);
     command.args(["metadata", "serve"]).envs(UNSAID).env("SILTSTONE_DATA", data).env("SILTSTONE_MEMBER", "1").env("SILTSTONE_LISTEN", &free);
     command.env("SILTSTONE_MEMBERS", format!("1={free}")).env("SILTSTONE_LISTEN_METRICS", "").env("SILTSTONE_STORE", "");
@@ -53,6 +57,26 @@ fn a_cluster_starts_by_variables_alone_and_its_indexers_share_the_work() {
     wait_until("the other process sees them", || answers.ok(&["count", "-n", "shop", "order", "-o", "json"]).contains("\"count\":2"));
     let refused = cli_with(&["import", "-", "--namespace", "shop"], Some(answers.grpc), Some(b"order 3 placed\n"));
     assert!(text(&refused.stderr).contains("does not have the role ingest"), "{}", text(&refused.stderr));
+}
+
+#[test]
+fn a_cluster_works_over_ipv6_and_the_wildcard_accepts_both_families() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_member, group) = member_on("[::1]:0", &dir.path().join("member"));
+    let [writer, reader] = ["ingest,build,search", "search"].map(|roles| {
+        let mut command = indexer_command(dir.path(), &group, roles);
+        command.envs(["SILTSTONE_LISTEN", "SILTSTONE_LISTEN_HTTP", "SILTSTONE_LISTEN_PEERS"].map(|name| (name, "[::1]:0")));
+        Server::spawn(command.env("SILTSTONE_ADVERTISE_HOST", "::1").env("SILTSTONE_LISTEN_METRICS", "[::]:0"))
+    });
+    assert!(writer.grpc.is_ipv6() && writer.http.is_ipv6());
+    let import = cli_with(&["import", "-", "--namespace", "shop"], Some(writer.grpc), Some(b"order 1 placed\n"));
+    assert!(import.status.success(), "{}", text(&import.stderr));
+    wait_until("the other indexer finds the entry", || reader.ok(&["count", "-n", "shop", "order", "-o", "json"]).contains("\"count\":1"));
+    assert!(get(reader.http, "/loki/api/v1/labels").contains("200 OK"));
+    let port = reader.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=[::]:")).unwrap();
+    for host in ["[::1]", "127.0.0.1"] {
+        assert!(get(format!("{host}:{port}"), "/healthz").contains("200 OK"), "{host}");
+    }
 }
 
 #[test]

@@ -42,7 +42,7 @@ impl TestServer {
         let bed = Bed::start().await;
         bed.write(entries).await;
         let any = "127.0.0.1:0".parse().unwrap();
-        let (grpc, http) = (bind(any).await.unwrap(), bind(any).await.unwrap());
+        let (grpc, http) = (bind(any).unwrap(), bind(any).unwrap());
         let channel = Endpoint::from_shared(format!("http://{}", grpc.local_addr().unwrap())).unwrap().timeout(BOUND).connect_lazy();
         let authenticator = Arc::new(NamespaceTokens);
         let config = ServeConfig {
@@ -53,6 +53,7 @@ impl TestServer {
             mapping: OtlpMapping::default(),
             namespaces: Default::default(),
             gateway: None,
+            audit: None,
             connections_max: 8,
         };
         let (startup, (stop, stopped)) = (Startup::default(), watch::channel(false));

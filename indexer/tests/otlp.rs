@@ -11,6 +11,7 @@ use siltstone_access::{AuthError, Authenticator, Caller, Credentials};
 use siltstone_api::{OtlpMapping, ServeConfig, Startup, bind, serve};
 use siltstone_core::{CallerScope, Incarnation, ManualClock, NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
+use siltstone_format::manifest::{NamespaceOwner, RETENTION_BOUND_KEYS, Retention, owner_key};
 use siltstone_indexer::{Indexer, IndexerConfig, Roles};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_metadata_client::local::{LocalMetadata, ProposalFault as GroupFault};
@@ -37,7 +38,7 @@ const BOUND: Duration = Duration::from_secs(30);
 
 const JSON: &str = "content-type: application/json\r\n";
 
-/// Uses the token as the principal: `agent` writes to the shop, `alice` reads it, and `admin` may do everything.
+/// Uses the token as the principal: `agent` writes to the shop, `alice` reads it, `owner` administers it, and `admin` may do everything.
 struct Names;
 
 #[async_trait]
@@ -49,6 +50,7 @@ impl Authenticator for Names {
         let [read, write, administer] = match name.as_str() {
             "agent" => [nothing(), shop(), nothing()],
             "alice" => [shop(), nothing(), nothing()],
+            "owner" => [shop(), shop(), shop()],
             "admin" => [NamespaceSet::All, NamespaceSet::All, NamespaceSet::All],
             _ => return Err(AuthError::UnknownToken),
         };
@@ -80,7 +82,7 @@ impl Bed {
         change(&mut config);
         let indexer = Indexer::start("ingest,search".parse::<Roles>().unwrap(), config, store.clone(), group.clone(), clock.clone()).await.unwrap();
         let any = "127.0.0.1:0".parse().unwrap();
-        let (grpc, http) = (bind(any).await.unwrap(), bind(any).await.unwrap());
+        let (grpc, http) = (bind(any).unwrap(), bind(any).unwrap());
         let (grpc_addr, http_addr) = (grpc.local_addr().unwrap(), http.local_addr().unwrap());
         let config = ServeConfig {
             grpc,
@@ -90,6 +92,7 @@ impl Bed {
             mapping: OtlpMapping::default(),
             namespaces: Default::default(),
             gateway: None,
+            audit: None,
             connections_max: 100,
         };
         let (startup, (stop, stopped)) = (Startup::default(), watch::channel(false));
@@ -231,6 +234,75 @@ async fn a_namespace_may_stand_on_each_record_and_nobody_writes_so_where_he_may_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_that_is_forbidden_as_a_whole_is_retried() {
+    let bed = Bed::new().await;
+    let bank = request(&[("k8s.namespace.name", "bank")], vec![record("a", &[])]);
+    let status = bed.export("agent", bank.clone()).await.unwrap_err();
+    assert!(status.code() == Code::Unavailable && status.message().contains("cannot write to namespace"), "{status:?}");
+    let push =
+        r#"{"streams": [{"stream": {"namespace": "bank"}, "values": [["1700000000000000000", "a"]]}, {"stream": {}, "values": [["1", "b"]]}]}"#;
+    let bulk = "{\"create\": {}}\n{\"message\": \"a\", \"kubernetes\": {\"namespace\": \"bank\"}}\n";
+    let protobuf = ("/v1/logs", "content-type: application/x-protobuf\r\n", bank.encode_to_vec());
+    for (path, head, body) in [protobuf, ("/loki/api/v1/push", JSON, push.into()), ("/logs/_bulk", JSON, bulk.into())] {
+        let (status, head, body) = bed.post_to(path, head, &body).await;
+        assert!(status == 503 && head.contains("retry-after") && String::from_utf8_lossy(&body).contains("not_allowed"), "{path}: {head}");
+    }
+    assert!(bed.group.manifest().names.is_empty(), "a retry must not duplicate anything");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_recreated_namespace_gets_neither_the_logs_nor_the_backlog_of_its_predecessor() {
+    const PREVIOUS: &str = "shop.before-20231114-221000";
+    let (bed, created_at_ms) = (Bed::new().await, 1_699_999_800_000);
+    let at = |body: &str, offset_ms: i64| {
+        let time_unix_nano = (created_at_ms + offset_ms) as u64 * 1_000_000;
+        request(&[("k8s.namespace.name", "shop")], vec![LogRecord { time_unix_nano, ..record(body, &[]) }])
+    };
+    let search = async |token: &str, namespace: &str, page: &str| {
+        let spec = QuerySpec { namespaces: vec![namespace.to_owned()], ..QuerySpec::default() };
+        let (order, page) = (Order::Newest.into(), page.to_owned());
+        let request = SearchRequest { spec: Some(spec), limit: 1, order, paged: true, limit_per_page: true, page, ..SearchRequest::default() };
+        SearchClient::new(bed.channel.clone()).search(by(token, request)).await.unwrap().into_inner()
+    };
+    bed.export("admin", at("first", -9)).await.unwrap();
+    bed.export("admin", at("second", -8)).await.unwrap();
+    let next_page = search("alice", "shop", "").await.next_page;
+    assert_eq!(search("alice", "shop", &next_page).await.rows[0].body, b"first");
+
+    let owner = NamespaceOwner { uid: "new".to_owned(), created_at_ms, previous_logs: Some(PREVIOUS.to_owned()), inherits: false };
+    for command in [
+        CommandBody::RaiseVersion { version: 4 },
+        CommandBody::RenameNamespace { name: "shop".to_owned(), to: PREVIOUS.to_owned(), created_before_ms: i64::MAX },
+        CommandBody::PutSetting { key: owner_key("shop"), value: Some(owner.encode()), expected: None },
+    ] {
+        bed.group.propose(command).await.unwrap();
+    }
+    assert_eq!(search("alice", "shop", &next_page).await.rows, [], "NS-3");
+    for (token, body, offset_ms) in [("admin", "backlog", -1), ("admin", "new", 0), ("agent", "replayed by the team", -1)] {
+        assert_eq!(bed.export(token, at(body, offset_ms)).await.unwrap().partial_success, None);
+    }
+    assert_eq!(bed.rows().await.iter().map(|row| row.body.as_slice()).collect::<Vec<_>>(), [&b"new"[..], b"replayed by the team"]);
+    let newest = search("admin", PREVIOUS, "").await.rows.remove(0);
+    assert_eq!((newest.namespace.as_str(), newest.body.as_slice()), (PREVIOUS, &b"backlog"[..]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_cluster_administrator_sets_a_retention_outside_the_bounds() {
+    let bed = Bed::new().await;
+    for (key, hours) in RETENTION_BOUND_KEYS.into_iter().zip([48, 240]) {
+        let bound = CommandBody::PutSetting { key: key.to_owned(), value: Some(Retention::Hours(hours).encode()), expected: None };
+        bed.group.propose(bound).await.unwrap();
+    }
+    for (token, retention, is_allowed) in
+        [("owner", "47h", false), ("owner", "2d", true), ("owner", "10d", true), ("owner", "forever", false), ("admin", "forever", true)]
+    {
+        let request = siltstone_proto::v1::SetRetentionRequest { namespace: "shop".to_owned(), retention: retention.to_owned() };
+        let code = AdminClient::new(bed.channel.clone()).set_retention(by(token, request)).await.err().map(|status| status.code());
+        assert_eq!(code, (!is_allowed).then_some(Code::PermissionDenied), "{token} sets {retention}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_entry_is_lost_for_its_length() {
     let bed = Bed::new().await;
     let trace = "at com.example.Café\n".repeat(4_000);
@@ -262,7 +334,7 @@ async fn what_was_refused_stands_in_the_status_of_those_who_may_know() {
     for _ in 0..2 {
         bed.export("agent", homeless.clone()).await.unwrap();
     }
-    bed.export("agent", request(&[("k8s.namespace.name", "bank")], vec![record("c", &[])])).await.unwrap();
+    bed.export("agent", request(&[("k8s.namespace.name", "bank")], vec![record("c", &[])])).await.unwrap_err();
     assert_eq!(bed.post(JSON, b"{\"resourceLogs\": 7}").await.0, 400);
     let (status, _, told) = bed.post_to("/v1/traces", JSON, b"{}").await;
     assert!(status == 404 && String::from_utf8_lossy(&told).contains("/v1/logs"), "who has the wrong address is told the right one");

@@ -6,7 +6,6 @@ use siltstone_tls::{Authorities, ClientFiles, ClientTls, ServerFiles, ServerTls,
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::net::TcpListener;
 
 /// The configuration of the peer port. Anyone who can connect to it can read and write every namespace.
 #[derive(Clone, Debug)]
@@ -39,7 +38,7 @@ impl Default for PeerConfig {
 }
 
 impl PeerConfig {
-    pub(crate) async fn bind(self) -> Result<PeerPort, ProcessError> {
+    pub(crate) fn bind(self) -> Result<PeerPort, ProcessError> {
         let Self { listen, advertise_host, tls } = self;
         let refused = |reason: &str| ProcessError::Peers { listen, reason: reason.to_owned() };
         if listen.ip().is_unspecified() && advertise_host.is_none() {
@@ -49,7 +48,7 @@ impl PeerConfig {
             return Err(refused("without TLS, anyone who connects could read every namespace; pass --tls-ca, --tls-cert and --tls-key"));
         }
         let tls = tls.map(PeerTls::open).transpose()?;
-        let listener = TcpListener::bind(listen).await.map_err(|error| refused(&format!("{error}; choose another with --listen-peers")))?;
+        let listener = siltstone_tls::listen(listen).map_err(|error| refused(&format!("{error}; choose another with --listen-peers")))?;
         let port = listener.local_addr().map_err(ProcessError::Listen)?.port();
         let host = advertise_host.unwrap_or_else(|| listen.ip().to_string());
         let address = host.parse::<IpAddr>().map_or_else(|_| format!("{host}:{port}"), |ip| SocketAddr::new(ip, port).to_string());
@@ -70,16 +69,16 @@ impl PeerTls {
 mod tests {
     use super::*;
 
-    async fn bind(listen: &str, host: Option<&str>) -> String {
+    fn bind(listen: &str, host: Option<&str>) -> String {
         let config = PeerConfig { listen: listen.parse().unwrap(), advertise_host: host.map(str::to_owned), tls: None };
-        config.bind().await.map_or_else(|error| error.to_string(), |port| port.address.to_string())
+        config.bind().map_or_else(|error| error.to_string(), |port| port.address.to_string())
     }
 
     #[tokio::test]
     async fn other_machines_need_a_host_to_dial_and_tls() {
-        assert!(bind("0.0.0.0:0", None).await.contains("--advertise-host"));
-        assert!(bind("0.0.0.0:0", Some("a")).await.contains("--tls-ca"));
-        assert!(bind("127.0.0.1:0", None).await.starts_with("127.0.0.1:"));
-        assert!(bind("127.0.0.1:0", Some("::1")).await.starts_with("[::1]:"));
+        assert!(bind("0.0.0.0:0", None).contains("--advertise-host"));
+        assert!(bind("0.0.0.0:0", Some("a")).contains("--tls-ca"));
+        assert!(bind("127.0.0.1:0", None).starts_with("127.0.0.1:"));
+        assert!(bind("127.0.0.1:0", Some("::1")).starts_with("[::1]:"));
     }
 }

@@ -7,6 +7,7 @@
 use crate::{ProcessError, Role, Roles};
 use async_trait::async_trait;
 use parking_lot::Mutex;
+use siltstone_api::{AuditCounts, AuditLog};
 use siltstone_indexer::Indexer;
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metrics::{MetricFamilies, MetricFamily, MetricsSource};
@@ -33,11 +34,11 @@ pub(crate) struct Reporting {
 
 impl Reporting {
     /// Starts the listener, if configured. The process initially reports that it is starting.
-    pub(crate) async fn start(listen: Option<SocketAddr>, memory_bytes_max: Option<u64>) -> Result<Self, ProcessError> {
+    pub(crate) fn start(listen: Option<SocketAddr>, memory_bytes_max: Option<u64>) -> Result<Self, ProcessError> {
         let report = Arc::new(ProcessReport { state: Mutex::new(State::Waiting("starting up".to_owned())), memory_bytes_max });
         let (mut address, mut serving) = (None, JoinSet::new());
         if let Some(listen) = listen {
-            let listener = siltstone_api::bind(listen).await?;
+            let listener = siltstone_api::bind(listen)?;
             address = Some(listener.local_addr().map_err(ProcessError::Listen)?);
             serving.spawn(siltstone_metrics::serve(listener, report.clone()));
         }
@@ -54,8 +55,8 @@ impl Reporting {
     }
 
     /// Reports that the roles are running.
-    pub(crate) fn begin(&self, running: RunningServices) {
-        *self.report.state.lock() = State::Running(running);
+    pub(crate) fn begin(&self, running: RunningServices, audit: Option<AuditLog>) {
+        *self.report.state.lock() = State::Running(running, audit);
     }
 
     /// Reports that the process is shutting down, and releases the handles.
@@ -67,7 +68,7 @@ impl Reporting {
 enum State {
     /// The roles are not running, for this reason.
     Waiting(String),
-    Running(RunningServices),
+    Running(RunningServices, Option<AuditLog>),
 }
 
 struct ProcessReport {
@@ -84,8 +85,11 @@ impl MetricsSource for ProcessReport {
             families.gauge("memory_limit_bytes", "Memory limit that this process is sized for.", bytes as f64);
         }
         let state = self.state.lock();
-        let State::Running(RunningServices { indexer, store, remote }) = &*state else { return families.into_vec() };
+        let State::Running(RunningServices { indexer, store, remote }, audit) = &*state else { return families.into_vec() };
         store_families(&mut families, store);
+        let AuditCounts { written, lost, throttled } = audit.as_ref().map(AuditLog::counts).unwrap_or_default();
+        let lines = [("written", written), ("lost", lost), ("throttled", throttled)].map(|(result, count)| (result, count as f64));
+        families.counters("audit_lines_total", "Lines of the audit log, by whether they were written.", "result", lines);
         if let Some(remote) = remote {
             let follow = remote.metrics();
             let help = "Time since the last message from the followed metadata member, which sends one every second.";
@@ -99,7 +103,7 @@ impl MetricsSource for ProcessReport {
     async fn not_ready(&self) -> Option<String> {
         match &*self.state.lock() {
             State::Waiting(reason) => Some(reason.clone()),
-            State::Running(RunningServices { indexer, .. }) => trouble_of(indexer.roles(), || Some(indexer.ingest().ok()?.trouble()?.cause)),
+            State::Running(RunningServices { indexer, .. }, _) => trouble_of(indexer.roles(), || Some(indexer.ingest().ok()?.trouble()?.cause)),
         }
     }
 }

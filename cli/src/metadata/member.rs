@@ -17,7 +17,6 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
@@ -53,11 +52,11 @@ pub(crate) async fn serve(args: &ServeArgs, out: &mut (dyn Write + Send)) -> Res
     create_dir_durable(disk.as_ref(), &args.data).map_err(|source| CommandError::Data { path: args.data.clone(), source })?;
     let _lock = lock_dir(&args.data)?;
     // Bind before opening the data, so that an address in use is reported immediately.
-    let listener = TcpListener::bind(args.listen).await.map_err(|source| CommandError::Bind { addr: args.listen, flag: "--listen", source })?;
+    let listener = siltstone_tls::listen(args.listen).map_err(|source| CommandError::Bind { addr: args.listen, flag: "--listen", source })?;
     let addr = listener.local_addr()?;
     let metrics_listener = match args.listen_metrics {
         None => None,
-        Some(addr) => Some(TcpListener::bind(addr).await.map_err(|source| CommandError::Bind { addr, flag: "--listen-metrics", source })?),
+        Some(addr) => Some(siltstone_tls::listen(addr).map_err(|source| CommandError::Bind { addr, flag: "--listen-metrics", source })?),
     };
     let transport = GrpcTransport::new(args.id, tls.as_ref())?;
     let random = random();

@@ -1,4 +1,4 @@
-//! TLS with certificate rotation at runtime.
+//! TLS with certificate rotation at runtime, and dual-stack listeners ([`listen`]).
 //!
 //! A server ([`ServerTls`]) and a client ([`ClientTls`]) check their PEM files for each new connection ([`crate::reread`]). Renewed files
 //! apply from then on, existing connections stay open, and an invalid new file leaves the old one in use. Not handled here: flags, and advice on
@@ -9,6 +9,7 @@
 mod error;
 mod fault;
 mod files;
+mod listener;
 pub mod reread;
 #[cfg(feature = "rustls")]
 mod secure;
@@ -20,5 +21,6 @@ mod stream;
 pub use error::TlsError;
 pub use fault::TlsFault;
 pub use files::{Authorities, ClientFiles, Protocol, ServerFiles};
+pub use listener::listen;
 pub use secure::{ClientTls, ServerTls};
 pub use stream::ServerStream;
