@@ -21,6 +21,15 @@ crds:
 # Add permissions for Siltstone resources to the built-in view, edit and admin roles (aggregated ClusterRoles).
 peopleRoles: true
 
+# Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces.
+admissionPolicy: true
+
+# Create the cluster-wide objects with fixed names. Set this and crds.install to false in every release after the first.
+sharedRoles: true
+
+# Omit user and group IDs from the operator's and the clusters' pods, so that the platform assigns them: true, false, or auto (on OpenShift).
+assignedUserIds: auto
+
 serviceMonitor:
   # Create a ServiceMonitor for the operator and a PodMonitor for all search clusters. Requires the Prometheus Operator.
   enabled: false
@@ -65,3 +74,7 @@ affinity: {}
 priorityClassName: ""
 # Annotations of the operator pods.
 podAnnotations: {}
+# Additional labels of the operator pods.
+podLabels: {}
+# Additional environment variables of the operator container, as in a Pod spec.
+env: []

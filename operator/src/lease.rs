@@ -16,7 +16,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
-const NAME: &str = "siltstone-operator";
 const DURATION: Duration = Duration::from_secs(15);
 const RENEW_EVERY: Duration = Duration::from_secs(5);
 const RENEW_WITHIN: Duration = Duration::from_secs(10);
@@ -27,7 +26,7 @@ const AFTER_FAILURE: Duration = Duration::from_secs(1);
 #[derive(Debug, thiserror::Error)]
 pub enum LeaseError {
     /// Another operator is active, or may be soon.
-    #[error("lost the lease {NAME}: not renewed for {} s ({reason}), so another operator may take over", RENEW_WITHIN.as_secs())]
+    #[error("lost the lease: not renewed for {} s ({reason}), so another operator may take over", RENEW_WITHIN.as_secs())]
     Lost {
         /// The last failure.
         reason: String,
@@ -45,13 +44,14 @@ impl LeaseError {
 /// This operator's handle on the Lease.
 pub(crate) struct Leadership {
     api: Api<Lease>,
+    name: String,
     identity: String,
     clock: Arc<dyn Clock>,
 }
 
 impl Leadership {
-    pub(crate) fn new(client: Client, namespace: &str, identity: String, clock: Arc<dyn Clock>) -> Self {
-        Self { api: Api::namespaced(client, namespace), identity, clock }
+    pub(crate) fn new(client: Client, namespace: &str, name: String, identity: String, clock: Arc<dyn Clock>) -> Self {
+        Self { api: Api::namespaced(client, namespace), name, identity, clock }
     }
 
     /// Waits until the Lease is free, and acquires it.
@@ -70,8 +70,8 @@ impl Leadership {
     }
 
     async fn look(&self, seen: &mut Option<(Option<LeaseSpec>, Instant)>) -> kube::Result<bool> {
-        let Some(lease) = self.api.get_opt(NAME).await? else {
-            let lease = Lease { metadata: ObjectMeta { name: Some(NAME.to_owned()), ..ObjectMeta::default() }, spec: Some(self.spec(None)) };
+        let Some(lease) = self.api.get_opt(&self.name).await? else {
+            let lease = Lease { metadata: ObjectMeta { name: Some(self.name.clone()), ..ObjectMeta::default() }, spec: Some(self.spec(None)) };
             return taken(self.api.create(&PostParams::default(), &lease).await);
         };
         let unchanged_since = match seen {
@@ -87,7 +87,7 @@ impl Leadership {
 
     async fn replace(&self, mut lease: Lease) -> kube::Result<Lease> {
         lease.spec = Some(self.spec(lease.spec.as_ref()));
-        self.api.replace(NAME, &PostParams::default(), &lease).await
+        self.api.replace(&self.name, &PostParams::default(), &lease).await
     }
 
     /// Keeps renewing the Lease. Returns once renewal has failed for too long.
@@ -113,7 +113,7 @@ impl Leadership {
     }
 
     async fn renew(&self) -> kube::Result<bool> {
-        let lease = self.api.get(NAME).await?;
+        let lease = self.api.get(&self.name).await?;
         let is_mine = lease.spec.as_ref().and_then(|spec| spec.holder_identity.as_ref()) == Some(&self.identity);
         if is_mine { taken(self.replace(lease).await) } else { Ok(false) }
     }
@@ -121,10 +121,10 @@ impl Leadership {
     /// Releases the Lease, so that a successor does not have to wait.
     pub(crate) async fn release(&self) {
         let release = async {
-            let mut lease = self.api.get(NAME).await?;
+            let mut lease = self.api.get(&self.name).await?;
             if let Some(spec) = lease.spec.as_mut().filter(|spec| spec.holder_identity.as_ref() == Some(&self.identity)) {
                 spec.holder_identity = None;
-                self.api.replace(NAME, &PostParams::default(), &lease).await?;
+                self.api.replace(&self.name, &PostParams::default(), &lease).await?;
             }
             Ok::<_, kube::Error>(())
         };

@@ -36,6 +36,12 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
     for kind in ["ServiceMonitor", "PodMonitor", "PrometheusRule"] {
         ensure!(monitored.contains(&format!("kind: {kind}\n")), "the chart makes no {kind} with {MONITORED}");
     }
+    let render = |more: &[&str]| said(&mut nodes.command("helm", &[&["template", "some", CHART, "--set=crds.install=false"], more].concat()));
+    let openshift = render(&["--api-versions=security.openshift.io/v1"])?;
+    ensure!(!openshift.contains("runAsUser") && openshift.contains("SILTSTONE_ASSIGNED_USER_IDS"), "the chart sets a user ID on OpenShift");
+    let second = render(&["--set=sharedRoles=false,watchNamespace=team"])?;
+    let shared = second.lines().find(|line| line.starts_with("  name: siltstone-"));
+    ensure!(shared.is_none() && second.contains("siltstone-operator-some"), "a second release conflicts with the first: {shared:?}");
     for (value, name) in WRONG {
         match said(&mut nodes.command("helm", &["template", "some", CHART, value])) {
             Ok(_) => fail!("the schema takes {value}"),

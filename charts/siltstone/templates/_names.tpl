@@ -17,3 +17,19 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "siltstone.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
+
+{{/* Not empty if the platform assigns user IDs. */}}
+{{- define "siltstone.assignedUserIds" -}}
+{{- $value := toString .Values.assignedUserIds }}
+{{- if or (eq $value "true") (and (ne $value "false") (.Capabilities.APIVersions.Has "security.openshift.io/v1")) }}true{{ end }}
+{{- end }}
+
+{{/* Not empty in the first release. The value is missing after helm upgrade --reuse-values from an older chart. */}}
+{{- define "siltstone.sharedRoles" -}}
+{{- if ne (toString .Values.sharedRoles) "false" }}true{{ end }}
+{{- end }}
+
+{{/* The first release keeps a fixed name, so that old and new operators exclude each other during an upgrade. */}}
+{{- define "siltstone.lease" -}}
+siltstone-operator{{ if not (include "siltstone.sharedRoles" .) }}-{{ .Release.Name }}{{ end }}
+{{- end }}

@@ -10,7 +10,7 @@ spec:
     matchLabels: {{- include "siltstone.selector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "siltstone.labels" . | nindent 8 }}
+      labels: {{- merge (include "siltstone.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -24,8 +24,10 @@ spec:
       {{- end }}
       securityContext:
         runAsNonRoot: true
+        {{- if not (include "siltstone.assignedUserIds" .) }}
         runAsUser: 1000
         runAsGroup: 1000
+        {{- end }}
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: operator
@@ -36,11 +38,18 @@ spec:
             - {name: POD_NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: SILTSTONE_IMAGE, value: {{ include "siltstone.image" . | quote }}}
-            - {name: SILTSTONE_LISTEN_METRICS, value: "0.0.0.0:7072"}
+            - {name: SILTSTONE_LISTEN_METRICS, value: "[::]:7072"}
             {{- with .Values.watchNamespace }}
             - {name: SILTSTONE_WATCH_NAMESPACE, value: {{ . | quote }}}
             {{- end }}
+            - {name: SILTSTONE_LEASE, value: {{ include "siltstone.lease" . | quote }}}
+            {{- if include "siltstone.assignedUserIds" . }}
+            - {name: SILTSTONE_ASSIGNED_USER_IDS, value: "true"}
+            {{- end }}
             - {name: RUST_LOG, value: {{ .Values.log | quote }}}
+            {{- with .Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: metrics, containerPort: 7072}
           livenessProbe: {httpGet: {path: /healthz, port: metrics}, periodSeconds: 10, failureThreshold: 6}

@@ -1,3 +1,4 @@
+{{- if include "siltstone.sharedRoles" . }}
 {{- if .Values.peopleRoles }}
 # Aggregated into the built-in view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -23,6 +24,7 @@ rules:
   - apiGroups: [siltstone.dev]
     resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes]
     verbs: [create, update, patch, delete, deletecollection]
+  - {apiGroups: [siltstone.dev], resources: [searchclusters/scale], verbs: [get, update, patch]}
   # Not part of view, because a cost report lists the namespaces of other teams.
   - apiGroups: [siltstone.dev]
     resources: [costreports]
@@ -40,3 +42,4 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list]}
   - {apiGroups: [""], resources: [configmaps], verbs: [get]}
   - {apiGroups: [""], resources: [pods/portforward], verbs: [get, create]}
+{{- end }}

@@ -4,7 +4,7 @@
 //!
 //! The digest must be stable across operator versions, and a test pins one. A new spec field must therefore be omitted when it is unset.
 
-use super::names::RESTART;
+use super::names::{Component, RESTART};
 use crate::crd::{Pods, Resources, SearchCluster, Store};
 use kube::ResourceExt;
 use serde::Serialize;
@@ -38,6 +38,10 @@ struct Indexer<'a> {
     common: Common<'a>,
     #[serde(skip_serializing_if = "Option::is_none")]
     tokens: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    oidc: Option<&'a crate::crd::Oidc>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    audit: Option<&'a crate::crd::Audit>,
     /// Whether embedding runs in separate pods.
     embedder: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -69,6 +73,8 @@ impl SpecDigests {
         let indexer = Indexer {
             common: common(spec.indexers.as_ref().and_then(|indexers| indexers.resources.as_ref())),
             tokens: spec.tokens_secret_name.as_deref(),
+            oidc: spec.oidc.as_ref(),
+            audit: spec.audit.as_ref(),
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
             purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),
@@ -77,11 +83,32 @@ impl SpecDigests {
             logql_series: spec.indexers.as_ref().and_then(|indexers| indexers.logql_series),
             logql_lines: spec.indexers.as_ref().and_then(|indexers| indexers.logql_lines),
         };
-        Self {
+        let digests = Self {
             member: digest(&common(spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()))),
             indexer: digest(&indexer),
             embedder: spec.has_embedder().then(|| digest(&common(spec.embedders.as_ref().and_then(|embedders| embedders.resources.as_ref())))),
+        };
+        Self {
+            member: with_pod_templates(digests.member, cluster, Component::Metadata),
+            indexer: with_pod_templates(with_namespace_settings(digests.indexer, cluster), cluster, Component::Indexer),
+            embedder: digests.embedder.map(|base| with_pod_templates(with_namespace_settings(base, cluster), cluster, Component::Embedder)),
         }
+    }
+}
+
+/// Adds a component's pod templates to a digest, which is unchanged if there are none.
+pub(super) fn with_pod_templates(base: String, cluster: &SearchCluster, component: Component) -> String {
+    match cluster.spec.pod_templates(component) {
+        [None, None] => base,
+        templates => digest(&(base, templates)),
+    }
+}
+
+/// Adds the fields of `spec.namespaces` that pods need to a digest, which is unchanged if they have their defaults.
+pub(super) fn with_namespace_settings(base: String, cluster: &SearchCluster) -> String {
+    match [cluster.is_confined(), cluster.hides_names_in_metrics()] {
+        [false, false] => base,
+        settings => digest(&(base, settings)),
     }
 }
 
@@ -125,6 +152,11 @@ mod tests {
         let cache = asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"cacheSize": "9Gi"}}));
         assert!(cache.member == before.member && cache.indexer != before.indexer);
         assert_ne!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {"purgeDeadline": "72h"}})).indexer, before.indexer);
+        let namespaces = |settings| asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "namespaces": settings}));
+        assert_eq!(namespaces(json!({"scope": "All", "inMetrics": true, "inherit": ["shop"], "maxRetention": "1y"})), before);
+        for changed in [namespaces(json!({"scope": "Own"})), namespaces(json!({"inMetrics": false}))] {
+            assert!(changed.member == before.member && changed.indexer != before.indexer);
+        }
         for limit in ["logqlSeries", "logqlLines"] {
             assert_ne!(asked(json!({"store": {"bucket": "logs", "secretName": "s3"}, "indexers": {limit: 9}})).indexer, before.indexer);
         }

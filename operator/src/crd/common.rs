@@ -1,5 +1,6 @@
 //! Types shared by several resources: quantities, conditions, and the deletion policy.
 
+use crate::cluster::bytes_of;
 use jiff::Timestamp;
 use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -19,6 +20,13 @@ pub enum DeletionPolicy {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(transparent)]
 pub struct Amount(pub String);
+
+impl Amount {
+    /// Returns the number of cores or bytes.
+    fn value(&self) -> Option<f64> {
+        self.0.strip_suffix('m').map_or_else(|| bytes_of(&self.0), |millis| Some(millis.parse::<f64>().ok()? / 1e3))
+    }
+}
 
 impl<'de> Deserialize<'de> for Amount {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -53,7 +61,7 @@ impl JsonSchema for Amount {
     }
 }
 
-/// CPU and memory quantities.
+/// Quantities of compute resources.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct Amounts {
     /// CPU in cores, such as 500m or 2.
@@ -62,6 +70,9 @@ pub struct Amounts {
     /// Memory, such as 512Mi or 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub memory: Option<Amount>,
+    /// Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members.
+    #[serde(default, rename = "ephemeral-storage", skip_serializing_if = "Option::is_none")]
+    pub ephemeral_storage: Option<Amount>,
 }
 
 /// Compute resources of a container.
@@ -73,6 +84,29 @@ pub struct Resources {
     /// Maximum resources that the container can use. Caches are sized to fit the memory limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limits: Option<Amounts>,
+}
+
+/// Returns a container's resources from the spec, filling gaps with the defaults (CPU request, memory request, memory limit) and `disk`.
+pub(crate) fn resources_or(specified: Option<&Resources>, [cpu, memory, memory_limit]: [&str; 3], disk: Option<&str>) -> Resources {
+    let mut resources = specified.cloned().unwrap_or_default();
+    let (requests, limits) = (resources.requests.get_or_insert_default(), resources.limits.get_or_insert_default());
+    // Caches grow to the memory limit, so a specified limit is reserved in full.
+    requests.memory = requests.memory.take().or_else(|| limits.memory.clone());
+    fill(&mut requests.cpu, &mut limits.cpu, Some(cpu), None);
+    fill(&mut requests.memory, &mut limits.memory, Some(memory), Some(memory_limit));
+    fill(&mut requests.ephemeral_storage, &mut limits.ephemeral_storage, disk, disk);
+    resources
+}
+
+/// Kubernetes rejects a request above its limit, so a default yields to the value that the user specified.
+fn fill(request: &mut Option<Amount>, limit: &mut Option<Amount>, default_request: Option<&str>, default_limit: Option<&str>) {
+    let amount = |text: &str| Amount(text.to_owned());
+    if request.is_none() {
+        *request = default_request.map(amount).map(|default| limit.clone().filter(|limit| limit.value() < default.value()).unwrap_or(default));
+    }
+    if limit.is_none() {
+        *limit = default_limit.map(amount).map(|default| request.clone().filter(|request| request.value() > default.value()).unwrap_or(default));
+    }
 }
 
 /// One aspect of an object's current state. Usable with kubectl wait.

@@ -1,6 +1,6 @@
 //! `spec.gpuPool` of a `SearchCluster`.
 
-use super::{Pods, Resources};
+use super::{PodTemplate, Pods, Resources};
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 use siltstone_cost::budget::{BudgetError, HARD_QUERY_MS_DEFAULT, Policy, Schedule};
@@ -53,9 +53,12 @@ pub struct GpuPool {
     /// Compute resources of each worker. Default: requests of 1 CPU and 4Gi of memory, and a memory limit of 14Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
-    /// Scheduling and image pull settings for workers. If set, replaces spec.pods entirely. Default: spec.pods.
+    /// Scheduling and image pull settings for workers. If set, replaces spec.pods, except that imagePullSecrets are inherited. Default: spec.pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
+    /// Additions to the pods of workers, on top of spec.podTemplate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<PodTemplate>,
 }
 
 impl GpuPool {

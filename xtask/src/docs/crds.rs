@@ -53,6 +53,7 @@ fn add_rows(prefix: &str, object: &Value, rows: &mut Vec<[String; 5]>) {
     for (name, field) in object["properties"].as_object().into_iter().flatten() {
         let path = format!("{prefix}{name}");
         let kubernetes_type = KUBERNETES_TYPES.iter().find(|(known, _)| *known == name.as_str()).map(|(_, kind)| (*kind).to_owned());
+        let kubernetes_type = kubernetes_type.or_else(|| (name == "podTemplate" && prefix != "spec.").then(|| "as `spec.podTemplate`".to_owned()));
         let is_expanded = kubernetes_type.is_none();
         let mut rules = constraints(field);
         if list(&object["required"]).iter().any(|required| required.as_str() == Some(name.as_str())) {
