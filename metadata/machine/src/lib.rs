@@ -129,6 +129,7 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         CommandBody::AllocateIds { epoch, count } => epochs::allocate_ids(draft, *epoch, *count),
         CommandBody::CreateNamespace { name } => namespaces::create(draft, name),
         CommandBody::DropNamespace { name } => namespaces::drop(draft, name),
+        CommandBody::RenameNamespace { name, to, created_before_ms } => namespaces::rename(draft, name, to, *created_before_ms),
         CommandBody::CommitBatch(commit) => batch::commit(draft, commit),
         CommandBody::CloseChunks { epoch, chunks } => batch::close(draft, *epoch, chunks),
         CommandBody::CommitSeal(commit) => seal::commit(draft, commit),

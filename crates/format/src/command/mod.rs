@@ -217,6 +217,16 @@ pub enum CommandBody {
     },
     /// Adds segments of named indexes: a compare-and-swap. → [`Reply::Done`]
     CommitCoverage(CommitCoverage),
+    /// Renames a namespace, copies its retention, and removes its segments of named indexes. Changes nothing if `to` exists. →
+    /// [`Reply::Namespace`] if `to` exists afterwards, otherwise [`Reply::Done`]
+    RenameNamespace {
+        /// Its name.
+        name: String,
+        /// Its new name.
+        to: String,
+        /// It is renamed only if it was created before this state time.
+        created_before_ms: i64,
+    },
 }
 
 impl CommandBody {
@@ -256,6 +266,7 @@ impl CommandBody {
             | Self::PutSetting { .. }
             | Self::CommitDelete(_)
             | Self::PutIndex { .. }
+            | Self::RenameNamespace { .. }
             | Self::RaiseVersion { .. } => None,
         }
     }
@@ -293,6 +304,7 @@ impl CommandBody {
             | Self::CommitDerived { .. }
             | Self::AdvanceDeletes(_)
             | Self::PutIndex { .. }
+            | Self::RenameNamespace { .. }
             | Self::CommitCoverage(_) => 4,
             Self::RaiseVersion { version } => match *version {
                 // The command itself was introduced in version 2.
@@ -335,6 +347,7 @@ impl CommandBody {
             Self::AdvanceDeletes(_) => "advance_deletes",
             Self::PutIndex { .. } => "put_index",
             Self::CommitCoverage(_) => "commit_coverage",
+            Self::RenameNamespace { .. } => "rename_namespace",
         }
     }
 }

@@ -13,6 +13,7 @@ mod epoch;
 mod incarnation;
 mod index;
 mod namespace;
+mod namespace_owner;
 mod pack;
 mod pin;
 mod producer;
@@ -41,13 +42,16 @@ pub use index::{
     TextOptions, VectorIndexRole, VectorLayout, VectorMetric, VectorVariant,
 };
 pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
+pub use namespace_owner::{NamespaceOwner, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, original_namespace, owner_key};
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
 pub use pin::ManifestPin;
 pub use producer::{ProducerKey, ProducerState, SEQUENCE_WINDOW};
 pub use read_position::{FileFingerprint, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX, READ_POSITIONS_MAX, ReadPosition, read_position_prefix};
 pub use recent_requests::{RECENT_REQUEST_MS, RECENT_REQUESTS_MAX, RecentRequest, RecentRequests};
 pub use records::{BatchRecord, BatchState, ByteRange, CheckedRange, GcStatus, ObjectRecord, ObjectState};
-pub use retention::{RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, RetentionError, RetentionSetting, retention_key};
+pub use retention::{
+    RETENTION_BOUND_KEYS, RETENTION_HOURS_MAX, RETENTION_KEY_PREFIX, Retention, RetentionBounds, RetentionError, RetentionSetting, retention_key,
+};
 pub use retired::{RetiredBatch, RetiredBatches};
 pub use segment::{ChunkList, ChunkListError, SegmentRecord};
 pub use setting::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, SETTINGS_MAX, SettingRecord};

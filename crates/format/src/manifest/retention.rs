@@ -6,6 +6,7 @@
 use super::{Manifest, SettingRecord};
 use crate::envelope::{EnvelopeError, EnvelopeKind};
 use siltstone_core::{CommitIndex, ErrorKind};
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Bound;
 use std::str::FromStr;
@@ -13,6 +14,9 @@ use std::str::FromStr;
 /// The key prefix of retention settings, followed by a namespace name or, for the default, by nothing. It is short so that the longest namespace
 /// name still fits in a key.
 pub const RETENTION_KEY_PREFIX: &str = "rt/";
+
+/// The keys of the shortest and the longest retention that an administrator of only some namespaces may set.
+pub const RETENTION_BOUND_KEYS: [&str; 2] = ["retention-bound/min", "retention-bound/max"];
 
 /// The longest finite retention: 100 years. 64-bit nanoseconds cover about 300.
 pub const RETENTION_HOURS_MAX: u32 = 876_000;
@@ -101,6 +105,37 @@ impl Retention {
     }
 }
 
+/// Shorter periods come first.
+impl Ord for Retention {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.hours().unwrap_or(u32::MAX).cmp(&other.hours().unwrap_or(u32::MAX))
+    }
+}
+
+impl PartialOrd for Retention {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+/// The range of retentions that a team may choose for its namespace.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct RetentionBounds {
+    /// The shortest.
+    pub min: Option<Retention>,
+    /// The longest.
+    pub max: Option<Retention>,
+}
+
+impl RetentionBounds {
+    /// Returns the nearest allowed retention. If the bounds contradict each other, the minimum wins, because it deletes less.
+    #[must_use]
+    pub fn clamp(self, retention: Retention) -> Retention {
+        let capped = self.max.map_or(retention, |max| retention.min(max));
+        self.min.map_or(capped, |min| capped.max(min))
+    }
+}
+
 impl FromStr for Retention {
     type Err = RetentionError;
 
@@ -183,6 +218,13 @@ impl Manifest {
     #[must_use]
     pub fn retention_setting(&self, namespace: Option<&str>) -> Option<RetentionSetting<'_>> {
         self.settings.get(retention_key(namespace).as_str()).and_then(|setting| RetentionSetting::of(setting))
+    }
+
+    /// The configured bounds.
+    #[must_use]
+    pub fn retention_bounds(&self) -> RetentionBounds {
+        let [min, max] = RETENTION_BOUND_KEYS.map(|key| Retention::decode(&self.settings.get(key)?.value).ok());
+        RetentionBounds { min, max }
     }
 
     /// The effective retention of a namespace: its own, otherwise the default, otherwise forever. A setting that cannot be decoded means forever.

@@ -7,6 +7,7 @@ mod expiry;
 mod incarnations;
 mod indexes;
 mod named_indexes;
+mod owners;
 mod published;
 mod read_positions;
 mod retention;

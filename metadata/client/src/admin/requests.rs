@@ -123,6 +123,15 @@ impl GroupAdmin {
         }
     }
 
+    /// Renames a namespace if it was created before a time. Returns whether `to` exists afterwards, so a retry has the same result.
+    pub async fn rename_namespace(&self, name: &str, to: &str, created_before_ms: i64) -> Result<bool, AdminError> {
+        let body = CommandBody::RenameNamespace { name: name.to_owned(), to: to.to_owned(), created_before_ms };
+        match self.propose("rename a namespace", &body).await? {
+            Reply::Rejected(rejection) => Err(AdminError::Form { call: "rename a namespace", reason: rejection.to_string() }),
+            reply => Ok(matches!(reply, Reply::Namespace { .. })),
+        }
+    }
+
     pub(crate) async fn propose(&self, call: &'static str, body: &CommandBody) -> Result<Reply, AdminError> {
         let wrong = |reason: String| AdminError::Form { call, reason };
         let request = pb::ProposeRequest { command: body.encode().map_err(|error| wrong(error.to_string()))?.into() };

@@ -4,7 +4,7 @@ use super::*;
 use siltstone_core::IndexId;
 use siltstone_format::command::{BaseCommit, CommitCoverage, CommitExpiry, CoverageChange, NamespaceExpiry};
 use siltstone_format::manifest::{
-    FieldCounts, FieldKind, IndexDefinition, IndexField, IndexName, IndexSegment, IndexStatus, KeyPrefix, OWNED_INDEXES_MAX,
+    FieldCounts, FieldKind, IndexDefinition, IndexField, IndexName, IndexSegment, IndexStatus, KeyPrefix, OWNED_INDEXES_MAX, Retention,
 };
 
 /// A namespace with one segment over a chunk of 5 rows.
@@ -166,4 +166,22 @@ fn the_segments_of_an_index_are_removed_with_their_default_segment() {
     };
     assert_eq!(shop.group.apply(CommandBody::CommitExpiry(CommitExpiry { epoch: shop.job, parts: vec![part] })), Reply::Done);
     assert_eq!((shop.progress("a"), shop.retired(&commit)), ((0, 0), vec![true]));
+}
+
+#[test]
+fn a_renamed_namespace_keeps_its_rows_and_retention_and_leaves_its_indexes() {
+    let rename = |to: &str, created_before_ms| CommandBody::RenameNamespace { name: "shop".to_owned(), to: to.to_owned(), created_before_ms };
+    assert_eq!(Group::new().apply(rename("old", i64::MAX)), Reply::Rejected(Rejection::StorageVersionTooOld));
+    let (mut shop, commit) = Shop::with_index();
+    shop.group.apply(CommandBody::PutSetting { key: "rt/shop".to_owned(), value: Some(Retention::Hours(9).encode()), expected: None });
+    let created_at_ms = shop.manifest().namespace(shop.id).unwrap().created_at_ms;
+    assert_eq!(shop.group.apply(rename("Old", i64::MAX)), Reply::Rejected(Rejection::NamespaceName { name: "Old".to_owned() }));
+    assert_eq!(shop.group.apply(rename("old", created_at_ms)), Reply::Done);
+    assert_eq!(shop.group.apply(rename("old", created_at_ms + 1)), Reply::Namespace { id: shop.id, created: true });
+    assert_eq!((shop.progress("a"), shop.retired(&commit)), ((0, 0), vec![true]));
+
+    let successor = shop.group.namespace("shop");
+    assert_eq!(shop.group.apply(rename("old", i64::MAX)), Reply::Namespace { id: shop.id, created: false }, "a repeat changes nothing");
+    let found = ["old", "shop"].map(|name| shop.manifest().namespace_by_name(name).map(|namespace| (namespace.id, namespace.visible_rows())));
+    assert_eq!((found, shop.manifest().retention_of("old")), ([Some((shop.id, 5)), Some((successor, 0))], Retention::Hours(9)));
 }

@@ -148,6 +148,7 @@ impl Naive {
             | CommandBody::CommitDerived { .. }
             | CommandBody::AdvanceDeletes(_)
             | CommandBody::PutIndex { .. }
+            | CommandBody::RenameNamespace { .. }
             | CommandBody::CommitCoverage(_) => {
                 unreachable!("histories have none; the machine's own tests have examples")
             }
