@@ -51,6 +51,15 @@ groups:
           description: Senders buffer their entries and retry until their queues are full.
           runbook_url: docs/guides/troubleshooting.md#siltstonewritesfail
 
+      - alert: SiltstoneWritesForbidden
+        expr: sum by (namespace, search_cluster) (rate(siltstone_indexer_refused_entries_total{reason="not_allowed"}[5m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A sender to {{ $labels.namespace }}/{{ $labels.search_cluster }} lacks write permission
+          description: Requests that are forbidden as a whole are retried. Forbidden entries of other requests are lost.
+          runbook_url: docs/guides/troubleshooting.md#siltstonewritesforbidden
+
       - alert: SiltstoneWritesLimited
         expr: sum by (namespace, search_cluster, level, target) (rate(siltstone_indexer_write_limit_rejections_total[5m])) > 0
         for: 15m

@@ -175,6 +175,24 @@ tests:
               description: While this member is the leader, writes to obs/logs are acknowledged slowly.
               runbook_url: docs/guides/troubleshooting.md#siltstonediskslow
 
+  - name: a collector loses its write permission
+    interval: 30s
+    input_series:
+      - series: 'siltstone_indexer_refused_entries_total{namespace="obs", search_cluster="logs", pod="i2", reason="not_allowed"}'
+        values: 0x20 0+9x10
+      - series: 'siltstone_indexer_refused_entries_total{namespace="obs", search_cluster="logs", pod="i1", reason="older_than_retention"}'
+        values: 0+9x30
+    alert_rule_test:
+      - {alertname: SiltstoneWritesForbidden, eval_time: 10m}
+      - alertname: SiltstoneWritesForbidden
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: obs, search_cluster: logs}
+            exp_annotations:
+              summary: A sender to obs/logs lacks write permission
+              description: Requests that are forbidden as a whole are retried. Forbidden entries of other requests are lost.
+              runbook_url: docs/guides/troubleshooting.md#siltstonewritesforbidden
+
   - name: a namespace stays over its limit and nears its quota
     interval: 30s
     input_series:

@@ -98,8 +98,10 @@ fn a_limit_rejects_whole_requests_retryably_and_leaves_other_namespaces_and_jobs
     assert!(status["namespaces"].as_array().unwrap().iter().all(|namespace| namespace["chunks_live"] == 0), "sealing is exempt: {status}");
     server.kill();
 
-    let server = Server::start(dir.path(), &FLAGS);
+    let server = Server::start(dir.path(), &[&FLAGS[..], &["--usage-namespaces", "0"]].concat());
     assert!(!passes(&server, ("bank", "web"), "storage quota"), "limits survive a restart");
+    let page = get(server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap(), "/metrics");
+    assert!(!page.contains("bank") && metric(&server, "storage_quota_ratio{target=\"(other)\"}") > 1.0, "{page}");
     server.ok(&words("write-limit unset storage -n bank"));
     assert!(passes(&server, ("bank", "web"), ""));
     for wrong in ["node -n shop --entries-per-s 1", "storage --entries-per-s 1", "shard --bytes 1", "shard -n Shop --entries-per-s 1", "node"] {
@@ -156,6 +158,8 @@ fn limits_hold_over_three_indexers_and_forwarded_entries_count_once() {
     let passed = |source, limit| [0, 1, 2].map(|number| passes(&indexers[number], source, limit));
     let knows_all = |number: usize| indexers[number].ok(&words("status -o json")).matches("\"roles\"").count() == 3;
     wait_until("the indexers know each other", || (0..3).all(knows_all));
+    assert!(post(&indexers[2], "/v1/logs", "{").starts_with("HTTP/1.1 400"));
+    wait_until("a status lists another indexer's rejection", || indexers[0].ok(&words("status -o json")).contains("request_malformed"));
     wait_until("the index is created", || indexers[0].cli(&words("index create prose --prefix mail/inbox")).status.success());
 
     run("write-limit set namespace -n shop --entries-per-s 1");

@@ -21,6 +21,8 @@ pub mod peer {
     pub const PUT_INDEX_METHOD: &str = "put_index";
     /// The method with which the operator drops a named index. It takes a `DropIndexRequest` and returns a `DropIndexResponse`.
     pub const DROP_INDEX_METHOD: &str = "drop_index";
+    /// The method that lists rejected writes in a `StatusResponse`. With an empty request, it covers all indexers.
+    pub const REJECTIONS_METHOD: &str = "rejections";
 }
 
 /// The metadata group.

@@ -1,12 +1,14 @@
 //! `siltstone.v1.Admin`. Status filtering is in `siltstone_search::native`, and the rest in `models`, `retention` and `delete`.
 
+use super::audit;
 use super::caller::{AuthenticatedCaller, identify, status_of_auth};
 use super::delete::DeleteCall;
 use super::indexes::{self, IndexCall};
 use super::rejection_log::{RejectionLog, RejectionViewer};
 use super::status::status_of;
 use super::write_limits::WriteLimitCall;
-use super::{models, retention};
+use super::{cluster_rejections, models, retention};
+use serde_json::json;
 use siltstone_access::{AccessTarget, Authenticator, Permission};
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Retention;
@@ -69,11 +71,11 @@ impl AdminService {
     }
 
     /// Returns the caller's read scope over all known namespaces.
-    async fn readable(&self, caller: &AuthenticatedCaller) -> Result<CallerScope, Status> {
+    async fn readable(&self, caller: &AuthenticatedCaller, refused: &[v1::RefusedEntries]) -> Result<CallerScope, Status> {
         let manifest = self.indexer.views().metadata().manifest();
         // Include namespaces that only have a retention setting or only appear in rejected entries.
-        let refused = self.refused.namespaces();
-        let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(refused.iter().map(String::as_str));
+        let refused = refused.iter().map(|told| told.namespace.as_str()).filter(|name| !name.is_empty());
+        let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(refused);
         let names: BTreeSet<String> = manifest.names.keys().map(AsRef::as_ref).chain(coming).map(str::to_owned).collect();
         caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)
     }
@@ -83,11 +85,13 @@ impl AdminService {
 impl admin_server::Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let reads = self.readable(&caller).await?;
+        let refused = cluster_rejections::collect(self.indexer.cluster(), &self.refused).await;
+        let reads = self.readable(&caller, &refused).await?;
         let administers = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         let StoreStatus { view, namespaces, volume, problems } = self.answers.status(&reads, &administers, self.problems());
         let sees_all = not_administered(&administers, &self.indexer.views().metadata().manifest()).is_none();
         let indexers = if sees_all { self.indexer.cluster().roster() } else { Vec::new() };
+        let viewer = RejectionViewer { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() };
         Ok(Response::new(StatusResponse {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             view: view.to_string(),
@@ -97,7 +101,7 @@ impl admin_server::Admin for AdminService {
             objects: volume.objects,
             problems,
             indexers: indexers.into_iter().map(wire_indexer).collect(),
-            refused: self.refused.told(&RejectionViewer { reads: &reads, administers: &administers, is_narrowed: caller.is_narrowed() }),
+            refused: refused.into_iter().filter(|told| viewer.may_see(told)).collect(),
         }))
     }
 
@@ -110,21 +114,24 @@ impl admin_server::Admin for AdminService {
 
     async fn list_models(&self, request: Request<ListModelsRequest>) -> Result<Response<ListModelsResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        Ok(Response::new(ListModelsResponse { models: models::list(&self.indexer, &self.readable(&caller).await?).await }))
+        Ok(Response::new(ListModelsResponse { models: models::list(&self.indexer, &self.readable(&caller, &[]).await?).await }))
     }
 
     async fn add_model(&self, request: Request<AddModelRequest>) -> Result<Response<AddModelResponse>, Status> {
+        audit::note_details(|| json!({"path": request.get_ref().path}));
         self.check_administers(request.metadata(), "add a model").await?;
         Ok(Response::new(AddModelResponse { model: Some(models::add(&self.indexer, &request.get_ref().path).await?) }))
     }
 
     async fn use_model(&self, request: Request<UseModelRequest>) -> Result<Response<UseModelResponse>, Status> {
+        audit::note_details(|| json!({"model": request.get_ref().id}));
         self.check_administers(request.metadata(), "use a model").await?;
         models::serve(&self.indexer, &request.get_ref().id, request.get_ref().force).await?;
         Ok(Response::new(UseModelResponse {}))
     }
 
     async fn remove_model(&self, request: Request<RemoveModelRequest>) -> Result<Response<RemoveModelResponse>, Status> {
+        audit::note_details(|| json!({"model": request.get_ref().id}));
         self.check_administers(request.metadata(), "remove a model").await?;
         models::remove(&self.indexer, &request.get_ref().id).await?;
         Ok(Response::new(RemoveModelResponse {}))
@@ -132,11 +139,12 @@ impl admin_server::Admin for AdminService {
 
     async fn get_retention(&self, request: Request<GetRetentionRequest>) -> Result<Response<GetRetentionResponse>, Status> {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let reads = self.readable(&caller).await?;
+        let reads = self.readable(&caller, &[]).await?;
         Ok(Response::new(retention::list(&self.indexer.views().metadata().manifest(), &reads)))
     }
 
     async fn set_retention(&self, request: Request<SetRetentionRequest>) -> Result<Response<SetRetentionResponse>, Status> {
+        audit::note_change(&request.get_ref().namespace, || json!({"retention": request.get_ref().retention}));
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let name = &request.get_ref().namespace;
         let (one, all) = (BTreeSet::from([name.clone()]), name.is_empty());
@@ -150,18 +158,26 @@ impl admin_server::Admin for AdminService {
     }
 
     async fn set_write_limit(&self, request: Request<v1::SetWriteLimitRequest>) -> Result<Response<v1::SetWriteLimitResponse>, Status> {
+        let v1::WriteLimit { target, entries_per_s, bytes_per_s, storage_bytes, policy, .. } = request.get_ref().limit.clone().unwrap_or_default();
+        note_limit_target(target.unwrap_or_default());
+        audit::note_details(|| json!({"entries_per_s": entries_per_s, "bytes_per_s": bytes_per_s, "storage_bytes": storage_bytes, "policy": policy}));
         self.write_limit_call(request.metadata()).await?.set(request.into_inner()).await.map(Response::new)
     }
 
     async fn unset_write_limit(&self, request: Request<v1::UnsetWriteLimitRequest>) -> Result<Response<v1::UnsetWriteLimitResponse>, Status> {
+        note_limit_target(request.get_ref().target.clone().unwrap_or_default());
         self.write_limit_call(request.metadata()).await?.unset(request.into_inner()).await.map(Response::new)
     }
 
     async fn put_index(&self, request: Request<v1::PutIndexRequest>) -> Result<Response<v1::PutIndexResponse>, Status> {
+        let v1::PutIndexRequest { name, namespace, definition, .. } = request.get_ref();
+        let fields = || definition.iter().flat_map(|definition| &definition.fields).map(|field| &field.name).collect::<Vec<_>>();
+        audit::note_change(namespace, || json!({"index": name, "prefixes": definition.as_ref().map(|all| &all.prefixes), "fields": fields()}));
         Ok(Response::new(self.index_call(request.metadata()).await?.put(request.get_ref()).await?))
     }
 
     async fn drop_index(&self, request: Request<v1::DropIndexRequest>) -> Result<Response<v1::DropIndexResponse>, Status> {
+        audit::note_change(&request.get_ref().namespace, || json!({"index": request.get_ref().name}));
         Ok(Response::new(self.index_call(request.metadata()).await?.remove(request.get_ref()).await?))
     }
 
@@ -185,6 +201,10 @@ impl admin_server::Admin for AdminService {
     async fn get_delete_status(&self, request: Request<v1::GetDeleteStatusRequest>) -> Result<Response<v1::GetDeleteStatusResponse>, Status> {
         self.delete_call(request.metadata()).await?.status(request.into_inner()).await.map(Response::new)
     }
+}
+
+fn note_limit_target(target: v1::WriteLimitTarget) {
+    audit::note_change(&target.namespace, || json!({"level": target.level, "index": target.index, "owner": target.owner}));
 }
 
 fn wire_indexer((member, trouble): (Member, Option<String>)) -> IndexerStatus {

@@ -11,7 +11,7 @@ use siltstone_format::manifest::is_namespace_name;
 use siltstone_ingest::RejectedEntry;
 use siltstone_proto::v1::RefusedEntries;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The maximum number of distinct combinations of reason and source.
@@ -116,30 +116,40 @@ impl RejectionLog {
     fn add(&self, now_ms: i64, new: RefusedEntries) {
         if let Some((count, new)) = self.kept.lock().add(new, now_ms) {
             let RefusedEntries { reason, namespace, principal, user_agent, deployment, message, .. } = new;
-            tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "rejected data that the sender will not retry");
+            tracing::warn!(reason, count, principal, user_agent, deployment, namespace, message, "rejected data");
         }
     }
 
-    /// Returns the namespaces of the rejected entries.
-    pub(super) fn namespaces(&self) -> BTreeSet<String> {
-        self.kept.lock().refusals.iter().map(|known| known.told.namespace.clone()).filter(|name| !name.is_empty()).collect()
-    }
-
-    /// Returns the rejections that a caller may see, newest first.
-    pub(super) fn told(&self, sees: &RejectionViewer<'_>) -> Vec<RefusedEntries> {
+    /// Returns the rejections of the last day.
+    pub(super) fn recent(&self) -> Vec<RefusedEntries> {
         let since_ms = self.clock.now_ms() - KEPT_MS;
-        let kept = self.kept.lock();
-        let all = kept.refusals.iter().map(|known| &known.told);
-        let mut told: Vec<_> = all.filter(|told| told.last_at_ms > since_ms && sees.may_see(told)).cloned().collect();
-        told.sort_by_key(|told| Reverse(told.last_at_ms));
-        told
+        self.kept.lock().refusals.iter().map(|known| &known.told).filter(|told| told.last_at_ms > since_ms).cloned().collect()
     }
+}
+
+/// Adds up the rejections that several indexers have in common, and sorts them, newest first.
+pub(super) fn merged(mut all: Vec<RefusedEntries>) -> Vec<RefusedEntries> {
+    all.sort_by_key(|told| Reverse(told.last_at_ms));
+    let mut positions = BTreeMap::new();
+    let mut merged: Vec<RefusedEntries> = Vec::new();
+    for told in &all {
+        let position = *positions.entry(key_of(told)).or_insert(merged.len());
+        match merged.get_mut(position) {
+            Some(newer) => {
+                newer.entries = newer.entries.saturating_add(told.entries);
+                newer.requests = newer.requests.saturating_add(told.requests);
+                newer.first_at_ms = newer.first_at_ms.min(told.first_at_ms);
+            }
+            None => merged.push(told.clone()),
+        }
+    }
+    merged
 }
 
 impl RejectionLogState {
     /// Counts a rejection. If a log line is due, returns the number of similar rejections not logged yet.
     fn add(&mut self, new: RefusedEntries, now_ms: i64) -> Option<(u64, RefusedEntries)> {
-        let at = self.refusals.iter().position(|known| is_same(&known.told, &new)).unwrap_or_else(|| {
+        let at = self.refusals.iter().position(|known| key_of(&known.told) == key_of(&new)).unwrap_or_else(|| {
             self.make_room(now_ms);
             let told = RefusedEntries { entries: 0, first_at_ms: now_ms, ..new.clone() };
             self.refusals.push(RejectionRecord { told, logged_ms: None, unlogged: 0 });
@@ -182,16 +192,13 @@ impl RejectionLogState {
     }
 }
 
-/// Whether two rejections differ only in counts, times and message.
-fn is_same(left: &RefusedEntries, right: &RefusedEntries) -> bool {
-    fn key(told: &RefusedEntries) -> [&str; 5] {
-        [&told.reason, &told.principal, &told.user_agent, &told.namespace, &told.deployment]
-    }
-    key(left) == key(right)
+/// Rejections with the same key differ only in counts, times and message.
+fn key_of(told: &RefusedEntries) -> [&str; 5] {
+    [&told.reason, &told.principal, &told.user_agent, &told.namespace, &told.deployment]
 }
 
 impl RejectionViewer<'_> {
-    fn may_see(&self, told: &RefusedEntries) -> bool {
+    pub(super) fn may_see(&self, told: &RefusedEntries) -> bool {
         let is_own = !self.is_narrowed && !told.principal.is_empty() && self.reads.principal().0 == told.principal;
         is_own || self.administers.administers_all() || (!told.namespace.is_empty() && self.reads.may_read(&told.namespace))
     }
@@ -207,6 +214,7 @@ mod tests {
     use super::*;
     use siltstone_core::{ManualClock, NamespaceSet};
     use siltstone_ingest::RejectReason;
+    use std::collections::BTreeSet;
 
     struct Bed {
         refused: RejectionLog,
@@ -232,8 +240,8 @@ mod tests {
         fn told(&self, principal: &str, reads: &[&str], administers: NamespaceSet, is_narrowed: bool) -> Vec<(String, u64)> {
             let reads = NamespaceSet::Only(reads.iter().map(|name| (*name).to_owned()).collect());
             let scope = CallerScope::from_authenticator(Principal(principal.to_owned()), reads, NamespaceSet::All, administers);
-            let told = self.refused.told(&RejectionViewer { reads: &scope, administers: &scope, is_narrowed });
-            told.into_iter().map(|told| (told.namespace, told.entries)).collect()
+            let viewer = RejectionViewer { reads: &scope, administers: &scope, is_narrowed };
+            self.refused.recent().into_iter().filter(|told| viewer.may_see(told)).map(|told| (told.namespace, told.entries)).collect()
         }
     }
 
@@ -255,7 +263,18 @@ mod tests {
         assert_eq!(bed.told("agent", &["shop"], nothing(), true), [("shop".to_owned(), 1)], "a narrowed call may be made for somebody else");
         assert_eq!(bed.told("admin", &[], NamespaceSet::All, false).len(), 5);
         assert_eq!(bed.told("admin", &[], NamespaceSet::Only(["bank".to_owned()].into()), false), []);
-        assert_eq!(bed.refused.namespaces(), ["bank".to_owned(), "shop".to_owned()].into());
+    }
+
+    #[test]
+    fn the_same_rejection_on_two_indexers_is_listed_once() {
+        let told = |namespace: &str, entries, first_at_ms, last_at_ms| RefusedEntries {
+            namespace: namespace.to_owned(),
+            entries,
+            first_at_ms,
+            last_at_ms,
+            ..RefusedEntries::default()
+        };
+        assert_eq!(merged(vec![told("shop", 1, 1, 2), told("bank", 2, 3, 4), told("shop", 4, 5, 6)]), [told("shop", 5, 1, 6), told("bank", 2, 3, 4)]);
     }
 
     #[test]
@@ -265,9 +284,8 @@ mod tests {
         bed.refused.note_request(None, "sdk", "request_unauthenticated", "no token");
         let all = NamespaceSet::All;
         assert_eq!((bed.told("agent", &[], nothing(), false).len(), bed.told("", &[], nothing(), false).len()), (1, 0));
-        assert_eq!(bed.told("admin", &[], all.clone(), false).len(), 2);
-        let scope = CallerScope::from_authenticator(Principal("admin".to_owned()), all.clone(), all.clone(), all);
-        let told = bed.refused.told(&RejectionViewer { reads: &scope, administers: &scope, is_narrowed: false });
+        assert_eq!(bed.told("admin", &[], all, false).len(), 2);
+        let told = bed.refused.recent();
         let large = told.iter().find(|told| told.reason == "request_too_large").expect("it is told");
         assert_eq!((large.requests, large.entries, large.message.as_str()), (1, 0, "it has [31m 9 bytes"));
     }

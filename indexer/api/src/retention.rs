@@ -46,11 +46,20 @@ pub(super) async fn set(metadata: &dyn MetadataClient, scope: &CallerScope, requ
         }
         _ => {}
     }
-    let value = match request.retention.as_str() {
+    let requested = match request.retention.as_str() {
         "" => None,
-        text => Some(text.parse::<Retention>().map_err(|error| status_of(error.kind(), &error))?.encode()),
+        text => Some(text.parse::<Retention>().map_err(|error| status_of(error.kind(), &error))?),
     };
-    metadata.put_setting(&retention_key(namespace), value, None).await.map_err(|error| status_of(error.kind(), &error))?;
+    if let Some(requested) = requested.filter(|_| !scope.administers_all()) {
+        let allowed = metadata.manifest().retention_bounds().clamp(requested);
+        if allowed != requested {
+            let (who, bound) = (scope.principal(), if allowed > requested { "minimum" } else { "maximum" });
+            return Err(Status::permission_denied(format!(
+                "permission denied: cannot set the retention to {requested}: the {bound} is {allowed}, and {who} does not administer all namespaces"
+            )));
+        }
+    }
+    metadata.put_setting(&retention_key(namespace), requested.map(Retention::encode), None).await.map_err(|error| status_of(error.kind(), &error))?;
     let manifest = metadata.manifest();
     let retention = namespace.map_or_else(|| common(&manifest), |name| manifest.retention_of(name));
     Ok(SetRetentionResponse { retention: retention.to_string(), is_unknown: namespace.is_some_and(|name| !manifest.names.contains_key(name)) })

@@ -34,6 +34,9 @@ impl Default for IngestMetrics {
         let forwards = counters("forwards_total", "Parts of requests forwarded to another member's writer, by result.", "result");
         // A metric family without a sample is not exported.
         forwards.with_label_values(&["written"]);
+        let refusals = counters("refused_entries_total", "Rejected entries, by reason.", "reason");
+        // An alert on its rate would miss the first increase of a new series.
+        refusals.with_label_values(&["not_allowed"]);
         Self {
             forwards,
             limits: LimitMetrics::default(),
@@ -42,7 +45,7 @@ impl Default for IngestMetrics {
             duplicates: results.with_label_values(&["duplicate"]),
             results,
             body_bytes: counter("body_bytes_total", "Bytes of the bodies of accepted entries."),
-            refusals: counters("refused_entries_total", "Rejected entries, by reason.", "reason"),
+            refusals,
             flush_seconds: Histogram::with_opts(flush.buckets(SECONDS.to_vec())).expect("its name is a constant"),
             flush_failures: counter("flush_failures_total", "Failed flushes. Their entries were not acknowledged."),
         }

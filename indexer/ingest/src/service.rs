@@ -176,6 +176,9 @@ impl Ingest {
         let forwarder =
             Forwarder { cluster: cluster.clone(), metadata: metadata.clone(), retry_policy, retired_kept, named_batches: Default::default() };
         let router = WriteRouter::new(inbox.clone(), forwarder, counters.clone());
+        if usage.metric_namespaces_max() == 0 {
+            counters.limits.hide_names();
+        }
         Ok(Self { inner: Arc::new(Inner { config, metadata, clock, inbox, router, counters: counters.clone(), usage: usage.clone(), spare_key }) })
     }
 

@@ -18,13 +18,15 @@ pub(super) use http::{not_ready, read as read_body, refusal, routes, routes_with
 pub use map::OtlpMapping;
 
 use super::caller::{AuthenticatedCaller, credentials_of};
+use super::owners::assign_to_previous_owners;
 use super::rejection_log::{RejectionLog, agent_of};
 use super::tenant::{NamespacePolicy, WriteOrigin};
 use axum::http::HeaderMap;
 use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse};
 use siltstone_access::{AccessTarget, AuthError, Authenticator, Permission};
-use siltstone_ingest::{IncomingEntry, Ingest, RejectedEntry};
+use siltstone_ingest::{IncomingEntry, Ingest, RejectReason, RejectedEntry};
+use siltstone_metadata_client::MetadataClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -35,6 +37,7 @@ const REASONS_MAX: usize = 5;
 #[derive(Clone)]
 pub(super) struct OtlpReceiver {
     pub(super) ingest: Ingest,
+    pub(super) metadata: Arc<dyn MetadataClient>,
     pub(super) authenticator: Arc<dyn Authenticator>,
     pub(super) mapping: OtlpMapping,
     pub(super) namespaces: NamespacePolicy,
@@ -74,6 +77,8 @@ impl OtlpReceiver {
         let names = arrivals.iter().map(|arrival| arrival.entry.namespace.as_str()).filter(|name| !name.is_empty()).collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();
         let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await?;
+        assign_to_previous_owners(&self.metadata.manifest(), &scope, &names, &mut arrivals);
+        let count = arrivals.len();
         // Without timestamps, equal requests can be different events.
         let has_times = arrivals.iter().all(|arrival| arrival.entry.timestamp_ns.or(arrival.observed_ns).is_some());
         let receipt = match origin.digest.filter(|_| has_times) {
@@ -81,6 +86,10 @@ impl OtlpReceiver {
             None => self.ingest.write(&scope, None, arrivals).await?,
         };
         self.refused.note(scope.principal(), agent_of(headers), &receipt.refusals);
+        // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing was stored, so a retry is safe.
+        if receipt.refusals.len() == count && receipt.refusals.iter().any(|refusal| matches!(refusal.reason, RejectReason::NotAllowed(_))) {
+            return Err(RequestFailure::unavailable(format!("stored nothing: {}; retry once the permission is granted", reasons_of(&receipt.refusals))));
+        }
         Ok(receipt.refusals)
     }
 

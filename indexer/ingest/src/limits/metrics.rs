@@ -7,6 +7,7 @@ use rustc_hash::FxHashSet;
 use siltstone_format::manifest::{LimitLevel, LimitTarget, Manifest};
 use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::PREFIX;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// The maximum number of namespaces and indexes that get their own series.
@@ -20,6 +21,7 @@ pub(crate) struct LimitMetrics {
     held_seconds: CounterVec,
     pub(super) fallbacks: IntCounter,
     targets: Mutex<FxHashSet<String>>,
+    hides_names: AtomicBool,
 }
 
 fn named(name: &str, help: &str) -> Opts {
@@ -36,6 +38,7 @@ impl Default for LimitMetrics {
             held_seconds: CounterVec::new(held_seconds, &["level", "target"]).expect("its name and labels are constants"),
             fallbacks: IntCounter::with_opts(fallbacks).expect("its name is a constant"),
             targets: Mutex::default(),
+            hides_names: AtomicBool::new(false),
         };
         // A metric family without a sample is not exported.
         metrics.rejected.with_label_values(&[LimitLevel::Node.as_str(), ""]);
@@ -45,6 +48,11 @@ impl Default for LimitMetrics {
 }
 
 impl LimitMetrics {
+    /// Reports all namespaces and indexes as one target.
+    pub(crate) fn hide_names(&self) {
+        self.hides_names.store(true, Ordering::Relaxed);
+    }
+
     pub(super) fn rejected(&self, target: &LimitTarget) {
         self.rejected.with_label_values(&self.labels(target)).inc();
     }
@@ -55,17 +63,21 @@ impl LimitMetrics {
 
     fn labels<'a>(&self, target: &'a LimitTarget) -> [&'a str; 2] {
         let name = if target.level == LimitLevel::Index { &target.index } else { &target.namespace };
+        if self.hides_names.load(Ordering::Relaxed) && !name.is_empty() {
+            return [target.level.as_str(), OTHER_TARGETS];
+        }
         let mut targets = self.targets.lock();
         let has_series = targets.contains(name) || targets.len() < TARGETS_MAX && targets.insert(name.clone());
         [target.level.as_str(), if has_series { name } else { OTHER_TARGETS }]
     }
 
     pub(crate) fn collect(&self, manifest: &Manifest) -> Vec<MetricFamily> {
-        [self.rejected.collect(), self.held_seconds.collect(), self.fallbacks.collect(), quota_ratios(manifest).collect()].concat()
+        let ratios = quota_ratios(manifest, self.hides_names.load(Ordering::Relaxed));
+        [self.rejected.collect(), self.held_seconds.collect(), self.fallbacks.collect(), ratios.collect()].concat()
     }
 }
 
-fn quota_ratios(manifest: &Manifest) -> GaugeVec {
+fn quota_ratios(manifest: &Manifest, hides_names: bool) -> GaugeVec {
     let options = named("storage_quota_ratio", "Size of a namespace as a fraction of its storage quota, for the fullest namespaces.");
     let gauges = GaugeVec::new(options, &["target"]).expect("its name and label are constants");
     let mut ratios = Vec::new();
@@ -76,6 +88,9 @@ fn quota_ratios(manifest: &Manifest) -> GaugeVec {
         }
     }
     ratios.sort_by(|(_, left), (_, right)| right.total_cmp(left));
+    if hides_names {
+        ratios = ratios.first().map(|(_, ratio)| (OTHER_TARGETS, *ratio)).into_iter().collect();
+    }
     if ratios.is_empty() {
         ratios.push(("", 0.0));
     }

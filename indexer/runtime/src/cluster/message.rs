@@ -33,6 +33,8 @@ pub enum PeerMethod {
     PutIndex,
     /// Drops a named index. Called by the operator.
     DropIndex,
+    /// Lists rejected writes. Called by members and by the operator.
+    Rejections,
     /// Returns the number of patterns waiting to be embedded.
     EmbedProgress,
     /// Executes a query plan on some segments.
@@ -59,6 +61,7 @@ impl PeerMethod {
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::PutIndex => siltstone_proto::peer::PUT_INDEX_METHOD,
             Self::DropIndex => siltstone_proto::peer::DROP_INDEX_METHOD,
+            Self::Rejections => siltstone_proto::peer::REJECTIONS_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Plan => "plan",
             Self::Scan => "scan_with_bounds",

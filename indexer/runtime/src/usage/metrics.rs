@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl UsageTracker {
-    pub(crate) fn metric_namespaces_max(&self) -> usize {
+    pub fn metric_namespaces_max(&self) -> usize {
         self.0.config.metric_namespaces_max
     }
 

@@ -179,6 +179,10 @@ impl SearchEngine {
     /// Whether entries of these namespaces were deleted after an earlier manifest, which must then no longer be searched (DL-1).
     pub(super) fn has_deletes_since(&self, earlier: &Manifest, names: &[String]) -> bool {
         let newest = self.views.metadata().manifest();
+        // A name that now has other logs also has other readers (NS-3).
+        if names.iter().any(|name| earlier.names.get(name.as_str()).is_some_and(|id| newest.names.get(name.as_str()) != Some(id))) {
+            return true;
+        }
         let mut requests = newest.delete_requests.values().filter(|request| request.changed_at > earlier.version && names.contains(&request.name));
         requests.any(|request| earlier.delete_requests.get(&request.id).map_or(0, |known| known.rows) != request.rows)
     }
