@@ -4,7 +4,8 @@
 #   kubectl apply -f deploy/samples/quickstart.yaml -l app.kubernetes.io/name=collector
 apiVersion: v1
 kind: Namespace
-metadata: {name: obs}
+# The collector mounts directories of the node, which the baseline and restricted Pod Security levels forbid.
+metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: privileged}}
 ---
 apiVersion: siltstone.dev/v1alpha1
 kind: SearchCluster
@@ -60,7 +61,7 @@ spec:
         - name: s3
           image: chrislusf/seaweedfs:4.48
           command: [weed, mini, -dir=/data, -ip=127.0.0.1, -ip.bind=0.0.0.0, -bucket=logs]
-          args: [-webdav=false, -admin.ui=false, -s3.port.iceberg=0, -s3.port.lance=0]
+          args: [-webdav=false, -admin.ui=false, -s3.port.iceberg=0, -s3.port.lance=0, -master.telemetry=false]
           envFrom: [{secretRef: {name: s3}}]
           ports: [{containerPort: 8333}]
           readinessProbe: {tcpSocket: {port: 8333}, periodSeconds: 1}
@@ -119,34 +120,44 @@ data:
         operators:
           # Parses the container runtime prefix, joins split lines, and identifies the pod from the file path.
           - type: container
+          # Joins a stack trace's indented lines and causes with the line before them.
+          - id: stack_trace
+            type: recombine
+            combine_field: body
+            source_identifier: attributes["log.file.path"]
+            is_first_entry: not (body matches "^([[:blank:]]|Caused by:)")
+            force_flush_period: 500ms
+            max_log_size: 256KiB
+          # A Python traceback ends with one more line, the exception.
+          - id: traceback
+            type: recombine
+            combine_field: body
+            source_identifier: attributes["log.file.path"]
+            is_last_entry: not (body startsWith "Traceback (most recent call last):")
+            force_flush_period: 2s
           - {type: remove, field: 'attributes["log.file.path"]'}
           - {type: remove, field: attributes.logtag, if: attributes.logtag != nil}
-          # Extracts the severity from level=error, "level":"error", [error], or ERROR near the start of the line.
-          - type: regex_parser
-            regex: (?i)(?:\b(?:level|severity)"?[=:] ?"?|[\t\[<])(?P<level>trace|debug|info|warn|warning|error|fatal)\b
-            on_error: send_quiet
-          - type: regex_parser
-            if: attributes.level == nil
-            regex: ^.{0,60}?\b(?P<level>TRACE|DEBUG|INFO|WARN|WARNING|ERROR|FATAL)\b
-            on_error: send_quiet
-          - {type: severity_parser, parse_from: attributes.level, if: attributes.level != nil}
-          - {type: remove, field: attributes.level, if: attributes.level != nil}
       k8s_events:
         k8s_leader_elector: k8s_leader_elector
         dedup_interval: 1m
     processors:
-      # Adds the workload and node of each pod.
+      # Adds the workload, node and application labels of each pod. Siltstone finds the severity in the line.
       k8s_attributes:
         filter: {node_from_env_var: NODE_NAME}
         pod_association: [{sources: [{from: resource_attribute, name: k8s.pod.uid}]}]
         extract:
           metadata: [k8s.deployment.name, k8s.statefulset.name, k8s.daemonset.name, k8s.cronjob.name, k8s.job.name, k8s.node.name]
+          labels:
+            - {from: pod, key: app, tag_name: k8s.pod.label.app}
+            - {from: pod, key: app.kubernetes.io/name, tag_name: k8s.pod.label.app.kubernetes.io/name}
     exporters:
       otlp_grpc:
         endpoint: logs.obs.svc:7070
         auth: {authenticator: bearertokenauth}
         tls: {ca_file: /tls/ca.crt}
         timeout: 30s
+        # Abandons the connection to an indexer on a lost node.
+        keepalive: {time: 10s, timeout: 5s}
         # The queue is stored on the node's disk and retried indefinitely. When it is full, reading pauses.
         retry_on_failure: {initial_interval: 1s, max_interval: 5s, max_elapsed_time: 0}
         sending_queue:

@@ -14,7 +14,7 @@ metadata:
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [coordination.k8s.io], resources: [leases], verbs: [create]}
-  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [siltstone-operator], verbs: [get, update]}
+  - {apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [{{ include "siltstone.lease" . }}], verbs: [get, update]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -47,9 +47,15 @@ rules:
   - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, create, patch, delete]}
   - {apiGroups: [""], resources: [configmaps, persistentvolumeclaims, serviceaccounts, services], verbs: [get, list, watch, create, patch]}
   - {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [get, list, watch, create, patch]}
+  - {apiGroups: [networking.k8s.io], resources: [ingresses, networkpolicies], verbs: [get, list, watch, create, patch, delete]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [rolebindings], verbs: [get, list, watch, create, patch]}
   # Cluster certificates. The operator reads Secrets by name and cannot list them.
   - {apiGroups: [""], resources: [secrets], verbs: [get, create, patch]}
   - {apiGroups: [events.k8s.io], resources: [events], verbs: [create, patch]}
+  # Events explain why a pod or volume is not created.
+  - {apiGroups: [""], resources: [events], verbs: [list]}
+  # Replaces a claim that was never bound when its storage class is corrected.
+  - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ if not .Values.watchNamespace }}Cluster{{ end }}RoleBinding
@@ -64,6 +70,7 @@ roleRef:
   kind: {{ if not .Values.watchNamespace }}Cluster{{ end }}Role
   name: {{ include "siltstone.name" . }}-clusters
 subjects: [{kind: ServiceAccount, name: {{ include "siltstone.name" . }}, namespace: {{ .Release.Namespace }}}]
+{{- if include "siltstone.sharedRoles" . }}
 ---
 # Lets indexers authenticate and authorize callers through the API server.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -75,9 +82,22 @@ metadata:
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
-  - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews], verbs: [create]}
+  - {apiGroups: [authorization.k8s.io], resources: [subjectaccessreviews, localsubjectaccessreviews], verbs: [create]}
+  # The UID tells a recreated namespace from its predecessor.
+  - {apiGroups: [""], resources: [namespaces], verbs: [get]}
 ---
-# Lets the operator bind that role, and no other, to the indexers of each search cluster.
+# The cluster-wide part of that role, for indexers that serve only their own namespace.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: siltstone-token-reviewer
+  annotations: {helm.sh/resource-policy: keep}
+  labels: {{- include "siltstone.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create]}
+{{- end }}
+---
+# Lets the operator bind these roles, and no others, to the indexers of each search cluster, and notice deleted and recreated namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -85,7 +105,10 @@ metadata:
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterrolebindings], verbs: [get, list, watch, create, patch, delete]}
-  - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [siltstone-indexer], verbs: [bind]}
+  - {apiGroups: [rbac.authorization.k8s.io], resources: [clusterroles], resourceNames: [siltstone-indexer, siltstone-token-reviewer], verbs: [bind]}
+  - {apiGroups: [""], resources: [namespaces], verbs: [get, list, watch]}
+  # The status reports a lost node, and a quorum in one zone.
+  - {apiGroups: [""], resources: [nodes], verbs: [list, watch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -1,28 +1,40 @@
-//! Applies retention and write limits to clusters, and reports the result in each LogNamespace's status.
+//! Applies owners, retention and write limits to clusters, and reports the result in each LogNamespace's status.
 
 use super::apply::told;
 use super::dereference::ClusterObservation;
 use super::names::{MANAGER, ResourceNames};
 use super::observed::BootstrapMode;
+use super::owners;
 use super::reconcile::Context;
-use super::retention::{AppliedSettings, Settings, apply, wanted};
+use super::retention::{self, DesiredSettings, MissingSince, REMOVAL_DELAY, Settings, bounds_of, read, wanted};
 use super::write_limits::{bounded, index_setting};
 use crate::crd::{Condition, LogNamespace, LogNamespaceStatus, SearchCluster};
+use crate::kubernetes_namespace::KubernetesNamespace;
 use crate::watched::WatchCaches;
-use jiff::SignedDuration;
+use futures::FutureExt;
+use jiff::{SignedDuration, Timestamp};
 use kube::api::{Patch, PatchParams};
 use kube::runtime::reflector::Store;
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
+use siltstone_format::manifest::{RetentionError, StorageVersion};
 use std::sync::Arc;
-use std::time::Duration;
 
-/// How long applied settings are assumed to be current. A restored cluster has older ones.
+/// How long applied settings are assumed to be current. The CLI can change them.
 const KEPT: SignedDuration = SignedDuration::from_mins(10);
-/// How long a reconciliation waits for the initial list of index resources.
-const INDEXES_WAIT: Duration = Duration::from_secs(2);
 
-/// Syncs the group's settings with the SearchCluster and all LogNamespaces. If nothing changes, the group is checked every ten minutes.
+/// The settings applied to a cluster, and the outcome.
+#[derive(Debug, Default)]
+pub(super) struct AppliedSettings {
+    desired: DesiredSettings,
+    /// When the group is checked again.
+    until: Timestamp,
+    missing_since: MissingSince,
+    /// Why they could not be applied.
+    failure: Option<String>,
+}
+
+/// Syncs the group's settings with the SearchCluster and the namespaces that it serves. If nothing changes, the group is checked every ten minutes.
 pub(super) async fn sync_settings(
     cluster: &SearchCluster,
     names: &ResourceNames,
@@ -31,61 +43,108 @@ pub(super) async fn sync_settings(
     failures: &mut Vec<String>,
 ) {
     let group = seen.observed.group.as_ref().filter(|group| group.is_live && group.refusal.is_none());
-    if group.is_none() || seen.observed.start != Some(BootstrapMode::Join) {
-        return;
+    if let Some(group) = group.filter(|_| seen.observed.start == Some(BootstrapMode::Join)) {
+        match desired(cluster, context, seen) {
+            Ok(desired) => failures.extend(apply(DesiredSettings { incarnation: group.incarnation, ..desired }, names, context, seen).await),
+            Err(error) => failures.push(error.to_string()),
+        }
     }
-    let namespaces = context.watched.namespaces.state();
-    let mut settings = match wanted(cluster, &namespaces) {
-        Ok(settings) => settings,
-        Err(error) => return failures.push(error.to_string()),
-    };
-    settings.extend(index_limits(&context.watched).await);
-    let now = context.now();
-    let known = context.kept.lock().get(names).and_then(|kept| kept.told.clone());
-    if known.is_some_and(|(until, known)| until > now && known.settings == settings && known.failure.is_none()) {
-        return tell(context, &namespaces).await;
-    }
-    let failure = apply(&seen.members, &settings, context.namespace.as_deref())
-        .await
-        .err()
-        .map(|error| format!("failed to set retention and write limits: {error}"));
-    failures.extend(failure.clone());
-    let until = now.saturating_add(KEPT).unwrap_or(now);
-    context.kept.lock().entry(names.clone()).or_default().told = Some((until, AppliedSettings { settings, failure }));
-    tell(context, &namespaces).await;
+    write_statuses(context).await;
 }
 
-/// Returns the settings for the write limits of all LogIndexes and ClusterLogIndexes.
-async fn index_limits(watched: &WatchCaches) -> Settings {
-    let listed = async {
-        let _ = watched.indexes.wait_until_ready().await;
-        if let Some(indexes) = &watched.cluster_indexes {
-            let _ = indexes.wait_until_ready().await;
+fn desired(cluster: &SearchCluster, context: &Context, seen: &ClusterObservation) -> Result<DesiredSettings, RetentionError> {
+    let watched = &context.watched;
+    let log_namespaces = watched.namespaces.state_filter(|namespace| cluster.serves(namespace.metadata.namespace.as_deref()));
+    let namespaces = watched.kubernetes_namespaces.state_filter(|namespace| cluster.serves(namespace.metadata.name.as_deref()));
+    let index_limits = index_limits(cluster, watched);
+    // Older clusters can neither rename logs nor check owners.
+    let can_rename = seen.answers.values().any(|answer| answer.command_version >= u32::from(StorageVersion::V2.command_version()));
+    Ok(DesiredSettings {
+        has_index_limits: index_limits.is_some(),
+        settings: wanted(cluster, &log_namespaces)?.into_iter().chain(index_limits.unwrap_or_default()).collect(),
+        namespaces: namespaces.iter().map(|namespace| (namespace.name_any(), KubernetesNamespace::of(&namespace.metadata))).collect(),
+        versions: log_namespaces.iter().map(|namespace| (namespace.namespace().unwrap_or_default(), version_of(namespace))).collect(),
+        only: if cluster.is_confined() { cluster.namespace() } else { context.namespace.clone() },
+        tracks_owners: can_rename && !cluster.is_confined(),
+        inherit: cluster.spec.namespaces.as_ref().and_then(|namespaces| namespaces.inherit.clone()).unwrap_or_default(),
+        incarnation: 0,
+    })
+}
+
+fn version_of(namespace: &LogNamespace) -> (Option<String>, Option<i64>) {
+    (namespace.uid(), namespace.metadata.generation)
+}
+
+/// Returns the failure, if any.
+async fn apply(desired: DesiredSettings, names: &ResourceNames, context: &Context, seen: &ClusterObservation) -> Option<String> {
+    let (now, client) = (context.now(), &context.writer.client);
+    let known = context.kept.lock().get(names).and_then(|kept| kept.told.clone()).unwrap_or_default();
+    if known.until > now && known.desired == desired && known.failure.is_none() {
+        return None;
+    }
+    let mut missing_since = known.missing_since.clone();
+    let applied = async {
+        if desired.tracks_owners {
+            owners::apply(&seen.members, client, &desired).await?;
         }
+        retention::apply(&seen.members, client, &desired, &mut missing_since, now).await
     };
-    // The lists never arrive if the CRDs are not installed. A late one triggers another reconciliation.
-    let _ = tokio::time::timeout(INDEXES_WAIT, listed).await;
+    let failure = applied.await.err().map(|error| format!("failed to set retention and write limits: {error}"));
+    let removals = missing_since.values().map(|since| since.saturating_add(REMOVAL_DELAY));
+    let until = removals.chain([now.saturating_add(KEPT)]).flatten().min().unwrap_or(now);
+    let applied = AppliedSettings { desired, until, missing_since, failure: failure.clone() };
+    context.kept.lock().entry(names.clone()).or_default().told = Some(Arc::new(applied));
+    failure
+}
+
+/// Returns the settings for the write limits of LogIndexes and ClusterLogIndexes, or `None` until they have been listed. They never are if their
+/// CRDs are not installed.
+fn index_limits(cluster: &SearchCluster, watched: &WatchCaches) -> Option<Settings> {
+    watched.indexes.wait_until_ready().now_or_never()?.ok()?;
+    if let Some(indexes) = &watched.cluster_indexes {
+        indexes.wait_until_ready().now_or_never()?.ok()?;
+    }
     let own = watched.indexes.state().into_iter().map(|index| (index.namespace(), index.name_any(), index.spec.write_limit.clone()));
     let shared = watched.cluster_indexes.iter().flat_map(Store::state).map(|index| (None, index.name_any(), index.spec.write_limit.clone()));
-    bounded(own.chain(shared).filter_map(|(namespace, name, limit)| index_setting(namespace.as_deref(), &name, &limit?)).collect())
+    let served = own.chain(shared).filter(|(namespace, ..)| cluster.serves(namespace.as_deref()));
+    Some(bounded(served.filter_map(|(namespace, name, limit)| index_setting(namespace.as_deref(), &name, &limit?)).collect()))
 }
 
-/// Writes the status of each LogNamespace, once all clusters have been updated.
-async fn tell(context: &Context, namespaces: &[Arc<LogNamespace>]) {
-    let clusters = context.watched.clusters.state();
-    let failure = {
-        let kept = context.kept.lock();
-        let told: Option<Vec<_>> = clusters.iter().map(|cluster| kept.get(&ResourceNames::of(cluster))?.told.clone()).collect();
-        let Some(told) = told else { return };
-        told.into_iter().find_map(|(_, told)| told.failure)
-    };
-    for namespace in namespaces {
+/// Returns the Applied condition of a LogNamespace, or `None` if its status should stay as it is. `clusters` are sorted by name.
+fn condition_of(namespace: &LogNamespace, clusters: &[(Arc<SearchCluster>, Option<Arc<AppliedSettings>>)]) -> Option<Condition> {
+    let (name, generation) = (namespace.namespace()?, namespace.metadata.generation);
+    let condition = |is_true, reason, message: String| Some(Condition::new("Applied", is_true, reason, message, generation));
+    let title = |cluster: &SearchCluster| format!("SearchCluster {}/{}", cluster.namespace().unwrap_or_default(), cluster.name_any());
+    let serving = || clusters.iter().filter(|(cluster, _)| cluster.serves(Some(&name)) && cluster.metadata.deletion_timestamp.is_none());
+    serving().next()?;
+    if let Some((cluster, failure)) = serving().find_map(|(cluster, applied)| Some((cluster, applied.as_ref()?.failure.as_ref()?))) {
+        return condition(false, "Failed", format!("{}: {failure}", title(cluster)));
+    }
+    let is_current = |applied: &Arc<AppliedSettings>| applied.desired.versions.get(&name) == Some(&version_of(namespace));
+    if let Some((cluster, _)) = serving().find(|(_, applied)| !applied.as_ref().is_some_and(is_current)) {
+        // A restarted operator does not know what its predecessor applied.
+        let mut before = namespace.status.iter().flat_map(|status| &status.conditions);
+        let was_applied = before.any(|condition| condition.status == "True" && condition.observed_generation == generation);
+        return if was_applied { None } else { condition(false, "Waiting", format!("waiting for {}", title(cluster))) };
+    }
+    let requested = namespace.spec.retention.as_deref().and_then(|text| read(text).ok());
+    let bounded = serving().find_map(|(cluster, _)| {
+        let (requested, allowed) = (requested?, bounds_of(cluster).ok()?.clamp(requested?));
+        let bound = if allowed > requested { "minimum" } else { "maximum" };
+        (allowed != requested).then(|| format!("{} applies its {bound} retention of {allowed} instead", title(cluster)))
+    });
+    condition(true, if bounded.is_some() { "RetentionBounded" } else { "Applied" }, bounded.unwrap_or_default())
+}
+
+async fn write_statuses(context: &Context) {
+    let mut clusters = context.watched.clusters.state();
+    clusters.sort_by_key(|cluster| ResourceNames::of(cluster));
+    let applied = |cluster: &SearchCluster| context.kept.lock().get(&ResourceNames::of(cluster)).and_then(|kept| kept.told.clone());
+    let clusters: Vec<_> = clusters.iter().map(|cluster| (cluster.clone(), applied(cluster))).collect();
+    for namespace in context.watched.namespaces.state() {
+        let Some(condition) = condition_of(&namespace, &clusters) else { continue };
         let name = namespace.namespace().unwrap_or_default();
         let before = namespace.status.clone().unwrap_or_default();
-        let condition = match &failure {
-            None => Condition::new("Applied", true, "Applied", "", namespace.metadata.generation),
-            Some(failure) => Condition::new("Applied", false, "Failed", failure.clone(), namespace.metadata.generation),
-        };
         let status = LogNamespaceStatus { conditions: vec![condition.after(&before.conditions, context.now())] };
         let is_written = |status: &LogNamespaceStatus| context.written.lock().get(&name) == Some(&(namespace.resource_version(), status.clone()));
         if namespace.status.as_ref() == Some(&status) || is_written(&status) {
@@ -101,5 +160,38 @@ async fn tell(context: &Context, namespaces: &[Arc<LogNamespace>]) {
             Ok(_) => drop(context.written.lock().insert(name, (namespace.resource_version(), status))),
             Err(error) => tracing::warn!(error = told(&error), namespace = name, "failed to write the status of a LogNamespace"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::Value;
+
+    fn cluster(namespace: &str, settings: &Value, generation: Option<i64>) -> (Arc<SearchCluster>, Option<Arc<AppliedSettings>>) {
+        let cluster = json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster", "metadata": {"name": "logs", "namespace": namespace},
+            "spec": {"store": {"bucket": "b"}, "namespaces": settings}});
+        let desired = DesiredSettings { versions: [("shop".to_owned(), (None, generation))].into(), ..DesiredSettings::default() };
+        (Arc::new(serde_json::from_value(cluster).unwrap()), generation.map(|_| Arc::new(AppliedSettings { desired, ..AppliedSettings::default() })))
+    }
+
+    #[test]
+    fn the_status_names_the_cluster_that_is_awaited_and_ignores_those_of_other_teams() {
+        let mut shop: LogNamespace = serde_json::from_value(json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "LogNamespace",
+            "metadata": {"name": "default", "namespace": "shop", "generation": 2}, "spec": {"retention": "forever"}}))
+        .unwrap();
+        let (all, own, bounded) = (json!({}), json!({"scope": "Own"}), json!({"maxRetention": "1y"}));
+        let waiting = "False waiting for SearchCluster other/logs";
+        for (other, expected) in [
+            (cluster("other", &all, None), waiting),
+            (cluster("other", &all, Some(1)), waiting),
+            (cluster("other", &own, None), "True "),
+            (cluster("other", &bounded, Some(2)), "True SearchCluster other/logs applies its maximum retention of 365d instead"),
+        ] {
+            let condition = condition_of(&shop, &[cluster("obs", &all, Some(2)), other]).unwrap();
+            assert_eq!(format!("{} {}", condition.status, condition.message), expected);
+        }
+        shop.status = Some(LogNamespaceStatus { conditions: vec![Condition::new("Applied", true, "Applied", "", Some(2))] });
+        assert_eq!(condition_of(&shop, &[cluster("obs", &all, None)]), None, "a restart of the operator changes no status");
     }
 }

@@ -78,7 +78,7 @@ fn wanted(cluster: &SearchCluster, pods: &[Arc<Pod>], namespaces: &[Arc<LogNames
         // The schema guarantees that this parses.
         prices: costs.prices.as_ref().and_then(|prices| serde_json::from_value(json!(prices)).ok()),
         pods: Some(pod_groups(cluster, pods)),
-        teams: namespaces.iter().filter_map(team_of).collect(),
+        teams: namespaces.iter().filter(|namespace| cluster.serves(namespace.metadata.namespace.as_deref())).filter_map(team_of).collect(),
     }
 }
 
@@ -91,7 +91,8 @@ fn pod_groups(cluster: &SearchCluster, pods: &[Arc<Pod>]) -> Vec<PodGroup> {
     for pod in pods {
         let has_ended = matches!(pod.status.as_ref().and_then(|status| status.phase.as_deref()), Some("Succeeded" | "Failed"));
         let Some(spec) = pod.spec.as_ref().filter(|spec| spec.node_name.is_some() && !has_ended) else { continue };
-        let pool = if component_of(pod) == Component::Restore.as_str() { METADATA_POOL } else { component_of(pod) };
+        let is_metadata_task = [Component::Restore, Component::BackupCopy].iter().any(|task| task.as_str() == component_of(pod));
+        let pool = if is_metadata_task { METADATA_POOL } else { component_of(pod) };
         let node_hour = cluster.spec.costs.as_ref().and_then(|costs| costs.node_hour.as_ref()?.get(pool)?.0.parse::<Micros>().ok());
         // A node is charged once, however many of the pool's pods it runs.
         let node_hour = node_hour.map(|price| if paid_nodes.insert((pool, &spec.node_name)) { price } else { Micros(0) });
@@ -118,6 +119,17 @@ fn requested(pod: &PodSpec, resource: &str) -> f64 {
 mod tests {
     use super::*;
     use siltstone_cost::Prices;
+
+    #[test]
+    fn a_cluster_of_one_namespace_gets_no_other_team() {
+        let resource = |kind, namespace, spec| json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": kind, "metadata": {"name": "default", "namespace": namespace}, "spec": spec});
+        let namespaces = ["bank", "shop"].map(|name| Arc::new(serde_json::from_value(resource("LogNamespace", name, json!({}))).unwrap()));
+        let teams = ["All", "Own"].map(|scope| {
+            let cluster = resource("SearchCluster", "shop", json!({"store": {"bucket": "b"}, "namespaces": {"scope": scope}}));
+            wanted(&serde_json::from_value(cluster).unwrap(), &[], &namespaces).teams.len()
+        });
+        assert_eq!(teams, [2, 1]);
+    }
 
     #[test]
     fn pods_on_nodes_pay_for_their_requests_and_an_owned_node_is_paid_once() {

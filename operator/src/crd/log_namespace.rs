@@ -39,7 +39,7 @@ pub struct LogNamespaceSpec {
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LogNamespaceStatus {
-    /// Applied is True when all SearchClusters have applied the settings.
+    /// Applied is True when all SearchClusters that serve this namespace have applied the settings.
     #[serde(default)]
     #[schemars(length(max = 4))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".to_owned()]))]

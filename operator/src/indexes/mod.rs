@@ -1,4 +1,4 @@
-//! Reconciles `LogIndex` and `ClusterLogIndex`: defines the index in every SearchCluster, and reports its backfill.
+//! Reconciles `LogIndex` and `ClusterLogIndex`: defines the index in every SearchCluster that serves it, and reports its backfill.
 //!
 //! Defining an unchanged index only reads its status, so an idle operator writes nothing. Not handled here: an index's write limit, which is a
 //! setting of the cluster (`cluster::namespaces`).
@@ -38,7 +38,7 @@ const CONCURRENCY: u16 = 8;
 
 /// Runs forever: the watch streams never end.
 pub(crate) async fn run(context: Arc<Context>) {
-    let client = context.writer.client.clone();
+    let client = context.watch_client.clone();
     match &context.namespace {
         // An operator for one namespace has no permissions for cluster-scoped resources.
         Some(namespace) => control(Api::<LogIndex>::namespaced(client, namespace), context.clone()).await,
@@ -89,7 +89,7 @@ async fn reconcile<R: IndexResource>(index: &R, context: &Context) -> kube::Resu
         let status = response.ok().and_then(|response| response.index?.status);
         status.ok_or_else(|| IndexerCallError::Blocked("the indexer's response has no status".to_owned()))
     };
-    let responses = call_clusters(context, PUT_INDEX_METHOD, &index.request().encode_to_vec()).await;
+    let responses = call_clusters(index, context, PUT_INDEX_METHOD, &index.request().encode_to_vec()).await;
     let responses: Vec<_> = responses.into_iter().map(|(cluster, response)| (cluster, response.and_then(progress))).collect();
     let status = status_of(index, &responses, context.now());
     if index.index_status() != Some(&status) {
@@ -104,7 +104,7 @@ async fn reconcile<R: IndexResource>(index: &R, context: &Context) -> kube::Resu
 
 async fn remove<R: IndexResource>(index: &R, context: &Context, waited: SignedDuration) -> kube::Result<Action> {
     let request = DropIndexRequest { name: index.name_any(), namespace: index.namespace().unwrap_or_default() };
-    for (cluster, response) in call_clusters(context, DROP_INDEX_METHOD, &request.encode_to_vec()).await {
+    for (cluster, response) in call_clusters(index, context, DROP_INDEX_METHOD, &request.encode_to_vec()).await {
         let Err(error) = response else { continue };
         if waited < REMOVAL_MAX {
             tracing::warn!(%error, cluster, index = request.name, "failed to drop an index; retrying");
@@ -116,10 +116,15 @@ async fn remove<R: IndexResource>(index: &R, context: &Context, waited: SignedDu
     Ok(Action::await_change())
 }
 
-/// Calls every cluster that is not being deleted. The responses are sorted by its name, so that the status does not change with their order.
-async fn call_clusters(context: &Context, method: &str, body: &[u8]) -> Vec<(String, Result<Vec<u8>, IndexerCallError>)> {
+/// Calls every cluster that serves the index and is not being deleted. The responses are sorted by its name, so that the status is stable.
+async fn call_clusters<R: IndexResource>(
+    index: &R,
+    context: &Context,
+    method: &str,
+    body: &[u8],
+) -> Vec<(String, Result<Vec<u8>, IndexerCallError>)> {
     let clusters = context.watched.clusters.state().into_iter().filter(|cluster| cluster.metadata.deletion_timestamp.is_none());
-    let calls = clusters.map(|cluster| async move {
+    let calls = clusters.filter(|cluster| cluster.serves(index.meta().namespace.as_deref())).map(|cluster| async move {
         let names = ResourceNames::of(&cluster);
         (format!("{}/{}", names.namespace, names.cluster), call_indexer(context, &names, method, body.to_vec(), CALL_TIMEOUT).await)
     });
