@@ -8,7 +8,7 @@ use siltstone_ingest::{IncomingEntry, RequestKey};
 use siltstone_metadata_client::local::{LocalMetadata, ProposalFault};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_publish::{
-    PublishConfig, Publisher, PublisherLeadership, backups_of, claim_first, claim_next, load_backup, remove_backup, request_backup,
+    BackupCopy, PublishConfig, Publisher, PublisherLeadership, backups_of, claim_first, claim_next, load_backup, remove_backup, request_backup,
 };
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::query::RowFilter;
@@ -383,4 +383,31 @@ async fn a_superseded_group_collects_nothing() {
     let error = indexer.collector().unwrap().collect(true).await.unwrap_err();
     assert!(error.to_string().contains("superseded") && error.kind() == ErrorKind::Fenced, "{error}");
     assert_eq!(group.manifest().batches_retired_before(i64::MAX).count(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copied_backup_is_searched_without_the_original_store() {
+    let Bed { clock, group, store } = Bed::new();
+    let indexer = start(&store, &group, &clock).await;
+    let mut publisher = Publisher::new(PublishConfig::default(), store.clone(), group.clone(), clock.clone(), Arc::new(Leads));
+    let target: Arc<dyn ObjectStore> = Arc::new(MemoryStore::new());
+    for name in ["monday", "tuesday"] {
+        write_with(&indexer, "shop", vec![EntryVector { field: "text".into(), values: vec![0.5, 1.0] }]).await.unwrap();
+        indexer.settle().await.unwrap();
+        write(&indexer, "shop").await.unwrap();
+        request_backup(&*group, name).await.unwrap();
+        publisher.round().await.unwrap();
+        let backup = backups_of(&group.manifest()).pop().unwrap().1.unwrap();
+        let mut copy = BackupCopy::open(&*store, &*target).await.unwrap();
+        copy.add(&backup).await.unwrap();
+        copy.retain(&[name.to_owned()]).await.unwrap();
+    }
+    drop((indexer, publisher, store));
+
+    let manifest = load_backup(&*target, None).await.unwrap();
+    assert!(is_whole(&*target, &manifest).await && load_backup(&*target, Some("monday")).await.is_err());
+    let (claim, mut machine) = (claim_next(&*target, 0, 1).await.unwrap(), siltstone_machine::Machine::of(manifest));
+    machine.begin_life(claim.incarnation, claim.life).unwrap();
+    let restored = start(&target, &Arc::new(LocalMetadata::with_machine(machine, clock.clone())), &clock).await;
+    assert_eq!(count(&restored, "shop").await, 4);
 }

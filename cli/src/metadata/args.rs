@@ -1,6 +1,7 @@
 //! Command-line arguments. The doc comments are the `--help` text.
 
 use crate::metadata::address::member_address;
+use crate::metadata::backup_copy::CopyBackupsArgs;
 use crate::metadata::gpu_pool::GpuPoolCommand;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
@@ -27,7 +28,7 @@ pub enum MetadataCommand {
     Snapshot(GroupArgs),
     /// Take a backup: publish the group's state to the object store and protect the objects it references from deletion.
     Backup(BackupArgs),
-    /// List or remove backups.
+    /// List, copy or remove backups.
     Backups(BackupsArgs),
     /// Show or set the schedule and budget of the GPU pool.
     #[command(subcommand)]
@@ -139,7 +140,7 @@ pub struct ServeArgs {
     /// Allow listening on a non-loopback address without TLS. Anyone who can connect has full access.
     #[arg(long, env = "SILTSTONE_INSECURE", value_parser = BoolishValueParser::new())]
     pub insecure: bool,
-    /// Object store of the cluster, the same for all members: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME. The leader claims the
+    /// Object store of the cluster, the same for all members: a directory or an s3://, gs:// or az:// URL. The leader claims the
     /// store, publishes the group's state to it, and writes backups there. Default: no publishing and no backups.
     #[arg(long, env = "SILTSTONE_STORE", value_name = "URL")]
     pub store: Option<String>,
@@ -273,7 +274,7 @@ pub struct BackupsArgs {
     #[arg(long)]
     pub json: bool,
     /// Read from this object store instead of the group, for example if the group is lost: a directory or
-    /// s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// an s3://, gs:// or az:// URL.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
     #[command(flatten)]
@@ -287,6 +288,9 @@ pub struct BackupsArgs {
 pub enum BackupsCommand {
     /// Remove a backup. Objects that only this backup retained will be deleted.
     Remove(RemoveBackupArgs),
+    /// Copy backups and their logs to another object store, from which they can be restored if the first is lost. Only objects that the target
+    /// does not have yet are transferred.
+    Copy(CopyBackupsArgs),
 }
 
 /// Options for removing a backup.
@@ -329,7 +333,7 @@ fn incarnation(text: &str) -> Result<Incarnation, String> {
 #[derive(Args, Debug)]
 #[group(id = "from", required = true, multiple = false, args = ["backup", "newest"])]
 pub struct RestoreArgs {
-    /// Object store that contains the backup: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Object store that contains the backup: a directory or an s3://, gs:// or az:// URL.
     #[arg(long, value_name = "URL")]
     pub store: String,
     /// Name of the backup to restore.
@@ -359,7 +363,7 @@ pub struct RecoverArgs {
     /// Data directory to create. Must be empty, nonexistent, or left by a failed attempt, which is then resumed.
     #[arg(long, value_name = "DIR")]
     pub into: PathBuf,
-    /// Object store that the group owns: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME.
+    /// Object store that the group owns: a directory or an s3://, gs:// or az:// URL.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
     /// The group has no object store. Nothing then guards against a second recovery, or against the old members returning.

@@ -126,7 +126,7 @@ pub(crate) fn time(at_ms: i64) -> String {
 }
 
 /// Formats a size in the largest unit that gives a value of at least 1.
-fn size(bytes: u64) -> String {
+pub(crate) fn size(bytes: u64) -> String {
     let units = ["B", "kB", "MB", "GB", "TB"];
     let (mut value, mut unit) = (bytes as f64, 0);
     while value >= 1_000.0 && unit + 1 < units.len() {

@@ -2,7 +2,7 @@
 
 use siltstone_core::{Incarnation, text_with_causes, with_causes};
 use siltstone_disk::LockError;
-use siltstone_metadata_publish::{LoadError, OwnerError};
+use siltstone_metadata_publish::{CopyError, LoadError, OwnerError};
 use siltstone_raft::IncarnationError;
 use siltstone_raft::serve::{ServeError, TlsError};
 use siltstone_raft::{DirectoryError, StartError};
@@ -103,6 +103,9 @@ pub enum CommandError {
     /// The backups in a store could not be read.
     #[error(transparent)]
     Load(#[from] LoadError),
+    /// Backups could not be copied.
+    #[error(transparent)]
+    Copy(#[from] CopyError),
     /// A requested backup did not complete in time.
     #[error(
         "backup {name:?} was requested but has not completed after {waited_s} s{}; it will complete once the object store accepts it\n  help: check \

@@ -4,6 +4,7 @@
 
 mod address;
 mod args;
+mod backup_copy;
 mod backups;
 mod client;
 mod dump;
@@ -53,6 +54,7 @@ async fn run_here(command: &MetadataCommand, out: &mut (dyn Write + Send)) -> Re
         MetadataCommand::Backup(args) => backups::take(args, out).await,
         MetadataCommand::Backups(args) => match &args.command {
             None => backups::list(args, out).await,
+            Some(BackupsCommand::Copy(args)) => backup_copy::copy(args, out).await,
             Some(BackupsCommand::Remove(args)) => backups::remove(args, out).await,
         },
         MetadataCommand::GpuPool(command) => gpu_pool::run(command, out).await,

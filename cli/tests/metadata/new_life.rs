@@ -185,3 +185,30 @@ async fn a_recovery_supersedes_a_later_life_only_where_it_is_named() {
     let (code, text) = lost.recover("other", &["--yes"]).await;
     assert!(code == 1 && text.contains("its latest published change") && !lost.path("other").exists(), "{text}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_is_restored_from_its_copy_after_the_store_is_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let [source, target, data] = ["store", "copy", "data"].map(|name| dir.path().join(name).display().to_string());
+    let store = Arc::new(DirectoryStore::open(Arc::new(RealDisk), Path::new(&source)).await.unwrap());
+    let group = Arc::new(LocalMetadata::new(LIFE, Arc::new(SystemClock)));
+    let mut publisher = Publisher::new(PublishConfig::default(), store, group.clone(), Arc::new(SystemClock), Arc::new(Leads));
+    for name in ["monday", "tuesday"] {
+        siltstone_metadata_publish::request_backup(group.as_ref(), name).await.unwrap();
+        publisher.round().await.unwrap();
+    }
+    let copy = async |more: &[&str]| cli(&[&["backups", "copy", "--store", &source, "--to", &target], more].concat()).await;
+    let (code, text) = copy(&[]).await;
+    assert!(code == 0 && text.contains("copied backup monday") && text.contains("copied backup tuesday"), "{text}");
+    let (code, text) = copy(&["--prune", "tusday"]).await;
+    assert!(code == 1 && text.contains("newest backups: tuesday, monday"), "{text}");
+    assert_eq!(copy(&["--prune", "--skip-missing", "tusday"]).await.0, 1);
+    let (code, text) = copy(&["--prune", "--skip-missing", "tuesday", "sunday"]).await;
+    assert!(code == 0 && text.contains("0 new objects"), "{text}");
+
+    std::fs::remove_dir_all(&source).unwrap();
+    let (_, listed) = cli(&["backups", "--store", &target]).await;
+    assert!(listed.contains("tuesday") && !listed.contains("monday"), "{listed}");
+    let (code, text) = cli(&["restore", "--newest", "--id", "1", "--address", "127.0.0.1:1", "--store", &target, "--data", &data, "--yes"]).await;
+    assert!(code == 0 && holds_member(Path::new(&data)), "{text}");
+}

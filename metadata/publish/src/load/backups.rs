@@ -2,6 +2,7 @@
 
 use super::roots::{read_root, roots, shard_path};
 use super::{LoadError, NEWEST_TRIES, RootKey, read_checked};
+use crate::copy::is_copy;
 use siltstone_core::{CommitIndex, Epoch, Incarnation};
 use siltstone_format::manifest::{BackupRoot, Manifest};
 use siltstone_format::snapshot::ShardContent;
@@ -76,6 +77,13 @@ async fn backups_in_roots(store: &dyn ObjectStore, roots: &[RootKey]) -> Result<
     let mut backups = Vec::<BackupInfo>::new();
     for life in lives {
         let newest_first: Vec<&RootKey> = roots.iter().rev().filter(|root| root.incarnation == life).collect();
+        if is_copy(store, life).await? {
+            // A root also lists backups that were never copied, and omits those that the group removed after they were copied.
+            for root in newest_first {
+                backups.extend(backups_in_root(store, root).await?.into_iter().filter(|backup| backup.root() == *root));
+            }
+            continue;
+        }
         let told = readable(store, &newest_first).await?;
         // A restored group only knows its predecessor's backups up to the restore point. The predecessor's own root lists them all.
         backups.extend(told.into_iter().filter(|backup| backup.incarnation == life));
@@ -88,7 +96,7 @@ async fn backups_in_roots(store: &dyn ObjectStore, roots: &[RootKey]) -> Result<
 pub(super) async fn find(store: &dyn ObjectStore, name: &str) -> Result<RootKey, LoadError> {
     let backups = list_backups(store).await?;
     let found = backups.iter().rev().find(|backup| backup.name == name);
-    found.map(BackupInfo::root).ok_or_else(|| LoadError::NoBackup { place: store.place(), name: name.to_owned() })
+    found.map(BackupInfo::root).ok_or_else(|| LoadError::no_backup(store.place(), name, &backups))
 }
 
 /// Returns the backups listed by the first readable root.

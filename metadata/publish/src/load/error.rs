@@ -1,5 +1,6 @@
 //! Errors loading a published snapshot.
 
+use super::BackupInfo;
 use crate::owner::OwnerError;
 use siltstone_core::ErrorKind;
 use siltstone_format::snapshot::SnapshotError;
@@ -29,16 +30,25 @@ pub enum LoadError {
         place: String,
     },
     /// No backup has this name.
-    #[error("failed to load backup {name:?}: not found in {place}")]
+    #[error("failed to load backup {name:?}: not found in {place}; newest backups: {newest}")]
     NoBackup {
         /// The store.
         place: String,
         /// The name.
         name: String,
+        /// The names of the newest backups in the store.
+        newest: String,
     },
 }
 
 impl LoadError {
+    /// Returns the error for a name that is not among a store's backups, which are sorted from oldest to newest.
+    #[must_use]
+    pub fn no_backup(place: String, name: &str, backups: &[BackupInfo]) -> Self {
+        let newest: Vec<&str> = backups.iter().rev().take(5).map(|backup| backup.name.as_str()).collect();
+        Self::NoBackup { place, name: name.to_owned(), newest: if newest.is_empty() { "none".to_owned() } else { newest.join(", ") } }
+    }
+
     /// Returns the error category, which determines how the caller should react.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {

@@ -210,7 +210,7 @@ async fn standing(store: &dyn ObjectStore, incarnation: Incarnation) -> Result<O
 }
 
 /// Lists the incarnations in the keys of the owner objects.
-async fn owners(store: &dyn ObjectStore) -> Result<Vec<Incarnation>, OwnerError> {
+pub(crate) async fn owners(store: &dyn ObjectStore) -> Result<Vec<Incarnation>, OwnerError> {
     let objects = list_all(store, &owners_prefix()).await?;
     let owner = |key| match ObjectPath::parse(key) {
         Ok(ObjectPath::Owner { incarnation }) => Some(incarnation),

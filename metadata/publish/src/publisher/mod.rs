@@ -30,6 +30,7 @@ mod collect;
 mod config;
 mod error;
 mod monitor;
+mod other_owner;
 mod successor;
 mod term;
 
@@ -151,6 +152,10 @@ impl Publisher {
                     self.insight.note_refused(error);
                     match error {
                         PublishError::Owner(OwnerError::Superseded { .. }) => self.lead.supersede(&error.to_string()),
+                        PublishError::Owner(OwnerError::OtherOwner { .. }) => {
+                            let owner = other_owner::describe(self.store.as_ref(), self.clock.now_ms()).await;
+                            self.lead.refuse(&format!("{error}{owner}"));
+                        }
                         _ => self.lead.refuse(&error.to_string()),
                     }
                 }

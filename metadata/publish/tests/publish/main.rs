@@ -1,6 +1,7 @@
 //! Owner objects, published snapshots and backups, on stores that fail and lag.
 
 mod backups;
+mod copies;
 mod interleavings;
 mod load;
 mod owner;
