@@ -27,7 +27,7 @@ pub use memory::{memory_limit, parse_bytes};
 pub use node::Node;
 pub use peers::{PeerConfig, PeerTls};
 pub use process::{Process, ProcessConfig, ProcessError, Stop, wait_for_stop_signal};
-pub use siltstone_api::{Authenticator, NamespacePolicy};
+pub use siltstone_api::{AuditConfig, AuditLevel, Authenticator, NamespacePolicy};
 pub use siltstone_indexer::{Role, RoleError, Roles};
 pub use siltstone_metadata_client::remote::RemoteConfig;
 pub use siltstone_search::gpu::BackendKind;

@@ -4,8 +4,8 @@ use crate::descriptors;
 use crate::report::Reporting;
 use crate::{FatalNodeError, Node, NodeConfig, NodeError, NodeParts, PeerConfig};
 use siltstone_api::{
-    AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup,
-    StaticTokens,
+    AllowAllOnLoopback, AuditConfig, AuditError, AuditLog, AuthError, Authenticator, ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping,
+    ServeConfig, ServeError, Startup, StaticTokens,
 };
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
@@ -44,6 +44,8 @@ pub struct ProcessConfig {
     pub namespaces: NamespacePolicy,
     /// Additional HTTP handlers, such as the web UI.
     pub gateway: Option<Gateway>,
+    /// The audit log. Default: none.
+    pub audit: Option<AuditConfig>,
 }
 
 impl ProcessConfig {
@@ -62,6 +64,7 @@ impl ProcessConfig {
             mapping: OtlpMapping::default(),
             namespaces: NamespacePolicy::default(),
             gateway: None,
+            audit: None,
         }
     }
 }
@@ -86,6 +89,9 @@ pub enum ProcessError {
     /// Authentication could not be configured.
     #[error(transparent)]
     Auth(#[from] AuthError),
+    /// The audit log could not be opened.
+    #[error(transparent)]
+    Audit(#[from] AuditError),
     /// The TLS certificate could not be loaded.
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -125,7 +131,7 @@ impl ProcessError {
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::NoNextPort { .. } | Self::Peers { .. } | Self::Auth(_) | Self::Tls(_) => ErrorKind::InvalidInput,
+            Self::NoNextPort { .. } | Self::Peers { .. } | Self::Auth(_) | Self::Audit(_) | Self::Tls(_) => ErrorKind::InvalidInput,
             Self::Data { source, .. } if source.kind() == io::ErrorKind::PermissionDenied => ErrorKind::PermissionDenied,
             Self::Data { .. } | Self::Listen(_) => ErrorKind::Unavailable,
             Self::Lock(error) => error.kind(),
@@ -167,6 +173,7 @@ pub struct Process {
     pub http: SocketAddr,
     node: Node,
     reporting: Reporting,
+    audit: Option<AuditLog>,
     metering: JoinSet<()>,
     stop: watch::Sender<bool>,
     served: JoinHandle<Result<(), ServeError>>,
@@ -202,7 +209,7 @@ impl Process {
     /// Nothing is left running after an error.
     pub async fn start(config: ProcessConfig) -> Result<Self, ProcessError> {
         let mut signals = Signals::hear()?;
-        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, namespaces, gateway } = config;
+        let ProcessConfig { mut node, listen, listen_http, peers, listen_metrics, tls, tokens, access, mapping, namespaces, gateway, audit } = config;
         let listen_http = match listen_http {
             Some(addr) => addr,
             None => SocketAddr::new(listen.ip(), port_after(listen)?),
@@ -217,17 +224,18 @@ impl Process {
         };
         let tls = tls.map(ServerTls::open).transpose()?;
         let lock = lock(&node.data)?;
+        let audit = audit.as_ref().map(AuditLog::open).transpose()?;
         // Bind before opening the data, so that an address in use is reported immediately.
-        let (grpc, http) = (siltstone_api::bind(listen).await?, siltstone_api::bind(listen_http).await?);
+        let (grpc, http) = (siltstone_api::bind(listen)?, siltstone_api::bind(listen_http)?);
         let addr = |listener: &TcpListener| listener.local_addr().map_err(ProcessError::Listen);
         let (grpc_addr, http_addr) = (addr(&grpc)?, addr(&http)?);
         if node.group.is_some() {
-            node.peers = Some(peers.bind().await?);
+            node.peers = Some(peers.bind()?);
         }
         let clock: Arc<dyn Clock> = Arc::new(SystemClock);
         let (fatal_sender, fatal) = watch::channel(None);
         let startup = Startup::default();
-        let reporting = Reporting::start(listen_metrics, node.memory_bytes_max).await?;
+        let reporting = Reporting::start(listen_metrics, node.memory_bytes_max)?;
         let (waits, told) = (startup.clone(), reporting.clone());
         let parts = NodeParts {
             disk: Arc::new(RealDisk),
@@ -240,8 +248,17 @@ impl Process {
             }),
         };
         let (stop, stopped) = watch::channel(false);
-        let config =
-            ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, gateway, connections_max: descriptors::connections_max(descriptors) };
+        let config = ServeConfig {
+            grpc,
+            http,
+            tls,
+            authenticator,
+            mapping,
+            namespaces,
+            gateway,
+            audit: audit.clone(),
+            connections_max: descriptors::connections_max(descriptors),
+        };
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
         let node = tokio::select! {
             node = Node::start(node, parts) => node.map_err(|error| ProcessError::from(Box::new(error))),
@@ -250,9 +267,9 @@ impl Process {
         match node {
             Ok(node) => {
                 startup.open(node.indexer().clone()).await;
-                reporting.begin(node.running());
+                reporting.begin(node.running(), audit.clone());
                 let metering = JoinSet::from_iter([node.indexer().costs().clone().run()]);
-                Ok(Self { grpc: grpc_addr, http: http_addr, node, reporting, metering, stop, served, fatal, signals, _lock: lock })
+                Ok(Self { grpc: grpc_addr, http: http_addr, node, reporting, audit, metering, stop, served, fatal, signals, _lock: lock })
             }
             Err(error) => {
                 served.abort();
@@ -262,12 +279,14 @@ impl Process {
         }
     }
 
-    /// Waits for Ctrl-C or SIGTERM, a storage failure, or the loss of the metadata group. Everything keeps running until the caller acts.
+    /// Waits for Ctrl-C or SIGTERM, a storage or GPU failure, or the loss of the metadata group. Everything keeps running until the caller acts.
     ///
     /// # Errors
     /// Returns an error if the server failed.
     pub async fn wait(&mut self) -> Result<Stop, ProcessError> {
+        let gpu = self.node.indexer().gpu_batcher().cloned();
         tokio::select! {
+            Some(error) = async { Some(gpu?.failure().await) } => Ok(Stop::Fatal(FatalNodeError::Gpu { cause: error.to_string() })),
             () = self.signals.stop() => Ok(Stop::Asked),
             end = fatal(&mut self.fatal) => Ok(Stop::Fatal(end)),
             ended = &mut self.served => {
@@ -290,6 +309,9 @@ impl Process {
         self.node.indexer().cluster().leave().await;
         if !self.served.is_finished() {
             let _ = self.served.await;
+        }
+        if let Some(audit) = &self.audit {
+            audit.flush().await;
         }
         self.node.indexer().gpu_pool().close().await;
         drop(self.metering);

@@ -3,8 +3,8 @@
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::{HeaderMap, header};
-use siltstone_access::NARROW_HEADER;
+use axum::http::{Extensions, HeaderMap};
+use siltstone_access::{CallOrigin, NARROW_HEADER};
 use siltstone_client::Client;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::search_client::SearchClient;
@@ -24,15 +24,16 @@ pub(crate) struct Backend {
     credentials: Credentials,
 }
 
-/// The headers that identify the caller.
+/// The headers that identify the caller, and the origin of its request.
 #[derive(Clone, Default)]
-pub(crate) struct Credentials(HeaderMap);
+pub(crate) struct Credentials(HeaderMap, CallOrigin);
 
 impl Interceptor for Credentials {
     fn call(&mut self, mut request: tonic::Request<()>) -> Result<tonic::Request<()>, Status> {
         let mut headers = std::mem::take(request.metadata_mut()).into_headers();
         headers.extend(self.0.clone());
         *request.metadata_mut() = MetadataMap::from_headers(headers);
+        request.extensions_mut().insert(self.1);
         Ok(request)
     }
 }
@@ -43,10 +44,12 @@ impl Backend {
         Self { grpc, credentials: Credentials::default() }
     }
 
-    /// Returns a backend with the credentials from these headers.
-    pub(crate) fn as_caller(&self, headers: &HeaderMap) -> Self {
-        let passed_on = headers.iter().filter(|(name, _)| *name == header::AUTHORIZATION || *name == NARROW_HEADER);
-        Self { grpc: self.grpc.clone(), credentials: Credentials(passed_on.map(|(name, value)| (name.clone(), value.clone())).collect()) }
+    /// Returns a backend with the credentials of a request. The audit log attributes its calls to `api`.
+    pub(crate) fn as_caller(&self, headers: &HeaderMap, extensions: &Extensions, api: &'static str) -> Self {
+        let names = ["authorization", NARROW_HEADER, "user-agent", "x-forwarded-for"];
+        let passed_on = headers.iter().filter(|(name, _)| names.contains(&name.as_str())).map(|(name, value)| (name.clone(), value.clone()));
+        let origin = CallOrigin { gateway: Some(api), ..extensions.get::<CallOrigin>().copied().unwrap_or_default() };
+        Self { grpc: self.grpc.clone(), credentials: Credentials(passed_on.collect(), origin) }
     }
 
     pub(crate) fn search(&self) -> SearchClient<InterceptedService<Router, Credentials>> {

@@ -37,7 +37,7 @@ pub(crate) async fn read_body(body: Body) -> Result<axum::body::Bytes, WebError>
 }
 
 async fn answer(State(backend): State<Backend>, Path(endpoint): Path<String>, request: Request) -> Result<impl IntoResponse, WebError> {
-    let (backend, mut params) = (backend.as_caller(request.headers()), Params::new(SystemClock.now_ns()));
+    let (backend, mut params) = (backend.as_caller(request.headers(), request.extensions(), "json"), Params::new(SystemClock.now_ns()));
     params.add_form(request.uri().query().unwrap_or_default().as_bytes());
     // Detect JSON by its first byte, because `curl -d` labels everything as a form.
     match read_body(request.into_body()).await?.trim_ascii() {

@@ -1,5 +1,6 @@
 //! Authenticates a call and computes its scope once its namespaces are known.
 
+use crate::audit;
 use axum::http::HeaderMap;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER, Permission};
@@ -18,7 +19,9 @@ pub(super) struct AuthenticatedCaller {
 
 impl AuthenticatedCaller {
     pub(super) async fn new(authenticator: &dyn Authenticator, credentials: &Credentials) -> Result<Self, AuthError> {
-        Ok(Self { caller: authenticator.identify(credentials).await?, narrowed_to: credentials.narrowed_to() })
+        let caller = authenticator.identify(credentials).await;
+        audit::note_caller(caller.as_ref().map(|caller| caller.identity()));
+        Ok(Self { caller: caller?, narrowed_to: credentials.narrowed_to() })
     }
 
     /// Whether the call restricts itself to a subset of the caller's namespaces.
@@ -28,6 +31,14 @@ impl AuthenticatedCaller {
 
     /// Returns the caller's scope for the requested namespaces, limited by the call's own restriction.
     pub(super) async fn scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
+        let scope = self.narrowed_scope(right, asked).await?;
+        if let (Permission::Write, AccessTarget::Namespaces(names)) = (right, asked) {
+            audit::note_write(names, &scope);
+        }
+        Ok(scope)
+    }
+
+    async fn narrowed_scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         let Some(names) = &self.narrowed_to else { return self.caller.scope(right, asked).await };
         let scope = match asked {
             // Skip the permission checks for excluded namespaces.
@@ -93,6 +104,11 @@ mod tests {
 
     #[tonic::async_trait]
     impl Caller for Directory {
+        fn identity(&self) -> siltstone_access::Identity<'_> {
+            static NAMELESS: Principal = Principal(String::new());
+            siltstone_access::Identity { user: &NAMELESS, provider: "test" }
+        }
+
         async fn scope(&self, _: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
             let AccessTarget::Namespaces(names) = asked else { return Err(AuthError::Unavailable { reason: "it is away".to_owned() }) };
             self.0.lock().push(names.clone());

@@ -1,5 +1,6 @@
 //! `siltstone.v1.Costs`. Reports are filtered by the caller's permissions, and settings require administering all namespaces.
 
+use super::audit;
 use super::caller::{identify, status_of_auth};
 use super::status::{status_of, status_of_answer};
 use serde_json::json;
@@ -27,6 +28,7 @@ impl costs_server::Costs for CostsService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let GetCostsRequest { start_ms, end_ms, namespaces, hourly, by_index } = request.into_inner();
         let (period, asked) = (Period { start_ms, end_ms }.in_hours(), BTreeSet::from_iter(namespaces));
+        audit::note_namespaces(&asked);
         if start_ms >= end_ms {
             return Err(Status::invalid_argument("invalid period: the start must be before the end"));
         }
@@ -57,6 +59,7 @@ impl costs_server::Costs for CostsService {
     }
 
     async fn configure_costs(&self, request: Request<ConfigureCostsRequest>) -> Result<Response<ConfigureCostsResponse>, Status> {
+        audit::note_details(|| json!({"settings": request.get_ref().settings_json}));
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
         if !scope.administers_all() {

@@ -2,8 +2,10 @@
 //!
 //! The query of a delete often contains the secret that is being removed, so it must never be logged or stored.
 
+use super::audit;
 use super::caller::{AuthenticatedCaller, status_of_auth};
 use super::status::status_of_answer;
+use serde_json::json;
 use siltstone_access::{AccessTarget, AuthError, Permission};
 use siltstone_core::CallerScope;
 use siltstone_format::manifest::Manifest;
@@ -31,6 +33,8 @@ pub(super) struct DeleteCall<'a> {
 impl DeleteCall<'_> {
     pub(super) async fn entries(self, request: v1::DeleteEntriesRequest) -> Result<v1::DeleteEntriesResponse, Status> {
         let v1::DeleteEntriesRequest { namespace, query, start_ns, end_ns, dry_run, min_commit } = request;
+        audit::note_change(&namespace, || json!({"dry_run": dry_run}));
+        audit::note_range(start_ns, end_ns);
         let scope = self.scope(Some(&namespace)).await?;
         let min_commit = commit_token_of(&min_commit).map_err(status_of_answer)?;
         let outcome = self.engine.delete(&scope, DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run }).await;
@@ -38,6 +42,7 @@ impl DeleteCall<'_> {
     }
 
     pub(super) async fn namespace(self, request: v1::RemoveNamespaceRequest) -> Result<v1::RemoveNamespaceResponse, Status> {
+        audit::note_change(&request.namespace, || json!({"dry_run": request.dry_run}));
         let scope = self.scope(Some(&request.namespace)).await?;
         let outcome = self.engine.delete_namespace(&scope, &request.namespace, request.dry_run).await;
         Ok(v1::RemoveNamespaceResponse { result: Some(wire_outcome(outcome.map_err(status_of_answer)?)) })
@@ -56,6 +61,7 @@ impl DeleteCall<'_> {
 
 fn wire_outcome(outcome: DeleteOutcome) -> v1::DeleteResult {
     let DeleteOutcome { rows, id, commit, deadline_ms, hints } = outcome;
+    audit::note_details(|| json!({"entries": rows, "delete_id": id}));
     v1::DeleteResult { count: rows, id, commit_token: commit.to_string(), deadline_ms, hints }
 }
 

@@ -6,11 +6,14 @@ use super::connection_limiter::{ConnectionLimiter, LimitedConnection};
 use super::stopped;
 use axum::Router;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use siltstone_access::CallOrigin;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tonic::transport::server::Connected;
 
 /// A connection is closed if the headers of its next request do not arrive within this time, including when it is idle.
 const HEADERS_WAIT: Duration = Duration::from_secs(60);
@@ -33,8 +36,13 @@ pub(super) async fn serve(mut door: ConnectionLimiter, routes: Router, mut stop:
 async fn connection(guest: LimitedConnection, routes: Router, mut stop: watch::Receiver<bool>) {
     let mut builder = http1::Builder::new();
     builder.timer(TokioTimer::new()).header_read_timeout(HEADERS_WAIT);
+    let (routes, origin) = (TowerToHyperService::new(routes), CallOrigin { address: guest.connect_info().remote_addr(), gateway: None });
+    let service = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
+        request.extensions_mut().insert(origin);
+        routes.call(request)
+    });
     // A live tail upgrades to a WebSocket.
-    let connection = builder.serve_connection(TokioIo::new(guest), TowerToHyperService::new(routes)).with_upgrades();
+    let connection = builder.serve_connection(TokioIo::new(guest), service).with_upgrades();
     tokio::pin!(connection);
     let ended = tokio::select! {
         ended = connection.as_mut() => ended,

@@ -65,7 +65,7 @@ fn is_packed(headers: &HeaderMap) -> bool {
 }
 
 /// Returns the gRPC code of a response. Errors are in the headers, and a call that is streaming has not failed yet.
-fn code_of(response: &Response) -> Code {
+pub(super) fn code_of(response: &Response) -> Code {
     if let Some(code) = response.headers().get("grpc-status") {
         return Code::from_bytes(code.as_bytes());
     }

@@ -3,6 +3,7 @@
 use super::Loki;
 use super::error::LokiError;
 use super::params::{LokiParams, is_categorized, is_drilldown};
+use crate::audit;
 use crate::caller::{AuthenticatedCaller, credentials_of};
 use crate::otlp::read_body;
 use crate::tenant::tenants_of;
@@ -41,7 +42,13 @@ impl LokiRequest {
         // Authenticate before reading the body.
         let caller = AuthenticatedCaller::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
         let form = if method == Method::POST || method == Method::PUT { read_body(request).await.map_err(LokiError::Body)? } else { Bytes::new() };
-        Ok(Self { params: LokiParams::new(uri.query().unwrap_or_default(), &form), headers, caller, now_ns: loki.clock.now_ns() })
+        let params = LokiParams::new(uri.query().unwrap_or_default(), &form);
+        if uri.path() != super::DELETE_PATH {
+            audit::note_query(|| params.all(&["query", "match[]", "match"]).collect::<Vec<_>>().join("\n"));
+        }
+        audit::note_range(params.time_ns("start").ok().flatten(), params.time_ns("end").ok().flatten());
+        audit::note_details(|| serde_json::json!({"tenants": tenants_of(&headers)}));
+        Ok(Self { params, headers, caller, now_ns: loki.clock.now_ns() })
     }
 
     /// The tenants that the request restricts itself to, if any.
@@ -83,17 +90,20 @@ impl LokiRequest {
 
     /// Returns the caller's read scope over the namespaces that these selectors match.
     pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
-        let mut names = loki.namespaces(selectors);
+        let (mut names, named) = (loki.namespaces(selectors), || selected(std::iter::empty(), selectors));
         if let Some(tenants) = self.tenants() {
             names.extend(tenants.iter().cloned());
             let scope = self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
             if tenants.iter().all(|tenant| scope.may_read(tenant)) {
+                audit::note_selected(&names, named, &scope);
                 return Ok(scope);
             }
             // Any readable namespace with entries of the tenant permits the request, even one that the selectors exclude.
             names.extend(loki.namespaces(&[&Selector::default()]));
         }
-        Ok(self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?)
+        let scope = self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+        audit::note_selected(&names, named, &scope);
+        Ok(scope)
     }
 }
 

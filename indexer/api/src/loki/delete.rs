@@ -3,6 +3,7 @@
 use super::call::{LokiRequest, NAMESPACE, may_mean};
 use super::error::LokiError;
 use super::{Loki, LokiResult};
+use crate::audit;
 use crate::delete::administer_scope;
 use axum::Json;
 use axum::extract::State;
@@ -31,14 +32,17 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
     // Loki includes the end in a delete, but not in a query.
     let end_ns = last_ns.saturating_add(1);
     let namespaces = namespaces_of(&loki, &call, &query.selector, start_ns, end_ns).await?;
+    audit::note_namespaces(&namespaces);
     let scope = call.caller.scope(Permission::Administer, AccessTarget::Namespaces(&namespaces)).await?;
     // Start with the namespaces that the caller may not administer, so that the request fails before it deletes anything.
     let mut namespaces = Vec::from_iter(namespaces);
     namespaces.sort_by_key(|name| scope.may_administer(name));
-    let mut ids = Vec::new();
+    let (mut ids, mut entries) = (Vec::new(), 0);
     for namespace in &namespaces {
         let outcome = loki.logql.delete(&scope, namespace, call.tenants().as_deref(), query.clone(), start_ns, end_ns).await?;
         ids.push(outcome.id.unwrap_or_default().to_string());
+        entries += outcome.rows;
+        audit::note_details(|| json!({"entries": entries, "delete_ids": ids}));
     }
     Ok((StatusCode::NO_CONTENT, [("x-delete-request-id", ids.join(","))]).into_response())
 }

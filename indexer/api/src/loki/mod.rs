@@ -40,6 +40,8 @@ use tokio::sync::watch;
 /// Queries accept both methods. Clients post a form if the query is too long for a URL.
 const GET_OR_POST: MethodFilter = MethodFilter::GET.or(MethodFilter::POST);
 
+const DELETE_PATH: &str = "/loki/api/v1/delete";
+
 /// The result of a handler.
 type LokiResult<T> = Result<Json<T>, LokiError>;
 
@@ -95,7 +97,7 @@ fn asks(loki: Loki) -> Router {
         .route("/loki/api/v1/patterns", on(GET_OR_POST, drilldown::patterns))
         .route("/loki/api/v1/drilldown-limits", get(about::limits))
         .route("/loki/api/v1/tail", get(tail::tail))
-        .route("/loki/api/v1/delete", get(delete::list).post(delete::create).put(delete::create).delete(delete::cancel))
+        .route(DELETE_PATH, get(delete::list).post(delete::create).put(delete::create).delete(delete::cancel))
         .route("/loki/api/v1/{*path}", any(about::absent))
         .with_state(loki)
 }
