@@ -5,14 +5,14 @@ pub(crate) use siltstone_operator::OperatorArgs;
 
 use crate::args::AccessArg;
 use crate::failure::Failure;
-use siltstone_node::Authenticator;
+use siltstone_access::Authorizer;
 use siltstone_operator::access::{KubernetesAccess, KubernetesReviews};
 use std::sync::Arc;
 
 /// Creates the authenticator that checks tokens and permissions with the Kubernetes API server.
-pub(crate) async fn access(who: AccessArg) -> Result<Arc<dyn Authenticator>, Failure> {
-    let reviews = KubernetesReviews::connect().await.map_err(|error| Failure::failed(error.to_string()))?;
-    Ok(Arc::new(KubernetesAccess::new(Arc::new(reviews), who == AccessArg::Kubernetes)))
+pub(crate) async fn access(who: AccessArg) -> Result<Arc<dyn Authorizer>, Failure> {
+    let reviews = KubernetesReviews::connect(who == AccessArg::KubernetesNamespace).await.map_err(|error| Failure::failed(error.to_string()))?;
+    Ok(Arc::new(KubernetesAccess::new(Arc::new(reviews), who != AccessArg::KubernetesStrict)))
 }
 
 pub(crate) async fn operator(args: OperatorArgs) -> Result<(), Failure> {

@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use crate::output::Screen;
 use clap::Args;
 use siltstone_core::{Clock, feature_disabled};
-use siltstone_node::Authenticator;
+use siltstone_access::Authorizer;
 use std::ffi::OsString;
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ pub(crate) const fn plugin() -> Option<Cli> {
     None
 }
 
-pub(crate) async fn access(_: AccessArg) -> Result<Arc<dyn Authenticator>, Failure> {
+pub(crate) async fn access(_: AccessArg) -> Result<Arc<dyn Authorizer>, Failure> {
     Err(Failure::usage(format!("cannot use Kubernetes access control: {}", feature_disabled("Kubernetes"))))
 }
 

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import subprocess
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -34,9 +35,10 @@ def run(*arguments: object, stdin: str = "") -> str:
     return ended.stdout
 
 
-def write_demo(data: Path, lines: int) -> str:
+def write_demo(data: Path, lines: int, end: str | None = "2026-06-01") -> str:
     """Fills a data directory, and returns the query string of the URL that the demo prints last."""
-    return urllib.parse.urlsplit(run("demo", "--once", "--lines", lines, "--listen", "127.0.0.1:0", "--data", data).split()[-1]).query
+    printed = run("demo", "--once", "--lines", lines, "--listen", "127.0.0.1:0", "--data", data, *(["--end", end] if end else []))
+    return urllib.parse.urlsplit(printed.split()[-1]).query
 
 
 @dataclass
@@ -58,6 +60,20 @@ class Server:
         except urllib.error.HTTPError as error:
             return error.code, json.load(error)
 
+    def status(self, path: str, token: str | None, body: bytes | None = None, headers: dict[str, str] | None = None) -> int:
+        """Sends a request without reading the response's body."""
+        headers = (headers or {}) | ({"authorization": f"Bearer {token}"} if token else {})
+        try:
+            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=PATIENCE_S) as response:
+                return int(response.status)
+        except urllib.error.HTTPError as error:
+            return error.code
+
+    def call_tool(self, name: str, token: str, **arguments: object) -> tuple[int, Any]:
+        request = {"jsonrpc": "2.0", "id": 1, "method": "tools/call", "params": {"name": name, "arguments": arguments}}
+        headers = {"content-type": "application/json", "accept": "application/json, text/event-stream"}
+        return self.send("/mcp", token, json.dumps(request).encode(), headers)
+
     def ask(self, endpoint: str, **params: object) -> Any:
         status, answer = self.send(f"/api/v1/{endpoint}?{urllib.parse.urlencode(params)}")
         assert status == 200, (params, answer)
@@ -65,8 +81,9 @@ class Server:
 
 
 @contextmanager
-def serving(data: Path, *flags: str) -> Iterator[Server]:
-    with subprocess.Popen([PROGRAM, "dev", "--listen", "127.0.0.1:0", "--data", data, *flags], env=ENVIRONMENT, stdout=subprocess.PIPE) as process:
+def serving(data: Path, *flags: str, variables: dict[str, str] | None = None) -> Iterator[Server]:
+    environment = ENVIRONMENT | (variables or {})
+    with subprocess.Popen([PROGRAM, "dev", "--listen", "127.0.0.1:0", "--data", data, *flags], env=environment, stdout=subprocess.PIPE) as process:
         try:
             assert process.stdout
             addresses = dict(word.split("=") for word in process.stdout.readline().decode().split() if "=" in word)
@@ -80,3 +97,14 @@ def chromium() -> Iterator[Browser]:
     with sync_playwright() as playwright:
         # Name resolution is disabled, so the browser can reach only this machine.
         yield playwright.chromium.launch(executable_path=CHROMIUM, args=["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"])
+
+
+def audit_lines(path: Path, last_action: str) -> list[Any]:
+    """Waits until an audit log, which is written in the background, ends with this action."""
+    deadline = time.monotonic() + PATIENCE_S
+    while True:
+        lines = [json.loads(line) for line in path.read_text().split("\n")[:-1]]
+        if lines and lines[-1]["action"] == last_action:
+            return lines
+        assert time.monotonic() < deadline, lines
+        time.sleep(0.02)

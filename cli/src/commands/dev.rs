@@ -25,7 +25,7 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
 async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
     let node = ports.limits.applied_to(node);
     let access = match ports.access {
-        Some(who) => Some(access(who).await?),
+        Some(who) => Some(crate::oidc::authenticator(&ports.oidc, access(who).await?)?),
         None => None,
     };
     let PortArgs { listen_http, listen_metrics, .. } = *ports;
@@ -41,6 +41,7 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
         tokens: ports.tokens.clone(),
         access,
         gateway,
+        audit: ports.audit.config(),
         namespaces: siltstone_node::NamespacePolicy {
             prefix_with_tenant: ports.tenant_namespaces,
             default_namespace: ports.default_namespace.clone(),
@@ -108,7 +109,7 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
 /// Errors detected before anything is opened are usage errors.
 fn failure_of(error: &ProcessError) -> Failure {
     match error {
-        ProcessError::NoNextPort { .. } | ProcessError::Peers { .. } | ProcessError::Auth(_) | ProcessError::Tls(_) => {
+        ProcessError::NoNextPort { .. } | ProcessError::Peers { .. } | ProcessError::Auth(_) | ProcessError::Audit(_) | ProcessError::Tls(_) => {
             Failure::usage(error.to_string())
         }
         // A requested stop is not an error.

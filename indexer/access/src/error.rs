@@ -14,6 +14,18 @@ pub enum AuthError {
     /// The token is unknown.
     #[error("authentication failed: unknown token; ask an administrator of this server for one")]
     UnknownToken,
+    /// A provider rejected the token.
+    #[error("authentication failed: {reason}")]
+    InvalidToken {
+        /// The cause. It never contains the token.
+        reason: String,
+    },
+    /// The settings of the OpenID Connect provider are invalid.
+    #[error("invalid OIDC settings: {reason}")]
+    OidcConfig {
+        /// The cause.
+        reason: String,
+    },
     /// The identity or permission provider is unavailable, and no cached result is recent enough.
     #[error("failed to check the caller's identity and permissions: {reason}; try again")]
     Unavailable {
@@ -47,13 +59,18 @@ pub enum AuthError {
 }
 
 impl AuthError {
+    /// Creates the error for a token that a provider rejected.
+    pub fn invalid_token(reason: impl Into<String>) -> Self {
+        Self::InvalidToken { reason: reason.into() }
+    }
+
     /// Returns the error kind.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         match self {
-            Self::NoToken | Self::UnknownToken => ErrorKind::PermissionDenied,
+            Self::NoToken | Self::UnknownToken | Self::InvalidToken { .. } => ErrorKind::PermissionDenied,
             Self::Unavailable { .. } => ErrorKind::Unavailable,
-            Self::OpenWithoutTokens { .. } | Self::ReadTokens { .. } | Self::ParseTokens { .. } => ErrorKind::InvalidInput,
+            Self::OpenWithoutTokens { .. } | Self::OidcConfig { .. } | Self::ReadTokens { .. } | Self::ParseTokens { .. } => ErrorKind::InvalidInput,
         }
     }
 }

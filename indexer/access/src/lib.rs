@@ -6,9 +6,13 @@
 //! Not handled here: what a scope allows (the core crate), transports (the services), and permission providers that need their own client.
 
 mod error;
+#[cfg(feature = "oidc")]
+pub mod oidc;
+mod sign_in;
 mod tokens;
 
 pub use error::AuthError;
+pub use sign_in::{AuthorizationResponse, Session, SignIn, SignInAttempt, SignInRequest};
 pub use tokens::StaticTokens;
 
 use async_trait::async_trait;
@@ -36,6 +40,33 @@ impl Credentials {
         let list = self.narrow.as_ref()?;
         Some(list.split(',').map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect())
     }
+}
+
+/// Where an HTTP request came from, for the audit log. It is an extension of the request, which a caller cannot set.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct CallOrigin {
+    /// The address of the connection.
+    pub address: Option<SocketAddr>,
+    /// The API that turned the request into a gRPC call, if any.
+    pub gateway: Option<&'static str>,
+}
+
+/// The name of a caller.
+#[derive(Clone, Copy, Debug)]
+pub struct Identity<'a> {
+    /// The user.
+    pub user: &'a Principal,
+    /// The source of the name: `static`, `kubernetes` or `oidc`. Two sources can have the same name.
+    pub provider: &'static str,
+}
+
+/// A user whom an identity provider has authenticated.
+#[derive(Clone, Debug)]
+pub struct ExternalUser {
+    /// The user name, with its prefix.
+    pub name: String,
+    /// The group names, with their prefix.
+    pub groups: Vec<String>,
 }
 
 /// A permission on namespaces.
@@ -67,15 +98,41 @@ pub trait Authenticator: Send + Sync + 'static {
     /// Fails if the credentials are missing or unknown, or the provider is unavailable.
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError>;
 
+    /// Provides the owners of namespaces. The server calls it once, before it serves the first request.
+    fn use_owners(&self, _owners: &Arc<dyn NamespaceOwners>) {}
+
     /// Returns the reason if the authenticator is using stale data.
     fn trouble(&self) -> Option<String> {
         None
     }
+
+    /// Returns the provider at which the web UI can sign in, if there is one.
+    fn sign_in(&self) -> Option<&dyn SignIn> {
+        None
+    }
+}
+
+/// An authenticator that can also decide the permissions of an identity provider's users.
+pub trait Authorizer: Authenticator {
+    /// Returns the caller for a user who is already authenticated.
+    fn caller_of(&self, user: ExternalUser) -> Arc<dyn Caller>;
+}
+
+/// Identifies the Kubernetes namespace that owns logs, for providers whose permissions follow reusable names (NS-3).
+pub trait NamespaceOwners: Send + Sync {
+    /// Whether owners are recorded. Otherwise permissions follow names alone.
+    fn are_tracked(&self) -> bool;
+
+    /// Whether the logs in `namespace` belong to the Kubernetes namespace with this UID and creation time.
+    fn is_owned_by(&self, namespace: &str, uid: &str, created_at_ms: i64) -> bool;
 }
 
 /// An authenticated caller.
 #[async_trait]
 pub trait Caller: Send + Sync {
+    /// Returns the caller's name.
+    fn identity(&self) -> Identity<'_>;
+
     /// Returns the caller's permissions for the requested namespaces. The scope may deny other namespaces without having checked them.
     ///
     /// # Errors
@@ -86,6 +143,10 @@ pub trait Caller: Send + Sync {
 /// A scope that is fully known in advance.
 #[async_trait]
 impl Caller for CallerScope {
+    fn identity(&self) -> Identity<'_> {
+        Identity { user: self.principal(), provider: "static" }
+    }
+
     async fn scope(&self, _: Permission, _: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         Ok(self.clone())
     }
@@ -128,8 +189,17 @@ impl Authenticator for ChainedAuthenticator {
         }
     }
 
+    fn use_owners(&self, owners: &Arc<dyn NamespaceOwners>) {
+        self.0.use_owners(owners);
+        self.1.use_owners(owners);
+    }
+
     fn trouble(&self) -> Option<String> {
         self.0.trouble().or_else(|| self.1.trouble())
+    }
+
+    fn sign_in(&self) -> Option<&dyn SignIn> {
+        self.0.sign_in().or_else(|| self.1.sign_in())
     }
 }
 

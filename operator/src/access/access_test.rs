@@ -14,6 +14,7 @@ struct Fake {
 enum Trouble {
     Hangs,
     RefusesConnections,
+    WebhookFails,
 }
 
 impl Fake {
@@ -22,6 +23,7 @@ impl Fake {
         let trouble = *self.trouble.lock();
         match trouble {
             None => Ok(()),
+            Some(Trouble::WebhookFails) => Err(ReviewError::Inconclusive { reason: "webhook timed out".to_owned() }),
             Some(Trouble::Hangs) => std::future::pending().await,
             Some(Trouble::RefusesConnections) => Err(ReviewError::Away { reason: "connection refused".to_owned() }),
         }
@@ -196,4 +198,78 @@ async fn a_steady_caller_never_waits_for_an_api_server_that_hangs() {
         assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
         assert_eq!(begun.elapsed(), Duration::ZERO, "in second {second}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_permission_applies_only_to_the_logs_that_its_namespace_owns() {
+    const PREVIOUS: &str = "shop.before-20260302-040221";
+
+    /// Every user has all permissions in shop, whose UID is `uid`.
+    #[derive(Default)]
+    struct Shop {
+        uid: Mutex<&'static str>,
+        /// The UIDs that own shop and its previous logs.
+        owners: Mutex<Option<[&'static str; 2]>>,
+    }
+
+    #[async_trait]
+    impl Reviews for Shop {
+        async fn token(&self, token: &str, _: Option<&str>) -> Result<Option<User>, ReviewError> {
+            Ok(Some(User { username: Some(token.to_owned()), ..User::default() }))
+        }
+
+        async fn may(&self, _: &User, _: Permission, namespace: &str) -> Result<bool, ReviewError> {
+            Ok(namespace == "shop")
+        }
+
+        async fn namespace(&self, _: &str) -> Result<Option<KubernetesNamespace>, ReviewError> {
+            Ok(Some(KubernetesNamespace { uid: (*self.uid.lock()).to_owned(), created_at_ms: 0, is_terminating: false }))
+        }
+    }
+
+    impl NamespaceOwners for Shop {
+        fn are_tracked(&self) -> bool {
+            self.owners.lock().is_some()
+        }
+
+        fn is_owned_by(&self, namespace: &str, uid: &str, _: i64) -> bool {
+            self.owners.lock().is_some_and(|owners| owners[usize::from(namespace == PREVIOUS)] == uid)
+        }
+    }
+
+    let shop = Arc::new(Shop::default());
+    let access = KubernetesAccess::new(Arc::clone(&shop) as Arc<dyn Reviews>, true);
+    access.use_owners(&(Arc::clone(&shop) as Arc<dyn NamespaceOwners>));
+    // No time passes, so each user's first result stays cached.
+    for (uid, owners, user, expected) in [
+        ("old", None, "alice", [true, false]),
+        ("old", Some(["old", ""]), "alice", [true, false]),
+        ("new", Some(["old", ""]), "bob", [false, false]),
+        ("new", Some(["new", ""]), "bob", [true, false]),
+        ("new", Some(["new", ""]), "alice", [false, false]),
+        ("new", Some(["new", "new"]), "bob", [true, true]),
+    ] {
+        (*shop.uid.lock(), *shop.owners.lock()) = (uid, owners);
+        let scope = scope(&access, user, Permission::Read, &["shop", PREVIOUS]).await.unwrap();
+        assert_eq!(["shop", PREVIOUS].map(|name| scope.may_read(name)), expected, "{user} in {uid} with {owners:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_denial_with_an_error_is_reported_and_cached_only_for_seconds() {
+    let (fake, access) = access(true);
+    let bob = access.identify(&bearer("kubectl:bob")).await.unwrap();
+    let may_bob_read = async || bob.scope(Permission::Read, AccessTarget::Namespaces(&names(&["shop"]))).await.unwrap().may_read("shop");
+    fake.asked();
+    *fake.trouble.lock() = Some(Trouble::WebhookFails);
+    for _ in 0..100 {
+        let error = scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap_err();
+        assert!(matches!(&error, AuthError::InvalidToken { reason } if reason.ends_with("reported: webhook timed out")), "{error}");
+        assert!(!may_bob_read().await);
+    }
+    assert_eq!(fake.asked().len(), 4, "two audiences, all namespaces, this namespace");
+    *fake.trouble.lock() = None;
+    assert!(scope(&access, "kubectl:carol", Permission::Read, &["shop"]).await.is_ok(), "it is not an outage");
+    advance(Duration::from_secs(5)).await;
+    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop") && may_bob_read().await);
 }

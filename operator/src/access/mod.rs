@@ -7,7 +7,8 @@
 //! | write | `create lognamespaces/entries` (group `siltstone.dev`) in that namespace |
 //! | administer | `update lognamespaces` in that namespace |
 //!
-//! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in Kubernetes.
+//! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in Kubernetes. A permission in one
+//! Kubernetes namespace applies only to the logs that it owns, once the operator records owners (NS-3).
 //!
 //! Siltstone has no rules of its own here: permissions are managed with ordinary Roles and RoleBindings.
 
@@ -17,15 +18,19 @@ mod reviews;
 #[cfg(test)]
 mod access_test;
 
+pub use crate::kubernetes_namespace::KubernetesNamespace;
 pub use reviews::{KubernetesReviews, ReviewError, Reviews, User};
 
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use review_cache::{ApiServer, ReviewCache};
-use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, Permission};
+use siltstone_access::{
+    AccessTarget, AuthError, Authenticator, Authorizer, Caller, Credentials, ExternalUser, Identity, NamespaceOwners, Permission,
+};
 use siltstone_core::{CallerScope, NamespaceSet, Principal};
+use siltstone_format::manifest::original_namespace;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// The audience of tokens issued for Siltstone. Such a token cannot be used to call the API server.
 pub const AUDIENCE: &str = "siltstone";
@@ -47,7 +52,19 @@ struct Directory {
     api_server: Arc<ApiServer>,
     /// Keyed by the token's hash, so that the cache, and any memory dump of it, contains no usable credentials.
     users: ReviewCache<blake3::Hash, Option<Arc<KnownUser>>>,
-    rights: ReviewCache<(blake3::Hash, Permission, String), bool>,
+    /// The last part of the key is whether owners were tracked.
+    rights: ReviewCache<(blake3::Hash, Permission, String, bool), Grant>,
+    owners: OnceLock<Arc<dyn NamespaceOwners>>,
+}
+
+/// The result of a permission check.
+#[derive(Clone, Default)]
+enum Grant {
+    #[default]
+    Denied,
+    Allowed,
+    /// Allowed for the logs that this Kubernetes namespace owns.
+    AllowedFor(KubernetesNamespace),
 }
 
 struct KnownUser {
@@ -64,54 +81,102 @@ impl KubernetesAccess {
     #[must_use]
     pub fn new(reviews: Arc<dyn Reviews>, api_tokens: bool) -> Self {
         let (users, rights) = (ReviewCache::new(TOKENS_MAX), ReviewCache::new(RIGHTS_MAX));
-        Self(Arc::new(Directory { reviews, api_tokens, api_server: Arc::default(), users, rights }))
+        Self(Arc::new(Directory { reviews, api_tokens, api_server: Arc::default(), users, rights, owners: OnceLock::new() }))
     }
 }
 
 #[async_trait]
 impl Authenticator for KubernetesAccess {
+    fn use_owners(&self, owners: &Arc<dyn NamespaceOwners>) {
+        self.0.owners.get_or_init(|| Arc::clone(owners));
+    }
+
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError> {
         let token = credentials.bearer.as_deref().filter(|token| !token.is_empty()).ok_or(AuthError::NoToken)?;
-        let user = self.0.users.ask(&self.0.api_server, blake3::hash(token.as_bytes()), Arc::clone(&self.0).review(token.to_owned())).await?;
-        let user = user.ok_or(AuthError::UnknownToken)?;
-        Ok(Arc::new(KubernetesCaller { directory: Arc::clone(&self.0), user }))
+        let verdict = self.0.users.verdict(&self.0.api_server, blake3::hash(token.as_bytes()), Arc::clone(&self.0).review(token.to_owned())).await?;
+        if let Some(error) = verdict.error {
+            return Err(AuthError::invalid_token(format!("unknown token; Kubernetes reported: {error}")));
+        }
+        let user = verdict.value.ok_or(AuthError::UnknownToken)?;
+        Ok(Arc::new(KubernetesCaller { directory: Arc::clone(&self.0), user, provider: "kubernetes" }))
+    }
+}
+
+impl Authorizer for KubernetesAccess {
+    /// Unlike the API server, this does not add the group `system:authenticated`: the provider's users need not be users of the cluster.
+    fn caller_of(&self, user: ExternalUser) -> Arc<dyn Caller> {
+        let known = KnownUser::named(user.name.clone(), User { username: Some(user.name), groups: Some(user.groups), ..User::default() });
+        Arc::new(KubernetesCaller { directory: Arc::clone(&self.0), user: Arc::new(known), provider: "oidc" })
     }
 }
 
 impl Directory {
     async fn review(self: Arc<Self>, token: String) -> Result<Option<Arc<KnownUser>>, ReviewError> {
-        let mut user = self.reviews.token(&token, Some(AUDIENCE)).await?;
-        if user.is_none() && self.api_tokens {
-            user = self.reviews.token(&token, None).await?;
-        }
+        let user = match self.reviews.token(&token, Some(AUDIENCE)).await {
+            Ok(None) if self.api_tokens => self.reviews.token(&token, None).await?,
+            // A token for the API server gets an error here, because of its audience.
+            Err(ReviewError::Inconclusive { reason }) if self.api_tokens => match self.reviews.token(&token, None).await {
+                Ok(None) => return Err(ReviewError::Inconclusive { reason }),
+                Err(ReviewError::Inconclusive { reason: second }) if second != reason => {
+                    return Err(ReviewError::Inconclusive { reason: format!("{reason}; for the API server's audience: {second}") });
+                }
+                result => result?,
+            },
+            result => result?,
+        };
         Ok(user.and_then(KnownUser::new).map(Arc::new))
     }
 
     /// Whether a user has a permission in a namespace, or cluster-wide if `namespace` is "".
     async fn may(&self, user: &Arc<KnownUser>, right: Permission, namespace: &str) -> Result<bool, AuthError> {
-        let question = (user.fingerprint, right, namespace.to_owned());
-        let (reviews, user, namespace) = (Arc::clone(&self.reviews), Arc::clone(user), namespace.to_owned());
-        self.rights.ask(&self.api_server, question, async move { reviews.may(&user.user, right, &namespace).await }).await
+        let owners = self.owners.get().filter(|owners| !namespace.is_empty() && owners.are_tracked());
+        let (name, is_tracked) = (original_namespace(namespace).to_owned(), owners.is_some());
+        if !is_tracked && name != namespace {
+            return Ok(false);
+        }
+        let question = (user.fingerprint, right, name.clone(), is_tracked);
+        let (reviews, user) = (Arc::clone(&self.reviews), Arc::clone(user));
+        let review = async move {
+            Ok(match reviews.may(&user.user, right, &name).await? {
+                // Read after the review, so that a new namespace's permission is never attributed to its predecessor.
+                true if is_tracked => reviews.namespace(&name).await?.map_or(Grant::Denied, Grant::AllowedFor),
+                true => Grant::Allowed,
+                false => Grant::Denied,
+            })
+        };
+        Ok(match self.rights.ask(&self.api_server, question, review).await? {
+            Grant::Denied => false,
+            Grant::Allowed => true,
+            Grant::AllowedFor(owner) => owners.is_some_and(|owners| owners.is_owned_by(namespace, &owner.uid, owner.created_at_ms)),
+        })
     }
 }
 
 impl KnownUser {
     /// Rejects users without a name, which exactly-once keys and error messages need.
     fn new(user: User) -> Option<Self> {
-        let principal = Principal(user.username.clone().filter(|name| !name.is_empty())?);
+        Some(Self::named(user.username.clone().filter(|name| !name.is_empty())?, user))
+    }
+
+    fn named(name: String, user: User) -> Self {
         // The debug format quotes strings, so different users never produce the same text.
         let fingerprint = blake3::hash(format!("{user:?}").as_bytes());
-        Some(Self { user, principal, fingerprint })
+        Self { user, principal: Principal(name), fingerprint }
     }
 }
 
 struct KubernetesCaller {
     directory: Arc<Directory>,
     user: Arc<KnownUser>,
+    provider: &'static str,
 }
 
 #[async_trait]
 impl Caller for KubernetesCaller {
+    fn identity(&self) -> Identity<'_> {
+        Identity { user: &self.user.principal, provider: self.provider }
+    }
+
     async fn scope(&self, right: Permission, asked: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
         let allowed = if self.directory.may(&self.user, right, "").await? {
             NamespaceSet::All
@@ -134,7 +199,7 @@ impl Caller for KubernetesCaller {
 impl KubernetesCaller {
     async fn allowed(&self, right: Permission, names: &BTreeSet<String>) -> Result<BTreeSet<String>, AuthError> {
         // Owned names: streams over borrowed ones are not Send.
-        let asked: Vec<String> = names.iter().filter(|name| is_kubernetes_name(name)).cloned().collect();
+        let asked: Vec<String> = names.iter().filter(|name| is_kubernetes_name(original_namespace(name))).cloned().collect();
         let answers = stream::iter(asked).map(async |name| {
             let may = self.directory.may(&self.user, right, &name).await?;
             Ok::<_, AuthError>(may.then_some(name))

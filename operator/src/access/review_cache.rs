@@ -18,6 +18,8 @@ use tokio::time::{Instant, timeout};
 const FRESH: Duration = Duration::from_secs(60);
 /// The age at which a result in use is refreshed: early enough to detect a hung API server while the result is still fresh.
 const RENEWED: Duration = Duration::from_secs(50);
+/// How long an inconclusive result is used without a new request, so that a short failure of a webhook locks no user out for a minute.
+const INCONCLUSIVE_FRESH: Duration = Duration::from_secs(5);
 /// How long a stale result is used if it cannot be refreshed.
 const USABLE: Duration = Duration::from_secs(600);
 /// The request timeout. A healthy API server responds in milliseconds.
@@ -36,11 +38,13 @@ pub(crate) struct ApiServer {
     /// The time and reason of the last failure to respond.
     away: ShortMutex<Option<(Instant, String)>>,
     at_once: Semaphore,
+    /// When an inconclusive result was last logged. Any caller can cause one, with an invalid token.
+    logged_at: ShortMutex<Option<Instant>>,
 }
 
 impl Default for ApiServer {
     fn default() -> Self {
-        Self { away: ShortMutex::default(), at_once: Semaphore::new(AT_ONCE) }
+        Self { away: ShortMutex::default(), at_once: Semaphore::new(AT_ONCE), logged_at: ShortMutex::default() }
     }
 }
 
@@ -53,8 +57,16 @@ impl ApiServer {
         self.away.lock().as_ref().is_some_and(|(since, _)| since.elapsed() < DOUBTED)
     }
 
+    fn log_inconclusive(&self, reason: &str) {
+        let mut logged_at = self.logged_at.lock();
+        if logged_at.is_none_or(|at| at.elapsed() >= FRESH) {
+            *logged_at = Some(Instant::now());
+            tracing::warn!(reason, "the API server rejected a token or denied a permission, and reported an error");
+        }
+    }
+
     /// Sends a request, unless the API server failed recently.
-    async fn ask<V>(&self, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
+    async fn ask<V: Default>(&self, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<Verdict<V>, String> {
         let _turn = self.at_once.acquire().await.map_err(|closed| closed.to_string())?;
         if let Some(reason) = self.is_away() {
             return Err(reason);
@@ -62,7 +74,12 @@ impl ApiServer {
         let error = match timeout(wait, question).await {
             Ok(Ok(answer)) => {
                 *self.away.lock() = None;
-                return Ok(answer);
+                return Ok(Verdict { value: answer, error: None });
+            }
+            Ok(Err(ReviewError::Inconclusive { reason })) => {
+                *self.away.lock() = None;
+                self.log_inconclusive(&reason);
+                return Ok(Verdict { value: V::default(), error: Some(reason) });
             }
             Ok(Err(error)) => error,
             Err(_) => ReviewError::Away { reason: format!("the Kubernetes API server did not respond within {} s", wait.as_secs()) },
@@ -76,23 +93,32 @@ impl ApiServer {
     }
 }
 
+/// The result of a review. An inconclusive one has an error and the default value, which must mean no.
+#[derive(Clone)]
+pub(crate) struct Verdict<V> {
+    pub(crate) value: V,
+    pub(crate) error: Option<String>,
+}
+
 /// A bounded cache of the results of one kind of request.
 pub(crate) struct ReviewCache<K, V> {
     slots: Cache<K, Arc<Slot<V>>>,
 }
 
 struct Slot<V> {
-    known: ShortMutex<Option<(V, Instant)>>,
+    known: ShortMutex<Option<(Verdict<V>, Instant)>>,
     /// Held during a request, so that concurrent identical lookups share it.
     turn: Arc<Mutex<()>>,
 }
 
-impl<V: Clone> Slot<V> {
-    fn younger_than(&self, age: Duration) -> Option<V> {
-        self.known.lock().as_ref().filter(|(_, since)| since.elapsed() < age).map(|(answer, _)| answer.clone())
+impl<V: Clone + Default> Slot<V> {
+    fn younger_than(&self, age: Duration) -> Option<Verdict<V>> {
+        // During an outage, an inconclusive result is as usable as any other.
+        let age_max = |verdict: &Verdict<V>| if verdict.error.is_some() && age < USABLE { INCONCLUSIVE_FRESH } else { age };
+        self.known.lock().as_ref().filter(|(verdict, since)| since.elapsed() < age_max(verdict)).map(|(verdict, _)| verdict.clone())
     }
 
-    async fn renew(&self, api: &ApiServer, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<V, String> {
+    async fn renew(&self, api: &ApiServer, wait: Duration, question: impl Future<Output = Result<V, ReviewError>>) -> Result<Verdict<V>, String> {
         let answer = api.ask(wait, question).await?;
         *self.known.lock() = Some((answer.clone(), Instant::now()));
         Ok(answer)
@@ -102,7 +128,7 @@ impl<V: Clone> Slot<V> {
 impl<K, V> ReviewCache<K, V>
 where
     K: Clone + Eq + Hash,
-    V: Clone + Send + 'static,
+    V: Clone + Default + Send + 'static,
 {
     pub(crate) fn new(most: usize) -> Self {
         Self { slots: Cache::new(most) }
@@ -110,6 +136,14 @@ where
 
     /// Returns the cached result for `key`, or runs `question` to get it.
     pub(crate) async fn ask<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<V, AuthError>
+    where
+        Q: Future<Output = Result<V, ReviewError>> + Send + 'static,
+    {
+        Ok(self.verdict(api, key, question).await?.value)
+    }
+
+    /// Like [`Self::ask`], with the error of an inconclusive result.
+    pub(crate) async fn verdict<Q>(&self, api: &Arc<ApiServer>, key: K, question: Q) -> Result<Verdict<V>, AuthError>
     where
         Q: Future<Output = Result<V, ReviewError>> + Send + 'static,
     {

@@ -1,8 +1,9 @@
 //! TokenReview and SubjectAccessReview requests to the API server.
 
+use super::KubernetesNamespace;
 use async_trait::async_trait;
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
-use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
+use k8s_openapi::api::authorization::v1::{LocalSubjectAccessReview, ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::PostParams;
 use kube::{Api, Client};
 use siltstone_access::Permission;
@@ -18,6 +19,11 @@ pub trait Reviews: Send + Sync + 'static {
 
     /// Whether a user has a permission in a Kubernetes namespace, or cluster-wide if `namespace` is "".
     async fn may(&self, user: &User, right: Permission, namespace: &str) -> Result<bool, ReviewError>;
+
+    /// Returns the Kubernetes namespace that has this name now, if any.
+    async fn namespace(&self, _name: &str) -> Result<Option<KubernetesNamespace>, ReviewError> {
+        Ok(None)
+    }
 }
 
 /// An error from a review request.
@@ -29,6 +35,12 @@ pub enum ReviewError {
         /// The cause.
         reason: String,
     },
+    /// The result is no, with an error. This can be a failed webhook, but also an invalid token or a binding to a missing role.
+    #[error("{reason}")]
+    Inconclusive {
+        /// The API server's message.
+        reason: String,
+    },
     /// The API server rejected this request.
     #[error("{reason}")]
     Refused {
@@ -38,15 +50,19 @@ pub enum ReviewError {
 }
 
 /// The API server of the cluster in which this process runs.
-pub struct KubernetesReviews(Client);
+pub struct KubernetesReviews {
+    client: Client,
+    is_confined: bool,
+}
 
 impl KubernetesReviews {
-    /// Connects with this pod's ServiceAccount or, outside a pod, with `KUBECONFIG`.
+    /// Connects with this pod's ServiceAccount or, outside a pod, with `KUBECONFIG`. If `is_confined`, permissions are checked only in the
+    /// process's own Kubernetes namespace, and count as cluster-wide.
     ///
     /// # Errors
     /// [`ReviewError::Refused`] if neither is available.
-    pub async fn connect() -> Result<Self, ReviewError> {
-        Client::try_default().await.map(Self).map_err(|error| ReviewError::Refused {
+    pub async fn connect(is_confined: bool) -> Result<Self, ReviewError> {
+        Client::try_default().await.map(|client| Self { client, is_confined }).map_err(|error| ReviewError::Refused {
             reason: format!("failed to find the Kubernetes API server: {error}; in a pod, the ServiceAccount token must be mounted"),
         })
     }
@@ -57,21 +73,47 @@ impl Reviews for KubernetesReviews {
     async fn token(&self, token: &str, audience: Option<&str>) -> Result<Option<User>, ReviewError> {
         let spec = TokenReviewSpec { token: token.to_owned(), audiences: audience.map(|name| vec![name.to_owned()]) };
         let review = TokenReview { spec, ..TokenReview::default() };
-        let review = Api::all(self.0.clone()).create(&PostParams::default(), &review).await.map_err(explain)?;
+        let review = Api::all(self.client.clone()).create(&PostParams::default(), &review).await.map_err(explain)?;
         let Some(status) = review.status else { return Ok(None) };
         // An API server without audience support returns none, which means that the token is for the API server itself.
         let made_for = audience.is_none_or(|name| status.audiences.iter().flatten().any(|of| of == name));
-        Ok(status.user.filter(|_| status.authenticated == Some(true) && made_for))
+        let user = status.user.filter(|_| status.authenticated == Some(true) && made_for);
+        if user.is_none() {
+            // A webhook's message could quote the token.
+            check_conclusive(status.error.map(|error| error.replace(token, "TOKEN")))?;
+        }
+        Ok(user)
     }
 
     async fn may(&self, user: &User, right: Permission, namespace: &str) -> Result<bool, ReviewError> {
         let User { username, uid, groups, extra } = user.clone();
-        let resource_attributes = Some(attributes(right, namespace));
+        let resource_attributes = Some(attributes(right, if self.is_confined { self.client.default_namespace() } else { namespace }));
         let spec = SubjectAccessReviewSpec { user: username, uid, groups, extra, resource_attributes, ..SubjectAccessReviewSpec::default() };
-        let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
-        let review = Api::all(self.0.clone()).create(&PostParams::default(), &review).await.map_err(explain)?;
-        Ok(review.status.is_some_and(|status| status.allowed && status.denied != Some(true)))
+        let status = if !self.is_confined {
+            let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
+            Api::all(self.client.clone()).create(&PostParams::default(), &review).await.map_err(explain)?.status
+        } else if namespace.is_empty() {
+            let review = LocalSubjectAccessReview { spec, ..LocalSubjectAccessReview::default() };
+            Api::default_namespaced(self.client.clone()).create(&PostParams::default(), &review).await.map_err(explain)?.status
+        } else {
+            None
+        };
+        let Some(status) = status else { return Ok(false) };
+        let is_allowed = status.allowed && status.denied != Some(true);
+        if !is_allowed {
+            check_conclusive(status.evaluation_error)?;
+        }
+        Ok(is_allowed)
     }
+
+    async fn namespace(&self, name: &str) -> Result<Option<KubernetesNamespace>, ReviewError> {
+        KubernetesNamespace::fetch(&self.client, name).await.map_err(explain)
+    }
+}
+
+/// Checks the error field of a negative result. Its text is shortened, because it is cached and must fit into a gRPC status.
+fn check_conclusive(error: Option<String>) -> Result<(), ReviewError> {
+    error.filter(|error| !error.is_empty()).map_or(Ok(()), |error| Err(ReviewError::Inconclusive { reason: error.chars().take(300).collect() }))
 }
 
 /// Maps a Siltstone permission to the Kubernetes permission that it requires.
@@ -95,8 +137,8 @@ fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
 fn explain(error: kube::Error) -> ReviewError {
     match error {
         kube::Error::Api(status) if status.code == 401 || status.code == 403 => {
-            let reason =
-                "permission denied by the Kubernetes API server; allow this process's ServiceAccount to create tokenreviews and subjectaccessreviews";
+            let reason = "permission denied by the Kubernetes API server; \
+                          allow this process's ServiceAccount to create tokenreviews and subjectaccessreviews, and to get namespaces";
             ReviewError::Away { reason: format!("{reason}: {}", status.message) }
         }
         kube::Error::Api(status) if (400..500).contains(&status.code) && status.code != 429 => {
