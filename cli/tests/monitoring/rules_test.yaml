@@ -38,6 +38,7 @@ tests:
         values: 0x340 0+9x10 90x50
       - {series: 'siltstone_indexer_storage_quota_ratio{namespace="obs", search_cluster="logs", target="shop"}', values: 0.8x400}
     alert_rule_test:
+      - {alertname: SiltstoneWritesForbidden, eval_time: 3h}
       - {alertname: SiltstoneWritesLimited, eval_time: 3h}
       - {alertname: SiltstoneStorageQuotaNearlyFull, eval_time: 3h}
       - {alertname: SiltstoneIndexerAway, eval_time: 3h}
