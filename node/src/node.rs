@@ -51,7 +51,7 @@ impl Node {
             // An embedded group serves no other process.
             indexer_config.gc.is_sole_reader = config.group.is_none();
         }
-        let is_remote = matches!(store_config, ObjectStoreConfig::S3 { .. });
+        let is_remote = !matches!(store_config, ObjectStoreConfig::Directory { .. });
         let cache = is_remote.then(|| CacheDirectory { disk: disk.clone(), path: config.data.join("cache") });
         // A process with an embedded group has no other process to wait for.
         let limit = config.group.as_ref().map_or(0, |_| config.group_ready_ms_max);

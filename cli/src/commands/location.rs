@@ -41,7 +41,7 @@ impl InputLocation {
         }
         match text.parse::<ObjectStoreConfig>() {
             Ok(ObjectStoreConfig::Directory { path }) => Ok(Self::Local(path)),
-            Ok(ObjectStoreConfig::S3 { .. }) => Err(Failure::usage(format!("invalid location {text:?}: expected a file or s3://BUCKET/KEY"))),
+            Ok(_) => Err(Failure::usage(format!("invalid location {text:?}: expected a file or s3://BUCKET/KEY"))),
             Err(error) => Err(Failure::usage(error.to_string())),
         }
     }

@@ -1,9 +1,10 @@
-//! Bucket configuration. Also available in binaries built without S3 support.
+//! Bucket configuration. Also available in binaries built without bucket support.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::time::Duration;
 
-/// A bucket and how to reach it.
+/// An S3 bucket and how to reach it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct S3Config {
     /// The bucket's name.
@@ -16,8 +17,46 @@ pub struct S3Config {
     pub credentials: Option<S3Credentials>,
     /// Whether to put the bucket in the path instead of the host name. Most S3-compatible servers require this.
     pub path_style: bool,
+    /// Files with credentials and CA certificates.
+    pub files: BucketFiles,
     /// Timeouts.
-    pub timeouts: S3Timeouts,
+    pub timeouts: BucketTimeouts,
+}
+
+/// A GCS bucket or an Azure container, and how to reach it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CloudConfig {
+    /// The storage service.
+    pub provider: CloudProvider,
+    /// The name of the bucket or container.
+    pub bucket: String,
+    /// The endpoint URL. Default: the provider's public endpoint.
+    pub endpoint: Option<String>,
+    /// Files with credentials and CA certificates.
+    pub files: BucketFiles,
+    /// Timeouts.
+    pub timeouts: BucketTimeouts,
+}
+
+/// A storage service that does not implement the S3 API.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum CloudProvider {
+    /// Google Cloud Storage.
+    Gcs,
+    /// Azure Blob Storage.
+    Azure {
+        /// The storage account.
+        account: String,
+    },
+}
+
+/// Files that configure access to a bucket. They are read when it is opened.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct BucketFiles {
+    /// CA certificates in PEM format, trusted in addition to the system's.
+    pub ca: Option<PathBuf>,
+    /// A directory of credentials, such as a mounted Secret, with files named like the environment variables that they replace.
+    pub auth_dir: Option<PathBuf>,
 }
 
 /// An access key pair. The secret is never printed.
@@ -37,9 +76,9 @@ impl fmt::Debug for S3Credentials {
     }
 }
 
-/// Timeouts for S3 requests.
+/// Timeouts for requests to a bucket.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct S3Timeouts {
+pub struct BucketTimeouts {
     /// Timeout for establishing a connection.
     pub connect_max: Duration,
     /// Timeout for an operation that transfers no object data.
@@ -48,7 +87,7 @@ pub struct S3Timeouts {
     pub transfer_max: Duration,
 }
 
-impl Default for S3Timeouts {
+impl Default for BucketTimeouts {
     fn default() -> Self {
         Self {
             connect_max: Duration::from_secs(3),
@@ -63,6 +102,7 @@ impl S3Config {
     /// A bucket on AWS, with the region and credentials from the environment.
     #[must_use]
     pub fn new(bucket: impl Into<String>) -> Self {
-        Self { bucket: bucket.into(), endpoint: None, region: None, credentials: None, path_style: false, timeouts: S3Timeouts::default() }
+        let (files, timeouts) = Default::default();
+        Self { bucket: bucket.into(), endpoint: None, region: None, credentials: None, path_style: false, files, timeouts }
     }
 }

@@ -1,20 +1,21 @@
 //! Parses an object store URL and opens the store.
 //!
-//! Credentials are never part of the URL. They come from the environment, or from code through [`S3Config`].
+//! Credentials are never part of the URL. They come from the environment, from files, or from code through [`S3Config`].
 
-use crate::bucket::S3Config;
+use crate::bucket::{BucketFiles, BucketTimeouts, CloudConfig, CloudProvider, S3Config};
 use crate::decorate::{CountingStore, RetryPolicy, RetryStore, StoreMetrics};
 use crate::directory::DirectoryStore;
 use crate::error::StoreError;
 use crate::key::ObjectKey;
 use crate::object_store::ObjectStore;
 use siltstone_disk::{Disk, RealDisk};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// The object store location: `file:///path`, a plain path, or `s3://bucket/prefix?endpoint=URL&region=NAME&path_style=true`.
+/// The object store location: a path, `file:///path`, `s3://bucket/prefix`, `gs://bucket/prefix` or `az://container/prefix?account=NAME`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ObjectStoreConfig {
     /// A local directory.
@@ -22,10 +23,17 @@ pub enum ObjectStoreConfig {
         /// The directory. It is created if missing.
         path: PathBuf,
     },
-    /// A bucket, or a prefix in it.
+    /// An S3 bucket, or a prefix in it.
     S3 {
         /// The bucket and how to reach it.
         bucket: S3Config,
+        /// The prefix of all keys, without a trailing slash.
+        prefix: Option<ObjectKey>,
+    },
+    /// A GCS bucket or an Azure container, or a prefix in it.
+    Cloud {
+        /// The bucket and how to reach it.
+        bucket: CloudConfig,
         /// The prefix of all keys, without a trailing slash.
         prefix: Option<ObjectKey>,
     },
@@ -78,6 +86,7 @@ impl ObjectStoreConfig {
                 Ok(Arc::new(wrap(directory, options)))
             }
             Self::S3 { bucket, prefix } => crate::s3::open(bucket, prefix.as_ref(), options).await,
+            Self::Cloud { bucket, prefix } => crate::cloud::open(bucket, prefix.as_ref(), options).await,
         }
     }
 }
@@ -95,7 +104,9 @@ impl FromStr for ObjectStoreConfig {
         let parsed = match text.split_once("://") {
             Some(("file", path)) => file(path),
             Some(("s3", rest)) => s3(rest),
-            Some((scheme, _)) => Err(format!("scheme {scheme} is not supported; use a path, file:///path or s3://bucket/prefix")),
+            Some(("gs", rest)) => gcs(rest),
+            Some(("az", rest)) => azure(rest),
+            Some((scheme, _)) => Err(format!("scheme {scheme} is not supported; use a path, file://, s3://, gs:// or az://")),
             None => directory(text.to_owned()),
         };
         parsed.map_err(|reason| StoreConfigError { text: text.to_owned(), reason })
@@ -115,47 +126,90 @@ fn directory(path: String) -> Result<ObjectStoreConfig, String> {
     }
 }
 
-fn s3(rest: &str) -> Result<ObjectStoreConfig, String> {
-    let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-    let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
-    check_bucket(bucket)?;
-    let prefix = prefix.trim_end_matches('/');
-    let prefix = if prefix.is_empty() { None } else { Some(ObjectKey::parse(prefix).map_err(|error| error.to_string())?) };
-    let mut config = S3Config::new(bucket);
-    let mut path_style = None;
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let value = percent_decode(value)?;
-        let repeated = match name {
-            "endpoint" => config.endpoint.replace(checked_endpoint(value)?).is_some(),
-            "region" => config.region.replace(checked_region(value)?).is_some(),
-            "path_style" => path_style.replace(flag(&value)?).is_some(),
-            name if ["key", "secret", "token", "credential"].iter().any(|part| name.contains(part)) => {
-                return Err(format!("{name} is not allowed in the URL, which appears in logs; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"));
+/// The parts of a bucket's URL.
+struct BucketUrl<'u> {
+    bucket: &'u str,
+    prefix: Option<ObjectKey>,
+    endpoint: Option<String>,
+    files: BucketFiles,
+    /// The settings that are specific to the provider.
+    settings: BTreeMap<&'u str, String>,
+}
+
+impl<'u> BucketUrl<'u> {
+    /// Parses the text after the scheme. `specific` names the provider's settings, and `variables` its credentials.
+    fn parse(rest: &'u str, specific: &[&str], variables: &str) -> Result<Self, String> {
+        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
+        let prefix = prefix.trim_end_matches('/');
+        let prefix = if prefix.is_empty() { None } else { Some(ObjectKey::parse(prefix).map_err(|error| error.to_string())?) };
+        let (known, mut settings) = ([specific, &["endpoint", "ca", "auth_dir"]].concat(), BTreeMap::new());
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            if ["key", "secret", "token", "credential"].iter().any(|part| name.contains(part)) {
+                return Err(format!("{name} is not allowed in the URL, which appears in logs; set {variables}"));
             }
-            name => return Err(format!("unknown setting {name}; expected endpoint, region or path_style")),
-        };
-        if repeated {
-            return Err(format!("{name} is specified twice"));
+            if !known.contains(&name) {
+                return Err(format!("unknown setting {name}; expected one of {}", known.join(", ")));
+            }
+            if settings.insert(name, percent_decode(value)?).is_some() {
+                return Err(format!("{name} is specified twice"));
+            }
         }
+        let endpoint = settings.remove("endpoint").map(checked_endpoint).transpose()?;
+        let mut path = |name: &str| match settings.remove(name) {
+            Some(path) if path.is_empty() => Err(format!("{name} is empty; expected a path")),
+            path => Ok(path.map(PathBuf::from)),
+        };
+        let files = BucketFiles { ca: path("ca")?, auth_dir: path("auth_dir")? };
+        Ok(Self { bucket, prefix, endpoint, files, settings })
     }
-    config.path_style = path_style.unwrap_or(config.endpoint.is_some());
-    Ok(ObjectStoreConfig::S3 { bucket: config, prefix })
+
+    fn into_cloud(self, provider: CloudProvider) -> ObjectStoreConfig {
+        let Self { bucket, prefix, endpoint, files, .. } = self;
+        let bucket = CloudConfig { provider, bucket: bucket.to_owned(), endpoint, files, timeouts: BucketTimeouts::default() };
+        ObjectStoreConfig::Cloud { bucket, prefix }
+    }
+}
+
+fn s3(rest: &str) -> Result<ObjectStoreConfig, String> {
+    let BucketUrl { bucket, prefix, endpoint, files, mut settings } =
+        BucketUrl::parse(rest, &["region", "path_style"], "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")?;
+    check_bucket(bucket)?;
+    let region = settings.remove("region").map(checked_region).transpose()?;
+    let path_style = settings.get("path_style").map_or(Ok(endpoint.is_some()), |value| flag(value))?;
+    Ok(ObjectStoreConfig::S3 { bucket: S3Config { endpoint, region, path_style, files, ..S3Config::new(bucket) }, prefix })
+}
+
+fn gcs(rest: &str) -> Result<ObjectStoreConfig, String> {
+    let url = BucketUrl::parse(rest, &[], "GOOGLE_APPLICATION_CREDENTIALS")?;
+    check_name("bucket", url.bucket, 222, "._-")?;
+    Ok(url.into_cloud(CloudProvider::Gcs))
+}
+
+fn azure(rest: &str) -> Result<ObjectStoreConfig, String> {
+    let mut url = BucketUrl::parse(rest, &["account"], "AZURE_STORAGE_ACCOUNT_KEY")?;
+    check_name("container", url.bucket, 63, "-")?;
+    let account = url.settings.remove("account").ok_or("the storage account is missing; use az://container/prefix?account=NAME")?;
+    check_name("account", &account, 24, "")?;
+    Ok(url.into_cloud(CloudProvider::Azure { account }))
+}
+
+fn check_name(noun: &str, name: &str, length_max: usize, symbols: &str) -> Result<(), String> {
+    let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
+    let has_valid_characters = name.chars().all(|letter| is_plain(letter) || symbols.contains(letter));
+    if (3..=length_max).contains(&name.len()) && has_valid_characters && name.starts_with(is_plain) && name.ends_with(is_plain) {
+        Ok(())
+    } else {
+        Err(format!("invalid {noun} name {name:?}: expected 3 to {length_max} characters from [a-z0-9{symbols}], alphanumeric at both ends"))
+    }
 }
 
 pub(crate) fn check_bucket(bucket: &str) -> Result<(), String> {
-    let fits = (3..=63).contains(&bucket.len())
-        && bucket.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-'))
-        && !bucket.starts_with(['.', '-'])
-        && !bucket.ends_with(['.', '-']);
     if bucket.ends_with("--x-s3") {
         return Err(format!("{bucket:?} is a directory bucket, which does not list its objects in order; use a general purpose bucket"));
     }
-    if fits {
-        Ok(())
-    } else {
-        Err(format!("invalid bucket name {bucket:?}: expected 3 to 63 characters from a-z 0-9 . -, alphanumeric at both ends"))
-    }
+    check_name("bucket", bucket, 63, ".-")
 }
 
 pub(crate) fn checked_endpoint(endpoint: String) -> Result<String, String> {
@@ -202,23 +256,26 @@ fn percent_decode(text: &str) -> Result<String, String> {
 
 impl fmt::Display for ObjectStoreConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Directory { path } => write!(f, "{}", path.display()),
-            Self::S3 { bucket, prefix } => {
-                write!(f, "s3://{}", bucket.bucket)?;
-                if let Some(prefix) = prefix {
-                    write!(f, "/{prefix}")?;
-                }
-                write!(f, "?path_style={}", bucket.path_style)?;
-                if let Some(endpoint) = &bucket.endpoint {
-                    write!(f, "&endpoint={}", endpoint.replace('%', "%25").replace('&', "%26"))?;
-                }
-                if let Some(region) = &bucket.region {
-                    write!(f, "&region={region}")?;
-                }
-                Ok(())
+        let (scheme, bucket, prefix, endpoint, files, specific) = match self {
+            Self::Directory { path } => return write!(f, "{}", path.display()),
+            Self::S3 { bucket: S3Config { bucket, endpoint, region, path_style, files, .. }, prefix } => {
+                ("s3", bucket, prefix, endpoint, files, vec![("path_style", Some(path_style.to_string())), ("region", region.clone())])
             }
+            Self::Cloud { bucket: CloudConfig { provider, bucket, endpoint, files, .. }, prefix } => match provider {
+                CloudProvider::Gcs => ("gs", bucket, prefix, endpoint, files, Vec::new()),
+                CloudProvider::Azure { account } => ("az", bucket, prefix, endpoint, files, vec![("account", Some(account.clone()))]),
+            },
+        };
+        write!(f, "{scheme}://{bucket}")?;
+        if let Some(prefix) = prefix {
+            write!(f, "/{prefix}")?;
         }
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let settings = specific.into_iter().chain([("endpoint", endpoint.clone()), ("ca", text(&files.ca)), ("auth_dir", text(&files.auth_dir))]);
+        for (position, (name, value)) in settings.filter_map(|(name, value)| Some((name, value?))).enumerate() {
+            write!(f, "{}{name}={}", if position == 0 { '?' } else { '&' }, value.replace('%', "%25").replace('&', "%26"))?;
+        }
+        Ok(())
     }
 }
 

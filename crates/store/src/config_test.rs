@@ -32,10 +32,27 @@ fn a_bucket_has_a_prefix_an_endpoint_and_a_region() {
 }
 
 #[test]
+fn every_provider_has_a_url_with_an_endpoint_and_files() {
+    for place in ["s3://logs/a/b?path_style=true&", "gs://shop_logs/a/b?", "az://logs/a/b?account=shop1&"] {
+        let text = format!("{place}endpoint=https://[fd00::1]:9000&ca=/trust/a%26b.pem&auth_dir=/auth");
+        assert_eq!(parse(&text).to_string(), text);
+    }
+    let ObjectStoreConfig::Cloud { bucket, prefix } = parse("az://logs/team-a/?account=shop1&ca=/a%20b") else { panic!("it is a container") };
+    assert_eq!((bucket.provider, prefix.unwrap().as_str()), (CloudProvider::Azure { account: "shop1".to_owned() }, "team-a"));
+    assert_eq!(bucket.files, BucketFiles { ca: Some("/a b".into()), auth_dir: None });
+}
+
+#[test]
 fn what_is_wrong_is_said() {
     let cases = [
         ("", "empty"),
-        ("gs://bucket", "gs"),
+        ("ftp://bucket", "ftp"),
+        ("gs://logs?region=eu", "unknown setting region"),
+        ("gs://logs?token=x", "GOOGLE_APPLICATION_CREDENTIALS"),
+        ("gs://logs?ca=", "empty"),
+        ("az://logs", "account"),
+        ("az://logs?account=elsewhere.example", "account name"),
+        ("az://a.b?account=shop", "container name"),
         ("file://relative", "absolute"),
         ("file:///a%zz", "hexadecimal"),
         ("file:///a%f", "hexadecimal"),
@@ -64,8 +81,8 @@ fn what_is_wrong_is_said() {
 
 proptest! {
     #[test]
-    fn any_text_is_read_or_refused(text in "(s3://|file://|)[ -~é%]{0,40}") {
-        if let Ok(config) = text.parse::<ObjectStoreConfig>() && let ObjectStoreConfig::S3 { .. } = config {
+    fn any_text_is_read_or_refused(text in "(s3://|gs://|az://|gs://logs[?]ca=|file://|)[ -~é%]{0,40}") {
+        if let Ok(config) = text.parse::<ObjectStoreConfig>() && !matches!(config, ObjectStoreConfig::Directory { .. }) {
             prop_assert_eq!(config.to_string().parse(), Ok(config));
         }
     }

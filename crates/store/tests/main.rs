@@ -2,6 +2,12 @@
 
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on ends")]
 
+#[path = "../../tls/tests/support/authority.rs"]
+#[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
+mod authority;
+mod cloud_answers;
+mod environment;
+mod mock;
 mod s3;
 mod s3_answers;
 mod s3_concurrency;

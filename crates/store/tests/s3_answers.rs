@@ -1,10 +1,9 @@
 //! Tests how the S3 store handles responses that a real server rarely sends. Each test uses a mock server with a fixed response.
 
+use crate::mock::{self, refusal, success};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_store::{ObjectKey, ObjectStore, ObjectStoreConfig, S3Config, S3Credentials, S3Store, StoreFault, StoreOptions};
-use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 /// Starts a server that sends this response to every request, and opens a store on it.
@@ -13,49 +12,13 @@ async fn store_that_hears(answer: &str) -> S3Store {
     S3Store::open(&bucket_that_answers(move |_| answer.clone())).await.unwrap()
 }
 
-/// Starts a server that computes each response from the lower-cased request head.
+/// Starts a server that computes each response from the lower-cased request.
 fn bucket_that_answers(answer: impl Fn(&str) -> String + Send + 'static) -> S3Config {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut config = S3Config::new("bucket");
-    config.endpoint = Some(format!("http://{}", listener.local_addr().unwrap()));
+    config.endpoint = Some(mock::server(answer));
     config.path_style = true;
     config.credentials = Some(S3Credentials { access_key_id: "a".to_owned(), secret_access_key: "b".to_owned(), session_token: None });
-    // The thread ends with the test process.
-    std::thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            // Ignore clients that disconnect.
-            let _ = serve(stream, &answer);
-        }
-    });
     config
-}
-
-fn serve(stream: TcpStream, answer: &dyn Fn(&str) -> String) -> std::io::Result<()> {
-    let mut reader = BufReader::new(stream.try_clone()?);
-    let (mut head, mut line, mut body_len) = (String::new(), String::new(), 0);
-    loop {
-        line.clear();
-        reader.read_line(&mut line)?;
-        head.push_str(&line.to_ascii_lowercase());
-        let header = line.trim().to_ascii_lowercase();
-        if let Some(len) = header.strip_prefix("content-length:") {
-            body_len = len.trim().parse().unwrap();
-        }
-        if header.is_empty() {
-            break;
-        }
-    }
-    reader.take(body_len).read_to_end(&mut Vec::new())?;
-    (&stream).write_all(answer(&head).as_bytes())
-}
-
-fn refusal(status: &str, headers: &str, code: &str) -> String {
-    let body = format!("<?xml version=\"1.0\"?><Error><Code>{code}</Code><Message>said so</Message></Error>");
-    format!("HTTP/1.1 {status}\r\n{headers}Content-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
-}
-
-fn success(body: &str) -> String {
-    format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close\r\n\r\n{body}", body.len())
 }
 
 fn key() -> ObjectKey {

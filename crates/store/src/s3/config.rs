@@ -1,25 +1,24 @@
 //! Builds an S3 client from a bucket configuration.
 
 use super::faults::BucketLocation;
-use crate::bucket::S3Config;
+use crate::access::{HttpsProxy, IDLE_MAX};
+use crate::bucket::{S3Config, S3Credentials};
 use crate::error::StoreFault;
 use aws_config::BehaviorVersion;
 use aws_sdk_s3::Client;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::timeout::TimeoutConfig;
 use aws_sdk_s3::config::{
-    Builder, Credentials, ProvideCredentials, Region, RequestChecksumCalculation, ResponseChecksumValidation, SharedCredentialsProvider,
-    SharedHttpClient, StalledStreamProtectionConfig,
+    Builder, Credentials, ProvideCredentials, Region, RequestChecksumCalculation, ResponseChecksumValidation, RuntimeComponents,
+    SharedCredentialsProvider, SharedHttpClient, StalledStreamProtectionConfig,
 };
-use aws_smithy_http_client::tls::{Provider, rustls_provider::CryptoMode};
+use aws_smithy_http_client::Connector;
+use aws_smithy_http_client::proxy::ProxyConfig;
+use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore, rustls_provider::CryptoMode};
 use siltstone_core::with_causes;
-use std::time::Duration;
 
 /// The region that S3-compatible servers expect by default.
 const REGION_DEFAULT: &str = "us-east-1";
-
-/// Connections idle for longer are not reused, because the server may have dropped them silently and a request would hang until it times out.
-const IDLE_MAX: Duration = Duration::from_secs(5);
 
 impl S3Config {
     /// The endpoint's name, for messages.
@@ -32,10 +31,10 @@ impl S3Config {
     }
 
     pub(super) async fn client(&self, place: &BucketLocation) -> Result<Client, StoreFault> {
-        let http = aws_smithy_http_client::Builder::new().pool_idle_timeout(IDLE_MAX).tls_provider(Provider::Rustls(CryptoMode::Ring)).build_https();
-        let (builder, provider) = match &self.credentials {
+        let http = self.http_client()?;
+        let (builder, provider) = match self.explicit_credentials(place)? {
             Some(given) => {
-                let keys = (given.access_key_id.clone(), given.secret_access_key.clone(), given.session_token.clone());
+                let keys = (given.access_key_id, given.secret_access_key, given.session_token);
                 let credentials = SharedCredentialsProvider::new(Credentials::new(keys.0, keys.1, keys.2, None, "siltstone"));
                 (Builder::new().behavior_version(BehaviorVersion::latest()), credentials)
             }
@@ -71,6 +70,36 @@ impl S3Config {
             });
         }
         Ok(Client::from_conf(config))
+    }
+
+    /// The client for the bucket and for credential providers.
+    fn http_client(&self) -> Result<SharedHttpClient, StoreFault> {
+        let trusted = self.files.authorities()?.into_iter().fold(TrustStore::default(), TrustStore::with_pem_certificate);
+        let tls = TlsContext::builder().with_trust_store(trusted).build().map_err(|error| StoreFault::Invalid { detail: with_causes(&error) })?;
+        let proxy = match HttpsProxy::from_env() {
+            Some(proxy) => ProxyConfig::https(proxy.url.as_str()).map_err(|_| HttpsProxy::invalid())?.no_proxy(&proxy.exceptions),
+            None => ProxyConfig::disabled(),
+        };
+        // Only a connector accepts a proxy, so it is built as in the SDK's default client.
+        Ok(aws_smithy_http_client::Builder::new().build_with_connector_fn(move |settings, components| {
+            let mut connector = Connector::builder().pool_idle_timeout(IDLE_MAX).proxy_config(proxy.clone());
+            connector.set_connector_settings(settings.cloned()).set_sleep_impl(components.and_then(RuntimeComponents::sleep_impl));
+            connector.tls_provider(Provider::Rustls(CryptoMode::Ring)).tls_context(tls.clone()).build()
+        }))
+    }
+
+    /// The keys from the configuration or from `auth_dir`, which both replace the provider chain.
+    fn explicit_credentials(&self, place: &BucketLocation) -> Result<Option<S3Credentials>, StoreFault> {
+        if self.credentials.is_some() || self.files.auth_dir.is_none() {
+            return Ok(self.credentials.clone());
+        }
+        let check = "that auth_dir contains the files AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+        let missing = || StoreFault::AccessDenied { place: place.to_string(), detail: "no credentials found".to_owned(), check };
+        Ok(Some(S3Credentials {
+            access_key_id: self.files.credential("AWS_ACCESS_KEY_ID")?.ok_or_else(missing)?,
+            secret_access_key: self.files.credential("AWS_SECRET_ACCESS_KEY")?.ok_or_else(missing)?,
+            session_token: self.files.credential("AWS_SESSION_TOKEN")?,
+        }))
     }
 
     /// Region and credentials from the environment of the process.

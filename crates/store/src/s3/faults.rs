@@ -105,7 +105,7 @@ fn answered(operation: StoreOperation, answer: S3ErrorClass, detail: String, res
         S3ErrorClass::AccessDenied => StoreFault::AccessDenied {
             place: place.to_string(),
             detail,
-            check: "the access key, the secret key, and that their owner may list, read, write and delete in the bucket",
+            check: "the access key, the secret key, and that their owner may list, read, write and delete in the bucket and use its KMS key, if any",
         },
         S3ErrorClass::Expired => StoreFault::AccessDenied {
             place: place.to_string(),

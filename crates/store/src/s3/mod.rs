@@ -13,7 +13,8 @@ mod seaweed;
 #[cfg(feature = "internals")]
 pub use seaweed::{SeaweedError, SeaweedServer};
 
-use crate::bucket::{S3Config, S3Timeouts};
+use crate::access::within;
+use crate::bucket::{BucketTimeouts, S3Config};
 use crate::config::{StoreOptions, wrap};
 use crate::decorate::PrefixStore;
 use crate::error::{StoreError, StoreFault, StoreOperation};
@@ -29,10 +30,6 @@ use faults::{BucketLocation, S3ErrorClass};
 use siltstone_core::with_causes;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// The typical object size, which the transfer timeout is calibrated for.
-const OBJECT_BYTES: u64 = 64 << 20;
 
 /// Opens a bucket, or a prefix in it, with metrics and retries, and probes it once.
 pub(crate) async fn open(bucket: &S3Config, prefix: Option<&ObjectKey>, options: &StoreOptions) -> Result<Arc<dyn ObjectStore>, StoreError> {
@@ -59,7 +56,7 @@ pub struct S3Store {
     client: Client,
     bucket: String,
     place: BucketLocation,
-    timeouts: S3Timeouts,
+    timeouts: BucketTimeouts,
     /// Whether listings include keys that are not valid Siltstone keys.
     takes_any_key: bool,
 }
@@ -90,52 +87,23 @@ impl S3Store {
     where
         F: Future<Output = Result<T, StoreFault>>,
     {
-        self.bounded_by(self.max(operation), operation, key, work).await
-    }
-
-    async fn bounded_by<T, F>(
-        &self,
-        after: Duration,
-        operation: StoreOperation,
-        key: &(dyn std::fmt::Display + Sync),
-        work: F,
-    ) -> Result<T, StoreError>
-    where
-        F: Future<Output = Result<T, StoreFault>>,
-    {
-        let key = key.to_string();
-        let done = tokio::time::timeout(after, work).await;
-        let result = done.unwrap_or_else(|_| Err(StoreFault::Timeout { place: self.place.to_string(), after }));
-        result.map_err(|fault| StoreError { operation, key, fault })
-    }
-
-    const fn max(&self, operation: StoreOperation) -> Duration {
-        match operation {
-            StoreOperation::Put | StoreOperation::PutIfAbsent | StoreOperation::Get | StoreOperation::GetRange => self.timeouts.transfer_max,
-            StoreOperation::Open | StoreOperation::Head | StoreOperation::List | StoreOperation::Delete => self.timeouts.answer_max,
-        }
-    }
-
-    /// The timeout scaled for a transfer of `bytes`, so that unusually large objects get more time.
-    fn max_of(&self, operation: StoreOperation, bytes: u64) -> Duration {
-        let objects = bytes.div_ceil(OBJECT_BYTES).max(1);
-        self.max(operation).saturating_mul(u32::try_from(objects).unwrap_or(u32::MAX))
+        within(self.timeouts.of(operation, 0), &self.place, operation, key, work).await
     }
 
     fn fault<E>(&self, operation: StoreOperation, error: SdkError<E>) -> StoreFault
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        faults::fault(operation, &error, &self.place, self.max(operation))
+        faults::fault(operation, &error, &self.place, self.timeouts.of(operation, 0))
     }
 
     async fn write(&self, operation: StoreOperation, key: &ObjectKey, bytes: Bytes) -> Result<(), StoreError> {
-        let after = self.max_of(operation, bytes.len() as u64);
+        let after = self.timeouts.of(operation, bytes.len() as u64);
         let mut request = self.client.put_object().bucket(&self.bucket).key(key.as_str()).body(ByteStream::from(bytes));
         if operation == StoreOperation::PutIfAbsent {
             request = request.if_none_match("*");
         }
-        self.bounded_by(after, operation, key, async { request.send().await.map_err(|error| self.fault(operation, error)) }).await?;
+        within(after, &self.place, operation, key, async { request.send().await.map_err(|error| self.fault(operation, error)) }).await?;
         Ok(())
     }
 
@@ -239,8 +207,8 @@ impl ObjectStore for S3Store {
     }
 
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
-        let after = self.max_of(StoreOperation::GetRange, range.end.saturating_sub(range.start));
-        self.bounded_by(after, StoreOperation::GetRange, key, self.read_range(key, &range)).await
+        let after = self.timeouts.of(StoreOperation::GetRange, range.end.saturating_sub(range.start));
+        within(after, &self.place, StoreOperation::GetRange, key, self.read_range(key, &range)).await
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
