@@ -17,8 +17,8 @@ pub(crate) async fn try_connect(args: &ServerArgs) -> Result<Client, ClientError
         Some(files) => (files.authorities, files.server_name),
         None => (args.ca.clone().map_or(Authorities::System, Authorities::File), None),
     };
-    let TokenArgs { token, token_file } = args.caller.clone();
-    let config = ClientConfig { token, token_file, authorities, server_name, ..ClientConfig::new(&args.server) };
+    let TokenArgs { token, token_file, renewed_token } = args.caller.clone();
+    let config = ClientConfig { token, token_file, renewed_token, authorities, server_name, ..ClientConfig::new(&args.server) };
     Client::connect(&config).await
 }
 

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 pub(crate) struct TokenArgs {
     pub token: Option<String>,
     pub token_file: Option<PathBuf>,
+    /// Set by commands that obtain the token themselves.
+    pub renewed_token: Option<tokio::sync::watch::Receiver<String>>,
 }
 
 impl Args for TokenArgs {
@@ -29,7 +31,7 @@ impl FromArgMatches for TokenArgs {
         // The command line takes precedence over the environment: an explicit file overrides an exported token.
         let is_file = matches.value_source("token_file") > matches.value_source("token");
         let token = matches.get_one::<String>("token").filter(|_| !is_file).cloned();
-        Ok(Self { token, token_file: matches.get_one::<PathBuf>("token_file").cloned() })
+        Ok(Self { token, token_file: matches.get_one::<PathBuf>("token_file").cloned(), renewed_token: None })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {

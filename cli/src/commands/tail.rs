@@ -55,6 +55,14 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
             }
             Ok(None) => "it is shutting down".to_owned(),
             Err(status) if is_away(&status) => status.message().to_owned(),
+            // The server ends a stream when its token expires. If the current token is rejected too, resuming fails.
+            Err(status) if status.code() == Code::Unauthenticated => {
+                stream = tokio::select! {
+                    again = resume(args, &spec, &mut shower) => again?,
+                    _ = &mut interrupted => return Ok(()),
+                };
+                continue;
+            }
             Err(status) => return Err(status.into()),
         };
         shower

@@ -38,6 +38,8 @@ pub struct ClientConfig {
     pub token: Option<String>,
     /// A file that contains the token, used if `token` is not set. It is reloaded when it changes.
     pub token_file: Option<PathBuf>,
+    /// A token that the caller keeps up to date. It replaces `token` and `token_file`.
+    pub renewed_token: Option<tokio::sync::watch::Receiver<String>>,
     /// For TLS: the trusted CAs.
     pub authorities: Authorities,
     /// For TLS: the name to verify in the server's certificate, if it differs from the host of the address.
@@ -50,7 +52,7 @@ impl ClientConfig {
     /// Creates a configuration without a token that uses the system trust store.
     pub fn new(address: impl ToString) -> Self {
         let address = address.to_string();
-        Self { address, token: None, token_file: None, authorities: Authorities::System, server_name: None, call_timeout: None }
+        Self { address, token: None, token_file: None, renewed_token: None, authorities: Authorities::System, server_name: None, call_timeout: None }
     }
 }
 
@@ -81,7 +83,10 @@ impl Client {
     }
 
     pub(crate) async fn connect_with(config: &ClientConfig, resolver: &Resolver) -> Result<Self, ClientError> {
-        let authorization = Authorization(Token::new(config.token.as_deref(), config.token_file.as_deref())?);
+        let authorization = Authorization(match &config.renewed_token {
+            Some(token) => Token::Renewed(token.clone()),
+            None => Token::new(config.token.as_deref(), config.token_file.as_deref())?,
+        });
         let diallers = Dialler::all_of(config)?;
         let servers = Arc::new(Servers::watch(&diallers, resolver));
         let single = match diallers.as_slice() {

@@ -4,6 +4,7 @@ use crate::ClientError;
 use siltstone_tls::reread::{FileError, LOOK_EVERY, Reread};
 use std::path::Path;
 use std::sync::Arc;
+use tokio::sync::watch;
 use tonic::metadata::{Ascii, MetadataValue};
 
 /// The caller's token as a header value.
@@ -15,6 +16,8 @@ pub(crate) enum Token {
     Fixed(MetadataValue<Ascii>),
     /// A token file that is rotated, as the kubelet does for service accounts.
     File(Arc<Reread<MetadataValue<Ascii>>>),
+    /// A token that another task renews.
+    Renewed(watch::Receiver<String>),
 }
 
 impl Token {
@@ -32,6 +35,7 @@ impl Token {
             Self::None => None,
             Self::Fixed(value) => Some(value.clone()),
             Self::File(file) => Some(MetadataValue::clone(&file.current())),
+            Self::Renewed(token) => value_of(&token.borrow()),
         }
     }
 }
@@ -66,6 +70,15 @@ mod tests {
     #[test]
     fn a_token_that_no_header_takes_is_refused_before_anything_is_sent() {
         assert!(matches!(Token::new(Some("a\nb"), None).map(|_| ()), Err(ClientError::Token)));
+    }
+
+    #[test]
+    fn a_renewed_token_is_sent_from_then_on() {
+        let (renew, token) = watch::channel("first".to_owned());
+        let token = Token::Renewed(token);
+        assert_eq!(token.header().expect("a token"), "Bearer first");
+        renew.send_replace("second".to_owned());
+        assert_eq!(token.header().expect("a token"), "Bearer second");
     }
 
     #[test]

@@ -1,83 +1,136 @@
-//! Connects to the API server with a kubeconfig, and obtains the user's token.
+//! Connects to the API server with a kubeconfig, and obtains and renews the user's token.
 
+use super::credentials::TokenSource;
 use crate::kubectl::{KubectlError, KubernetesArgs, NamespacedName};
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::api::PostParams;
-use kube::client::middleware::AuthLayer;
-use kube::client::{Body, ClientBuilder, ConfigExt};
+use kube::client::ConfigExt;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig};
 use kube::{Api, Client, Config};
-use siltstone_core::with_causes;
+use siltstone_core::{Clock, SystemClock, with_causes};
 use std::error::Error;
-use std::future::{Ready, ready};
-use std::task::{Context, Poll};
-use tonic::codegen::Service;
-use tonic::codegen::http::header::AUTHORIZATION;
-use tonic::codegen::http::{Request, Response};
+use std::net::IpAddr;
+use std::time::Duration;
+use tokio::sync::watch;
+use tonic::codegen::http::Uri;
 
 /// The audience of tokens issued for Siltstone.
 const AUDIENCE: &str = "siltstone";
 /// The requested token lifetime: the shortest that is accepted everywhere.
 const TOKEN_SECONDS: i64 = 3_600;
+/// How often the token is checked. The library renews an exec plugin's token during its last minute.
+const CHECK_EVERY: Duration = Duration::from_secs(10);
 
 /// A user's connection to the API server.
+#[derive(Clone)]
 pub struct Kubernetes {
     pub(crate) client: Client,
     pub(crate) args: KubernetesArgs,
     /// The user's API server token, if the user authenticates with one.
-    token: Option<String>,
+    source: Option<TokenSource>,
+}
+
+/// A token for Siltstone.
+struct IssuedToken {
+    token: String,
+    /// Wall-clock time, because timers pause while a laptop is suspended.
+    renew_at_ms: i64,
 }
 
 impl Kubernetes {
-    /// Reads the kubeconfig and logs in. An exec credential plugin runs only once.
+    /// Reads the kubeconfig and logs in. An exec credential plugin runs once for each token.
     pub async fn login(args: &KubernetesArgs) -> Result<Self, KubectlError> {
         let mut config = config_of(args).await?;
-        if let (None, Some(path)) = (&config.auth_info.token, &config.auth_info.token_file) {
-            // The library would send the file's trailing newline, which is invalid in a header.
-            let text = std::fs::read_to_string(path)
-                .map_err(|error| KubectlError::Kubeconfig { reason: format!("cannot read token file {path:?}: {error}") })?;
-            config.auth_info.token = Some(text.trim().to_owned().into());
-        }
-        let token = match config.auth_layer().map_err(|error| failed(&error))? {
-            Some(auth) => token_of(&auth).await,
-            None => None,
+        let variable = ["HTTPS_PROXY", "https_proxy"].into_iter().find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()));
+        config.proxy_url = config.proxy_url.take().and_then(|proxy| as_kubectl_uses(proxy, variable.as_deref(), &config.cluster_url));
+        let mut source = match (&config.auth_info.token, &config.auth_info.token_file) {
+            (None, Some(path)) => Some(TokenSource::File(path.into())),
+            _ => config.auth_layer().map_err(|error| failed(&error))?.as_ref().map(TokenSource::of_layer),
         };
-        if let Some(token) = &token {
-            // Otherwise the client would run the plugin again for the same token.
-            config.auth_info = AuthInfo { token: Some(token.clone().into()), token_file: None, exec: None, auth_provider: None, ..config.auth_info };
+        if current(source.as_ref()).await?.is_some() {
+            // Otherwise the client would run the plugin again, for tokens of its own.
+            config.auth_info = AuthInfo { token: None, token_file: None, exec: None, auth_provider: None, ..config.auth_info };
+        } else {
+            source = None;
         }
-        Ok(Self { client: Client::try_from(config).map_err(|error| failed(&error))?, args: args.clone(), token })
+        let mut client = Client::try_from(config).map_err(|error| failed(&error))?;
+        if let Some(source) = source.clone() {
+            client = source.authenticate(client);
+        }
+        Ok(Self { client, args: args.clone(), source })
     }
 
-    /// The namespace of the kubeconfig's context.
+    /// The default namespaces of a query: all of them, or that of the kubeconfig's context.
     #[must_use]
     pub fn namespace(&self) -> &str {
-        self.client.default_namespace()
+        if self.args.all_namespaces { "*" } else { self.client.default_namespace() }
     }
 
-    /// Returns the token for Siltstone: the user's own, or a new one for a ServiceAccount.
+    /// Returns the token for Siltstone: the user's own, or one for a ServiceAccount. It is renewed until the last receiver is dropped.
     ///
     /// # Errors
     /// [`KubectlError::NoToken`], or [`KubectlError::Api`] if the token request fails.
-    pub async fn token(&self) -> Result<String, KubectlError> {
+    pub async fn renewed_token(&self) -> Result<watch::Receiver<String>, KubectlError> {
+        self.token_checked_every(CHECK_EVERY).await
+    }
+
+    async fn token_checked_every(&self, interval: Duration) -> Result<watch::Receiver<String>, KubectlError> {
+        let IssuedToken { token, mut renew_at_ms } = self.issue().await?;
+        let ((sender, receiver), kubernetes) = (watch::channel(token), self.clone());
+        tokio::spawn(async move {
+            while tokio::time::timeout(interval, sender.closed()).await.is_err() {
+                if SystemClock.now_ms() >= renew_at_ms {
+                    match kubernetes.issue().await {
+                        Ok(issued) => {
+                            renew_at_ms = issued.renew_at_ms;
+                            sender.send_replace(issued.token);
+                        }
+                        Err(error) => tracing::warn!(%error, "failed to renew the token"),
+                    }
+                }
+            }
+        });
+        Ok(receiver)
+    }
+
+    async fn issue(&self) -> Result<IssuedToken, KubectlError> {
         match &self.args.service_account {
-            Some(account) => self.token_for(account).await,
-            None => self.token.clone().ok_or(KubectlError::NoToken),
+            Some(account) => self.issue_for(account).await,
+            // The source knows when the token expires.
+            None => Ok(IssuedToken { token: current(self.source.as_ref()).await?.ok_or(KubectlError::NoToken)?, renew_at_ms: 0 }),
         }
     }
 
-    async fn token_for(&self, account: &NamespacedName) -> Result<String, KubectlError> {
+    async fn issue_for(&self, account: &NamespacedName) -> Result<IssuedToken, KubectlError> {
         let spec =
             TokenRequestSpec { audiences: Some(vec![AUDIENCE.to_owned()]), expiration_seconds: Some(TOKEN_SECONDS), ..TokenRequestSpec::default() };
         let request = TokenRequest { spec: Some(spec), ..TokenRequest::default() };
         let accounts: Api<ServiceAccount> = Api::namespaced(self.client.clone(), &account.namespace);
         let action = || format!("failed to request a token for ServiceAccount {account}");
-        let made = accounts.create_token_request(&account.name, &PostParams::default(), &request).await;
-        let status = made.map_err(|error| KubectlError::api(action(), &error))?.status;
+        let issued = accounts.create_token_request(&account.name, &PostParams::default(), &request).await;
+        let issued = issued.map_err(|error| KubectlError::api(action(), &error))?;
         let nothing = || KubectlError::Api { action: action(), reason: "the response has no token".to_owned(), forbidden: false };
-        status.and_then(|status| status.token).ok_or_else(nothing)
+        // The API server may shorten the lifetime. The token is renewed after half of it.
+        let seconds = issued.spec.and_then(|spec| spec.expiration_seconds).unwrap_or(TOKEN_SECONDS).clamp(0, TOKEN_SECONDS);
+        let token = issued.status.and_then(|status| status.token).ok_or_else(nothing)?;
+        Ok(IssuedToken { token, renew_at_ms: SystemClock.now_ms() + seconds * 500 })
     }
+}
+
+async fn current(source: Option<&TokenSource>) -> Result<Option<String>, KubectlError> {
+    let Some(source) = source else { return Ok(None) };
+    source.token().await.map_err(|error| failed(&*error))
+}
+
+/// Applies two rules that kubectl has for `HTTPS_PROXY`, and the library lacks: the scheme is optional, and loopback addresses bypass the proxy.
+fn as_kubectl_uses(proxy: Uri, variable: Option<&str>, server: &Uri) -> Option<Uri> {
+    let Some(variable) = variable.filter(|variable| variable.parse::<Uri>().is_ok_and(|parsed| parsed == proxy)) else { return Some(proxy) };
+    let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
+    if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
+        return None;
+    }
+    Some(if proxy.scheme().is_some() { proxy } else { format!("http://{variable}").parse().unwrap_or(proxy) })
 }
 
 fn failed(error: &(dyn Error + 'static)) -> KubectlError {
@@ -95,30 +148,6 @@ async fn config_of(args: &KubernetesArgs) -> Result<Config, KubectlError> {
     config.map_err(|error| failed(&error))
 }
 
-/// Returns the bearer token that the auth layer adds to requests, wherever the kubeconfig gets it from.
-async fn token_of(auth: &AuthLayer) -> Option<String> {
-    let client = ClientBuilder::new(Echo, "default").with_layer(auth).build();
-    let answer = client.send(Request::new(Body::empty())).await.ok()?;
-    let value = answer.headers().get(AUTHORIZATION)?.to_str().ok()?;
-    Some(value.strip_prefix("Bearer ")?.trim().to_owned())
-}
-
-/// A stand-in for the API server that echoes the request headers.
-#[derive(Clone)]
-struct Echo;
-
-impl Service<Request<Body>> for Echo {
-    type Response = Response<Body>;
-    type Error = Box<dyn Error + Send + Sync>;
-    type Future = Ready<Result<Self::Response, Self::Error>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let mut answer = Response::new(Body::empty());
-        *answer.headers_mut() = request.headers().clone();
-        ready(Ok(answer))
-    }
-}
+#[cfg(test)]
+#[path = "login_test.rs"]
+mod tests;
