@@ -162,3 +162,13 @@ async fn check_day(layout: &str) {
     assert_eq!(bed.gpu_pool(&["off"]), "no GPU pool is configured\n");
     bed.until(&hard, "cpu.").await;
 }
+
+#[test]
+fn a_worker_that_starts_after_its_block_exits_without_starting() {
+    let dir = tempfile::tempdir().unwrap();
+    let (data, store) = (dir.path().join("data"), dir.path().join("store"));
+    let paths = ["--data", data.to_str().unwrap(), "--store", store.to_str().unwrap()];
+    let output =
+        cli_with(&[&["indexer", "--group", "127.0.0.1:1", "--listen", "127.0.0.1:0", "--exit-at-ms", "1"], &paths[..], &WORKER].concat(), None, None);
+    assert!(output.status.success() && !data.exists(), "{}", text(&output.stderr));
+}

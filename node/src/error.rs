@@ -80,6 +80,12 @@ pub enum FatalNodeError {
         /// The cause.
         cause: String,
     },
+    /// The GPU is unusable for this process.
+    #[error("the GPU failed: {cause}\n  help: restart the worker; searches run on the CPU in the meantime")]
+    Gpu {
+        /// The cause.
+        cause: String,
+    },
     /// The metadata group can no longer be followed.
     #[error("{error}{help}", error = .0, help = group_help(.0))]
     Group(#[from] FollowError),

@@ -15,7 +15,7 @@ pub enum GpuError {
     #[error("failed to allocate GPU memory: out of memory")]
     OutOfMemory,
     /// A driver call failed.
-    #[error("{function} failed with CUDA error {code}")]
+    #[error("{function} failed with CUDA error {code}{}", explanation(*.code))]
     Call {
         /// The driver function.
         function: &'static str,
@@ -27,7 +27,25 @@ pub enum GpuError {
     Batch(&'static str),
 }
 
+/// Explains the codes that an administrator can act on.
+const fn explanation(code: u32) -> &'static str {
+    match code {
+        35 | 222 => ": the NVIDIA driver is too old; install version 550 or later",
+        100 => ": no GPU is visible to this process",
+        209 | 218 => ": the kernel cannot be compiled for this GPU; compute capability 7.5 (T4) or later is required",
+        221 => ": the driver's PTX compiler (libnvidia-ptxjitcompiler) is missing from the container",
+        803 => ": the driver's library and kernel module have different versions",
+        _ => "",
+    }
+}
+
 impl GpuError {
+    /// Whether every later call of this process fails too: after a fault in a kernel, a memory error, or the loss of the device.
+    #[must_use]
+    pub const fn is_fatal(&self) -> bool {
+        matches!(self, Self::Call { code: 46 | 214 | 220 | 226 | 700 | 702 | 709 | 710 | 714..=719 | 810 | 911 | 999, .. })
+    }
+
     /// Returns the error category.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
@@ -37,5 +55,15 @@ impl GpuError {
             Self::OutOfMemory => ErrorKind::Exhausted,
             Self::Call { .. } | Self::Batch(_) => ErrorKind::Internal,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_driver_is_reported_with_the_required_version() {
+        assert!(GpuError::Call { function: "cuModuleLoadData", code: 222 }.to_string().contains("version 550"));
     }
 }
