@@ -153,7 +153,7 @@ def main() -> None:
     signal.alarm(options.timeout_s)
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        run("demo", "--once", "--lines", options.lines, "--listen", ANY_PORT, "--data", folder / "demo")
+        run("demo", "--once", "--end", "2026-06-01", "--lines", options.lines, "--listen", ANY_PORT, "--data", folder / "demo")
         sample, writes = folder / "demo" / f"sample-{options.lines}.ndjson", folder / "writes.ndjson"
         with sample.open("rb") as lines:
             writes.write_bytes(b"".join(lines.readlines(1 << 20)))

@@ -160,8 +160,9 @@ impl Builder {
             evicted.extend((0..spec.replicas).filter(|slot| on_node(self, self.running_at(service, *slot, time_us))).map(|slot| (service, slot)));
         }
         for (at, (service, slot)) in evicted.into_iter().take(3).enumerate() {
-            let replica_set = self.places[self.running_at(service, slot, time_us)].replica_set.clone();
+            let PodInfo { replica_set, version, .. } = self.places[self.running_at(service, slot, time_us)].clone();
             let pod = self.new_pod(service, slot, &replica_set);
+            self.places[pod].version = version;
             if self.places[pod].node == self.bad_node {
                 "worker-d-01".clone_into(&mut self.places[pod].node);
             }

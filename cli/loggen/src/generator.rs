@@ -31,6 +31,8 @@ const WAVE_SCALE: u64 = 2;
 pub struct Generator {
     rng: Rng,
     end_us: i64,
+    /// Added to every time that is written.
+    shift_ms: i64,
     lines_left: u64,
     /// The number of lines spawned so far, and the target.
     spawned: u64,
@@ -80,6 +82,7 @@ impl Generator {
         let mut generator = Self {
             rng: Rng::fork(config.seed, 4),
             end_us,
+            shift_ms: 0,
             lines_left: config.lines,
             spawned: 0,
             to_spawn: 0,
@@ -103,10 +106,21 @@ impl Generator {
         generator
     }
 
+    /// Moves the run in time without changing its events. Another `end_ms` would change them, because traffic depends on the time of day.
+    #[must_use]
+    pub const fn shifted(mut self, shift_ms: i64) -> Self {
+        self.shift_ms += shift_ms;
+        self.facts.certificate_end_us += shift_ms * 1_000;
+        self.facts.certificate_new_us += shift_ms * 1_000;
+        self
+    }
+
     /// Returns the incidents of this run in time order. With some tens of thousands of lines or more, all evidence of each incident appears.
     #[must_use]
     pub fn incidents(&self) -> Vec<Incident> {
-        self.incidents.iter().map(PlacedIncident::published).collect()
+        let shifted =
+            |incident: Incident| Incident { start_ms: incident.start_ms + self.shift_ms, end_ms: incident.end_ms + self.shift_ms, ..incident };
+        self.incidents.iter().map(PlacedIncident::published).map(shifted).collect()
     }
 
     /// Writes the next entry into `entry`. Returns `false` after the last one.
@@ -147,13 +161,16 @@ impl Generator {
                 events.push(self.event(line.time_us + at as i64 * 70_000, line.service, message, line.pod, line.subject));
             }
         }
-        let incidents = self.incidents.clone();
+        let (incidents, fleet) = (self.incidents.clone(), self.fleet.clone());
         for incident in &incidents {
             for storm in &incident.spec.storms {
                 // Each workload starts with the first message of its section, which is the evidence.
                 let first = self.messages[storm.service].all(storm.section).next();
                 if let Some(message) = first {
+                    // A line from a pod that a rollout has already replaced would look like a rollback.
+                    self.fleet.advance(incident.at_us(storm.from_permille));
                     let (pod, subject) = self.pods_of_wave(storm.service, storm.section);
+                    self.fleet.clone_from(&fleet);
                     events.push(self.event(incident.at_us(storm.from_permille), storm.service, message, pod, subject));
                 }
             }
@@ -161,7 +178,9 @@ impl Generator {
                 let ScriptLines::All(section) = script.lines else { continue };
                 let messages: Vec<usize> = self.messages[script.service].all(section).collect();
                 for message in messages {
+                    self.fleet.advance(incident.at_us(script.at_permille));
                     let pod = self.fleet.running[script.service][0];
+                    self.fleet.clone_from(&fleet);
                     events.push(self.event(incident.at_us(script.at_permille), script.service, message, pod, pod));
                 }
             }
@@ -314,9 +333,10 @@ impl Generator {
         });
         let noise = Rng::new(mix(event.seed ^ mix(event.order)));
         let subject = &self.fleet.places[event.subject];
-        let mut scene = RenderContext { time_us: event.time_us, seed: event.seed, noise, place, subject, request, facts: &self.facts };
+        let time_us = event.time_us + self.shift_ms * 1_000;
+        let mut scene = RenderContext { time_us, seed: event.seed, noise, place, subject, request, facts: &self.facts };
 
-        entry.timestamp_ms = event.time_us.div_euclid(1_000);
+        entry.timestamp_ms = time_us.div_euclid(1_000);
         entry.severity = message.severity;
         (entry.namespace, entry.deployment, entry.container) = (spec.namespace, spec.name, spec.container);
         entry.pod.clone_from(&place.pod);

@@ -22,7 +22,7 @@ fn the_bytes_of_a_seed_never_change() {
     let hash = xxh3_128(&ndjson(&Config::day(1, 20_000, END_MS)));
     assert_eq!(
         format!("{hash:032x}"),
-        "bbe2d180dd50af55c7766fec5c742b5e",
+        "05aea3945b29fee663313fadcb3fd3ca",
         "a change of the messages changes what demos and benches see: set the new hash knowingly"
     );
 }
@@ -145,4 +145,33 @@ fn volume_falls_off_over_namespaces_and_pods_change() {
     assert!(pods.len() >= 40, "{} workloads", pods.len());
     assert!(pods[&("shop", "recommendation")].len() > 3, "a rollout, a bad pod and a rollback");
     assert_eq!(pods[&("platform", "kafka")].len(), 3, "stateful pods keep their names");
+}
+
+#[test]
+fn a_replaced_version_writes_no_more_lines() {
+    const ROLLOUT_MS: i64 = 10 * 60 * 1_000;
+    for seed in 18..22 {
+        let mut first_seen: HashMap<(&str, &str), Vec<(AttributeValue, i64)>> = HashMap::new();
+        // The bad rollout of `recommendation` is really rolled back.
+        for entry in Generator::new(&Config::day(seed, 10_000, END_MS)).filter(|entry| entry.deployment != "recommendation") {
+            let Some((_, version)) = entry.attributes.iter().find(|(name, _)| *name == "version") else { continue };
+            let versions = first_seen.entry((entry.namespace, entry.deployment)).or_default();
+            match versions.iter().position(|(known, _)| known == version) {
+                None => versions.push((version.clone(), entry.timestamp_ms)),
+                Some(at) => assert!(versions[at + 1..].iter().all(|(_, since_ms)| entry.timestamp_ms - since_ms < ROLLOUT_MS), "{seed}: {entry:?}"),
+            }
+        }
+    }
+}
+
+#[test]
+fn a_shifted_run_has_the_same_events_at_other_times() {
+    const SHIFT_MS: i64 = 400 * DAY_MS + 7 * 3_600_000;
+    let plain = Generator::new(&Config::day(4, 2_000, END_MS));
+    let shifted = plain.clone().shifted(SHIFT_MS);
+    assert_eq!(shifted.incidents()[0].start_ms, plain.incidents()[0].start_ms + SHIFT_MS);
+    for (before, after) in plain.zip(shifted) {
+        assert_eq!((before.timestamp_ms + SHIFT_MS, before.pod, before.severity), (after.timestamp_ms, after.pod, after.severity));
+        assert!(!after.body.contains("2026-02-28"), "{}", after.body);
+    }
 }

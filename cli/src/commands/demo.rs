@@ -29,14 +29,20 @@ const WRITE_BYTES: usize = 1 << 20;
 /// The demo's semantic search query.
 const MEANT: &str = "near:\"the database refuses connections\"";
 
-/// End time of the sample logs, 2026-06-01T00:00:00Z. Fixed so that the demo gives the same results on every machine.
+/// The sample logs are generated up to 2026-06-01T00:00:00Z and then shifted, so that the demo has the same events at any time of day.
 const END_MS: i64 = 1_780_272_000_000;
 
+const MINUTE_MS: i64 = 60_000;
+const HOUR_MS: i64 = 60 * MINUTE_MS;
+
+/// The file in the data directory that records when its sample logs end.
+const END_FILE: &str = "sample-end";
+
 pub(crate) async fn demo(args: &DemoArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
-    let config = Config::day(SEED, args.lines, END_MS);
+    let requested_ms = super::time_of("--end", args.end.as_deref(), clock.now_ns())?.map(|end_ns| end_ns / 1_000_000);
     let running = dev::start(&DevArgs::new(args.data.clone(), args.listen)).await?;
     let (outcome, is_stopped) = tokio::select! {
-        outcome = show(args, &config, &running, clock, screen) => (outcome, false),
+        outcome = show(args, requested_ms, &running, clock, screen) => (outcome, false),
         _ = siltstone_node::wait_for_stop_signal() => (Ok(()), true),
     };
     if outcome.is_err() || args.once || is_stopped {
@@ -47,19 +53,42 @@ pub(crate) async fn demo(args: &DemoArgs, clock: &dyn Clock, screen: &mut Screen
     dev::until_stopped(running).await
 }
 
-async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+/// Returns when the sample logs end. A data directory keeps the time of its first run, so that a second run imports no duplicates.
+fn end_ms_of(args: &DemoArgs, requested_ms: Option<i64>, now_ms: i64) -> Result<i64, Failure> {
+    let path = args.data.join(END_FILE);
+    let recorded = std::fs::read_to_string(&path).ok().and_then(|text| siltstone_query::parse_time(text.trim(), 0).ok());
+    // Earlier versions did not shift the logs, and wrote no such file.
+    let recorded_ms = recorded.map(|end_ns| end_ns / 1_000_000).or_else(|| sample_path(args).exists().then_some(END_MS));
+    let end_ms = recorded_ms.or(requested_ms).unwrap_or(now_ms - now_ms % MINUTE_MS);
+    let end = time_text(end_ms * 1_000_000, 3);
+    if requested_ms.is_some_and(|requested_ms| requested_ms != end_ms) {
+        return Err(Failure::usage(format!("the sample logs in {} end at {end}; omit --end, or use another --data", args.data.display())));
+    }
+    std::fs::write(&path, end).map_err(|error| Failure::failed(format!("failed to write {}: {error}", path.display())))?;
+    Ok(end_ms)
+}
+
+fn sample_path(args: &DemoArgs) -> PathBuf {
+    args.data.join(format!("sample-{}.ndjson", args.lines))
+}
+
+async fn show(args: &DemoArgs, requested_ms: Option<i64>, running: &Process, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let server = ServerArgs { server: running.grpc.to_string(), ca: None, caller: TokenArgs::default(), certificate: None };
     let shell = Shell::new(running);
     let client = connect_with_retries(&server).await?;
-    let incidents = Generator::new(config).incidents();
+    let end_ms = end_ms_of(args, requested_ms, clock.now_ns() / 1_000_000)?;
+    let generator = Generator::new(&Config::day(SEED, args.lines, END_MS)).shifted(end_ms - END_MS);
+    let incidents = generator.incidents();
     let Some(incident) = incidents.iter().find(|incident| incident.name.contains("postgres")).or(incidents.first()) else {
         return Err(Failure::failed("cannot run the examples: the sample logs contain no incident"));
     };
     screen.line(&format!("data     {}   (delete it to start over)", args.data.display()))?;
     screen.line(&format!("server   gRPC {}, OTLP over HTTP {}", running.grpc, running.http))?;
-    fill(args, config, &client, screen).await?;
+    fill(args, generator, &client, screen).await?;
+    screen.line(&format!("time     the 24 hours up to {}", time_text(end_ms * 1_000_000, 0)))?;
+    let hour = hour_of(incident, end_ms);
     screen.line("")?;
-    examples(&server, &shell, incident, clock, screen).await?;
+    examples(&server, &shell, incident, hour.clone(), clock, screen).await?;
     screen.line("")?;
     screen.line(&screen.paint("1", "Next steps"))?;
     if args.once {
@@ -71,13 +100,14 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
         "count -n shop 'severity>=error'",
         "search -n shop -n payments 'timeout -retry' --limit 5",
         "patterns -n platform 'severity>=warn'",
+        "trace --query 'deployment:checkout severity:error status>=500'",
         "tail -n shop '*'",
     ] {
         screen.line(&format!("  {}", shell.command(command)))?;
     }
     let import = shell.command("import FILE --namespace NAME");
     screen.line(&format!("  Query language: docs/reference/query-language.md.  Import your own logs: {import}"))?;
-    let [since, until] = hour_of(incident);
+    let [since, until] = hour;
     screen.line("")?;
     screen.line(
         &screen.paint("1", if args.once { "Restart the server, then view the incident in a browser" } else { "View the incident in a browser" }),
@@ -86,21 +116,19 @@ async fn show(args: &DemoArgs, config: &Config, running: &Process, clock: &dyn C
     screen.flush()
 }
 
-/// Returns the start and end of the hour in which an incident peaks.
-fn hour_of(incident: &Incident) -> [String; 2] {
-    const HOUR_MS: i64 = 3_600_000;
-    let hour = incident.start_ms.midpoint(incident.end_ms) / HOUR_MS;
-    [hour, hour + 1].map(|hour| time_text(hour * HOUR_MS * 1_000_000, 0))
+/// Returns the start and end of the hour in which an incident peaks, counting whole hours back from the end of the logs.
+fn hour_of(incident: &Incident, end_ms: i64) -> [String; 2] {
+    let hours_before = (end_ms - incident.start_ms.midpoint(incident.end_ms)) / HOUR_MS;
+    [hours_before + 1, hours_before].map(|hours| time_text((end_ms - hours * HOUR_MS).saturating_mul(1_000_000), 0))
 }
 
 /// Imports the sample logs unless they are already present. Repeating the import would be harmless; the count check only saves time.
-async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Screen) -> Result<(), Failure> {
+async fn fill(args: &DemoArgs, generator: Generator, client: &Client, screen: &mut Screen) -> Result<(), Failure> {
     let found = rows_there(client).await?;
     if found >= args.lines {
         return screen.line(&format!("found    {} from an earlier run", counted(found, "entry", "entries")));
     }
-    let path = args.data.join(format!("sample-{}.ndjson", args.lines));
-    let generator_config = *config;
+    let path = sample_path(args);
     let file = path.clone();
     screen.line(&format!(
         "sample   {} covering one day of a Kubernetes cluster, written to {}",
@@ -108,7 +136,7 @@ async fn fill(args: &DemoArgs, config: &Config, client: &Client, screen: &mut Sc
         path.display()
     ))?;
     screen.flush()?;
-    let written = tokio::task::spawn_blocking(move || write_sample(&generator_config, &file)).await;
+    let written = tokio::task::spawn_blocking(move || write_sample(generator, &file)).await;
     written.map_err(|error| Failure::failed(format!("failed to write the sample logs: {error}")))??;
     let name = path.display().to_string();
     let source = tokio::task::spawn_blocking(move || {
@@ -147,11 +175,11 @@ async fn rows_there(client: &Client) -> Result<u64, Failure> {
     Ok(client.search().count(CountRequest { spec: Some(spec) }).await?.into_inner().count)
 }
 
-fn write_sample(config: &Config, path: &Path) -> Result<(), Failure> {
+fn write_sample(mut generator: Generator, path: &Path) -> Result<(), Failure> {
     let failed = |error: std::io::Error| Failure::failed(format!("failed to write the sample logs to {}: {error}", path.display()));
     let partial = PathBuf::from(format!("{}.partial", path.display()));
     let mut file = std::fs::File::create(&partial).map_err(failed)?;
-    let (mut generator, mut entry, mut bytes) = (Generator::new(config), LogEntry::default(), Vec::with_capacity(WRITE_BYTES * 2));
+    let (mut entry, mut bytes) = (LogEntry::default(), Vec::with_capacity(WRITE_BYTES * 2));
     while generator.next_into(&mut entry) {
         entry.write_ndjson(&mut bytes);
         if bytes.len() >= WRITE_BYTES {
@@ -164,7 +192,14 @@ fn write_sample(config: &Config, path: &Path) -> Result<(), Failure> {
 }
 
 /// Runs a few queries of each kind about an incident in the sample logs.
-async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+async fn examples(
+    server: &ServerArgs,
+    shell: &Shell,
+    incident: &Incident,
+    [since, until]: [String; 2],
+    clock: &dyn Clock,
+    screen: &mut Screen,
+) -> Result<(), Failure> {
     let mut namespaces: Vec<String> = incident.evidence.iter().map(|evidence| evidence.namespace.to_owned()).collect();
     namespaces.push(incident.root_cause.0.to_owned());
     namespaces.sort();
@@ -191,14 +226,18 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
     heading(screen, shell, "How many errors?", "count", "severity>=error", &namespaces)?;
     query::count(&CountArgs { query: ask("severity>=error", &namespaces), vectors: VectorArgs::default() }, clock, screen).await?;
     heading(screen, shell, "What kinds of errors?", "patterns --limit 8", "severity>=error", &namespaces)?;
-    query::patterns(&PatternsArgs { query: ask("severity>=error", &namespaces), near: None, new_since: None, limit: 8 }, clock, screen).await?;
+    query::patterns(
+        &PatternsArgs { query: ask("severity>=error", &namespaces), near: None, new_since: None, group: Some(true), limit: 8 },
+        clock,
+        screen,
+    )
+    .await?;
     heading(screen, shell, "When?", "histogram --step 1h", "severity>=error", &namespaces)?;
     query::histogram(&HistogramArgs { query: ask("severity>=error", &namespaces), step: Some("1h".to_owned()) }, clock, screen).await?;
-    let [since, until] = hour_of(incident);
     heading(screen, shell, "What changed in that hour?", &format!("patterns --new-since {since} --until {until} --limit 8"), "*", &namespaces)?;
     let mut hour = ask("*", &namespaces);
     hour.selection.until = Some(until);
-    query::patterns(&PatternsArgs { query: hour, near: None, new_since: Some(since), limit: 8 }, clock, screen).await?;
+    query::patterns(&PatternsArgs { query: hour, near: None, new_since: Some(since), group: None, limit: 8 }, clock, screen).await?;
     let quoted = format!("\"{phrase}\"");
     heading(screen, shell, "Phrase search, newest first", "search --limit 5", &quoted, &namespaces)?;
     let search = |query: &str, names: &[String], order, limit| SearchArgs {
@@ -212,8 +251,8 @@ async fn examples(server: &ServerArgs, shell: &Shell, incident: &Incident, clock
         vectors: VectorArgs::default(),
     };
     query::search(&search(&quoted, &namespaces, None, 5), clock, screen).await?;
-    heading(screen, shell, "Semantic search, one entry per pattern", "search --limit 5 --collapse pattern", MEANT, &namespaces)?;
-    let meant = SearchArgs { collapse: Some(CollapseArg::Pattern), ..search(MEANT, &namespaces, None, 5) };
+    heading(screen, shell, "Semantic search, one entry per pattern", "search --limit 5 --collapse group", MEANT, &namespaces)?;
+    let meant = SearchArgs { collapse: Some(CollapseArg::Group), ..search(MEANT, &namespaces, None, 5) };
     query::search(&meant, clock, screen).await?;
     heading(
         screen,
