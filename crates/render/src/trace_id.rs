@@ -1,0 +1,184 @@
+//! Finds the id of the request that an entry belongs to, and builds the query for all entries with that id.
+
+use siltstone_proto::v1::{Row, value::Kind};
+use std::collections::BTreeSet;
+use std::fmt;
+
+const ID_BYTES_MAX: usize = 128;
+
+/// An id of this length is unlikely to occur by chance, so it is searched anywhere in a line. A shorter one is searched only in fields.
+const DISTINCTIVE_BYTES: usize = 16;
+
+/// Searched even if the server does not list them, because its list of fields may be incomplete.
+const USUAL_FIELDS: [&str; 4] = ["trace_id", "traceId", "trace.id", "request_id"];
+
+/// Bounds the size of the query.
+const FIELDS_MAX: usize = 64;
+
+/// A trace id, request id or correlation id. It has no quotes, backslashes or control characters.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct TraceId(String);
+
+/// The kinds of fields that hold an id, in order of precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum IdField {
+    Trace,
+    /// A propagation header, whose value has the trace id among other parts.
+    Header,
+    Request,
+}
+
+impl IdField {
+    /// Ignores case, separators and prefixes, so that `mdc.traceId` and `X-B3-TraceId` are both recognized.
+    fn of(name: &str) -> Option<Self> {
+        let letters: String = name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect();
+        let ends_in = |endings: &[&str]| endings.iter().any(|ending| letters.ends_with(ending));
+        if ends_in(&["traceparent", "ubertraceid", "amzntraceid", "googleapiscomtrace"]) {
+            Some(Self::Header)
+        } else if ends_in(&["traceid"]) || letters == "trace" {
+            Some(Self::Trace)
+        } else {
+            ends_in(&["requestid", "reqid", "correlationid"]).then_some(Self::Request)
+        }
+    }
+}
+
+impl TraceId {
+    /// Reads what a user pasted: an id, a propagation header's value, or a whole log line.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::of_row(&Row { body: text.as_bytes().to_vec(), ..Row::default() }).or_else(|| Self::of_value(text.trim()))
+    }
+
+    /// Returns the id in an entry's attributes, the fields of its body or its text. A trace id takes precedence over a request id.
+    #[must_use]
+    pub fn of_row(row: &Row) -> Option<Self> {
+        let attributes = row.attributes.iter().filter_map(|attribute| match attribute.value.as_ref()?.kind.as_ref()? {
+            Kind::StringValue(text) => Some((IdField::of(&attribute.name)?, Self::of_value(text)?)),
+            Kind::IntValue(number) => Some((IdField::of(&attribute.name)?, Self::of_value(&number.to_string())?)),
+            Kind::DoubleValue(_) | Kind::BoolValue(_) => None,
+        });
+        let fields = siltstone_line::fields(&row.body).into_iter();
+        let fields = fields.filter_map(|(name, value)| Some((IdField::of(&name)?, Self::of_value(&value.to_string())?)));
+        let all = attributes.chain(fields).chain(Self::in_text(&row.body).map(|id| (IdField::Header, id)));
+        // Loggers write zeros or a word such as "none" outside a request.
+        let is_set = |id: &Self| id.0.bytes().any(|byte| byte.is_ascii_digit()) && id.0.bytes().any(|byte| !matches!(byte, b'0' | b'-'));
+        all.filter(|(_, id)| is_set(id)).min_by_key(|(field, _)| *field).map(|(_, id)| id)
+    }
+
+    fn of_value(value: &str) -> Option<Self> {
+        let id = without_header(value);
+        let is_valid = id.len() <= ID_BYTES_MAX
+            && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/+=".contains(&byte))
+            && id.bytes().any(|byte| byte.is_ascii_alphanumeric());
+        is_valid.then(|| Self(id.to_owned()))
+    }
+
+    /// Finds `TraceID: ID`, `(trace=ID)` and the like in unstructured text.
+    fn in_text(body: &[u8]) -> Option<Self> {
+        const WORD: &[u8] = b"trace";
+        let ends = body.windows(WORD.len()).enumerate().filter(|(_, word)| word.eq_ignore_ascii_case(WORD)).map(|(at, _)| at + WORD.len());
+        ends.filter_map(|end| body.get(end..)).find_map(|rest| {
+            let has = |suffix: &&str| rest.get(..suffix.len()).is_some_and(|start| start.eq_ignore_ascii_case(suffix.as_bytes()));
+            let rest = rest.get(["id", "_id", "-id", ".id", " id", "parent"].into_iter().find(has).map_or(0, str::len)..)?;
+            let separators = rest.iter().take(4).take_while(|byte| b"\"':= [".contains(byte)).count();
+            let word = rest.get(separators..)?.iter().take(ID_BYTES_MAX).take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'-');
+            let id = Self::of_value(&word.map(|byte| char::from(*byte)).collect::<String>())?;
+            (separators > 0 && id.0.len() >= DISTINCTIVE_BYTES && id.0.split('-').all(is_hex)).then_some(id)
+        })
+    }
+
+    /// Builds the query for the entries with this id. `fields` are the field names that the server lists for the namespaces.
+    #[must_use]
+    pub fn query(&self, fields: &[String]) -> String {
+        let (id, is_distinctive) = (&self.0, self.0.len() >= DISTINCTIVE_BYTES);
+        // Only an unquoted value also matches a number.
+        let value = if id.bytes().all(|byte| byte.is_ascii_digit()) { id.clone() } else { format!("\"{id}\"") };
+        let names = USUAL_FIELDS.into_iter().chain(fields.iter().map(String::as_str)).filter(|name| !name.contains(['"', '\\']));
+        let terms = names.filter_map(|name| match IdField::of(name)? {
+            IdField::Header => is_distinctive.then(|| format!("\"{name}\":\"{id}\"~0")),
+            IdField::Trace | IdField::Request => Some(format!("\"{name}\":{value}")),
+        });
+        let terms: BTreeSet<String> = terms.take(FIELDS_MAX).chain(is_distinctive.then(|| format!("\"{id}\""))).collect();
+        terms.into_iter().collect::<Vec<_>>().join(" OR ")
+    }
+}
+
+impl fmt::Display for TraceId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+fn is_hex(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Returns the trace id within a header of W3C Trace Context, Jaeger, AWS X-Ray or Google Cloud Trace, or else the whole value.
+fn without_header(value: &str) -> &str {
+    let parts = |separator| value.splitn(5, separator).collect::<Vec<_>>();
+    match (parts('-').as_slice(), parts(':').as_slice()) {
+        ([version, id, span, _], _) if (version.len(), id.len(), span.len()) == (2, 32, 16) => id,
+        (_, [id, span, _, _]) if id.len() >= DISTINCTIVE_BYTES && is_hex(id) && is_hex(span) => id,
+        _ => {
+            let root = value.splitn(8, ';').find_map(|part| part.strip_prefix("Root="));
+            root.or_else(|| Some(value.split_once("/traces/")?.1)).unwrap_or(value)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_proto::v1::{Attribute, Value};
+
+    const ID: &str = "7c1e09ab55d24f3e9a60b1c2d3e4f5a6";
+
+    fn found(body: &str, attributes: &[(&str, &str)]) -> Option<String> {
+        let attribute = |(name, text): &(&str, &str)| Attribute {
+            name: (*name).to_owned(),
+            value: Some(Value { kind: Some(Kind::StringValue(text.replace("{ID}", ID))) }),
+        };
+        let row = Row { body: body.replace("{ID}", ID).into_bytes(), attributes: attributes.iter().map(attribute).collect(), ..Row::default() };
+        TraceId::of_row(&row).map(|id| id.to_string())
+    }
+
+    #[test]
+    fn the_id_is_found_in_its_usual_spellings() {
+        for body in [
+            r#"{"msg":"paid","mdc":{"traceId":"{ID}"}}"#,
+            r#"{"request_id":"r-17","trace.id":"{ID}"}"#,
+            "level=info trace_id={ID} msg=paid",
+            "GET /cart -> 200 in 4 ms (trace={ID})",
+            "12:00:01 INFO [pay] TraceID: {ID} SpanID: 00aa11bb22cc33dd paid",
+            "forwarding with traceparent: 00-{ID}-00aa11bb22cc33dd-01",
+        ] {
+            assert_eq!(found(body, &[]).as_deref(), Some(ID), "{body}");
+        }
+        for attribute in [
+            ("trace_id", "{ID}"),
+            ("X-B3-TraceId", "{ID}"),
+            ("http.request.header.traceparent", "00-{ID}-00aa11bb22cc33dd-01"),
+            ("uber-trace-id", "{ID}:00aa11bb22cc33dd:0:1"),
+            ("x-amzn-trace-id", "Self=1-2-3;Root={ID};Sampled=1"),
+            ("logging.googleapis.com/trace", "projects/shop/traces/{ID}"),
+        ] {
+            assert_eq!(found("request_id=r-17 msg=paid", &[attribute]).as_deref(), Some(ID), "{attribute:?}");
+        }
+        assert_eq!(found("paid", &[("trace_id", "0000000000000000"), ("X-Request-Id", "r-17")]).as_deref(), Some("r-17"));
+    }
+
+    #[test]
+    fn other_values_are_not_ids() {
+        for body in ["", "trace", "trace_id=none msg=a", "TRACE connection-pool-worker-12 idle", "checksum {ID}", r#"{"stack_trace":"E1"}"#] {
+            assert_eq!(found(body, &[]), None, "{body}");
+        }
+    }
+
+    #[test]
+    fn a_pasted_id_cannot_change_the_query() {
+        assert!(["", "--", "a\" OR \"b", "a\\", "a b", "é1", &"1".repeat(200)].iter().all(|text| TraceId::parse(text).is_none()));
+        let query = TraceId::parse(" r-17 ").unwrap().query(&["a\" reqId".to_owned(), "pod".to_owned(), "req.id".to_owned()]);
+        assert_eq!(query, r#""req.id":"r-17" OR "request_id":"r-17" OR "trace.id":"r-17" OR "traceId":"r-17" OR "trace_id":"r-17""#);
+    }
+}
