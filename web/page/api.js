@@ -4,19 +4,28 @@
  * @typedef {{elapsed_ms: number, view_age_ms: number, hints: string[], degraded: string[]}} Info
  * @typedef {{address: string, namespace: string, deployment?: string, pod?: string, container?: string, timestamp: string, severity: string,
  *   body: string, message: string, pattern_count?: number, attributes?: Record<string, unknown>, fields: Record<string, string>,
- *   highlights?: {body: number[][], message: number[][]}}} Row
+ *   trace_id?: string, highlights?: {body: number[][], message: number[][]}}} Row
  * @typedef {{change: string, namespace: string, deployment: string, severity: string, message: string, variants: number, count: number,
- *   factor: number | null, at: string, series: number[], query: string}} Change
+ *   factor: number | null, at: string, series: number[], query: string, example: Row | null}} Change
  * @typedef {{namespace: string, deployment: string, at: string, message: string}} Rollout
+ * @typedef {{kind: string, namespace: string, deployment: string, at: string, message: string, query: string}} Evidence
+ * @typedef {{namespace: string, deployment: string, at: string, query: string, evidence: Evidence[],
+ *   fields: {field: string, value: string, share: number, other_share: number, query: string}[]}} Suspect
+ * @typedef {{id: string, message: string, count: number, share: number, variants?: number, query?: string, example: Row}} Pattern
+ * @typedef {{trace_id: string, duration_ms: number, longest_gap_row: number | null, truncated: boolean, info: Info,
+ *   rows: (Row & {offset_ms: number, gap_ms: number})[]}} Trace
  * @typedef {{name: string, kind: "group" | "time" | "aggregate" | "field", approximate: boolean}} Column
  * @typedef {string | number | boolean | null} Cell
  * @typedef {{columns: Column[], rows: Record<string, Cell>[], truncated: boolean, info: Info}} Table
  * @typedef {{count: number, start: string | null, step_s: number, series: Record<string, number[]>}} Histogram
  * @typedef {{
  *   search: {rows: Row[], next_page: string | null, info: Info} | Table,
- *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string, new_since: string, until: string, info: Info},
+ *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string, new_since: string, until: string, info: Info,
+ *     suspects?: Suspect[], shifts?: Evidence[], summary?: string},
+ *   patterns: {patterns: Pattern[], patterns_total: number, info: Info},
+ *   trace: Trace,
  *   histogram: Histogram,
- *   count: {values: {value: string, count: number}[]},
+ *   count: {count: number, values_total: number, values: {value: string, count: number}[]},
  *   context: {before: Row[], after: Row[]},
  *   fields: {fields: string[]},
  *   namespaces: {namespaces: {name: string, entries: number, indexes?: string[]}[]},

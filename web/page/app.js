@@ -1,11 +1,15 @@
 // Renders the page from the URL, and updates the URL from controls and keyboard shortcuts.
 
-import { ApiError, TOKEN_KEY, ask } from "./api.js";
+import { ApiError, ask } from "./api.js";
 import { attachCompletion } from "./complete.js";
-import { byId, dialog, html, input, isoTime, visible } from "./dom.js";
+import { byId, dialog, html, input, visible } from "./dom.js";
 import { attachExport, resetExport } from "./export.js";
+import { attachFields, loadFields, placeFields, resetFields } from "./fields.js";
 import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js";
+import { attachRange, isRelative, showRange, typedRange } from "./range.js";
+import { noteAccepted, signInAgain, startSession } from "./session.js";
 import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
+import { isoTime } from "./time.js";
 import { tell, viewOf } from "./views.js";
 
 // With more namespaces than this, a first visit shows only the largest, to avoid scanning a whole cluster.
@@ -14,9 +18,9 @@ const FIRST_NAMESPACES_MAX = 20;
 const HOUR_MS = 3_600_000;
 const THEME_KEY = "siltstone-theme";
 const SHORTCUTS_KEY = "siltstone-shortcuts";
-const FIELDS = /** @type {const} */ (["namespace", "index", "query", "since", "until"]);
+const FIELDS = /** @type {const} */ (["namespace", "index", "query"]);
 
-const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav button"))];
+const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav [data-view]"))];
 let loading = new AbortController();
 /** The named indexes of all readable namespaces, once they are loaded. @type {string[] | undefined} */
 let indexNames;
@@ -40,31 +44,41 @@ async function completeAddress(signal) {
   history.replaceState(null, "", linkTo(state));
 }
 
+/** @param {string} view */
+const hasHistogram = (view) => view !== "tail" && view !== "trace";
+
 function showControls() {
   const state = current();
   const indexes = [...new Set(["", ...(indexNames ?? []), state.index])].sort();
   byId("index").replaceChildren(...indexes.map((value) => html("option", { value }, value || "default")));
   byId("index-choice").hidden = indexes.length === 1;
-  for (const name of FIELDS) input(name).value = state[name].replace(/^([\d-]+T[\d:]+)Z$/, "$1");
+  for (const name of FIELDS) input(name).value = state[name];
+  showRange();
+  placeFields();
   for (const tab of tabs) tab.ariaCurrent = String(tab.dataset.view === state.view);
   byId("meaning").ariaPressed = String(terms(state.query).some(isNear));
-  byId("overview").hidden = input("since").disabled = input("until").disabled = state.view === "tail";
+  byId("overview").hidden = !hasHistogram(state.view);
+  byId("request-tab").hidden = state.view !== "trace";
+  [byId("trends").hidden, byId("trends").ariaPressed] = [state.view !== "patterns", String(Boolean(state.by))];
   byId("export").hidden = state.view !== "lines";
   resetExport();
-  byId("sign-out").hidden = !sessionStorage.getItem(TOKEN_KEY);
-  document.title = [state.query, state.namespace, "Siltstone"].filter(Boolean).join(" · ");
+  document.title = [state.trace || state.query, state.namespace, "Siltstone"].filter(Boolean).join(" · ");
 }
 
 async function render() {
   loading.abort();
   const { signal } = (loading = new AbortController());
   [byId("error").textContent, byId("results").ariaBusy] = ["", "true"];
+  resetFields();
   try {
     await completeAddress(signal).finally(showControls);
+    noteAccepted();
     const { view, namespace, index, query, since, until } = current();
-    const over = { namespace, index, query: filterOf(query), since, until: until || (/^\d+[a-z]$/.test(since) ? "0s" : ""), by: "severity" };
-    const [rollouts] = await Promise.all([viewOf(view)(current(), signal), view !== "tail" && ask("histogram", over, signal).then(drawHistogram)]);
+    const over = { namespace, index, query: filterOf(query), since, until: until || (isRelative(since) ? "0s" : ""), by: "severity" };
+    const histogram = hasHistogram(view) && ask("histogram", over, signal).then(drawHistogram);
+    const [rollouts] = await Promise.all([viewOf(view)(current(), signal), histogram]);
     markRollouts(rollouts ?? []);
+    loadFields(signal);
   } catch (error) {
     if (signal.aborted) return;
     loading.abort();
@@ -76,17 +90,18 @@ async function render() {
 /** Shows an error and clears the previous results, which belong to another query. @param {Error} error */
 function showError(error) {
   byId("results").replaceChildren();
-  byId("overview").hidden = byId("export").hidden = true;
+  byId("overview").hidden = byId("export").hidden = byId("fields").hidden = true;
   byId("error").textContent = visible(error.message);
   tell("");
-  if (error instanceof ApiError && error.status === 401) {
-    byId("refusal").textContent = sessionStorage.getItem(TOKEN_KEY) ? "This token is invalid or has expired." : "";
-    sessionStorage.removeItem(TOKEN_KEY);
-    dialog("sign-in").showModal();
-  }
+  if (error instanceof ApiError && error.status === 401) signInAgain();
 }
 
-const typed = () => Object.fromEntries(FIELDS.map((name) => [name, input(name).value.trim()]));
+/** The state in the search form. A search leaves the timeline of a request, which does not depend on it. */
+const typed = () => ({
+  ...Object.fromEntries(FIELDS.map((name) => [name, input(name).value.trim()])),
+  ...typedRange(),
+  ...(current().view === "trace" && { view: "lines" }),
+});
 
 function toggleMeaning() {
   const query = toggledMeaning(input("query").value);
@@ -99,7 +114,7 @@ function toggleMeaning() {
 async function copyLink() {
   const { view, since, until } = current();
   const isAbsolute = (/** @type {string} */ time) => /^\d{4}-/.test(time);
-  const pinned = view === "tail" ? {} : { ...shownRange(), ...(isAbsolute(since) && { since }), ...(isAbsolute(until) && { until }) };
+  const pinned = !hasHistogram(view) ? {} : { ...shownRange(), ...(isAbsolute(since) && { since }), ...(isAbsolute(until) && { until }) };
   const { href } = new URL(linkTo(pinned), location.href);
   // The clipboard API is unavailable on pages without TLS.
   const isCopied = await navigator.clipboard?.writeText(href).then(() => true, () => false);
@@ -117,11 +132,13 @@ const KEYS = {
   "/": () => input("query").select(),
   "?": () => dialog("help").showModal(),
   "-": zoomOut,
+  f: () => byId("show-fields").click(),
   h: () => byId("chart").focus(),
   j: () => moveFocus(1),
   k: () => moveFocus(-1),
   m: toggleMeaning,
-  ...Object.fromEntries(tabs.map((tab, at) => [at + 1, () => tab.click()])),
+  t: () => /** @type {HTMLElement | null | undefined} */ (document.activeElement?.closest("li")?.querySelector(":scope > .follow"))?.click(),
+  ...Object.fromEntries(tabs.slice(0, 4).map((tab, at) => [at + 1, () => tab.click()])),
 };
 
 document.onkeydown = (event) => {
@@ -136,18 +153,7 @@ document.onkeydown = (event) => {
 
 byId("search").onsubmit = (event) => {
   event.preventDefault();
-  // A relative start such as "15m" implies "until now", regardless of any previously selected range.
-  const { since, until } = typed();
-  go({ ...typed(), ...(since !== current().since && /^\d+[a-z]$/.test(since) && current().until.startsWith(until) && { until: "" }) });
-};
-dialog("sign-in").onsubmit = () => {
-  sessionStorage.setItem(TOKEN_KEY, input("token").value.trim());
-  input("token").value = "";
-  render();
-};
-byId("sign-out").onclick = () => {
-  sessionStorage.removeItem(TOKEN_KEY);
-  location.reload();
+  go(typed());
 };
 const { style } = document.documentElement;
 byId("theme").onclick = () => {
@@ -157,6 +163,7 @@ byId("theme").onclick = () => {
 input("shortcuts").onchange = () => localStorage.setItem(SHORTCUTS_KEY, String(input("shortcuts").checked));
 for (const tab of tabs) tab.onclick = () => go({ ...typed(), view: tab.dataset.view });
 byId("index").onchange = () => go(typed());
+byId("trends").onclick = () => go({ by: current().by ? "" : "deployment" });
 byId("meaning").onclick = toggleMeaning;
 byId("copy").onclick = copyLink;
 byId("zoom-out").onclick = zoomOut;
@@ -167,4 +174,6 @@ style.colorScheme = localStorage.getItem(THEME_KEY) ?? "";
 input("shortcuts").checked = localStorage.getItem(SHORTCUTS_KEY) !== "false";
 attachCompletion();
 attachExport();
-render();
+attachFields();
+attachRange((range) => go({ ...typed(), ...range }));
+startSession(render);

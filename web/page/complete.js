@@ -1,8 +1,8 @@
-// Autocompletion for namespaces, field names, their most frequent values, and times.
+// Autocompletion for namespaces, field names, and their most frequent values.
 
 import { ask } from "./api.js";
 import { grouped, html, input } from "./dom.js";
-import { condition, fieldName, splitStages } from "./state.js";
+import { condition, current, fieldName, splitStages } from "./state.js";
 
 const OPTIONS_MAX = 10;
 const KEPT_MS = 30_000;
@@ -25,7 +25,7 @@ function askOnce(endpoint, params) {
 
 /** @type {(typed: string) => Promise<Option[]>} */
 async function queryOptions(typed) {
-  const [namespace, since, until] = ["namespace", "since", "until"].map((id) => input(id).value);
+  const [namespace, { since, until }] = [input("namespace").value, current()];
   const [{ fields }, [name, value]] = [await askOnce("fields", { namespace }), typed.split(":")];
   if (splitStages(input("query").value.slice(0, input("query").selectionStart ?? 0))[1]) {
     // Stages take bare field names.
@@ -114,6 +114,4 @@ function attach(field, word, optionsOf) {
 export function attachCompletion() {
   attach(input("query"), /[^\s(-][^\s(]*$/, queryOptions);
   attach(input("namespace"), /[^\s,]*$/, namespaceOptions);
-  const times = [...["5m", "15m", "1h", "6h", "24h", "7d"].map((text) => ({ text, note: "ago" })), { text: "", note: "all time" }];
-  attach(input("since"), /.*/, async () => times);
 }

@@ -1,5 +1,7 @@
 // DOM and formatting helpers. Strings are only ever inserted as text nodes.
 
+import { fullTime } from "./time.js";
+
 /** @import {Cell, Column} from "./api.js" */
 
 // Control, invisible and bidirectional characters.
@@ -60,12 +62,6 @@ export const grouped = (count) => String(count).replace(/\B(?=(\d{3})+$)/g, ",")
 /** @type {(count: number, one: string, many?: string) => string} */
 export const counted = (count, one, many = `${one}s`) => `${grouped(count)} ${count === 1 ? one : many}`;
 
-/** Formats a time to the second, in a form that the server parses. @param {number} timeMs */
-export const isoTime = (timeMs) => new Date(timeMs).toISOString().slice(0, 19);
-
-/** Month, day and time of an ISO time. @param {string} time */
-export const shortTime = (time, end = 19) => time.slice(5, end).replace("T", " ");
-
 /** Rounds to three decimals, or to three significant digits if that is more precise. @param {number} number */
 export const numberText = (number) => number.toLocaleString("en-US", Math.abs(number) < 1 ? { maximumSignificantDigits: 3 } : {});
 
@@ -73,7 +69,7 @@ export const numberText = (number) => number.toLocaleString("en-US", Math.abs(nu
 export function cellText({ kind }, value) {
   if (value === null) return "–";
   if (kind === "aggregate" && typeof value === "number") return numberText(value);
-  const text = kind === "time" ? String(value).replace("T", " ").replace(/(\.0+|(\.\d+?)0*)?Z$/, "$2") : String(value);
+  const text = kind === "time" ? fullTime(String(value)) : String(value);
   return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
 }
 

@@ -2,7 +2,7 @@
 
 import { ApiError, download } from "./api.js";
 import { byId, html, visible } from "./dom.js";
-import { current } from "./state.js";
+import { TAGS, chosenColumns, current, quoted, stageNames } from "./state.js";
 
 // The browser reads the blob after the click returns.
 const BLOB_KEPT_MS = 60_000;
@@ -22,6 +22,13 @@ export function resetExport() {
   if (!running) report("");
 }
 
+/** With chosen columns, a CSV file has the columns that the page shows. @param {string} query */
+function withColumns(query) {
+  if (!chosenColumns().length || stageNames(query).some((stage) => stage === "stats" || stage === "fields")) return query;
+  const chosen = chosenColumns().filter((name) => name !== "timestamp" && name !== "body").map((name) => (TAGS.includes(name) ? name : quoted(name)));
+  return `${query} | fields ${[...new Set(["timestamp", "severity", "namespace", "deployment", ...chosen, "body"])].join(", ")}`;
+}
+
 /** Runs an export. Meanwhile, its button cancels it. @param {HTMLElement} control */
 async function run(control) {
   const [{ namespace, index, query, since, until }, { format }, label] = [current(), control.dataset, control.textContent];
@@ -30,7 +37,8 @@ async function run(control) {
   control.textContent = "Cancel export";
   report("Exporting…");
   try {
-    const href = URL.createObjectURL(await download({ namespace, index, query, since, until, format }, signal));
+    const params = { namespace, index, query: format === "csv" ? withColumns(query) : query, since, until, format };
+    const href = URL.createObjectURL(await download(params, signal));
     html("a", { href, download: `siltstone.${format}` }).click();
     setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
     report(CAPPED_STAGE.test(query) ? "Export complete. With sort or stats, it has at most 10,000 rows." : "Export complete.");

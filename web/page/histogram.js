@@ -1,7 +1,8 @@
 // The histogram of entries by level, and time range selection by pointer or keyboard.
 
-import { barsPath, button, byId, counted, grouped, html, isoTime, shortTime, svg } from "./dom.js";
+import { barsPath, button, byId, counted, grouped, html, svg } from "./dom.js";
 import { go, narrowed } from "./state.js";
+import { durationText, isoTime, wallTime, zoneName, zoneOffsetMs } from "./time.js";
 
 // Stacking order from the bottom. Errors are on the axis, so that their heights can be compared.
 const LEVELS = ["fatal", "error", "warn", "info", "debug", "trace", "unspecified"];
@@ -9,10 +10,18 @@ const LEVELS = ["fatal", "error", "warn", "info", "debug", "trace", "unspecified
 // In percent. Keeps a single error among a million lines visible.
 const BAR_HEIGHT_MIN = 1;
 
+const DAY_S = 86_400;
+const TICK_STEPS_S = [
+  ...[1, 60].flatMap((unit) => [1, 2, 5, 10, 15, 30].map((count) => count * unit)),
+  ...[1, 2, 3, 6, 12].map((hours) => hours * 3600),
+  ...[1, 2, 7, 14, 30].map((days) => days * DAY_S),
+];
+const TICK_WIDTH_MIN_PX = 72;
+
 const HINT = "Drag across the bars to select a time range.";
 
 const chart = byId("chart");
-const selection = svg("rect", { class: "selection", y: "-106", height: "106" });
+const selection = svg("rect", { class: "selection", y: "-100", height: "100" });
 
 /** @type {[string, number[]][]} */
 let series = [];
@@ -35,11 +44,35 @@ export function zoomOut() {
   go(buckets ? { since: timeOf(-buckets), until: isPast ? timeOf(2 * buckets) : "" } : { since: "", until: "" });
 }
 
+/** The next round number whose half is whole. @param {number} count */
+function roundedUp(count) {
+  const unit = 10 ** Math.floor(Math.log10(Math.max(1, count)));
+  return unit * ([1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10].find((factor) => unit * factor >= count && (unit * factor) % 2 === 0) ?? 10);
+}
+
+/** Labels round times of the display zone, as many as fit. */
+function drawAxis() {
+  const [spanMs, width] = [buckets * stepMs, chart.clientWidth];
+  const neededS = (spanMs / 1000) * (TICK_WIDTH_MIN_PX / width);
+  const tickMs = 1000 * (TICK_STEPS_S.find((step) => step >= neededS) ?? Math.ceil((1.3 * neededS) / DAY_S) * DAY_S);
+  const labels = [];
+  for (let wallMs = Math.ceil((startMs + zoneOffsetMs(startMs)) / tickMs) * tickMs; width && spanMs; wallMs += tickMs) {
+    const timeMs = wallMs - zoneOffsetMs(wallMs - zoneOffsetMs(wallMs));
+    const [share, text] = [(timeMs - startMs) / spanMs, wallTime(timeMs)];
+    if (!((1 - share) * width > TICK_WIDTH_MIN_PX / 3)) break;
+    const date = text.slice(tickMs > 30_000 * DAY_S ? 0 : 5, 10);
+    const label = html("span", {}, wallMs % (1000 * DAY_S) ? text.slice(11, tickMs < 60_000 ? 19 : 16) : date);
+    label.style.left = `${100 * share}%`;
+    labels.push(label);
+  }
+  byId("axis").replaceChildren(...labels);
+}
+
 /** @param {import("./api.js").Histogram} answer */
 export function drawHistogram(answer) {
   series = LEVELS.filter((level) => level in answer.series).map((level) => [level, answer.series[level]]);
   [startMs, stepMs, buckets] = [Date.parse(answer.start ?? ""), answer.step_s * 1000, series[0]?.[1].length ?? 0];
-  const highest = Math.max(1, ...Array.from({ length: buckets }, (_, at) => sum(series.map(([, counts]) => counts[at]))));
+  const highest = roundedUp(Math.max(1, ...Array.from({ length: buckets }, (_, at) => sum(series.map(([, counts]) => counts[at])))));
   const below = Array(buckets).fill(0);
   const paths = series.map(([level, counts]) => {
     const heights = counts.map((count) => count && Math.max(BAR_HEIGHT_MIN, (100 * count) / highest));
@@ -47,16 +80,18 @@ export function drawHistogram(answer) {
     heights.forEach((height, at) => (below[at] += height));
     return path;
   });
-  const box = { viewBox: `0 -106 ${buckets || 1} 106`, preserveAspectRatio: "none", "aria-hidden": "true" };
+  const box = { viewBox: `0 -100 ${buckets || 1} 100`, preserveAspectRatio: "none", "aria-hidden": "true" };
   chart.replaceChildren(svg("svg", box, ...paths, selection));
   chart.ariaValueMax = String(Math.max(0, buckets - 1));
   byId("total").textContent = counted(answer.count, "entry", "entries");
   byId("legend").replaceChildren(...series.map(([level, counts]) => {
     return button(`${level} ${grouped(sum(counts))}`, () => go({ query: narrowed(`severity:${level}`) }), { "data-level": level });
   }));
-  const ticks = buckets ? [0, 1, 2, 3, 4].map((quarter) => timeOf((buckets * quarter) / 4)) : [];
-  const labels = ticks.map((time) => (stepMs >= 86_400_000 ? time.slice(0, 10) : shortTime(time, stepMs < 60_000 ? 19 : 16)));
-  byId("axis").replaceChildren(...labels.map((label) => html("span", {}, label)));
+  const scale = [highest, highest / 2, 0].map((count) => count.toLocaleString("en-US", { notation: "compact" }));
+  byId("scale").replaceChildren(...scale.map((label) => html("span", {}, label)));
+  byId("unit").textContent = buckets ? `Entries per ${durationText(stepMs)} · ${zoneName()}` : "";
+  byId("overview").classList.toggle("empty", !buckets);
+  drawAxis();
   [anchor, cursor] = [0, 0];
   deselect();
 }
@@ -85,7 +120,8 @@ function select(bucket, isExtending) {
   selection.setAttribute("width", String(to - from));
   const counts = series.map(([level, counts]) => `${grouped(sum(counts.slice(from, to)))} ${level}`).filter((text) => !text.startsWith("0"));
   chart.ariaValueNow = String(cursor);
-  byId("readout").textContent = chart.ariaValueText = `${shortTime(timeOf(from))} to ${shortTime(timeOf(to))}: ${counts.join(", ") || "no entries"}`;
+  const range = [from, to].map((edge) => wallTime(startMs + edge * stepMs).slice(5, 19)).join(" to ");
+  byId("readout").textContent = chart.ariaValueText = `${range}: ${counts.join(", ") || "no entries"}`;
 }
 
 function zoomIn() {
@@ -99,6 +135,7 @@ function bucketAt(event) {
   return Math.floor(((event.clientX - left) / width) * buckets);
 }
 
+new ResizeObserver(drawAxis).observe(chart);
 chart.onpointerdown = (event) => {
   if (event.button === 0) chart.setPointerCapture(event.pointerId);
   select(bucketAt(event), false);

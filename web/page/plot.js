@@ -1,6 +1,7 @@
 // The chart of a stats table: lines if it has time buckets, and bars otherwise.
 
-import { button, cellText, grouped, html, numberText, shortTime, svg } from "./dom.js";
+import { button, cellText, grouped, html, numberText, svg } from "./dom.js";
+import { shortTime } from "./time.js";
 
 /** @import {Cell, Column} from "./api.js" */
 /** @typedef {{label: string, time: Cell, value: number}} Point */

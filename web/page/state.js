@@ -1,6 +1,9 @@
 // All page state is in the URL, so a link reproduces the view and Back undoes a step.
 
-const DEFAULTS = { view: "lines", namespace: "", index: "", query: "", since: "1h", until: "" };
+const DEFAULTS = { view: "lines", namespace: "", index: "", query: "", since: "1h", until: "", columns: "", by: "", trace: "" };
+
+/** The fields that every entry can have, besides those of its line. */
+export const TAGS = ["namespace", "deployment", "pod", "container", "severity"];
 
 /** @typedef {typeof DEFAULTS} State */
 
@@ -12,7 +15,9 @@ export function current() {
 
 /** @param {Partial<State>} change */
 export function linkTo(change) {
-  const pairs = Object.entries({ ...current(), ...change }).filter(([name, value]) => value || name === "since");
+  const state = { ...current(), ...change };
+  const ofView = { ...state, trace: state.view === "trace" ? state.trace : "", by: state.view === "patterns" ? state.by : "" };
+  const pairs = Object.entries(ofView).filter(([name, value]) => value || name === "since");
   return `?${new URLSearchParams(pairs)}`.replaceAll("%3A", ":");
 }
 
@@ -22,14 +27,33 @@ export function go(change) {
   dispatchEvent(new PopStateEvent("popstate"));
 }
 
+/** The fields that lines show as columns. In the URL, a semicolon stands for a comma within a name. */
+export const chosenColumns = () => current().columns.split(",").filter(Boolean).map((name) => name.replaceAll(";", ","));
+
+/** The view in which a change to the filter or the columns of lines takes effect. */
+export const viewOfLines = () => (current().view === "tail" ? "tail" : "lines");
+
+/** @param {string} name */
+export function toggleColumn(name) {
+  const others = chosenColumns().filter((other) => other !== name);
+  const columns = others.length < chosenColumns().length ? others : [...others, name];
+  go({ columns: columns.map((column) => column.replaceAll(",", ";")).join(","), view: viewOfLines() });
+}
+
 /** @param {string} text */
-const quoted = (text) => `"${text.replace(/["\\]/g, "\\$&")}"`;
+export const quoted = (text) => `"${text.replace(/["\\]/g, "\\$&")}"`;
 
 /** @param {string} name */
 export const fieldName = (name) => (/^[a-z_@][\w./@-]*$/i.test(name) ? name : quoted(name));
 
 /** Builds a field filter. An unquoted value also matches the number. @type {(name: string, value: string) => string} */
 export const condition = (name, value) => `${fieldName(name)}:${/^[\w.@+-]+$/.test(value) ? value : quoted(value)}`;
+
+/** Like `condition`, but quotes the name of a line's field that would be mistaken for a reserved one. */
+export function fieldCondition(/** @type {string} */ name, /** @type {string} */ value, isTag = TAGS.includes(name)) {
+  const reserved = /^(body|container|deployment|namespace|near|pattern|pod|severity|timestamp)(?=:)/;
+  return condition(name, value).replace(reserved, isTag ? "$1" : '"$1"');
+}
 
 /** Splits a query at spaces, except inside quotes and brackets. @param {string} query */
 export const terms = (query) => [...(query.match(/(?:"(?:\\.|[^"\\])*"?|:\([^)]*\)|:[[{][^\]}]*[\]}]|[^\s"])+/g) ?? [])];

@@ -1,11 +1,15 @@
-// The views below the histogram: lines or a table, patterns, changes, or the live tail.
+// The views below the histogram: lines or a table, patterns, changes, the live tail, or a request.
 
 import { ApiError, ask, tail } from "./api.js";
-import { button, byId, counted, grouped, html, shortTime, visible } from "./dom.js";
-import { patternItem, rolloutItem, rowItem } from "./lists.js";
+import { button, byId, counted, grouped, html, visible } from "./dom.js";
+import { noteFields } from "./fields.js";
+import { changeItem, fitColumns, headingItem, link, patternItem, rolloutItem, rowItem } from "./lists.js";
 import { plotOf } from "./plot.js";
 import { filterOf, go, stageNames } from "./state.js";
+import { shiftItem, suspectsSection } from "./suspects.js";
 import { emptyTable } from "./table.js";
+import { shortTime } from "./time.js";
+import { timeline } from "./trace.js";
 
 /** @typedef {(state: import("./state.js").State, signal: AbortSignal) => Promise<import("./api.js").Rollout[] | void>} View */
 
@@ -14,6 +18,7 @@ const TABLE_PAGE_ROWS = 100;
 const FIELDS_ROWS_MAX = 500;
 const PATTERNS_FIRST = 25;
 const PATTERNS_MAX = 1000;
+const SHIFTS_MAX = 10;
 const TAIL_ROWS_MAX = 500;
 const RECONNECT_MS = 2000;
 
@@ -48,18 +53,28 @@ function moreButton(load) {
   return more;
 }
 
-const allTimeButton = () => button("Search all time", () => go({ since: "", until: "" }));
+/** Suggests what to try after an empty result. @param {import("./state.js").State} state */
+function emptyResult({ query, since, until }) {
+  const actions = [
+    ...(/^(?=.*\d)[\da-f-]{16,55}$/i.test(query) ? [link({ view: "trace", trace: query }, { class: "action" }, "Follow this request")] : []),
+    ...(since || until ? [button("Search all time", () => go({ since: "", until: "" }))] : []),
+  ];
+  return html("div", { class: "card nothing" }, html("p", {}, `Nothing matches${since || until ? " in this time range" : ""}.`), ...actions);
+}
+
+/** @type {(title: string, items: HTMLElement[]) => HTMLElement[]} */
+const titled = (title, items) => (items.length ? [html("h2", {}, title), list(items)] : []);
 
 /** @param {import("./api.js").Table} answer @param {import("./state.js").State} state */
-function showTable({ columns, rows, truncated, info }, { query, since, until }) {
-  const { element, append } = emptyTable(columns, rows, query);
+function showTable({ columns, rows, truncated, info }, state) {
+  const { element, append } = emptyTable(columns, rows, state.query);
   /** @param {number} start */
   function showFrom(start) {
     const end = start + TABLE_PAGE_ROWS;
     append(rows.slice(start, end));
     if (end < rows.length) results.append(moreButton(async () => showFrom(end)));
   }
-  results.replaceChildren(...(rows.length ? [...plotOf(columns, rows), element] : since || until ? [allTimeButton()] : []));
+  results.replaceChildren(...(rows.length ? [...plotOf(columns, rows), element] : [emptyResult(state)]));
   showFrom(0);
   const notes = [truncated && "more rows exist", columns.some(({ approximate }) => approximate) && "≈ marks approximate columns"];
   tell([rows.length ? counted(rows.length, "row") : "No rows", ...notes].filter(Boolean).join(" · "), info);
@@ -73,14 +88,16 @@ async function lines(state, signal) {
   const limit = stages.includes("stats") || stages.includes("limit") ? undefined : stages.includes("fields") ? FIELDS_ROWS_MAX : PAGE_ROWS;
   /** @param {string} [page] */
   async function load(page) {
-    const answer = await ask("search", { namespace, index, query, since, until, page, limit, highlight: true }, signal);
+    const answer = await ask("search", { namespace, index, query, since, until, page, limit, highlight: true, group: true }, signal);
     if ("columns" in answer) return showTable(answer, state);
     const { rows, next_page, info } = answer;
-    shown.append(...rows.map(rowItem));
-    if (!page) results.replaceChildren(shown);
+    if (!page) results.replaceChildren(rows.length ? shown : emptyResult(state));
+    if (!page) shown.append(headingItem(Boolean(rows[0]?.pattern_count)));
+    shown.append(...rows.map((row) => rowItem(row)));
+    fitColumns(shown, rows);
+    noteFields(rows);
     if (next_page) results.append(moreButton(() => load(next_page)));
-    const count = shown.children.length;
-    if (!count && (since || until)) results.append(allTimeButton());
+    const count = shown.children.length - 1;
     const unsorted = rows[0]?.pattern_count ? "one per pattern, most similar first" : "newest first";
     const order = stages.includes("sort") ? "in the order of the sort stage" : unsorted;
     tell(count ? `${counted(count, "line")}, ${order}` : "No matching lines", info);
@@ -88,19 +105,48 @@ async function lines(state, signal) {
   await load();
 }
 
-/** @type {(all: boolean, limit?: number) => View} */
-const patterns = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
+/** @type {(limit?: number) => View} */
+const patterns = (limit = PATTERNS_FIRST) => async (state, signal) => {
+  const { namespace, index, query, since, until, by } = state;
+  if (by) return changes(true)(state, signal);
+  const answer = await ask("patterns", { namespace, index, query: filterOf(query), since, until, limit, group: true }, signal);
+  const [found, total] = [answer.patterns, answer.patterns_total];
+  const labels = Object.entries({ count: "Lines", share: "Share", level: "Level", source: "Example from", message: "Pattern" });
+  const heading = html("li", { class: "row heading", "aria-hidden": "true" }, ...labels.map(([kind, text]) => html("span", { class: kind }, text)));
+  results.replaceChildren(found.length ? list([heading, ...found.map((pattern) => patternItem(pattern, found[0].count))]) : emptyResult(state));
+  if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => patterns(Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
+  noteFields(found.map(({ example }) => example));
+  tell(`${counted(total, "pattern")}, most frequent first`, answer.info);
+};
+
+/** With `all`, lists the patterns of each deployment, whether or not they changed. @type {(all: boolean, limit?: number) => View} */
+const changes = (all, limit = PATTERNS_FIRST) => async (state, signal) => {
   const { namespace, index, query, since, until } = state;
   const answer = await ask("changes", { namespace, index, query: filterOf(query), new_since: since || "1970-01-01", until, all, limit }, signal);
-  const { changes, changes_total: total, rollouts } = answer;
-  results.replaceChildren(list(all ? [] : rollouts.map(rolloutItem)), list(changes.map((change) => patternItem(change, answer.since, !all))));
-  if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => patterns(all, Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
+  const { changes_total: total, rollouts, suspects = [], shifts = [], summary } = answer;
+  noteFields(answer.changes.flatMap(({ example }) => example ?? []));
+  const items = answer.changes.map((change) => changeItem(change, answer.since, !all));
+  results.replaceChildren(...(all ? [list(items)] : [
+    ...(summary ? [suspectsSection(suspects, summary)] : []),
+    ...titled("Rollouts", rollouts.map(rolloutItem)),
+    ...titled("Slowdowns and missing steps", shifts.slice(0, SHIFTS_MAX).map(shiftItem)),
+    ...titled("Changed patterns", items),
+  ]));
+  if (limit < Math.min(total, PATTERNS_MAX)) results.append(moreButton(() => changes(all, Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
   const [from, to] = [shortTime(answer.since), shortTime(answer.new_since)];
   const found = all ? `${counted(total, "pattern")}, most frequent first` : `${counted(total, "change")}, most surprising first`;
   const hasBaseline = Date.parse(answer.new_since) - Date.parse(answer.since) > 1;
   tell(hasBaseline ? `${found} · compared with ${from} to ${to}` : found, answer.info);
   return rollouts;
 };
+
+/** A request can cross namespaces and the ends of the time range, so neither applies. @type {View} */
+async function request({ trace }, signal) {
+  const answer = await ask("trace", { id: trace }, signal);
+  results.replaceChildren(...(answer.rows.length ? timeline(answer) : []));
+  const count = `${answer.truncated ? "The first " : ""}${counted(answer.rows.length, "line")}`;
+  tell(answer.rows.length ? `${count} from all namespaces that you can read, oldest first` : "No matching lines", answer.info);
+}
 
 /** @type {View} */
 async function liveTail({ namespace, index, query }, signal) {
@@ -111,7 +157,8 @@ async function liveTail({ namespace, index, query }, signal) {
   function show() {
     if (signal.aborted) return;
     if (shown.querySelector("[open]")) return tell("Paused while a line is open");
-    shown.prepend(...waiting.splice(0).reverse().map(rowItem));
+    fitColumns(shown, waiting);
+    shown.prepend(...waiting.splice(0).reverse().map((row) => rowItem(row)));
     while (shown.children.length > TAIL_ROWS_MAX) shown.lastChild?.remove();
     tell(`Live, newest first · open a line to pause${skipped ? ` · ${grouped(skipped)} skipped` : ""}`);
   }
@@ -137,5 +184,7 @@ async function liveTail({ namespace, index, query }, signal) {
   }
 }
 
+const VIEWS = new Map([["patterns", patterns()], ["changes", changes(false)], ["tail", liveTail], ["trace", request]]);
+
 /** @param {string} name */
-export const viewOf = (name) => new Map([["patterns", patterns(true)], ["changes", patterns(false)], ["tail", liveTail]]).get(name) ?? lines;
+export const viewOf = (name) => VIEWS.get(name) ?? lines;

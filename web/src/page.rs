@@ -11,20 +11,27 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 
 /// Path, type and content.
-const FILES: [(&str, &str, &str); 14] = [
+const FILES: [(&str, &str, &str); 21] = [
     ("/", "text/html; charset=utf-8", include_str!("../page/index.html")),
     ("/page/style.css", "text/css; charset=utf-8", include_str!("../page/style.css")),
+    ("/page/results.css", "text/css; charset=utf-8", include_str!("../page/results.css")),
     ("/page/icon.svg", "image/svg+xml", include_str!("../page/icon.svg")),
     ("/page/api.js", SCRIPT, include_str!("../page/api.js")),
     ("/page/app.js", SCRIPT, include_str!("../page/app.js")),
     ("/page/complete.js", SCRIPT, include_str!("../page/complete.js")),
     ("/page/dom.js", SCRIPT, include_str!("../page/dom.js")),
     ("/page/export.js", SCRIPT, include_str!("../page/export.js")),
+    ("/page/fields.js", SCRIPT, include_str!("../page/fields.js")),
     ("/page/histogram.js", SCRIPT, include_str!("../page/histogram.js")),
     ("/page/lists.js", SCRIPT, include_str!("../page/lists.js")),
     ("/page/plot.js", SCRIPT, include_str!("../page/plot.js")),
+    ("/page/range.js", SCRIPT, include_str!("../page/range.js")),
+    ("/page/session.js", SCRIPT, include_str!("../page/session.js")),
     ("/page/state.js", SCRIPT, include_str!("../page/state.js")),
+    ("/page/suspects.js", SCRIPT, include_str!("../page/suspects.js")),
     ("/page/table.js", SCRIPT, include_str!("../page/table.js")),
+    ("/page/time.js", SCRIPT, include_str!("../page/time.js")),
+    ("/page/trace.js", SCRIPT, include_str!("../page/trace.js")),
     ("/page/views.js", SCRIPT, include_str!("../page/views.js")),
 ];
 

@@ -35,7 +35,7 @@ def browser() -> Iterator[Browser]:
 @pytest.fixture
 def page(browser: Browser, server: Server) -> Iterator[Page]:
     """A signed-in page. Fails the test on any script error, content security policy violation or request to another host."""
-    with browser.new_context(base_url=server.url, permissions=["clipboard-read", "clipboard-write"]) as context:
+    with browser.new_context(base_url=server.url, permissions=["clipboard-read", "clipboard-write"], timezone_id="UTC") as context:
         page = context.new_page()
         page.set_default_timeout(PATIENCE_S * 1000)
         wrong: list[object] = []
@@ -65,16 +65,23 @@ def visit(page: Page, **state: str) -> None:
 
 
 def expect_total(page: Page, server: Server) -> None:
-    asked = {name: value for name, value in settled(page).items() if name != "view"}
+    asked = {name: value for name, value in settled(page).items() if name not in ("view", "columns")}
     count = server.ask("count", **asked)["count"]
     assert count > 1
     expect(page.locator("#total")).to_have_text(f"{count:,} entries")
 
 
-def test_the_address_of_the_demo_shows_the_outage_and_leads_to_its_lines(page: Page, demo_link: str) -> None:
+def test_the_address_of_the_demo_shows_the_outage_and_leads_to_its_lines(page: Page, server: Server, demo_link: str) -> None:
+    first = server.ask("changes", namespace="*", new_since=HOUR["since"], until=HOUR["until"])["suspects"][0]
+    cause = f"{first['namespace']}/{first['deployment']}"
     page.goto(f"/?{demo_link}")
-    change = page.get_by_role("link").filter(has_text="no free connection").first
-    expect(change).to_be_in_viewport()
+    suspect = page.get_by_role("region", name="Suspects").get_by_role("article").first
+    expect(suspect).to_contain_text(cause)
+    expect(suspect).to_be_in_viewport()
+    suspect.get_by_role("link").first.click()
+    expect(page.locator("summary").first).to_contain_text(cause)
+    page.go_back()
+    change = page.locator("a.row:has(.count)").filter(has_text="no free connection").first
     count = change.locator(".count").inner_text()
     change.click()
     expect(page.locator("#total")).to_have_text(f"{count} entries")
@@ -126,9 +133,15 @@ def test_a_time_is_dragged_and_back_and_a_link_bring_the_view_again(page: Page, 
     expect(page.locator("summary")).to_have_count(2 * len(lines))
 
 
-def test_patterns_mark_what_is_new_and_one_key_searches_by_meaning(page: Page) -> None:
-    visit(page, namespace="shop", **HOUR)
-    page.keyboard.press("2")
+def test_patterns_mark_what_is_new_and_one_key_searches_by_meaning(page: Page, server: Server) -> None:
+    visit(page, namespace="shop", view="patterns", **HOUR)
+    groups = server.ask("patterns", namespace="shop", group="true", limit=25, **HOUR)["patterns"]
+    expect(page.locator("a.row .count")).to_have_text([f"{group['count']:,}" for group in groups])
+    at = max(range(len(groups)), key=lambda at: groups[at]["variants"])
+    page.locator("a.row").nth(at).click()
+    expect(page.locator("#total")).to_have_text(f"{groups[at]['count']:,} entries")
+    page.go_back()
+    page.get_by_role("button", name="Trends by deployment").click()
     expect(page.get_by_role("link").filter(has_text="no free connection").first.locator(".badge")).to_have_text("new")
     expect(page.get_by_role("link").filter(has_text="request completed").first.locator(".badge")).to_have_text("")
     visit(page, namespace="platform", query="the database refuses connections severity>=error", **HOUR)
@@ -166,7 +179,7 @@ def test_a_hostile_line_stays_text(page: Page, server: Server) -> None:
     server.write("hostile", {"body": f"{markup} \u202eexe.txt {'w' * 5000}", "deployment": "<b>web</b>", "<b>name</b>": markup})
     for view in ["patterns", "tail", "lines"]:
         visit(page, namespace="hostile", view=view)
-        expect(page.locator(".message")).to_contain_text(markup + r" \u{202e}exe.txt")
+        expect(page.locator(".message").last).to_contain_text(markup + r" \u{202e}exe.txt")
         expect(page.locator("main").locator("img, script, b")).to_have_count(0)
     page.locator("summary").click()
     expect(page.locator(".detail dl")).to_contain_text(markup)
@@ -208,7 +221,7 @@ def test_a_wrong_token_is_asked_for_again_and_a_right_one_has_its_rights(page: P
 def test_nothing_overlaps_and_all_is_accessible(page: Page, width: int, scheme: Literal["light", "dark"]) -> None:
     page.set_viewport_size({"width": width, "height": 900})
     page.emulate_media(color_scheme=scheme)
-    visit(page, namespace="shop,p*", **HOUR)
+    visit(page, namespace="shop,p*", columns="status,pod", **HOUR)
     if AXE.exists():
         page.evaluate(AXE.read_text())
     for name, keys in {"changes": ["3"], "lines": ["1", "j", "j", "Enter"], "help": ["?"]}.items():
@@ -298,3 +311,67 @@ def test_tables_and_charts_fit_and_are_accessible(page: Page, width: int, scheme
         if AXE.exists():
             page.evaluate(AXE.read_text())
             assert not [(rule["id"], rule["nodes"][0]) for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")]
+
+
+def test_one_click_follows_a_request_across_namespaces(page: Page, server: Server) -> None:
+    query = "deployment:ledger status:200"
+    trace = server.ask("trace", id=server.ask("search", namespace="payments", query=query, limit=1, **HOUR)["rows"][0]["trace_id"])
+    page.set_viewport_size({"width": 360, "height": 900})
+    visit(page, namespace="payments", query=query, **HOUR)
+    page.get_by_role("link", name="trace", exact=True).first.click()
+    expect(page.locator(".timeline summary .source")).to_have_text([f"{row['namespace']}/{row['deployment']}" for row in trace["rows"]])
+    expect(page.locator(".longest .source")).to_contain_text(trace["rows"][trace["longest_gap_row"]]["deployment"])
+    assert settled(page)["trace"] == trace["trace_id"] and not page.evaluate(MISPLACED)
+    if AXE.exists():
+        page.evaluate(AXE.read_text())
+        assert not [(rule["id"], rule["nodes"][0]) for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")]
+    page.get_by_role("button", name="Search", exact=True).click()
+    assert "trace" not in settled(page)
+    page.locator("summary").first.click()
+    page.get_by_role("link", name="More like this").click()
+    expect(page.get_by_role("status")).to_contain_text("most similar first")
+    expect(page.locator("summary .source").first).to_have_text("payments/ledger")
+
+
+def test_the_sidebar_filters_by_top_values_and_chooses_columns_for_the_export(page: Page, server: Server) -> None:
+    visit(page, namespace="shop", query="deployment:cart", **HOUR)
+    values = server.ask("count", namespace="shop", query="deployment:cart", by="status", limit=5, **HOUR)["values"]
+    fields = page.get_by_role("region", name="Fields")
+    fields.get_by_label("Find a field").fill("status")
+    fields.get_by_role("button", name="status", exact=True).click()
+    expect(fields.locator(".value")).to_have_text([f"{value['value']}{value['count']:,}" for value in values])
+    fields.locator(".value").first.click()
+    expect(page.locator("#total")).to_have_text(f"{values[0]['count']:,} entries")
+    fields.get_by_role("button", name="Column status", exact=True).click()
+    expect(page.locator("summary .cell").first).to_have_text(values[0]["value"])
+    assert settled(page)["columns"] == "status"
+    with page.expect_download() as saved:
+        page.get_by_role("button", name="Export CSV").click()
+    header, *rows = saved.value.path().read_text().splitlines()
+    assert header == "timestamp,severity,namespace,deployment,status,body"
+    assert [row.split(",")[4] for row in rows] == [values[0]["value"]] * values[0]["count"]
+    page.get_by_role("button", name="Remove column status").click()
+    expect(page.locator(".cell")).to_have_count(0)
+
+
+def test_times_are_local_and_links_are_in_utc(browser: Browser, server: Server) -> None:
+    with browser.new_context(base_url=server.url, timezone_id="Asia/Kathmandu") as context:
+        page = context.new_page()
+        page.goto(f"/?{urlencode({'namespace': 'shop', **HOUR})}")
+        sign_in(page, ADMIN)
+        expect(page.locator("summary time").first).to_contain_text("06-01 03:44:")
+        expect(page.locator("#axis")).to_contain_text("03:00")
+        expect(page.locator("#unit")).to_have_text(re.compile("Entries per 1 min · Asia/Kat"))
+        menu = page.get_by_role("button", name="Time range")
+        expect(menu).to_have_text("2026-06-01 02:45 – 03:45")
+        menu.click()
+        page.get_by_label("From", exact=True).fill("2026-06-01 03:00")
+        page.keyboard.press("Enter")
+        assert [settled(page)[name] for name in HOUR] == ["2026-05-31T21:15:00", HOUR["until"]]
+        menu.click()
+        page.get_by_label("Show times in UTC").click()
+        expect(page.locator("summary time").first).to_contain_text("05-31 21:59:")
+        menu.click()
+        page.get_by_role("button", name="Last 15 minutes", exact=True).click()
+        expect(menu).to_have_text("Last 15 minutes")
+        assert settled(page)["since"] == "15m" and "until" not in settled(page)

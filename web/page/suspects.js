@@ -1,0 +1,59 @@
+// The suspects of the changes view: the deployments that most likely caused a change, each with its evidence.
+
+import { button, counted, html } from "./dom.js";
+import { link, linkItem, sourceText } from "./lists.js";
+import { narrowed } from "./state.js";
+import { shortTime } from "./time.js";
+
+/** @import {Evidence, Suspect} from "./api.js" */
+
+const SUSPECTS_FIRST = 3;
+const MESSAGE_LENGTH_MAX = 300;
+
+const KINDS = new Map([
+  ["new_errors", "errors"],
+  ["slowdown", "slower"],
+  ["missing_step", "missing step"],
+  ["number_shift", "value shift"],
+  ["earliest_onset", "began first"],
+  ["deepest_call", "deepest call"],
+]);
+
+/** @param {{query: string}} of */
+const linesOf = ({ query }) => ({ view: "lines", query: narrowed(query) });
+
+/** @type {(evidence: Evidence, ...columns: Node[]) => HTMLElement} */
+function evidenceItem(evidence, ...columns) {
+  const kind = html("span", { class: `kind ${KINDS.has(evidence.kind) ? evidence.kind : ""}` }, KINDS.get(evidence.kind) ?? evidence.kind);
+  return linkItem(linesOf(evidence), kind, ...columns, html("span", { class: "message" }, evidence.message.slice(0, MESSAGE_LENGTH_MAX)));
+}
+
+/** @param {Evidence} shift */
+export const shiftItem = (shift) => evidenceItem(shift, html("time", {}, shortTime(shift.at)), html("span", { class: "source" }, sourceText(shift)));
+
+/** @param {Suspect} suspect @param {number} at */
+function suspectCard(suspect, at) {
+  const percent = (/** @type {number} */ share) => `${Math.round(100 * share)}%`;
+  const values = suspect.fields.map((field) => {
+    const note = html("small", {}, ` ${percent(field.share)} of the affected lines, ${percent(field.other_share)} of the others`);
+    return link(linesOf(field), { class: "chip" }, html("code", {}, `${field.field}: ${field.value.slice(0, MESSAGE_LENGTH_MAX)}`), note);
+  });
+  const title = html("h3", {}, html("span", { class: "rank" }, String(at + 1)), link(linesOf(suspect), {}, sourceText(suspect)));
+  const notes = [...(at ? [] : [html("span", { class: "verdict" }, "Most likely cause")]), html("small", {}, `since ${shortTime(suspect.at)}`)];
+  const evidence = html("ul", {}, ...suspect.evidence.map((one) => evidenceItem(one)));
+  const head = html("div", { class: "title" }, title, ...notes);
+  return html("article", { class: "card suspect" }, head, evidence, html("div", { class: "chips" }, ...values));
+}
+
+/** @param {Suspect[]} suspects @param {string} summary */
+export function suspectsSection(suspects, summary) {
+  if (!suspects.length) return html("p", { class: "card calm" }, summary.replace(/^./, (letter) => letter.toUpperCase()));
+  const cards = suspects.map(suspectCard);
+  const section = html("section", { class: "suspects", "aria-label": "Suspects" }, html("h2", {}, "Suspects"), ...cards.slice(0, SUSPECTS_FIRST));
+  const more = button(`Show ${counted(cards.length - SUSPECTS_FIRST, "more suspect")}`, () => {
+    more.replaceWith(...cards.slice(SUSPECTS_FIRST));
+    cards[SUSPECTS_FIRST].querySelector("a")?.focus();
+  }, { class: "more" });
+  if (cards.length > SUSPECTS_FIRST) section.append(more);
+  return section;
+}
