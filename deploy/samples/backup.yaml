@@ -1,11 +1,11 @@
-# Backs up the search cluster "logs" every night at 02:00 UTC and keeps the last seven backups.
+# Backs up the search cluster "logs" every Sunday at 03:00 UTC and keeps the last four backups, in addition to those of its spec.backups.
 #
-# To restore a cluster that lost its volumes, set spec.restoreFrom.backup of the SearchCluster to the newest backup shown by:
+# To restore one, set spec.restoreFrom.backup of the SearchCluster to a name shown by:
 #   kubectl get searchbackups -n obs
 apiVersion: siltstone.dev/v1alpha1
 kind: SearchBackup
-metadata: {name: nightly, namespace: obs}
+metadata: {name: weekly, namespace: obs}
 spec:
   cluster: logs
-  schedule: 0 2 * * *
-  keep: 7
+  schedule: 0 3 * * 0
+  keep: 4

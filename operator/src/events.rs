@@ -25,12 +25,16 @@ impl Events {
         }
     }
 
-    /// Records an event for each condition whose status has flipped.
+    /// Records an event for each condition whose status has flipped, and for each new warning.
     pub(crate) async fn changed(&self, cluster: &SearchCluster, status: &SearchClusterStatus) {
         let before = cluster.status.as_ref().map_or(&[][..], |status| &status.conditions);
         for condition in turned(before, &status.conditions) {
             let kind = if condition.status == "True" { EventType::Normal } else { EventType::Warning };
             self.publish(cluster, kind, &condition.reason, condition.message.clone()).await;
+        }
+        let known = cluster.status.as_ref().map_or(&[][..], |status| &status.warnings);
+        for warning in status.warnings.iter().filter(|warning| !known.contains(warning)) {
+            self.publish(cluster, EventType::Warning, "NeedsAttention", warning.clone()).await;
         }
     }
 

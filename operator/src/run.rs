@@ -1,7 +1,7 @@
 //! The operator process: `siltstone operator`.
 
 use crate::backup;
-use crate::cluster::{Context, Writer, told};
+use crate::cluster::{Context, Platform, Writer, told};
 use crate::controller;
 use crate::costs;
 use crate::events::Events;
@@ -14,8 +14,11 @@ use siltstone_core::{ErrorKind, SystemClock};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::net::TcpListener;
+use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
+
+/// Longer than an admission webhook may take.
+const CALL_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// Options for the operator. It finds the API server as kubectl does: through KUBECONFIG, or else the in-cluster configuration.
 #[derive(Args, Debug, Clone)]
@@ -36,6 +39,12 @@ pub struct OperatorArgs {
     /// This operator's identity in the Lease and in events.
     #[arg(long, env = "POD_NAME", value_name = "NAME")]
     pub name: Option<String>,
+    /// Name of the Lease. Operators that manage different clusters from the same namespace need different names.
+    #[arg(long, env = "SILTSTONE_LEASE", value_name = "NAME", default_value = "siltstone-operator")]
+    pub lease: String,
+    /// Omit user and group IDs from pods, because the platform assigns them (OpenShift).
+    #[arg(long, env = "SILTSTONE_ASSIGNED_USER_IDS")]
+    pub assigned_user_ids: bool,
     #[command(subcommand)]
     pub command: Option<OperatorCommand>,
 }
@@ -95,11 +104,12 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
     let metrics = Arc::new(Metrics::new()?);
     let listener = match args.listen_metrics {
         None => None,
-        Some(addr) => Some(TcpListener::bind(addr).await.map_err(|source| OperatorError::Bind { addr, source })?),
+        Some(addr) => Some(siltstone_tls::listen(addr).map_err(|source| OperatorError::Bind { addr, source })?),
     };
     let config = kube::Config::infer().await.map_err(|error| OperatorError::Config(Box::new(error)))?;
     let namespace = args.namespace.clone().or_else(|| args.watch_namespace.clone()).unwrap_or_else(|| config.default_namespace.clone());
-    let client = Client::try_from(config).map_err(|error| OperatorError::Client(Box::new(error)))?;
+    let connect = |config| Client::try_from(config).map_err(|error| OperatorError::Client(Box::new(error)));
+    let (calls, client) = (connect(with_call_timeout(config.clone(), CALL_TIMEOUT))?, connect(config)?);
     let identity = args.name.clone().unwrap_or_else(|| format!("process-{}", std::process::id()));
     writeln!(out, "operator {identity} is watching {}", args.watch_namespace.as_ref().map_or("all namespaces", String::as_str))?;
     out.flush()?;
@@ -111,7 +121,7 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
         }
     };
     let mut terminate = signal(SignalKind::terminate())?;
-    let leadership = Leadership::new(client.clone(), &namespace, identity.clone(), Arc::new(SystemClock));
+    let leadership = Leadership::new(client.clone(), &namespace, args.lease.clone(), identity.clone(), Arc::new(SystemClock));
     let acting = async {
         leadership.acquire().await;
         tracing::info!(identity, namespace, "acquired the lease; this operator is now the leader");
@@ -119,9 +129,11 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
         let (watched, wakes) = WatchCaches::start(&client, args.watch_namespace.as_deref(), &metrics);
         let context = Context {
             watched,
-            writer: Writer { client: client.clone(), metrics: metrics.clone() },
-            events: Events::new(client.clone(), &identity),
+            writer: Writer { client: calls.clone(), metrics: metrics.clone() },
+            watch_client: client.clone(),
+            events: Events::new(calls.clone(), &identity),
             image: args.image.clone(),
+            platform: Platform { operator_namespace: namespace.clone(), assigns_user_ids: args.assigned_user_ids },
             clock: Arc::new(SystemClock),
             namespace: args.watch_namespace.clone(),
             kept: Default::default(),
@@ -150,4 +162,26 @@ pub async fn run(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<(),
         leadership.release().await;
     }
     outcome
+}
+
+/// Bounds every call. One that is sent to an API server that loses power would otherwise block its cluster's reconciliation forever. Watches need
+/// a client without this timeout.
+fn with_call_timeout(mut config: kube::Config, timeout: Duration) -> kube::Config {
+    (config.read_timeout, config.write_timeout, config.reset_reader_on_write) = (Some(timeout), Some(timeout), true);
+    config
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use k8s_openapi::api::core::v1::Secret;
+
+    #[tokio::test]
+    async fn a_call_to_a_silent_api_server_fails() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let config = kube::Config::new(format!("http://{}", silent.local_addr().unwrap()).parse().unwrap());
+        let client = Client::try_from(with_call_timeout(config, Duration::from_millis(50))).unwrap();
+        let outcome = tokio::time::timeout(Duration::from_secs(60), Api::<Secret>::namespaced(client, "obs").get("logs-ca")).await;
+        assert!(outcome.expect("the call ends by itself").is_err());
+    }
 }

@@ -10,9 +10,10 @@ use futures::StreamExt;
 use futures::channel::mpsc;
 use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Service, ServiceAccount};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Node, NodeStatus, PersistentVolumeClaim, Pod, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
+use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::core::PartialObjectMeta;
 use kube::runtime::reflector::{ObjectRef, Store, store};
@@ -31,10 +32,14 @@ pub(crate) type ReconcileTriggers = mpsc::UnboundedReceiver<Result<ObjectRef<Sea
 pub(crate) struct WatchCaches {
     pub(crate) clusters: Store<SearchCluster>,
     pub(crate) namespaces: Store<LogNamespace>,
+    /// All of them, even if the operator manages only one: its clusters can hold the logs of any.
+    pub(crate) kubernetes_namespaces: Store<PartialObjectMeta<Namespace>>,
     /// Not part of [`ready`](Self::ready): an operator whose CRDs have not been upgraded yet must still manage its clusters.
     pub(crate) indexes: Store<LogIndex>,
     /// `None` if the operator manages only one namespace.
     pub(crate) cluster_indexes: Option<Store<ClusterLogIndex>>,
+    /// Only used for warnings, so not part of [`ready`](Self::ready) either.
+    pub(crate) nodes: Store<Node>,
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
     pub(crate) pods: Store<Pod>,
@@ -45,7 +50,10 @@ pub(crate) struct WatchCaches {
     pub(crate) services: Store<PartialObjectMeta<Service>>,
     pub(crate) accounts: Store<PartialObjectMeta<ServiceAccount>>,
     pub(crate) budgets: Store<PartialObjectMeta<PodDisruptionBudget>>,
+    pub(crate) ingresses: Store<PartialObjectMeta<Ingress>>,
+    pub(crate) network_policies: Store<PartialObjectMeta<NetworkPolicy>>,
     pub(crate) bindings: Store<PartialObjectMeta<ClusterRoleBinding>>,
+    pub(crate) role_bindings: Store<PartialObjectMeta<RoleBinding>>,
     _tasks: JoinSet<()>,
 }
 
@@ -67,6 +75,7 @@ impl WatchCaches {
         let clusters = follower.clusters();
         let namespaces = follower.follow(follower.api(), watcher::Config::default(), all_clusters(&clusters));
         let indexes = follower.follow(follower.api(), watcher::Config::default(), all_clusters(&clusters));
+        let kubernetes_namespaces = follower.follow(Api::all(client.clone()), watcher::Config::default(), all_clusters(&clusters));
         let is_cluster_wide = follower.namespace.is_none();
         let cluster_indexes = is_cluster_wide.then(|| follower.follow(Api::all(client.clone()), watcher::Config::default(), all_clusters(&clusters)));
         let ours = || watcher::Config::default().labels(SELECTOR);
@@ -74,8 +83,10 @@ impl WatchCaches {
         let watched = Self {
             clusters,
             namespaces,
+            kubernetes_namespaces,
             indexes,
             cluster_indexes,
+            nodes: follower.nodes(),
             stateful_sets: follower.follow(follower.api(), ours(), cluster_of),
             deployments: follower.follow(follower.api(), ours(), cluster_of),
             pod_changed: pod_changed.clone(),
@@ -88,7 +99,10 @@ impl WatchCaches {
             services: follower.follow(follower.api(), ours(), cluster_of),
             accounts: follower.follow(follower.api(), ours(), cluster_of),
             budgets: follower.follow(follower.api(), ours(), cluster_of),
+            ingresses: follower.follow(follower.api(), ours(), cluster_of),
+            network_policies: follower.follow(follower.api(), ours(), cluster_of),
             bindings: follower.follow(Api::all(client.clone()), ours(), cluster_of),
+            role_bindings: follower.follow(follower.api(), ours(), cluster_of),
             _tasks: follower.tasks,
         };
         (watched, woken)
@@ -108,7 +122,11 @@ impl WatchCaches {
             self.services.wait_until_ready(),
             self.accounts.wait_until_ready(),
             self.budgets.wait_until_ready(),
+            self.ingresses.wait_until_ready(),
+            self.network_policies.wait_until_ready(),
             self.bindings.wait_until_ready(),
+            self.role_bindings.wait_until_ready(),
+            self.kubernetes_namespaces.wait_until_ready(),
         );
     }
 
@@ -159,6 +177,24 @@ impl WatchSpawner {
                 let _ = wakes.unbounded_send(event.map(|cluster| ObjectRef::from_obj(&cluster)));
             }
         });
+        reader
+    }
+
+    /// Watches the labels and readiness of nodes. A change triggers nothing, because the pods of a lost node change too.
+    fn nodes(&mut self) -> Store<Node> {
+        let (reader, writer) = store();
+        let trim = |node: &mut Node| {
+            let conditions = node.status.take().and_then(|status| status.conditions);
+            node.status = Some(NodeStatus { conditions, ..NodeStatus::default() });
+            (node.metadata.managed_fields, node.metadata.annotations) = (None, None);
+        };
+        let stream = watcher(Api::all(self.client.clone()), watcher::Config::default()).default_backoff().modify(trim).reflect(writer);
+        self.tasks.spawn(stream.for_each(|event| {
+            if let Err(error) = event {
+                tracing::warn!(%error, "failed to watch nodes; retrying");
+            }
+            std::future::ready(())
+        }));
         reader
     }
 

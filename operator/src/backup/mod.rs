@@ -6,4 +6,5 @@ mod plan;
 mod reconcile;
 mod schedule;
 
+pub(crate) use plan::{BackupAction, next, own};
 pub(crate) use reconcile::run;

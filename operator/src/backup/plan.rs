@@ -10,7 +10,7 @@ const SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The next action for a `SearchBackup`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum BackupAction {
+pub(crate) enum BackupAction {
     /// Request a backup with this name.
     Take(String),
     /// Remove a backup that exceeds the retention count.
@@ -29,7 +29,7 @@ fn name_at(object: &str, due: Timestamp) -> String {
 }
 
 /// Returns the group's backups that belong to this object, newest first.
-pub(super) fn own<'a>(object: &str, spec: &SearchBackupSpec, known: &'a [Backup]) -> Vec<&'a Backup> {
+pub(crate) fn own<'a>(object: &str, spec: &SearchBackupSpec, known: &'a [Backup]) -> Vec<&'a Backup> {
     let is_own = |name: &str| match &spec.schedule {
         None => name == object,
         Some(_) => name.strip_prefix(object).and_then(|rest| rest.strip_prefix('-')).is_some_and(is_time),
@@ -51,7 +51,7 @@ fn is_time(text: &str) -> bool {
 }
 
 /// Returns the next action.
-pub(super) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, known: &[Backup], now: Timestamp) -> BackupAction {
+pub(crate) fn next(object: &str, spec: &SearchBackupSpec, created: Timestamp, known: &[Backup], now: Timestamp) -> BackupAction {
     let own = own(object, spec, known);
     if let Some(backup) = own.iter().find(|backup| backup.token.is_none()) {
         return BackupAction::Wait(backup.name.clone());

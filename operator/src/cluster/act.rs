@@ -4,7 +4,7 @@ use super::apply::{ApplyError, Writer};
 use super::build::{self, Kind};
 use super::dereference::ClusterObservation;
 use super::names::{CHANGED_AT, Component, LEFT, RESTORING, ResourceNames};
-use super::observed::{BootstrapMode, Volume};
+use super::observed::{BootstrapMode, RestorePhase, Volume};
 use super::plan::{DesiredCluster, ReconcileStep};
 use crate::crd::SearchCluster;
 use jiff::Timestamp;
@@ -81,7 +81,8 @@ impl StepExecutor<'_> {
             ReconcileStep::Restore(number) => self.restore(*number).await?,
             ReconcileStep::EndRestore => {
                 self.writer.delete(self.names, Kind::Pod, &self.names.of_component(Component::Restore)).await?;
-                None
+                let done = self.seen.observed.restore.as_ref().filter(|restore| restore.phase == RestorePhase::Done);
+                done.map(|restore| format!("restored the metadata from {}", restore.backup))
             }
             ReconcileStep::Admit(number) => {
                 let outcome = members.add_learner(*number, &self.names.member_address(*number)).await;
@@ -138,6 +139,6 @@ impl StepExecutor<'_> {
         let owner = from.owner.as_deref().or(self.seen.observed.incarnation.as_deref());
         let pod = build::restore(self.cluster, number, self.image, from, owner, &wanted.asked);
         self.writer.apply(self.names, &pod).await?;
-        Ok(Some(format!("restoring backup {}", from.backup)))
+        Ok(Some(format!("started a pod to restore from {}", from.source())))
     }
 }

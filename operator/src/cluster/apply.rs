@@ -5,7 +5,7 @@
 use super::build::{Kind, Object};
 use super::names::{MANAGER, ResourceNames};
 use crate::metrics::Metrics;
-use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams};
+use kube::api::{DeleteParams, DynamicObject, ObjectMeta, Patch, PatchParams, Preconditions};
 use kube::{Api, Client};
 use serde_json::Value;
 use siltstone_core::with_causes;
@@ -63,6 +63,17 @@ impl Writer {
     pub(crate) async fn delete(&self, names: &ResourceNames, kind: Kind, name: &str) -> Result<(), ApplyError> {
         let deleted = self.api(names, kind).delete(name, &DeleteParams::background()).await;
         self.done("delete", kind, name, missing_is_fine(deleted.map(drop)))
+    }
+
+    /// Deletes an object unless it was replaced since it was observed. A claim must also be unchanged, because it may have been bound.
+    pub(crate) async fn delete_observed(&self, names: &ResourceNames, kind: Kind, object: &ObjectMeta) -> Result<(), ApplyError> {
+        let resource_version = object.resource_version.clone().filter(|_| kind == Kind::PersistentVolumeClaim);
+        let params = DeleteParams::background().preconditions(Preconditions { uid: object.uid.clone(), resource_version });
+        let name = object.name.as_deref().unwrap_or_default();
+        match self.api(names, kind).delete(name, &params).await {
+            Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
+            deleted => self.done("delete", kind, name, missing_is_fine(deleted.map(drop))),
+        }
     }
 
     fn done(&self, verb: &'static str, kind: Kind, name: &str, outcome: kube::Result<()>) -> Result<(), ApplyError> {

@@ -5,7 +5,7 @@
 
 use super::apply::{ApplyError, Writer, told};
 use super::build::Kind;
-use super::names::{Component, ResourceNames};
+use super::names::{Component, ResourceNames, unowned_annotations};
 use crate::certificates::{CERTIFICATE, CertificateError, CertificateStep, KEY, SecretData, TRUSTED, next_step};
 use crate::crd::SearchCluster;
 use crate::watched::is_of_former;
@@ -65,6 +65,8 @@ pub(crate) struct Certified {
     pub(crate) until: Timestamp,
     /// The earliest expiry of a certificate in use, if known.
     pub(crate) expires: Option<Timestamp>,
+    /// The deletion policy that the owner of the CA's Secret reflects.
+    pub(crate) deletes: bool,
 }
 
 /// Reads a cluster's Secrets and performs any writes that are due.
@@ -74,18 +76,20 @@ pub(crate) async fn certify(cluster: &SearchCluster, writer: &Writer, now: Times
     let read = async |name: String| match secrets.get_opt(&name).await {
         // The Secret of a deleted cluster with the same name is about to be garbage-collected.
         Ok(Some(secret)) if is_of_former(secret.owner_references(), cluster) => Ok(None),
-        Ok(secret) => Ok(secret.map(|secret| secret.data.unwrap_or_default())),
+        Ok(secret) => Ok(secret),
         Err(source) => Err(CertifyError::Read { name, source: Box::new(source) }),
     };
-    let mut authority = read(names.authority()).await?;
-    let mut certificate = read(names.tls()).await?;
+    let authority = read(names.authority()).await?;
+    let mut has_wrong_owner = authority.as_ref().is_some_and(|secret| is_owned(secret) != cluster.spec.deletes());
+    let [mut authority, mut certificate] = [authority, read(names.tls()).await?].map(|secret| Some(secret?.data.unwrap_or_default()));
     // After a write, read again on the next reconciliation: the Secret may have been deleted along with a previous cluster.
     let mut latest = later(now);
+    let hosts = &names.certified() | &cluster.spec.hostnames();
     for _ in 0..STEPS_MAX {
-        match next_step(authority.as_ref(), certificate.as_ref(), &names.certified(), now)? {
+        match next_step(authority.as_ref(), certificate.as_ref(), &hosts, now)? {
             CertificateStep::WriteAuthority(data) => {
                 write(cluster, writer, &names, &names.authority(), &data).await?;
-                authority = Some(data);
+                (authority, has_wrong_owner) = (Some(data), false);
                 latest = now;
             }
             CertificateStep::WriteCertificate(data) => {
@@ -94,28 +98,41 @@ pub(crate) async fn certify(cluster: &SearchCluster, writer: &Writer, now: Times
                 latest = now;
             }
             CertificateStep::Rest { until, expires } => {
+                if let Some(data) = authority.as_ref().filter(|_| has_wrong_owner) {
+                    write(cluster, writer, &names, &names.authority(), data).await?;
+                }
                 publish(cluster, writer, &names, certificate.as_ref()).await;
-                return certified(&names, certificate.as_ref(), until.min(latest), Some(expires));
+                return certified(cluster, certificate.as_ref(), until.min(latest), Some(expires));
             }
             CertificateStep::Brought { missing } if missing.is_empty() => {
                 publish(cluster, writer, &names, certificate.as_ref()).await;
-                return certified(&names, certificate.as_ref(), later(now), None);
+                return certified(cluster, certificate.as_ref(), later(now), None);
             }
             CertificateStep::Brought { missing } => return Err(CertifyError::Brought { name: names.tls(), missing }),
         }
     }
-    certified(&names, certificate.as_ref(), now, None)
+    certified(cluster, certificate.as_ref(), now, None)
 }
 
 fn later(now: Timestamp) -> Timestamp {
     now.saturating_add(KEPT).unwrap_or(Timestamp::MAX)
 }
 
-fn certified(names: &ResourceNames, data: Option<&SecretData>, until: Timestamp, expires: Option<Timestamp>) -> Result<Certified, CertifyError> {
+fn is_owned(secret: &Secret) -> bool {
+    secret.owner_references().iter().any(|owner| owner.kind == "SearchCluster")
+}
+
+fn certified(cluster: &SearchCluster, data: Option<&SecretData>, until: Timestamp, expires: Option<Timestamp>) -> Result<Certified, CertifyError> {
+    let names = ResourceNames::of(cluster);
     let bytes = |key: &str| data.and_then(|data| data.get(key)).map(|value| value.0.clone()).unwrap_or_default();
     // Members are dialled by pod IP, and verified against the name that all of the cluster's certificates contain.
     let tls = ClientTls::from_pem(bytes(TRUSTED), bytes(CERTIFICATE), bytes(KEY), Some(names.host()));
-    Ok(Certified { tls: tls.map_err(|source| CertifyError::Unusable { name: names.tls(), source })?, until, expires })
+    Ok(Certified {
+        tls: tls.map_err(|source| CertifyError::Unusable { name: names.tls(), source })?,
+        until,
+        expires,
+        deletes: cluster.spec.deletes(),
+    })
 }
 
 /// Publishes the CA certificates in a `ConfigMap`, because most users cannot read Secrets. A failure does not block the cluster.
@@ -149,7 +166,7 @@ async fn write_object(
     name: &str,
     data: Value,
 ) -> Result<(), ApplyError> {
-    let body = json!({
+    let mut body = json!({
         "apiVersion": "v1",
         "kind": kind.resource().kind,
         "metadata": {
@@ -160,5 +177,10 @@ async fn write_object(
         },
         "data": data,
     });
+    // The CA is retained with the volumes, so that clients still trust a cluster that is deleted and applied again.
+    if kind == Kind::Secret && name == names.authority() && !cluster.spec.deletes() {
+        body["metadata"]["ownerReferences"] = json!([]);
+        body["metadata"]["annotations"] = json!(unowned_annotations());
+    }
     writer.apply(names, &super::build::Object { kind, name: name.to_owned(), asked: String::new(), body }).await
 }

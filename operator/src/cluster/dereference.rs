@@ -5,7 +5,7 @@
 use super::build::{Kind, KnownVolume};
 use super::names::{ASKED, BACKUP, CHANGED_AT, Component, LEFT, MEMBER, MEMBER_PORT, PEER_PORT_NAME, RESTORING, ResourceNames};
 use super::observed::{BootstrapMode, Member, ObservedCluster, ObservedGroup, Pool, ReportedMemberState, Restore, RestorePhase, Volume, Workload};
-use super::pod::{has_failed, is_ready, runs_since, termination_text, trouble, unready_for};
+use super::pod::{has_failed, is_ready, restore_failure, runs_since, short, trouble, unready_for};
 use crate::crd::SearchCluster;
 use crate::watched::{WatchCaches, of_cluster};
 use futures::future::join_all;
@@ -68,7 +68,7 @@ pub(crate) async fn dereference(cluster: &SearchCluster, watched: &WatchCaches, 
             workload: stateful_sets.get(number).map(|set| workload_of(set.as_ref(), is_rolled(set, pod), pod.is_some_and(is_ready), pod.into_iter())),
             volume: claims.get(number).map_or(Volume::None, |claim| volume_of(claim, stateful_sets.contains_key(number))),
             says: says(answers.get(number), pod, now),
-            is_sick: pod.is_some_and(|pod| trouble(pod).is_some() || unready_for(pod, now) >= SICK_MS),
+            is_sick: pod.is_none_or(|pod| trouble(pod).is_some() || unready_for(pod, now) >= SICK_MS),
         };
         observed.members.insert(*number, member);
     }
@@ -177,29 +177,31 @@ fn restore_of(pod: &Pod) -> Option<Restore> {
     let annotation = |key: &str| pod.annotations().get(key).cloned().unwrap_or_default();
     let phase = match pod.status.as_ref().and_then(|status| status.phase.as_deref()) {
         Some("Succeeded") => RestorePhase::Done,
-        _ if has_failed(pod) => RestorePhase::Failed(termination_text(pod).unwrap_or_default()),
-        _ => RestorePhase::Running,
+        _ if has_failed(pod) => RestorePhase::Failed(restore_failure(pod)),
+        _ => trouble(pod).map_or(RestorePhase::Running, RestorePhase::Stuck),
     };
     Some(Restore { member: pod.labels().get(MEMBER)?.parse().ok()?, backup: annotation(BACKUP), asked: annotation(ASKED), phase })
 }
 
 fn volume_of(claim: &PersistentVolumeClaim, has_workload: bool) -> Volume {
-    let phase = claim.status.as_ref().and_then(|status| status.phase.as_deref());
-    let is_lost = phase == Some("Lost");
-    // The claim was never bound, and will not be bound to a volume with data.
-    let is_blank = phase == Some("Pending")
-        && claim.spec.as_ref().is_none_or(|spec| spec.volume_name.is_none() && spec.data_source.is_none() && spec.data_source_ref.is_none());
+    let is_lost = claim.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Lost");
     match claim.labels() {
         labels if labels.contains_key(LEFT) => Volume::Left,
         labels if labels.contains_key(RESTORING) => Volume::Restoring,
         _ if is_lost => Volume::Lost,
         // A member started on it would find no data, and wait for a group that does not exist.
-        _ if !has_workload && (is_blank || claim.metadata.deletion_timestamp.is_some()) => Volume::None,
+        _ if !has_workload && (is_blank(claim) || claim.metadata.deletion_timestamp.is_some()) => Volume::None,
         _ => Volume::Used,
     }
 }
 
-fn known_volume(set: &StatefulSet) -> Option<KnownVolume> {
+/// Whether the claim was never bound, and will not be bound to a volume with data.
+pub(super) fn is_blank(claim: &PersistentVolumeClaim) -> bool {
+    claim.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Pending")
+        && claim.spec.as_ref().is_none_or(|spec| spec.volume_name.is_none() && spec.data_source.is_none() && spec.data_source_ref.is_none())
+}
+
+pub(super) fn known_volume(set: &StatefulSet) -> Option<KnownVolume> {
     let spec = set.spec.volume_claim_templates.as_ref()?.first()?.spec.as_ref()?;
     let size = spec.resources.as_ref()?.requests.as_ref()?.get("storage")?.0.clone();
     Some(KnownVolume { size, class: spec.storage_class_name.clone() })
@@ -236,7 +238,16 @@ fn pool(watched: &WatchCaches, names: &ResourceNames, component: Component, pods
         && [status.updated_replicas, status.replicas, status.available_replicas] == [Some(replicas); 3];
     let containers = deployment.spec.template.spec.iter().flat_map(|pod| &pod.containers);
     let has_peer_port = containers.flat_map(|container| container.ports.iter().flatten()).any(|port| port.name.as_deref() == Some(PEER_PORT_NAME));
-    let workload = workload_of(deployment, is_rolled, ready > 0, pods.iter().map(Arc::as_ref).filter(|pod| is_of(pod, component)));
+    let mut workload = workload_of(deployment, is_rolled, ready > 0, pods.iter().map(Arc::as_ref).filter(|pod| is_of(pod, component)));
+    // For example, a quota or an admission policy rejects the pods. The condition may be that of a previous template, which no longer matters once
+    // all pods of the latest one exist.
+    let mut holding = status.conditions.iter().flatten().filter(|condition| condition.status.as_deref() == Some("True"));
+    if status.updated_replicas.unwrap_or(0) < replicas
+        && let Some(failure) = holding.find(|condition| condition.type_.as_deref() == Some("ReplicaFailure"))
+    {
+        let other = workload.trouble.take().map_or_else(String::new, |trouble| format!("{trouble}; "));
+        workload.trouble = Some(other + &short(&format!("its pod cannot be created: {}", failure.message.as_deref().unwrap_or_default())));
+    }
     Some(Pool { workload, replicas, ready, has_peer_port })
 }
 
@@ -245,7 +256,10 @@ fn parts_of(watched: &WatchCaches, names: &ResourceNames) -> BTreeMap<(Kind, Str
     add_parts(&mut parts, &watched.services, names, Kind::Service);
     add_parts(&mut parts, &watched.accounts, names, Kind::ServiceAccount);
     add_parts(&mut parts, &watched.budgets, names, Kind::PodDisruptionBudget);
+    add_parts(&mut parts, &watched.ingresses, names, Kind::Ingress);
+    add_parts(&mut parts, &watched.network_policies, names, Kind::NetworkPolicy);
     add_parts(&mut parts, &watched.bindings, names, Kind::ClusterRoleBinding);
+    add_parts(&mut parts, &watched.role_bindings, names, Kind::RoleBinding);
     parts
 }
 

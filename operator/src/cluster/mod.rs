@@ -5,30 +5,39 @@
 //!  observed       desired     one      writes                once, if
 //!  state          state       step                           changed
 //! ```
-//! Everything except `dereference`, `act`, `apply` and `certify` is pure. The only state between reconciliations is a cache that saves API calls:
-//! the certificates, and the last status written.
+//! Planning, building and the status are pure. The only state between reconciliations is a cache that saves API calls: the certificates, the
+//! events of objects that are stuck, and the last status written.
 
 mod act;
 mod amounts;
 mod apply;
+mod backups;
 mod build;
 mod certify;
 mod dereference;
+mod diagnose;
+mod forbidden_writes;
 mod gpu;
 pub mod names;
 mod namespaces;
 mod observed;
+mod obsolete;
+mod owners;
 mod plan;
+mod platform;
 mod pod;
 mod reconcile;
 mod retention;
 mod spec_digests;
+mod suspend;
 mod update_status;
 mod validate;
 mod volumes;
+mod warnings;
 pub(crate) mod write_limits;
 
 pub(crate) use amounts::{bytes_of, short_number};
 pub(crate) use apply::{Writer, told};
 pub(crate) use build::{Kind, PEER_PORT};
+pub(crate) use platform::Platform;
 pub(crate) use reconcile::{Context, ReconcileError, forget, reconcile};

@@ -73,7 +73,7 @@ pub(crate) struct Member {
     pub volume: Volume,
     /// The state that its process reports.
     pub says: ReportedMemberState,
-    /// Whether Kubernetes reports that its pod fails to start or has been unready for a while. Being unreachable from the operator does not count.
+    /// Whether its pod is missing, fails to start or has been unready for a while. Being unreachable from the operator does not count.
     pub is_sick: bool,
 }
 
@@ -158,6 +158,8 @@ pub(crate) struct Restore {
 pub(crate) enum RestorePhase {
     /// Pending or running.
     Running,
+    /// Its pod does not start, for this reason.
+    Stuck(String),
     /// The member's volume is ready.
     Done,
     /// Failed with this message. The pod keeps retrying.

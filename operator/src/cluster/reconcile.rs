@@ -2,16 +2,21 @@
 
 use super::act::StepExecutor;
 use super::apply::{Writer, told};
-use super::build::{Kind, parts};
+use super::backups::backups_state;
+use super::build::{Kind, parts, policies};
 use super::certify::{Certified, certify};
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
+use super::diagnose::{EventCache, diagnose};
 use super::names::{MANAGER, ResourceNames};
-use super::namespaces::sync_settings;
+use super::namespaces::{AppliedSettings, sync_settings};
+use super::obsolete::{MemberObjects, obsolete};
 use super::plan::{ReconcileStep, next_step};
-use super::retention::AppliedSettings;
-use super::update_status::{ReconcileOutcome, status};
+use super::platform::{Platform, protect_claims};
+use super::suspend::{hibernation_patches, suspended_step};
+use super::update_status::{ReconcileOutcome, status, with_warnings};
 use super::validate::{image_of, wanted};
 use super::volumes::changes;
+use super::warnings::{name_owner, warnings};
 use crate::crd::{Condition, LogNamespaceStatus, SearchCluster, SearchClusterStatus};
 use crate::events::Events;
 use crate::watched::{WatchCaches, of_cluster};
@@ -48,9 +53,12 @@ const DOUBTED: SignedDuration = SignedDuration::from_secs(15);
 pub(crate) struct Context {
     pub(crate) watched: WatchCaches,
     pub(crate) writer: Writer,
+    /// The client for watches. The writer's client times out when a watch is idle.
+    pub(crate) watch_client: kube::Client,
     pub(crate) events: Events,
     /// The default image for new clusters.
     pub(crate) image: Option<String>,
+    pub(crate) platform: Platform,
     pub(crate) clock: Arc<dyn Clock>,
     /// The Kubernetes namespace to manage, or `None` for all.
     pub(crate) namespace: Option<String>,
@@ -65,14 +73,17 @@ pub(crate) struct ClusterCache {
     /// The UID of the cluster that the cache belongs to.
     uid: Option<String>,
     certified: Option<Certified>,
+    /// The external names in the spec when the certificate was last checked.
+    hostnames: std::collections::BTreeSet<String>,
     /// The last status written, and the resource version that it replaced. It is the current status until a newer version is observed.
     written: Option<(Option<String>, SearchClusterStatus)>,
     /// When the amounts in the status were written or, if a previous operator wrote them, when this one first saw them.
     counted_at: Option<Timestamp>,
     /// The entry count at the last reconciliation, and when it last changed.
     entries: Option<(u64, Timestamp)>,
-    /// The settings applied to the cluster, and until when they are assumed to be current.
-    pub(super) told: Option<(Timestamp, AppliedSettings)>,
+    pub(super) events: EventCache,
+    /// The settings applied to the cluster.
+    pub(super) told: Option<Arc<AppliedSettings>>,
 }
 
 /// An error that aborted a reconciliation. All other failures are reported in the status.
@@ -99,7 +110,7 @@ impl Context {
     async fn certified(&self, cluster: &SearchCluster, names: &ResourceNames, failures: &mut Vec<String>) -> Option<Certified> {
         let now = self.now();
         let known = self.kept.lock().get(names).and_then(|kept| kept.certified.clone());
-        if let Some(known) = known.as_ref().filter(|known| known.until > now) {
+        if let Some(known) = known.as_ref().filter(|known| known.until > now && known.deletes == cluster.spec.deletes()) {
             return Some(known.clone());
         }
         match certify(cluster, &self.writer, now).await {
@@ -146,6 +157,11 @@ impl Context {
         let mut all = self.kept.lock();
         if all.get(names).is_none_or(|kept| kept.uid != uid) {
             all.insert(names.clone(), ClusterCache { uid, ..ClusterCache::default() });
+        }
+        let (kept, hostnames) = (all.entry(names.clone()).or_default(), cluster.spec.hostnames());
+        if kept.hostnames != hostnames {
+            kept.hostnames = hostnames;
+            kept.certified.iter_mut().for_each(|certified| certified.until = Timestamp::MIN);
         }
     }
 
@@ -195,45 +211,97 @@ pub(crate) async fn reconcile(cluster: Arc<SearchCluster>, context: Arc<Context>
         }
     };
     let certified = context.certified(&cluster, &names, &mut failures).await;
-    let seen = dereference(&cluster, &context.watched, certified.as_ref().map(|certified| certified.tls.clone()), context.now()).await;
-    write_parts(&cluster, &names, &context, &seen, &mut failures).await;
+    let mut seen = dereference(&cluster, &context.watched, certified.as_ref().map(|certified| certified.tls.clone()), context.now()).await;
+    let objects = MemberObjects::of(&context.watched, &names);
+    if !cluster.spec.is_hibernated() {
+        diagnose(&names, &context, &objects, &mut seen.observed).await;
+    }
+    if !cluster.spec.is_paused() {
+        write_parts(&cluster, &names, &context, &seen, &mut failures).await;
+    }
     sync_settings(&cluster, &names, &context, &seen, &mut failures).await;
     let wanted = wanted(&cluster, &image);
-    let step = next_step(&seen.observed, &wanted);
+    let suspended = suspended_step(&cluster.spec);
+    let is_active = suspended.is_none();
+    let mut step = suspended.unwrap_or_else(|| next_step(&seen.observed, &wanted));
+    name_owner(&mut step, &cluster, &context.watched.clusters.state());
     if is_starting_on_node(&context.watched, &names) {
         context.doubt_certificate(&names);
     }
+    let effective = context.platform.effective(&cluster);
     let act =
-        StepExecutor { cluster: &cluster, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
+        StepExecutor { cluster: &effective, names: &names, seen: &seen, wanted: &wanted, image: &image, writer: &context.writer, now: context.now() };
     let gpu_pool = act.gpu_pool(&context.watched, &mut failures).await;
+    // The step was planned with the obsolete objects, so it waits for the next reconciliation.
+    let has_deleted = is_active && delete_obsolete(&act, &objects, &mut failures).await;
     // Without a certificate, pods cannot start and members appear unreachable.
-    if certified.is_some() {
+    if certified.is_some() && !has_deleted {
         match act.act(&step).await {
             Ok(done) => context.events.done(&cluster, done).await,
             Err(error) => failures.push(error.to_string()),
         }
     }
+    let mut warnings = warnings(&cluster, &seen.observed, &objects.pods, &context.watched.nodes.state(), context.now());
+    let (mut backups, mut is_backing_up) = (backups_state(&cluster), false);
+    if let Some(state) = backups.as_mut().filter(|_| is_active && matches!(step, ReconcileStep::Rest | ReconcileStep::Wait(_))) {
+        is_backing_up = act.backups(&context.watched, state, &mut warnings).await;
+    }
     let outcome = ReconcileOutcome { seen: &seen, step: &step, image: &image, failures: &failures, counts: context.counts(&names, &seen) };
-    let status = SearchClusterStatus { gpu_pool: gpu_pool.summary, ..status(&cluster, &outcome, context.now()) };
-    write_status(&cluster, &names, &context, status).await?;
+    let mut status = SearchClusterStatus { gpu_pool: gpu_pool.summary, backups, ..status(&cluster, &outcome, context.now()) };
+    if matches!(step, ReconcileStep::Rest) {
+        super::forbidden_writes::report(&context, &names, &mut status.message).await;
+    }
+    write_status(&cluster, &names, &context, with_warnings(status, warnings)).await?;
     Ok(Action::requeue(match step {
         _ if !failures.is_empty() => AFTER_FAILURE,
+        _ if has_deleted || is_backing_up => WHILE_WAITING,
         ReconcileStep::Rest | ReconcileStep::Blocked { .. } => gpu_pool.next_look.unwrap_or(AT_REST),
+        _ if cluster.spec.is_paused() || cluster.spec.is_hibernated() => AT_REST,
         ReconcileStep::Wait(_) => WHILE_WAITING,
         _ => AFTER_STEP,
     }))
 }
 
+/// Deletes the objects that keep the spec from taking effect. Returns whether any was deleted.
+async fn delete_obsolete(act: &StepExecutor<'_>, objects: &MemberObjects, failures: &mut Vec<String>) -> bool {
+    let mut has_deleted = false;
+    for (kind, object) in obsolete(act.cluster, &act.seen.observed, objects, act.now) {
+        match act.writer.delete_observed(act.names, kind, object).await {
+            Ok(()) => has_deleted = true,
+            Err(error) => failures.push(error.to_string()),
+        }
+    }
+    has_deleted
+}
+
 /// Writes the supporting objects. A failure for one does not block the others.
 async fn write_parts(cluster: &SearchCluster, names: &ResourceNames, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
-    for part in parts(cluster) {
+    let members = seen.observed.members.values().filter(|member| member.workload.is_some()).count();
+    let desired = [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
+    for kind in [Kind::Ingress, Kind::NetworkPolicy] {
+        // An object without a digest was written by a user.
+        let is_written = seen.parts.get(&(kind, names.cluster.clone())).is_some_and(|digest| !digest.is_empty());
+        if is_written && desired.iter().all(|part| part.kind != kind) {
+            failures.extend(context.writer.delete(names, kind, &names.cluster).await.err().map(|error| error.to_string()));
+        }
+    }
+    // The binding of another `namespaces.scope`.
+    for (kind, name) in seen.parts.keys().filter(|(kind, name)| *kind == Kind::ClusterRoleBinding && name.starts_with(&names.binding())) {
+        if desired.iter().all(|part| (part.kind, &part.name) != (*kind, name)) {
+            failures.extend(context.writer.delete(names, *kind, name).await.err().map(|error| error.to_string()));
+        }
+    }
+    for part in desired {
         if seen.parts.get(&(part.kind, part.name.clone())) != Some(&part.asked) {
             failures.extend(context.writer.apply(names, &part).await.err().map(|error| error.to_string()));
         }
     }
     let sets = of_cluster(&context.watched.stateful_sets, names);
     let claims = of_cluster(&context.watched.claims, names);
-    for change in changes(cluster, sets.iter().map(Arc::as_ref), claims.iter().map(Arc::as_ref)) {
+    let mut patches = changes(cluster, sets.iter().map(Arc::as_ref), claims.iter().map(Arc::as_ref));
+    patches.extend(protect_claims(claims.iter().map(Arc::as_ref)));
+    patches.extend(hibernation_patches(cluster, &context.watched, context.now()));
+    for change in patches {
         let changed = context.writer.change(names, change.kind, &change.name, &change.fields).await;
         failures.extend(changed.err().map(|error| error.to_string()));
     }

@@ -53,12 +53,24 @@ pub(crate) fn status(cluster: &SearchCluster, outcome: &ReconcileOutcome<'_>, no
         stored: sum(knows.map(|answer| answer.stored_bytes), &before.stored, "B"),
         metadata: metadata(observed).or_else(|| unknown(observed, before.metadata.clone()?)),
         indexers: ready_pods(observed.indexer.as_ref(), cluster.spec.indexer_replicas()),
+        indexer_replicas: Some(observed.indexer.as_ref().map_or(0, |pool| pool.replicas)),
+        indexer_selector: Some(super::names::ResourceNames::of(cluster).selector_text(super::names::Component::Indexer)),
         embedders: ready_pods(observed.embedder.as_ref(), cluster.spec.embedder_replicas()),
         gpu_pool: before.gpu_pool.clone(),
+        backups: before.backups.clone(),
+        warnings: Vec::new(),
         restored_from: restored_from(cluster, observed),
         volumes_left: seen.left.iter().map(|claim| LeftVolume { claim: claim.clone() }).collect(),
         conditions: [ready, progressing].into_iter().map(|condition| condition.after(&before.conditions, now)).collect(),
     }
+}
+
+/// Adds warnings to a status. The first becomes the message if there is no other.
+pub(crate) fn with_warnings(mut status: SearchClusterStatus, warnings: Vec<String>) -> SearchClusterStatus {
+    if status.message.is_empty() {
+        status.message = warnings.first().cloned().unwrap_or_default();
+    }
+    SearchClusterStatus { warnings, ..status }
 }
 
 fn ready_pods(pool: Option<&Pool>, wanted: i32) -> Option<String> {
@@ -168,7 +180,7 @@ fn state_of(observed: &ObservedCluster, number: u64) -> String {
 
 /// Returns the restored backup, which is recorded for as long as the spec names it.
 fn restored_from(cluster: &SearchCluster, observed: &ObservedCluster) -> Option<String> {
-    let asked = &cluster.spec.restore_from.as_ref()?.backup;
+    let asked = cluster.spec.restore_from.as_ref()?.source();
     let is_live = observed.group.as_ref().is_some_and(|group| group.is_live);
     let done = observed.restore.as_ref().filter(|restore| restore.phase == RestorePhase::Done && is_live).map(|restore| restore.backup.clone());
     done.or_else(|| observed.restored_from.clone()).filter(|backup| backup == asked)

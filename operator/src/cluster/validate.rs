@@ -44,12 +44,14 @@ fn repository(image: &str) -> &str {
 /// Returns the desired state of a cluster with this image.
 #[must_use]
 pub(crate) fn wanted(cluster: &SearchCluster, image: &str) -> DesiredCluster {
-    let restore = cluster.spec.restore_from.as_ref().map(|from| DesiredRestore { backup: from.backup.clone(), asked: digest(&(from, image)) });
+    let asked = SpecDigests::of(cluster, image);
+    let restore = cluster.spec.restore_from.as_ref();
+    let restore = restore.map(|from| DesiredRestore { backup: from.source().to_owned(), asked: digest(&(from, &asked.member)) });
     DesiredCluster {
         members: cluster.spec.members(),
         indexers: cluster.spec.indexer_replicas(),
         embedders: cluster.spec.embedder_replicas(),
-        asked: SpecDigests::of(cluster, image),
+        asked,
         restore,
     }
 }
@@ -82,6 +84,14 @@ mod tests {
         // Removing spec.image reverts to the operator's default.
         let unnamed = cluster(json!({}), json!({"image": "x:3", "imageIsAsked": true}));
         assert_eq!(image_of(&unnamed, Some("r/siltstone:2")), Ok("r/siltstone:2".to_owned()));
+    }
+
+    #[test]
+    fn a_restore_starts_over_when_the_store_settings_change() {
+        let restore = |endpoint: &str| {
+            wanted(&cluster(json!({"store": {"bucket": "logs", "endpoint": endpoint}, "restoreFrom": {"newest": true}}), json!(null)), "i").restore
+        };
+        assert_ne!(restore("http://s3:1"), restore("http://s3:2"));
     }
 
     #[test]

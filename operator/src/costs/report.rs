@@ -22,7 +22,7 @@ const AT_REST: Duration = Duration::from_secs(3_600);
 const ANSWER_WAIT: Duration = Duration::from_secs(600);
 
 pub(super) async fn run(context: Arc<Context>) {
-    let client = context.writer.client.clone();
+    let client = context.watch_client.clone();
     let api = context.namespace.as_ref().map_or_else(|| Api::all(client.clone()), |namespace| Api::namespaced(client.clone(), namespace));
     let look = |report: Arc<CostReport>, context: Arc<Context>| {
         async move {

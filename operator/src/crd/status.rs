@@ -2,7 +2,7 @@
 //!
 //! The progress of a change is not stored here. It is derived from the running workloads.
 
-use super::Condition;
+use super::{BackupsState, Condition};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,6 +17,9 @@ pub struct SearchClusterStatus {
     /// Current problem or change in progress. Empty if the cluster is healthy.
     #[serde(default)]
     pub message: String,
+    /// Problems that need attention but may not affect readiness yet. The first is also the message if no change is in progress.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Image used for all pods. It changes only when the spec does, not when the operator is upgraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
@@ -41,13 +44,22 @@ pub struct SearchClusterStatus {
     /// Ready and desired number of indexers, such as 3/3.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub indexers: Option<String>,
+    /// Current number of indexers, for the scale subresource.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub indexer_replicas: Option<i32>,
+    /// Label selector of the indexer pods, for the scale subresource.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub indexer_selector: Option<String>,
     /// Ready and desired number of embedders. Absent if there are none in the spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<String>,
     /// Current state of the GPU pool, and until when it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gpu_pool: Option<String>,
-    /// Backup that the cluster was last restored from. It is not restored again while spec.restoreFrom names the same backup.
+    /// State of the scheduled backups and of the copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<BackupsState>,
+    /// Backup that the cluster was last restored from, or (newest). It is not restored again while spec.restoreFrom names the same source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_from: Option<String>,
     /// Volumes of removed metadata members. They are unused and can be deleted once you no longer need them.

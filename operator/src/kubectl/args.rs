@@ -13,6 +13,9 @@ pub struct KubernetesArgs {
     /// Authenticate as this ServiceAccount, with a newly requested token. Default: the token in your kubeconfig.
     #[arg(long, global = true, value_name = "NS/NAME")]
     pub service_account: Option<NamespacedName>,
+    /// Query all namespaces that you may read, unless --namespace is given.
+    #[arg(long, short = 'A', global = true)]
+    pub all_namespaces: bool,
     /// The kubeconfig context. Default: the current context.
     #[arg(long, global = true, value_name = "NAME")]
     pub context: Option<String>,

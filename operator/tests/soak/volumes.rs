@@ -46,7 +46,8 @@ impl Soak<'_> {
         second.settled(3, OLD).await?;
         let life = second.status("metadata.incarnation")?;
         delete()?;
-        are_left(second, all_but_volumes, 0).await?;
+        // The Secret of the CA.
+        are_left(second, all_but_volumes, 1).await?;
         are_left(second, "pvc", 3).await?;
         nodes.apply(&cluster)?;
         second.settled(3, OLD).await?;

@@ -1,7 +1,8 @@
 //! The pod that restores a backup into the data directory of a group's first member.
 
 use super::metadata::{DATA, claim};
-use super::pods::{Process, store_env, template};
+use super::pods::{Process, template};
+use super::store::store_env;
 use super::{Kind, Object};
 use crate::cluster::names::{BACKUP, Component, MEMBER, RESTORING, ResourceNames};
 use crate::crd::{RestoreFrom, SearchCluster};
@@ -31,8 +32,8 @@ pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &
     let number_text = number.to_string();
     let address = names.member_address(number);
     let store = cluster.spec.store.url();
-    let mut args =
-        vec!["metadata", "restore", "--store", &store, "--backup", &from.backup, "--id", &number_text, "--address", &address, "--data", DATA];
+    let mut args = vec!["metadata", "restore", "--store", &store, "--id", &number_text, "--address", &address, "--data", DATA];
+    args.extend(from.backup.as_ref().map_or_else(|| vec!["--newest"], |name| vec!["--backup", name.as_str()]));
     args.extend(owner.iter().flat_map(|owner| ["--yes", "--owner", owner]));
     let template = template(
         cluster,
@@ -41,7 +42,7 @@ pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &
             image,
             args: args.into_iter().map(ToOwned::to_owned).collect(),
             env: store_env(cluster),
-            resources: None,
+            resources: cluster.spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()),
             defaults: ["50m", "128Mi", "1Gi"],
             container: json!({}),
             pod: json!({
@@ -53,7 +54,7 @@ pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &
             volumes: vec![(json!({ "name": "data", "persistentVolumeClaim": { "claimName": names.claim(number) } }), "/data")],
         },
     );
-    let metadata = json!({ "labels": { MEMBER: number_text }, "annotations": { BACKUP: from.backup } });
-    let body = json!({ "metadata": metadata, "spec": template["spec"] });
+    let metadata = json!({ "labels": { MEMBER: number_text }, "annotations": { BACKUP: from.source() } });
+    let body = super::stateless::merged(template, json!({ "metadata": metadata }));
     Object::new(cluster, Component::Restore, Kind::Pod, names.of_component(Component::Restore), asked.to_owned(), body)
 }

@@ -20,7 +20,7 @@ mod simulation_test;
 mod world_test;
 
 use super::names::Component;
-use super::observed::{BootstrapMode, ObservedCluster, RestorePhase, Volume};
+use super::observed::{BootstrapMode, Member, ObservedCluster, RestorePhase, Volume};
 use super::spec_digests::SpecDigests;
 use jiff::Timestamp;
 
@@ -120,9 +120,11 @@ pub(crate) fn next_step(observed: &ObservedCluster, wanted: &DesiredCluster) -> 
         Some(group) => match &group.refusal {
             // The group was bootstrapped on a store that has an owner, or was restored elsewhere. Its state is useless.
             Some(_) if restore.is_some() => members::stop_first(observed),
-            Some(refusal) => Some(ReconcileStep::Blocked { reason: "StoreOwned", message: store_owned(refusal) }),
+            Some(refusal) => {
+                update_outdated(observed, wanted).or_else(|| Some(ReconcileStep::Blocked { reason: "StoreOwned", message: store_owned(refusal) }))
+            }
             None => after_restore(observed)
-                .or_else(|| end_bootstrap(observed))
+                .or_else(|| end_bootstrap(observed, wanted))
                 // Do this before anything slow, so that searches work again.
                 .or_else(|| (group.is_live && observed.indexer.is_none()).then_some(ReconcileStep::UpdateIndexer))
                 .or_else(|| roll::scale(observed, wanted))
@@ -135,10 +137,17 @@ pub(crate) fn next_step(observed: &ObservedCluster, wanted: &DesiredCluster) -> 
     step.unwrap_or(ReconcileStep::Rest)
 }
 
+/// Gives the latest template to a member of a group that serves no requests, where a restart cannot interrupt anything.
+fn update_outdated(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
+    let is_outdated =
+        |member: &Member| member.volume != Volume::Left && member.workload.as_ref().is_some_and(|workload| workload.asked != wanted.asked.member);
+    observed.members.iter().find(|(_, member)| is_outdated(member)).map(|(number, _)| ReconcileStep::UpdateMember(*number))
+}
+
 fn store_owned(refusal: &str) -> String {
     format!(
-        "{refusal}. To continue with the logs in this store, set spec.restoreFrom.backup to one of its backups; for an empty cluster, create a \
-         SearchCluster with a different store.prefix"
+        "{refusal}. If the owner is gone, continue with its logs by setting spec.restoreFrom to {{newest: true}} or {{backup: NAME}}; for an empty \
+         cluster, create a SearchCluster with a different store.prefix"
     )
 }
 
@@ -167,7 +176,13 @@ fn without_group(observed: &ObservedCluster, wanted: &DesiredCluster, restore: O
     }
     let is_founding = matches!(observed.start, Some(BootstrapMode::Found(_)));
     if !is_founding && started().all(|(number, _)| observed.is_empty(number)) {
-        return if restore.is_some() { members::stop_first(observed).unwrap_or(ReconcileStep::Rest) } else { group_lost() };
+        return match restore {
+            Some(_) => members::stop_first(observed).unwrap_or(ReconcileStep::Rest),
+            None => update_outdated(observed, wanted).unwrap_or_else(group_lost),
+        };
+    }
+    if let Some(step) = update_outdated(observed, wanted).filter(|_| is_founding) {
+        return step;
     }
     if let Some((number, _)) = started().find(|(number, workload)| workload.asked != wanted.asked.member && observed.is_sick(*number)) {
         return ReconcileStep::UpdateMember(number);
@@ -179,8 +194,9 @@ fn without_group(observed: &ObservedCluster, wanted: &DesiredCluster, restore: O
 }
 
 fn group_lost() -> ReconcileStep {
-    let message = "the volumes of all metadata members are lost. The logs are still in the object store: set spec.restoreFrom.backup to a backup \
-                   (kubectl get searchbackups), which loses later writes, or reattach the volumes";
+    let message = "the volumes of all metadata members are lost. The logs are still in the object store: reattach the volumes, or set \
+                   spec.restoreFrom to {newest: true}, which loses about the last ten minutes, or to {backup: NAME}. If it is left from an earlier \
+                   restore, remove it first";
     ReconcileStep::Blocked { reason: "MetadataLost", message: message.to_owned() }
 }
 
@@ -193,6 +209,7 @@ fn continue_restore(observed: &ObservedCluster, wanted: Option<&DesiredRestore>)
         // The spec has changed, so start over.
         _ if wanted.is_none_or(|wanted| wanted.asked != restore.asked) => Some(ReconcileStep::EndRestore),
         RestorePhase::Running => Some(ReconcileStep::wait("Restoring", "restoring the metadata from the backup", None)),
+        RestorePhase::Stuck(cause) => Some(ReconcileStep::wait("Restoring", format!("the restore failed to start: {cause}"), None)),
         RestorePhase::Failed(said) => Some(ReconcileStep::Blocked { reason: "RestoreFailed", message: said.clone() }),
     }
 }
@@ -203,7 +220,7 @@ fn after_restore(observed: &ObservedCluster) -> Option<ReconcileStep> {
     (restore.phase != RestorePhase::Done || observed.restored_from.as_ref() == Some(&restore.backup)).then_some(ReconcileStep::EndRestore)
 }
 
-fn end_bootstrap(observed: &ObservedCluster) -> Option<ReconcileStep> {
+fn end_bootstrap(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
     if matches!(observed.start, Some(BootstrapMode::Join)) {
         return None;
@@ -212,5 +229,6 @@ fn end_bootstrap(observed: &ObservedCluster) -> Option<ReconcileStep> {
         return Some(ReconcileStep::EndFounding);
     }
     let trouble = group.store_trouble.clone().unwrap_or_else(|| "the metadata group is opening the object store".to_owned());
-    Some(ReconcileStep::wait("StoreOpens", trouble, None))
+    let since = observed.members.values().filter_map(|member| member.workload.as_ref()?.changed_at).max();
+    update_outdated(observed, wanted).or_else(|| Some(ReconcileStep::wait("StoreOpens", trouble, since)))
 }

@@ -218,3 +218,29 @@ fn an_indexer_without_a_port_for_peers_stays_until_it_shall_have_peers() {
     assert_eq!(next_step(&observed, &wanted(1, "one")), ReconcileStep::Rest);
     assert_eq!(next_step(&observed, &DesiredCluster { indexers: 3, ..wanted(1, "one") }), ReconcileStep::UpdateIndexer);
 }
+
+#[test]
+fn a_corrected_spec_applies_while_the_group_is_founded_or_blocked() {
+    let mut world = World::default();
+    world.step(&wanted(1, "one"), 9);
+    assert_eq!(next_step(&world.observe(), &wanted(1, "two")), ReconcileStep::UpdateMember(1), "its pod has not started");
+    (0..3).for_each(|_| world.pass());
+    world.group.as_mut().unwrap().owns_store = false;
+    assert!(matches!(next_step(&world.observe(), &wanted(1, "one")), ReconcileStep::Wait(wait) if wait.reason == "StoreOpens"));
+    assert_eq!(next_step(&world.observe(), &wanted(1, "two")), ReconcileStep::UpdateMember(1), "it cannot open the store");
+    world.group.as_mut().unwrap().refusal = Some("it belongs to another group".to_owned());
+    assert_eq!(next_step(&world.observe(), &wanted(1, "two")), ReconcileStep::UpdateMember(1), "it opened the wrong store");
+}
+
+#[test]
+fn a_corrected_spec_reaches_new_members_that_never_started() {
+    let mut world = running(1);
+    world.bad.insert("one".to_owned());
+    for _ in 0..10 {
+        world.step(&wanted(3, "one"), 9);
+        world.pass();
+    }
+    assert_eq!((voters(&world), world.members.len()), (vec![1], 3));
+    world.settle(&wanted(3, "two"));
+    assert_eq!(voters(&world), [1, 2, 3]);
+}

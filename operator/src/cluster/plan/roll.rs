@@ -3,7 +3,7 @@
 
 use super::{DesiredCluster, ReconcileStep};
 use crate::cluster::names::Component;
-use crate::cluster::observed::{ObservedCluster, ObservedGroup, Pool};
+use crate::cluster::observed::{ObservedCluster, ObservedGroup, Pool, Volume};
 
 pub(super) fn next(observed: &ObservedCluster, wanted: &DesiredCluster) -> Option<ReconcileStep> {
     let group = observed.group.as_ref()?;
@@ -11,6 +11,11 @@ pub(super) fn next(observed: &ObservedCluster, wanted: &DesiredCluster) -> Optio
         let workload = observed.members.get(number).and_then(|member| member.workload.as_ref());
         workload.is_some_and(|workload| workload.asked != wanted.asked.member)
     };
+    // A new member that cannot start never joins the group, and the rollout would wait for it forever.
+    let is_stuck = |number: &u64| !group.members.contains_key(number) && observed.is_sick(*number) && outdated(number);
+    if let Some((number, _)) = observed.members.iter().find(|(number, member)| member.volume != Volume::Left && is_stuck(number)) {
+        return Some(ReconcileStep::UpdateMember(*number));
+    }
     let outdated: Vec<u64> = group.members.keys().copied().filter(outdated).collect();
     if observed.indexer.is_some()
         && let Some(sick) = outdated.iter().find(|number| observed.is_sick(**number))
@@ -94,7 +99,7 @@ fn settle_members(observed: &ObservedCluster, group: &ObservedGroup) -> Option<R
     let workload = observed.members.get(&number).and_then(|member| member.workload.as_ref());
     let trouble = workload.and_then(|workload| workload.trouble.as_ref());
     let message = trouble
-        .map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} failed to start: {trouble}"));
+        .map_or_else(|| format!("metadata member {number} is starting"), |trouble| format!("metadata member {number} is unavailable: {trouble}"));
     Some(ReconcileStep::wait("MemberStarts", message, workload.and_then(|workload| workload.changed_at)))
 }
 

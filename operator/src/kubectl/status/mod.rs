@@ -10,7 +10,7 @@ mod tree;
 #[cfg(test)]
 mod status_test;
 
-use crate::crd::{SearchBackup, SearchCluster};
+use crate::crd::{BackupsState, SearchBackup, SearchCluster};
 use crate::kubectl::cluster::name_of;
 use crate::kubectl::{KubectlError, Kubernetes};
 use k8s_openapi::api::core::v1::Pod;
@@ -94,12 +94,26 @@ fn describe(found: &ClusterObjects) -> (usize, Tree) {
         }
         Err(reason) => tree.push(Tree::new(format!("pods: {reason}"))),
     }
-    match backups {
-        Ok(backups) if backups.is_empty() => tree.push(Tree::new("backups: none; create a SearchBackup to take one".to_owned())),
-        Ok(backups) => tree.push(Tree::new("backups".to_owned()).with(backups.iter().map(|backup| Tree::new(backup_line(backup))))),
-        Err(reason) => tree.push(Tree::new(format!("backups: {reason}"))),
+    if let Some(summary) = &status.gpu_pool {
+        let workers = pods.iter().flat_map(|pods| pods::of(pods, "gpu"));
+        tree.push(Tree::new(format!("GPU pool: {summary}")).with(workers.map(|pod| Tree::new(pods::line(pod)))));
     }
+    let mut lines = status.backups.as_ref().map(|state| scheduled_lines(cluster, state)).unwrap_or_default();
+    lines.extend(backups.iter().flatten().map(backup_line));
+    let title = match backups {
+        Ok(_) if lines.is_empty() => "backups: none configured; enable them with spec.backups, or create a SearchBackup".to_owned(),
+        Ok(_) => "backups".to_owned(),
+        Err(reason) => format!("backups: {reason}"),
+    };
+    tree.push(Tree::new(title).with(lines.into_iter().map(Tree::new)));
     (troubles.len(), tree)
+}
+
+fn scheduled_lines(cluster: &SearchCluster, state: &BackupsState) -> Vec<String> {
+    let newest = |name: Option<&String>| name.map_or_else(|| "none yet".to_owned(), |name| format!("newest {name}"));
+    let scheduled = (!state.schedule.is_empty()).then(|| format!("schedule \"{}\", {}", state.schedule, newest(state.names.first())));
+    let target = cluster.spec.backups.as_ref().and_then(|backups| backups.copy_to.as_ref());
+    scheduled.into_iter().chain(target.map(|target| format!("copied to bucket {}, {}", target.bucket, newest(state.copied.as_ref())))).collect()
 }
 
 fn backup_line(backup: &SearchBackup) -> String {

@@ -22,6 +22,11 @@ pub(super) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
     first.chain(status.and_then(|status| status.container_statuses.as_ref()).into_iter().flatten())
 }
 
+/// Whether the pod ran a restore or copy to completion. It is then no longer ready, which is not a problem.
+pub(super) fn has_succeeded(pod: &Pod) -> bool {
+    pod.status.as_ref().and_then(|status| status.phase.as_deref()) == Some("Succeeded")
+}
+
 /// Summarizes a pod in one line.
 pub(super) fn line(pod: &Pod) -> String {
     let state = match () {

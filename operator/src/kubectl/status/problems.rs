@@ -16,7 +16,7 @@ pub(super) struct ClusterProblem {
 pub(super) fn of(found: &ClusterObjects) -> Vec<ClusterProblem> {
     let name = name_of(&found.cluster);
     let mut troubles = operator(found);
-    let pods = found.pods.iter().flatten();
+    let pods = found.pods.iter().flatten().filter(|pod| !pods::has_succeeded(pod));
     troubles.extend(pods.filter(|pod| !is_ready(pod) && pod.metadata.deletion_timestamp.is_none()).map(|pod| pod_trouble(&name.namespace, pod)));
     for backup in found.backups.iter().flatten() {
         let status = backup.status.clone().unwrap_or_default();
@@ -42,7 +42,8 @@ fn operator(found: &ClusterObjects) -> Vec<ClusterProblem> {
     let bad = status.conditions.iter().filter(|condition| condition.status != "True").map(|condition| condition.message.clone());
     // A message while no change is in progress is about a component that the cluster can run without.
     let is_at_rest = status.conditions.iter().any(|condition| condition.kind == "Progressing" && condition.reason == "Done");
-    let mut said: Vec<String> = bad.chain((is_at_rest && !status.message.is_empty()).then(|| status.message.clone())).collect();
+    let message = (is_at_rest && !status.message.is_empty()).then(|| status.message.clone());
+    let mut said: Vec<String> = bad.chain(message).chain(status.warnings.iter().cloned()).collect();
     said.dedup();
     said.into_iter().map(|what| ClusterProblem { what, to_do: Vec::new() }).collect()
 }
@@ -56,7 +57,11 @@ fn pod_trouble(namespace: &str, pod: &Pod) -> ClusterProblem {
     let conditions = pod.status.as_ref().and_then(|status| status.conditions.as_ref()).into_iter().flatten();
     if let Some(condition) = conditions.into_iter().find(|condition| condition.type_ == "PodScheduled" && condition.status == "False") {
         let why = format!("cannot be scheduled: {}", condition.message.as_deref().unwrap_or("no reason given"));
-        return trouble(&why, &["add a node, or request less CPU and memory in the SearchCluster"]);
+        let advice = match why.contains("PersistentVolumeClaim") {
+            true => format!("check spec.metadata.storageClassName, and the claim's events: kubectl describe pvc -n {namespace} data-{name}"),
+            false => "add a node, or request less CPU and memory in the SearchCluster".to_owned(),
+        };
+        return trouble(&why, &[&advice]);
     }
     let killed = pods::containers(pod)
         .filter_map(|container| container.last_state.as_ref()?.terminated.as_ref())

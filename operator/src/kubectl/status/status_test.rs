@@ -122,3 +122,19 @@ fn pods_that_were_never_made_count_as_missing() {
     let text = told(&ClusterObjects { cluster, pods: Ok(vec![pod("a", "indexer", ready())]), backups: Ok(Vec::new()) });
     assert!(text.contains("indexers: 1 of 3 ready") && text.contains("embedders: 0 of 2 ready"), "{text}");
 }
+
+#[test]
+fn warnings_scheduled_backups_and_the_gpu_pool_are_shown() {
+    let status = json!({
+        "observedGeneration": 2, "message": "node n1 is not ready", "warnings": ["node n1 is not ready", "pod a was OOMKilled"],
+        "gpuPool": "off until 08:00", "backups": {"schedule": "0 2 * * *", "names": ["Auto-2", "Auto-1"]},
+        "conditions": [{"type": "Progressing", "status": "True", "reason": "Done", "message": "", "lastTransitionTime": ""}],
+    });
+    let unbound = json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "pod has unbound immediate PersistentVolumeClaims"}]});
+    let pods = vec![pod("m", "metadata", unbound), pod("c", "backup-copy", json!({"phase": "Succeeded"}))];
+    let text = told(&ClusterObjects { cluster: cluster(status), pods: Ok(pods), backups: Ok(Vec::new()) });
+    assert_eq!(text.matches("! ").count(), 3, "{text}");
+    for part in ["! node n1", "! pod a was OOMKilled", "check spec.metadata.storageClassName", "GPU pool: off until 08:00", "newest Auto-2"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
