@@ -1,11 +1,13 @@
 //! Command-line arguments. The doc comments are the `--help` text and the source of the CLI reference.
 
+mod access;
 mod dashes;
 mod export;
 mod limits;
 mod process;
 mod token;
 
+pub(crate) use access::{AuditArgs, OidcArgs};
 pub(crate) use export::{ExportArgs, ExportOrderArg, ExportOutput};
 pub(crate) use limits::{LimitArgs, parse_duration};
 pub(crate) use process::{AccessArg, DemoArgs, DevArgs, IndexerArgs, PortArgs, TuningArgs};
@@ -59,6 +61,8 @@ pub(crate) enum Command {
     Histogram(HistogramArgs),
     /// Stream matching entries as they arrive (live tail).
     Tail(TailArgs),
+    /// Follow a request: show all entries with its trace id, across namespaces, as a timeline with the gaps between them.
+    Trace(crate::commands::trace::TraceArgs),
     /// Show how a query is parsed, its execution plan and its estimated cost.
     Explain(ExplainArgs),
     /// Run a Model Context Protocol (MCP) server on standard input and output, with search, count, pattern and change tools for AI assistants.
@@ -91,6 +95,8 @@ pub(crate) enum Command {
     Operator(OperatorArgs),
     /// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig. Same as kubectl siltstone.
     Kubectl(KubectlArgs),
+    /// Print a shell completion script. For bash, add this line to ~/.bashrc: source <(siltstone completions bash)
+    Completions(crate::commands::completions::CompletionsArgs),
 }
 
 /// Server connection options.
@@ -214,7 +220,7 @@ pub(crate) struct SearchArgs {
     /// Sort order of a query without | sort: by relevance or newest first. Default: newest for table output, best for JSON and raw output.
     #[arg(long, value_enum)]
     pub order: Option<OrderArg>,
-    /// For semantic search, return only one entry per pattern.
+    /// For semantic search, return only one entry per pattern. Default: group for a table on a terminal, otherwise none.
     #[arg(long, value_enum)]
     pub collapse: Option<CollapseArg>,
     /// Include the values of each entry's vectors (with --output json).
@@ -318,8 +324,12 @@ pub(crate) enum MetricArg {
 /// The key by which results are deduplicated.
 #[derive(ValueEnum, Clone, Copy, Debug)]
 pub(crate) enum CollapseArg {
-    /// Return the best entry of each pattern.
+    /// Return the best entry of each stored pattern.
     Pattern,
+    /// Return the best entry of each group of patterns that are variants of one message.
+    Group,
+    /// Return all entries.
+    None,
 }
 
 /// Sort order.
@@ -338,10 +348,13 @@ pub(crate) struct PatternsArgs {
     /// Semantic search: rank patterns by similarity to this plain-language description. Same as near:"TEXT" in the query.
     #[arg(long, value_name = "TEXT")]
     pub near: Option<String>,
-    /// Show what changed since this time (same formats as --since): new and disappeared patterns, rate changes and rollouts. The baseline period
+    /// Show what changed since this time (same formats as --since): suspects, slowdowns, changed patterns and rollouts. The baseline period
     /// starts at --since; by default it is six times as long as the period examined.
     #[arg(long, value_name = "TIME", conflicts_with = "near")]
     pub new_since: Option<String>,
+    /// Show the variants of a message as one pattern. JSON output then has a query for each. Default: true for a table on a terminal.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", conflicts_with = "new_since")]
+    pub group: Option<bool>,
     /// Maximum number of patterns to return.
     #[arg(long, short, default_value_t = 20, value_name = "K", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
@@ -393,10 +406,14 @@ pub(crate) struct ModelListArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ModelAddArgs {
-    /// Directory on the server that contains config.json, tokenizer.json and model.safetensors (a BERT model, such as all-MiniLM-L6-v2).
-    #[arg(value_name = "DIR")]
+    /// A BERT model: its Hugging Face name (OWNER/NAME or OWNER/NAME@REVISION), or the absolute path of a directory on the server with config.json,
+    /// tokenizer.json and model.safetensors. Or a built-in model, such as siltstone-static-2.
+    #[arg(value_name = "MODEL")]
     pub path: String,
-    /// Wait until all of the model's vectors are computed, and show progress.
+    /// Directory for downloaded models. Every server must have it at the same path. Default: siltstone/models in $XDG_DATA_HOME or ~/.local/share.
+    #[arg(long, value_name = "DIR")]
+    pub download_dir: Option<PathBuf>,
+/// Wait until all of the model's vectors are computed, and show progress.
     #[arg(long)]
     pub wait: bool,
     #[command(flatten)]

@@ -127,7 +127,7 @@ impl Cluster {
             let histogram = search.histogram(HistogramRequest { spec: spec.clone(), step_ns: 300 * SECOND_NS }).await.expect(&context).into_inner();
             let by_status = CountByRequest { spec: spec.clone(), field: "status".to_owned(), ..CountByRequest::default() };
             let values = search.count_by(by_status).await.expect(&context).into_inner();
-            let patterns = search.patterns(PatternsRequest { spec: spec.clone(), limit: 0 }).await.expect(&context).into_inner();
+            let patterns = search.patterns(PatternsRequest { spec: spec.clone(), limit: 0, group: false }).await.expect(&context).into_inner();
             assert_eq!([count.count, histogram.count, values.count, patterns.count], [expected; 4], "{context}");
             results.push(format!("{query}: {:?} {:?} {:?}", count.by_namespace, histogram.buckets, values.values));
             for order in [Order::Newest, Order::Oldest, Order::Best] {

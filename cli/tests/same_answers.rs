@@ -114,7 +114,7 @@ impl Asked {
         std::fs::write(data.join("tokens.json"), TOKENS).unwrap();
         let tokens = Arc::new(StaticTokens::from_file(&data.join("tokens.json")).unwrap());
         let any = || SocketAddr::from(([127, 0, 0, 1], 0));
-        let (listener, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());
+        let (listener, http) = (siltstone_api::bind(any()).unwrap(), siltstone_api::bind(any()).unwrap());
         let grpc = listener.local_addr().unwrap();
         let (authenticator, mapping) = (tokens.clone(), OtlpMapping::default());
         let config = ServeConfig {
@@ -125,6 +125,7 @@ impl Asked {
             mapping,
             namespaces: Default::default(),
             gateway: None,
+            audit: None,
             connections_max: 64,
         };
         let (stop, stopped) = watch::channel(false);
@@ -246,10 +247,10 @@ async fn same_numbers(asked: &Asked) {
         let printed: Vec<_> = asked.json(WRITER, &args("histogram")).await.iter().map(|bucket| bucket["count"].as_u64().unwrap()).collect();
         assert_eq!(printed, histogram.buckets.iter().map(|(_, count)| *count).collect::<Vec<_>>(), "{query}");
 
-        let request = PatternsParams { ask: ask(&namespaces, query), limit: 0 };
+        let request = PatternsParams { ask: ask(&namespaces, query), limit: 0, group: false };
         let patterns = asked.answers.patterns(&scope, request).await.unwrap().found.patterns;
         let here: Vec<_> = patterns.iter().map(|found| (found.pattern.hash.to_string(), found.pattern.count)).collect();
-        let message = PatternsRequest { spec: Some(spec(&namespaces, query)), limit: 0 };
+        let message = PatternsRequest { spec: Some(spec(&namespaces, query)), limit: 0, group: false };
         let remote = asked.client().patterns(authorized(WRITER, message)).await.unwrap().into_inner().patterns;
         assert_eq!(remote.into_iter().map(|pattern| (pattern.id, pattern.count)).collect::<Vec<_>>(), here, "{query}");
         let printed = asked.json(WRITER, &args("patterns")).await;

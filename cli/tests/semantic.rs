@@ -1,7 +1,7 @@
 //! Semantic search end to end: vectors are computed automatically, rank patterns and rows, combine with keywords, survive a kill, and can be
 //! replaced by another model's.
 
-use crate::support::{Server, cli_with};
+use crate::support::{Server, cli_on_terminal, cli_with};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::path::Path;
@@ -107,6 +107,32 @@ fn words_stand_beside_vectors_and_questions_are_understood() {
     }
     let unknown = server.cli(&["search", "-n", "shop", "near:\"12345\"", "--limit", "1"]);
     assert!(unknown.status.success(), "{}", String::from_utf8_lossy(&unknown.stderr));
+}
+
+#[test]
+fn jargon_is_found_and_variants_collapse_on_request_and_on_a_terminal() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &[]);
+    // More variants than the first round of candidates holds.
+    let name = |number: u32| format!("{number:03}").bytes().map(|digit| char::from(digit + 55)).collect::<String>();
+    let mut lines: String = (0..400).map(|number| format!("pod=web-{} is pending: insufficient memory on the nodes\n", name(number))).collect();
+    lines += "container api of pod cart was OOMKilled\norder 7 placed\n";
+    assert!(cli_with(&["import", "-", "-n", "shop"], Some(server.grpc), Some(lines.as_bytes())).status.success());
+    let question = "which pods ran out of memory?";
+    for query in [question, "near:\"out of memory\""] {
+        let found = rows(&server, &[query, "--collapse", "group"]);
+        assert!(body(&found[0]).contains("OOMKilled"), "{query}: {found:?}");
+        assert_eq!(found.iter().map(|row| row["pattern_count"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 400, 1], "{query}");
+    }
+    assert_eq!(rows(&server, &[question, "--collapse", "pattern"]).len(), 20);
+    let pending =
+        |args: &[&str]| cli_on_terminal(&server, &[&["search", "-n", "shop", question], args].concat(), &[], "").1.matches("pending").count();
+    assert_eq!([pending(&[]), pending(&["--collapse", "none"])], [1, 19]);
+
+    // Stores of earlier releases have the first model, and add the second in the same way.
+    assert_eq!(server.ok(&["model", "add", "siltstone-static-1", "--wait"]).trim(), "siltstone-static-1+p1");
+    let best = |model| body(&rows(&server, &[question, "--limit", "1", "--model", model])[0]).contains("OOMKilled");
+    assert_eq!([best("siltstone-static-1+p1"), best("siltstone-static-2+p1")], [false, true]);
 }
 
 #[test]

@@ -139,7 +139,7 @@ async fn ask(server: Arc<Server>, until: Instant, seen: Arc<Seen>) {
             let answers = [
                 search.count(CountRequest { spec: spec("severity>=error") }).await.err(),
                 search.search(newest).await.err(),
-                search.patterns(PatternsRequest { spec: spec("*"), limit: 10 }).await.err(),
+                search.patterns(PatternsRequest { spec: spec("*"), limit: 10, group: false }).await.err(),
             ];
             for answer in answers {
                 match answer {

@@ -14,7 +14,7 @@ mod wordpiece;
 
 pub use error::EmbedError;
 pub use pattern_text::{PATTERN_TEXT_RULE, pattern_text, query_text};
-pub use static_model::{BUILT_IN_MODEL, StaticModel, TextFactorizer};
+pub use static_model::{BUILT_IN_MODEL, StaticModel, TextFactorizer, WordMatcher};
 pub use transformer::Transformer;
 #[cfg(feature = "transformer")]
 pub use transformer::{TOKENS_MAX, TransformerFiles};

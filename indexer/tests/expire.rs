@@ -88,7 +88,7 @@ async fn answers(indexer: &Indexer, namespace: &str) -> [u64; 4] {
         let found = search(&view.namespaces, &all, Order::Newest, 1_000).unwrap();
         let by_vector = search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();
         assert_eq!(by_vector.degraded, Vec::<String>::new());
-        let patterns = patterns(&view.namespaces, &all, None, 1_000).unwrap();
+        let patterns = patterns(&view.namespaces, &all, None, 1_000, false).unwrap();
         [count(&view.namespaces, &words).unwrap().total(), found.len() as u64, patterns.patterns_total, by_vector.rows.len() as u64]
     };
     tokio::task::spawn_blocking(ask).await.unwrap()

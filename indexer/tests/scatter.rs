@@ -100,7 +100,7 @@ impl Bed {
                     all.extend(rows.iter().map(|row| format!("{query} {order:?}: {} {}", row.address, row.score)));
                 }
                 all.push(format!("{:?}", answers.histogram(&scope, HistogramParams { ask: ask.clone(), step_ns: 0 }).await.unwrap().found));
-                all.push(format!("{:?}", answers.patterns(&scope, PatternsParams { ask, limit: 5 }).await.unwrap().found));
+                all.push(format!("{:?}", answers.patterns(&scope, PatternsParams { ask, limit: 5, group: true }).await.unwrap().found));
             }
         }
         for query in ["near:\"cannot connect\"", "why is the connection refused?"] {

@@ -10,7 +10,8 @@ use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
 use siltstone_query::{is_semantic_query, unknown_namespace_hint};
 use siltstone_render::table::table_json;
 use siltstone_render::{
-    RowHighlights, changes_json, count_json, message_of, pattern_json, pattern_message, row_json, time_text, values_json, without_head,
+    RowHighlights, Timeline, TraceId, changes_json, count_json, displayed_pattern, message_of, pattern_json, row_json, time_text, values_json,
+    without_head,
 };
 
 const LIMIT_DEFAULT: u32 = 20;
@@ -29,11 +30,12 @@ pub(crate) async fn answer(endpoint: &str, backend: &Backend, params: &Params) -
         "patterns" => patterns(backend, params).await,
         "changes" => changes(backend, params).await,
         "context" => context(backend, params).await,
+        "trace" => trace(backend, params).await,
         "fields" => fields(backend, params).await,
         "explain" => explain(backend, params).await,
         "namespaces" => namespaces(backend, params).await,
         _ => {
-            let known = "search, count, histogram, patterns, changes, context, tail, export, fields, explain and namespaces".to_owned();
+            let known = "search, count, histogram, patterns, changes, context, trace, tail, export, fields, explain and namespaces".to_owned();
             Err(WebError::NotFound { name: endpoint.to_owned(), known })
         }
     }
@@ -61,7 +63,7 @@ fn with_info(mut answer: Value, info: Option<AnswerInfo>) -> Value {
     answer
 }
 
-/// Renders rows like the CLI, with the line's message and fields added.
+/// Renders rows like the CLI, with the line's message, fields and trace id added.
 fn rows_json(rows: &[Row]) -> Value {
     let rows = rows.iter().map(|row| {
         let mut object = row_json(row);
@@ -71,6 +73,9 @@ fn rows_json(rows: &[Row]) -> Value {
             object["highlights"] = RowHighlights::of(row).json(message);
         }
         object["message"] = message.into();
+        if let Some(id) = TraceId::of_row(row) {
+            object["trace_id"] = id.to_string().into();
+        }
         object["fields"] = siltstone_line::fields(&row.body).into_iter().map(|(name, value)| (name, value.to_string())).collect();
         object
     });
@@ -88,7 +93,7 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
     };
     let mut params = params.clone();
     params.now_ns = now_ns;
-    let spec = spec_of(&params, &["near", "order", "collapse", "limit", "page", "highlight"])?;
+    let spec = spec_of(&params, &["near", "order", "collapse", "group", "limit", "page", "highlight"])?;
     let order = match params.text("order") {
         None if spec.as_ref().is_some_and(|spec| is_semantic_query(&spec.query, now_ns)) => Order::Unspecified,
         None | Some("newest") => Order::Newest,
@@ -106,6 +111,7 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
         paged: true,
         page: page.to_owned(),
         limit_per_page: true,
+        group: params.parsed("group")?.unwrap_or(false),
     };
     let answer = backend.search().search(request).await?.into_inner();
     let next_page = (!answer.next_page.is_empty()).then(|| format!("{now_ns}_{}", answer.next_page));
@@ -140,11 +146,12 @@ async fn histogram(backend: &Backend, params: &Params) -> ApiResult {
 }
 
 async fn patterns(backend: &Backend, params: &Params) -> ApiResult {
-    let request = v1::PatternsRequest { spec: spec_of(params, &["near", "limit"])?, limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)? };
+    let (spec, limit) = (spec_of(params, &["near", "group", "limit"])?, params.limit(LIMIT_DEFAULT, LIMIT_MAX)?);
+    let request = v1::PatternsRequest { spec, limit, group: params.parsed("group")?.unwrap_or(false) };
     let answer = backend.search().patterns(request).await?.into_inner();
     let patterns = answer.patterns.iter().map(|pattern| {
         let mut object = pattern_json(pattern);
-        object["message"] = pattern.example.as_ref().map(pattern_message).into();
+        object["message"] = displayed_pattern(pattern).into();
         object
     });
     Ok(with_info(json!({"count": answer.count, "patterns_total": answer.patterns_total, "patterns": patterns.collect::<Value>()}), answer.info))
@@ -157,8 +164,13 @@ async fn changes(backend: &Backend, params: &Params) -> ApiResult {
         limit: params.limit(LIMIT_DEFAULT, LIMIT_MAX)?,
         all_patterns: params.parsed("all")?.unwrap_or(false),
     };
+    let is_diagnosed = !request.all_patterns;
     let answer = backend.search().changes(request).await?.into_inner();
-    Ok(with_info(changes_json(&answer), answer.info))
+    let mut json = changes_json(&answer);
+    if !is_diagnosed {
+        json["summary"] = "".into();
+    }
+    Ok(with_info(json, answer.info))
 }
 
 async fn context(backend: &Backend, params: &Params) -> ApiResult {
@@ -174,6 +186,28 @@ async fn context(backend: &Backend, params: &Params) -> ApiResult {
     before.reverse();
     let after = neighbours(search, &row, Order::Oldest, limit, "").await?;
     Ok(json!({"before": rows_json(&before), "after": rows_json(&after)}))
+}
+
+async fn trace(backend: &Backend, params: &Params) -> ApiResult {
+    params.reject_unknown(&["id", "namespace", "since", "until", "min_commit", "max_cost", "limit"])?;
+    let id = params.text("id").and_then(TraceId::parse);
+    let id = id.ok_or_else(|| WebError::parameter("id", "expected a trace id, a request id or a log line that has one"))?;
+    let (mut spec, limit) = (params.spec()?.unwrap_or_default(), params.limit(LIMIT_MAX, LIMIT_MAX)?);
+    if spec.namespaces.is_empty() {
+        spec.namespaces.push("*".to_owned());
+    }
+    let fields = backend.search().fields(v1::FieldsRequest { spec: Some(spec.clone()) }).await?.into_inner().names;
+    let timeline = Timeline::new(&id, backend.search().search(Timeline::request(&id, spec, &fields, limit)).await?.into_inner());
+    let mut rows = rows_json(&timeline.rows);
+    rows.as_array_mut().into_iter().flatten().zip(timeline.steps()).for_each(|(row, step)| step.add_to(row));
+    let result = json!({
+        "trace_id": id.to_string(),
+        "duration_ms": timeline.duration_ms(),
+        "longest_gap_row": timeline.longest_gap(),
+        "truncated": timeline.is_truncated,
+        "rows": rows,
+    });
+    Ok(with_info(result, Some(timeline.info)))
 }
 
 async fn fields(backend: &Backend, params: &Params) -> ApiResult {

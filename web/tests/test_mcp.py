@@ -47,8 +47,13 @@ async def use_every_tool(client: Client, errors: int) -> None:
     assert {namespace["name"] for namespace in answers["namespaces"]["namespaces"]} == {"shop", "payments"}
     assert any("no free connection" in change["message"] for change in answers["what_changed"]["changes"][:3])
     assert {change["namespace"] for change in answers["what_changed"]["changes"]} == {"shop", "payments"}
+    assert answers["what_changed"]["suspects"][0]["deployment"] == "checkout" and "checkout" in answers["what_changed"]["assessment"]
     assert answers["count"]["count"] == sum(answers["histogram"]["buckets"].values()) == errors
     assert ["no free connection" in row["line"] for row in answers["search"]["rows"]] == [True] * 10
+    id = (await call("search", {"namespace": "payments", "query": "deployment:ledger status:200", "limit": 1}))["rows"][0]["trace_id"]
+    answers["trace"] = await call("trace", {"id": id})
+    assert {row["namespace"] for row in answers["trace"]["rows"]} == {"shop", "payments"}
+    assert answers["trace"]["longest_gap"][1]["gap_ms"] == max(row["gap_ms"] for row in answers["trace"]["rows"])
     for answer in answers.values():
         assert answer["next"]
         for step in answer["next"]:
@@ -87,7 +92,7 @@ def test_search_returns_a_compact_table(server: Server) -> None:
             wide = await call("search", "* | limit 60 | fields timestamp, body")
             assert len(wide["rows"]) == 50 and wide["truncated"] and len(json.dumps(wide)) < ANSWER_BYTES_MAX
             follow_up = (await call("patterns", "timeout | limit 2"))["next"][0]["arguments"]["query"]
-            assert follow_up.startswith("timeout pattern:") and follow_up.endswith(" | limit 2")
+            assert follow_up.startswith(("timeout pattern:", "timeout (pattern:")) and follow_up.endswith(" | limit 2")
 
     asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
 

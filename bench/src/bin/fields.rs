@@ -134,7 +134,7 @@ async fn with_siltstone(lines: u64, data: &Path, path: &Path) -> anyhow::Result<
     for (lines, range) in [("all lines", TimeRange::ALL), ("an hour", TimeRange { start_ns: end_ns - 3_600_000_000_000, end_ns })] {
         let filter = RowFilter { expr: Expr::All, range };
         let view = node.indexer().views().open(&[NAMESPACE.to_owned()], Some(settled)).await?;
-        let ask = move || measure(|| Ok(patterns(&view.namespaces, &filter, None, PATTERNS_SHOWN)?.patterns_total));
+        let ask = move || measure(|| Ok(patterns(&view.namespaces, &filter, None, PATTERNS_SHOWN, false)?.patterns_total));
         let Measured { count, first_s, best_s } = tokio::task::spawn_blocking(ask).await??;
         println!("{count} patterns of {lines}: {:.1} ms cold, {:.1} ms warm", first_s * 1e3, best_s * 1e3);
     }

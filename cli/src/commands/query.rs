@@ -2,7 +2,7 @@
 
 use super::context::MatchContext;
 use super::{spec_of, spec_with_vectors, time_of};
-use crate::args::{CountArgs, CountByArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
+use crate::args::{CollapseArg, CountArgs, CountByArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs, SearchArgs};
 use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::table::{Table, TableItem};
@@ -33,12 +33,19 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         Some(OrderArg::Best) => Order::Best,
         Some(OrderArg::Newest) => Order::Newest,
     };
+    let collapse = match args.collapse {
+        None if is_interactive(output, screen) && siltstone_query::is_semantic_query(&spec.query, clock.now_ns()) => {
+            if order == Order::Unspecified && pipeline.is_none() && spec.vector.is_none() { CollapseArg::Group } else { CollapseArg::None }
+        }
+        collapse => collapse.unwrap_or(CollapseArg::None),
+    };
     let request = SearchRequest {
         spec: Some(spec.clone()),
         // With 0, the server applies the query's `limit` stage or the default.
         limit: args.limit.unwrap_or(0),
         order: order.into(),
-        collapse_patterns: args.collapse.is_some(),
+        collapse_patterns: !matches!(collapse, CollapseArg::None),
+        group: matches!(collapse, CollapseArg::Group),
         with_vectors: args.with_vectors,
         ..SearchRequest::default()
     };
@@ -70,6 +77,11 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         output::degraded(screen, info);
     }
     output::truncated(screen, answer.rows.len(), answer.info.as_ref())
+}
+
+/// Whether a person reads the output. Scripts get stored patterns unless they request groups.
+fn is_interactive(output: Output, screen: &Screen) -> bool {
+    output == Output::Table && screen.look.width.is_some()
 }
 
 const fn has_own_order(pipeline: &Pipeline) -> bool {
@@ -120,7 +132,8 @@ pub(crate) async fn patterns(args: &PatternsArgs, clock: &dyn Clock, screen: &mu
     if let Some(near) = &args.near {
         spec.query = format!("{} {}", siltstone_query::near_query(near, ""), spec.query);
     }
-    let request = PatternsRequest { spec: Some(spec), limit: args.limit };
+    let group = args.group.unwrap_or_else(|| is_interactive(args.query.output, screen));
+    let request = PatternsRequest { spec: Some(spec), limit: args.limit, group };
     let client = connect(&args.query.server).await?;
     let mut answer = client.search().patterns(request).await?.into_inner();
     suggest_namespaces(&client, args.query.output, answer.info.as_mut()).await;

@@ -9,7 +9,7 @@ use super::{Screen, counted, grouped, printable, summary, time_text};
 use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_proto::v1::{Pattern, PatternsResponse};
-use siltstone_render::{VARIABLE, pattern_json, pattern_message};
+use siltstone_render::{VARIABLE, displayed_pattern, pattern_json};
 
 /// Minimum and maximum terminal lines per pattern. The minimum lets most patterns be shown in full.
 const LINES: (usize, usize) = (2, 6);
@@ -57,7 +57,7 @@ fn table(screen: &mut Screen, answer: &PatternsResponse) -> Result<(), Failure> 
 
 /// Returns the lines of a pattern, formatted like its entries.
 fn paragraphs(pattern: &Pattern) -> Vec<String> {
-    let text = pattern.example.as_ref().map_or_else(|| pattern.text.clone(), pattern_message);
+    let text = displayed_pattern(pattern);
     text.lines().map(|line| harmless(line.replace('\t', "    ").trim_end()).into_owned()).filter(|line| !line.is_empty()).collect()
 }
 

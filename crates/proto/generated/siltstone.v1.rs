@@ -927,6 +927,126 @@ pub mod ingest_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// An observation about a deployment.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Evidence {
+    #[prost(enumeration = "EvidenceKind", tag = "1")]
+    pub kind: i32,
+    #[prost(string, tag = "2")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub deployment: ::prost::alloc::string::String,
+    /// One line of text for people. The wording can change.
+    #[prost(string, tag = "4")]
+    pub message: ::prost::alloc::string::String,
+    /// A query that finds the lines among the request's matches in the window.
+    #[prost(string, tag = "5")]
+    pub query: ::prost::alloc::string::String,
+    /// When it began.
+    #[prost(int64, tag = "6")]
+    pub at_ns: i64,
+    /// The number of affected entries or requests. Except for errors, it counts only the sample that was examined.
+    #[prost(uint64, tag = "7")]
+    pub count: u64,
+    /// For a slow call, the calling deployment.
+    #[prost(string, tag = "8")]
+    pub caller: ::prost::alloc::string::String,
+    /// The typical value in the baseline and during the change.
+    #[prost(double, optional, tag = "9")]
+    pub before: ::core::option::Option<f64>,
+    #[prost(double, optional, tag = "10")]
+    pub after: ::core::option::Option<f64>,
+    /// The unit of both values: "ms", "%", or empty if unknown.
+    #[prost(string, tag = "11")]
+    pub unit: ::prost::alloc::string::String,
+}
+/// A field value that is much more common in a suspect's affected entries than in its others.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DistinguishingValue {
+    #[prost(string, tag = "1")]
+    pub field: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
+    /// The share of affected entries that have the value, from 0 to 1.
+    #[prost(double, tag = "3")]
+    pub share: f64,
+    /// The share of the other entries that have it.
+    #[prost(double, tag = "4")]
+    pub other_share: f64,
+    /// A query that finds the affected entries with this value.
+    #[prost(string, tag = "5")]
+    pub query: ::prost::alloc::string::String,
+}
+/// A deployment that may have caused an incident.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Suspect {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub deployment: ::prost::alloc::string::String,
+    /// Only the relative order is meaningful.
+    #[prost(double, tag = "3")]
+    pub score: f64,
+    /// When its symptoms began.
+    #[prost(int64, tag = "4")]
+    pub at_ns: i64,
+    /// The strongest first. Never empty.
+    #[prost(message, repeated, tag = "5")]
+    pub evidence: ::prost::alloc::vec::Vec<Evidence>,
+    #[prost(message, repeated, tag = "6")]
+    pub fields: ::prost::alloc::vec::Vec<DistinguishingValue>,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum EvidenceKind {
+    Unspecified = 0,
+    /// Errors or warnings that are new or much more frequent.
+    NewErrors = 1,
+    /// A logged duration, or the time between the lines of a request, has grown.
+    Slowdown = 2,
+    /// A line that used to follow another within a request no longer does.
+    MissingStep = 3,
+    /// Any other shift in a logged number. It does not make a deployment a suspect.
+    NumberShift = 4,
+    /// The deployment was rolled out shortly before its symptoms began.
+    Rollout = 5,
+    /// Its symptoms began before those of the other suspects.
+    EarliestOnset = 6,
+    /// Other suspects call it, and it calls none of them.
+    DeepestCall = 7,
+}
+impl EvidenceKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "EVIDENCE_KIND_UNSPECIFIED",
+            Self::NewErrors => "EVIDENCE_KIND_NEW_ERRORS",
+            Self::Slowdown => "EVIDENCE_KIND_SLOWDOWN",
+            Self::MissingStep => "EVIDENCE_KIND_MISSING_STEP",
+            Self::NumberShift => "EVIDENCE_KIND_NUMBER_SHIFT",
+            Self::Rollout => "EVIDENCE_KIND_ROLLOUT",
+            Self::EarliestOnset => "EVIDENCE_KIND_EARLIEST_ONSET",
+            Self::DeepestCall => "EVIDENCE_KIND_DEEPEST_CALL",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "EVIDENCE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "EVIDENCE_KIND_NEW_ERRORS" => Some(Self::NewErrors),
+            "EVIDENCE_KIND_SLOWDOWN" => Some(Self::Slowdown),
+            "EVIDENCE_KIND_MISSING_STEP" => Some(Self::MissingStep),
+            "EVIDENCE_KIND_NUMBER_SHIFT" => Some(Self::NumberShift),
+            "EVIDENCE_KIND_ROLLOUT" => Some(Self::Rollout),
+            "EVIDENCE_KIND_EARLIEST_ONSET" => Some(Self::EarliestOnset),
+            "EVIDENCE_KIND_DEEPEST_CALL" => Some(Self::DeepestCall),
+            _ => None,
+        }
+    }
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SearchRequest {
     #[prost(message, optional, tag = "1")]
@@ -952,6 +1072,9 @@ pub struct SearchRequest {
     /// With `paged`: applies the limit to each page. Paging continues to the last match in time order, and to the 10,000th in other orders.
     #[prost(bool, tag = "8")]
     pub limit_per_page: bool,
+    /// With `collapse_patterns`: returns one row per group of patterns (see PatternsRequest.group) instead of one per stored pattern.
+    #[prost(bool, tag = "9")]
+    pub group: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Row {
@@ -1003,7 +1126,7 @@ pub struct Ranks {
     /// The ID of the row's pattern, as 32 hexadecimal digits.
     #[prost(string, tag = "1")]
     pub pattern: ::prost::alloc::string::String,
-    /// The number of matching rows in the namespace with this pattern.
+    /// The number of matching rows in the namespace with this pattern. With `group`, it includes the variants that the row represents.
     #[prost(uint64, tag = "2")]
     pub pattern_count: u64,
     /// The cosine similarity of the pattern and the query. Unset if the pattern has no vector yet.
@@ -1240,6 +1363,9 @@ pub struct PatternsRequest {
     /// Maximum number of patterns, up to 10,000. Default: 20.
     #[prost(uint32, tag = "2")]
     pub limit: u32,
+    /// Groups the stored patterns that are variants of one message, and returns one pattern per group. Groups depend on the query's matches.
+    #[prost(bool, tag = "3")]
+    pub group: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Pattern {
@@ -1263,6 +1389,12 @@ pub struct Pattern {
     /// The cosine similarity to the query, if the query has near: and the pattern has a vector.
     #[prost(double, optional, tag = "8")]
     pub similarity: ::core::option::Option<f64>,
+    /// With `group`: the number of stored patterns in the group. `id` is that of the example, and `text` is the message that they share.
+    #[prost(uint64, tag = "9")]
+    pub variants: u64,
+    /// With `group`: a query that finds the group's entries among the request's matches.
+    #[prost(string, tag = "10")]
+    pub query: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PatternsResponse {
@@ -1509,6 +1641,12 @@ pub struct ChangesResponse {
     pub count: u64,
     #[prost(message, optional, tag = "8")]
     pub info: ::core::option::Option<AnswerInfo>,
+    /// Up to 10 deployments that may have caused an incident, most likely first. Empty if nothing stands out, and with all_patterns.
+    #[prost(message, repeated, tag = "9")]
+    pub suspects: ::prost::alloc::vec::Vec<Suspect>,
+    /// Slowdowns, other shifts in numbers, and missing steps, strongest first, up to the limit.
+    #[prost(message, repeated, tag = "10")]
+    pub shifts: ::prost::alloc::vec::Vec<Evidence>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

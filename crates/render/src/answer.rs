@@ -1,5 +1,6 @@
 //! Counts, patterns and changes as JSON.
 
+use crate::suspects::{evidence_json, suspect_json, suspects_summary};
 use crate::{change_message, row_json, severity_of, time_text};
 use serde_json::{Map, Value, json};
 use siltstone_proto::v1::{
@@ -28,7 +29,7 @@ pub fn values_json(answer: &CountByResponse) -> Value {
 /// Renders a pattern.
 #[must_use]
 pub fn pattern_json(pattern: &Pattern) -> Value {
-    json!({
+    let mut object = json!({
         "id": pattern.id,
         "pattern": pattern.text,
         "count": pattern.count,
@@ -37,7 +38,11 @@ pub fn pattern_json(pattern: &Pattern) -> Value {
         "first_seen": time_text(pattern.first_seen_ns, 9),
         "last_seen": time_text(pattern.last_seen_ns, 9),
         "example": pattern.example.as_ref().map(row_json),
-    })
+    });
+    if pattern.variants > 0 {
+        (object["variants"], object["query"]) = (json!(pattern.variants), json!(pattern.query));
+    }
+    object
 }
 
 /// Renders the parsed query and its execution plan.
@@ -73,9 +78,12 @@ pub fn changes_json(answer: &ChangesResponse) -> Value {
         "since": time_text(answer.start_ns, 9),
         "new_since": time_text(answer.new_since_ns, 9),
         "until": time_text(answer.end_ns, 9),
+        "summary": suspects_summary(&answer.suspects),
+        "suspects": answer.suspects.iter().map(suspect_json).collect::<Value>(),
         "count": answer.count,
         "changes_total": answer.changes_total,
         "changes": answer.changes.iter().map(change_json).collect::<Value>(),
+        "shifts": answer.shifts.iter().map(evidence_json).collect::<Value>(),
         "rollouts": answer.rollouts.iter().map(rollout_json).collect::<Value>(),
     })
 }

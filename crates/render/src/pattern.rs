@@ -2,11 +2,24 @@
 
 use crate::message::{line_message, without_head};
 use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
-use siltstone_proto::v1::{Change, Row};
+use siltstone_grouping::VaryingWords;
+use siltstone_proto::v1::{Change, Pattern, Row};
 use std::collections::BTreeSet;
 
 /// The placeholder for a variable in the text of a pattern.
-pub const VARIABLE: &str = "<*>";
+pub const VARIABLE: &str = siltstone_grouping::PLACEHOLDER;
+
+/// Returns the message that a group of patterns shares, given one of its entries.
+#[must_use]
+pub fn group_message(example: &Row, varying: &VaryingWords) -> String {
+    varying.template(without_head(&line_message(&example.body), example))
+}
+
+/// Returns the text to display for a stored pattern or a group.
+#[must_use]
+pub fn displayed_pattern(pattern: &Pattern) -> String {
+    pattern.example.as_ref().filter(|_| pattern.variants == 0).map_or_else(|| pattern.text.clone(), pattern_message)
+}
 
 /// Returns the pattern of an entry's message.
 #[must_use]

@@ -108,7 +108,12 @@ fn foreign_later_and_senseless_files_say_what_they_are() {
 fn the_built_in_model_is_whole_small_and_knows_that_related_lines_are_related() {
     assert!(BUILT_IN.len() <= 8 << 20, "{} bytes", BUILT_IN.len());
     let model = StaticModel::built_in();
-    assert_eq!(model.id().as_str(), "siltstone-static-1+p1");
+    assert_eq!(model.id().as_str(), "siltstone-static-2+p1");
+    assert_eq!(
+        xxhash_rust::xxh3::xxh3_64(glossary::BUILT_IN.as_bytes()),
+        0xaf89_2b8f_5934_7002,
+        "stored vectors depend on it: add a new model instead"
+    );
     let vectors =
         model.embed(&["the database refuses connections", "could not connect to the database server", "image pulled from registry"]).unwrap();
     let rows: Vec<&[f32]> = vectors.chunks_exact(model.dimension()).collect();

@@ -1,7 +1,7 @@
 //! A static model's vectors in factored form. A text's vector is the sum of its tokens' vectors times a scale, where a token's vector includes its
 //! share of the bias. The inner product with a query is then a sum of one number per token, so the vector itself need not be stored.
 
-use super::{BUILT_IN_MODEL, Buffers, StaticModel};
+use super::{Buffers, StaticModel};
 use crate::wordpiece::UNKNOWN;
 use rustc_hash::FxHashMap;
 use siltstone_core::ModelId;
@@ -15,11 +15,10 @@ const CACHED_VECTORS_MAX: usize = 4_096;
 const CACHED_WORD_TOKENS_MAX: usize = 32_768;
 
 impl StaticModel {
-    /// Returns the built-in model if it has this id. Only its vectors are stored in factored form, because every process can score them.
+    /// Returns the built-in model with this id. Only their vectors are stored in factored form, because every process can score them.
     #[must_use]
     pub fn built_in_with_id(id: &ModelId) -> Option<&'static Self> {
-        // The name is checked first, so that the built-in model is not loaded for another one.
-        id.as_str().starts_with(BUILT_IN_MODEL).then(Self::built_in).filter(|model| model.id == *id)
+        Self::built_in_named(id.as_str()).filter(|model| model.id == *id)
     }
 
     /// The number of tokens in the vocabulary.
@@ -113,8 +112,7 @@ impl<'a> TextFactorizer<'a> {
 
     fn add_word(&mut self, word: &str) -> Range<usize> {
         let (model, start) = (self.model, self.word_tokens.len());
-        self.buffers.ids.clear();
-        model.pieces.cut(word, model.parts.pieces_max, &mut self.buffers.scratch, &mut self.buffers.ids);
+        model.cut(word, &mut self.buffers);
         for &id in &self.buffers.ids {
             self.word_tokens.push((id != UNKNOWN).then(|| {
                 let id = id as u16;
@@ -148,7 +146,7 @@ mod tests {
         let long = format!("{} {}", "x".repeat(101), "connection refusedly ".repeat(200));
         let vocabulary = crate::static_model::built_in_pieces();
         let many: Vec<String> = vocabulary[..6_000].chunks(20).map(|words| words.join(" ")).collect();
-        let texts = ["", "\u{1f600}", "connection refused", "Größe überschritten 日本 ccbe", "refused connection refused", &long];
+        let texts = ["", "\u{1f600}", "connection refused", "OOM Killed db", "Größe überschritten 日本 ccbe", "refused connection refused", &long];
         let mut factorizer = TextFactorizer::new(model).unwrap();
         for text in texts.into_iter().chain(many.iter().map(String::as_str)).chain(texts) {
             let expected: f32 = model.embed(&[text]).unwrap().iter().zip(&query).map(|(left, right)| left * right).sum();

@@ -93,16 +93,19 @@ fn wire_ranks(ranks: Ranks) -> v1::Ranks {
 
 /// Converts a pattern of a result with `total` rows.
 pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
-    let FoundPattern { pattern, example, similarity } = found;
+    let FoundPattern { pattern, example, similarity, group } = found;
+    let example = wire_row(example);
     v1::Pattern {
         id: pattern.hash.to_string(),
-        text: pattern_text(&pattern.bytes),
+        text: group.as_ref().map_or_else(|| pattern_text(&pattern.bytes), |group| siltstone_render::group_message(&example, &group.varying)),
         count: pattern.count,
         share: if total == 0 { 0.0 } else { pattern.count as f64 / total as f64 },
         first_seen_ns: pattern.first_ns,
         last_seen_ns: pattern.last_ns,
-        example: Some(wire_row(example)),
+        example: Some(example),
         similarity: similarity.map(f64::from),
+        variants: group.as_ref().map_or(0, |group| group.variants),
+        query: group.map(|group| group.query).unwrap_or_default(),
     }
 }
 
@@ -113,7 +116,7 @@ pub(super) fn wire_values(answer: QueryResponse<ValueCounts>) -> v1::CountByResp
 }
 
 pub(super) fn wire_changes(answer: QueryResponse<Comparison>) -> v1::ChangesResponse {
-    let Comparison { periods, changes, rollouts } = answer.found;
+    let Comparison { periods, changes, rollouts, diagnosis } = answer.found;
     v1::ChangesResponse {
         changes: changes.changes.into_iter().map(wire_change).collect(),
         changes_total: changes.changes_total,
@@ -123,6 +126,8 @@ pub(super) fn wire_changes(answer: QueryResponse<Comparison>) -> v1::ChangesResp
         end_ns: periods.end_ns,
         count: changes.rows_total,
         info: Some(wire_info(answer.info)),
+        suspects: diagnosis.suspects.into_iter().map(crate::suspects::wire_suspect).collect(),
+        shifts: diagnosis.shifts.into_iter().map(crate::suspects::wire_evidence).collect(),
     }
 }
 

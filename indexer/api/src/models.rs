@@ -2,15 +2,15 @@
 
 use super::status::status_of;
 use siltstone_core::{CallerScope, ErrorKind, ModelId};
-use siltstone_embedder::Embedder;
-use siltstone_format::manifest::{Manifest, ModelRecord, ModelState};
+use siltstone_embedder::{Embedder, StaticModel};
+use siltstone_format::manifest::{Manifest, ModelRecord, ModelState, StorageVersion};
 use siltstone_indexer::Indexer;
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_proto::v1::ModelStatus;
 use siltstone_runtime::models::open as open_model;
 use siltstone_runtime::roles::Role;
 use siltstone_search::native::not_administered;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use tonic::Status;
 
 /// Checks that the caller administers all namespaces. Models affect the results and costs of every tenant.
@@ -41,20 +41,33 @@ pub(super) async fn list(indexer: &Indexer, scope: &CallerScope) -> Vec<ModelSta
     statuses
 }
 
-pub(super) async fn add(indexer: &Indexer, path: &str) -> Result<ModelStatus, Status> {
-    if path.is_empty() || !Path::new(path).is_absolute() {
-        return Err(Status::invalid_argument(format!("failed to add the model: {path:?} is not an absolute path to a directory on the server")));
+/// Loads a built-in model or a model directory, and returns its id, dimension and source.
+fn describe(path: String, version: StorageVersion) -> Result<(ModelId, usize, String), String> {
+    match StaticModel::built_in_named(&path) {
+        // An indexer of the previous release could not load it.
+        Some(model) if model.id() == StaticModel::built_in().id() && version < StorageVersion::V2 => {
+            Err(format!("{path} needs storage version 2; upgrade all indexers first"))
+        }
+        Some(model) => Ok((model.id().clone(), model.dimension(), String::new())),
+        None if Path::new(&path).is_absolute() => {
+            let model = open_model(Path::new(&path)).map_err(|error| error.to_string())?;
+            Ok((model.id().clone(), model.dimension(), path))
+        }
+        None => Err(format!("{path:?} is not an absolute path to a directory on the server")),
     }
-    let folder = PathBuf::from(path);
-    let opened = tokio::task::spawn_blocking(move || open_model(&folder));
-    let model = opened.await.map_err(|_| Status::internal("failed to add the model: the loading thread ended unexpectedly; see the server log"))?;
-    let model = model.map_err(|error| Status::invalid_argument(format!("failed to add the model: {error}")))?;
-    let dimension = u16::try_from(model.dimension())
-        .map_err(|_| Status::invalid_argument(format!("failed to add the model: {} dimensions are too many", model.dimension())))?;
+}
+
+pub(super) async fn add(indexer: &Indexer, path: &str) -> Result<ModelStatus, Status> {
     let metadata = indexer.views().metadata();
-    let token = metadata.add_model(model.id(), dimension, path).await.map_err(refused)?;
+    let (path, version) = (path.to_owned(), metadata.manifest().storage_version());
+    let opened = tokio::task::spawn_blocking(move || describe(path, version));
+    let model = opened.await.map_err(|_| Status::internal("failed to add the model: the loading thread ended unexpectedly; see the server log"))?;
+    let (id, dimension, source) = model.map_err(|error| Status::invalid_argument(format!("failed to add the model: {error}")))?;
+    let dimension =
+        u16::try_from(dimension).map_err(|_| Status::invalid_argument(format!("failed to add the model: {dimension} dimensions are too many")))?;
+    let token = metadata.add_model(&id, dimension, &source).await.map_err(refused)?;
     let manifest = metadata.wait_for(token.index).await.map_err(refused)?;
-    let record = manifest.models.get(model.id()).ok_or_else(|| Status::aborted("failed to add the model: it was removed concurrently"))?;
+    let record = manifest.models.get(&id).ok_or_else(|| Status::aborted("failed to add the model: it was removed concurrently"))?;
     Ok(status_of_model(indexer, &manifest, record, |_| true).await)
 }
 

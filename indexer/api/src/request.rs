@@ -31,7 +31,8 @@ pub(super) fn rows_request_of(ask: QueryRequest, message: &SearchRequest) -> Row
         WireOrder::Newest => Order::Newest,
         WireOrder::Oldest => Order::Oldest,
     };
-    RowsRequest { ask, limit: message.limit, order, collapse_patterns: message.collapse_patterns, with_entry_vectors: message.with_vectors }
+    let SearchRequest { limit, collapse_patterns, group, with_vectors, .. } = *message;
+    RowsRequest { ask, limit, order, collapse_patterns, group, with_entry_vectors: with_vectors }
 }
 
 /// The size limit for the rows of one message. gRPC clients accept 4 MiB by default, and the rest is left for metadata.

@@ -1,5 +1,6 @@
 //! `siltstone.v1.Search`: authentication, and conversion of requests and responses. The search logic is in `siltstone_search::native`.
 
+use super::audit;
 use super::caller::{identify, status_of_auth};
 use super::convert::{wire_changes, wire_explanation, wire_frame, wire_info, wire_pattern, wire_row, wire_values};
 use super::export::export;
@@ -59,10 +60,16 @@ impl SearchService {
     {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let mut message = request.into_inner();
-        let mut spec = spec_of(&mut message).ok_or_else(|| Status::invalid_argument("invalid request: it has no spec"))?;
+        let Some(mut spec) = spec_of(&mut message) else {
+            // MCP checks the token of every request in this way.
+            audit::omit();
+            return Err(Status::invalid_argument("invalid request: it has no spec"));
+        };
+        audit::note_spec(&spec);
         let names = self.answers.candidates(&spec.namespaces);
         let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_answer)?;
+        audit::note_namespaces(&spec.namespaces);
         Ok((scope, spec, message))
     }
 
@@ -118,7 +125,9 @@ impl search_server::Search for SearchService {
         let (scope, spec, message) = self.authenticate(request, |message| message.spec.take()).await?;
         check_read(&scope, &spec.namespaces)?;
         let v1::ExecuteRequest { handle, values, limit, order, .. } = message;
-        let ask = search_request_of(bound_spec(handle, values, spec).await?).map_err(status_of_answer)?;
+        let spec = bound_spec(handle, values, spec).await?;
+        audit::note_spec(&spec);
+        let ask = search_request_of(spec).map_err(status_of_answer)?;
         self.search_once(&scope, ask, &SearchRequest { limit, order, ..SearchRequest::default() }).await.map(Response::new)
     }
 
@@ -127,6 +136,7 @@ impl search_server::Search for SearchService {
     async fn export(&self, request: Request<v1::ExportRequest>) -> Result<Response<Self::ExportStream>, Status> {
         let metadata = request.metadata().clone();
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
+        audit::note_details(|| serde_json::json!({"limit": (message.limit > 0).then_some(message.limit)}));
         check_read(&scope, &ask.namespaces)?;
         let check = self.check_of(metadata, &ask);
         let messages = export(&self.answers, &scope, ask, &message).await?;
@@ -177,7 +187,7 @@ impl search_server::Search for SearchService {
 
     async fn patterns(&self, request: Request<PatternsRequest>) -> Result<Response<PatternsResponse>, Status> {
         let (scope, ask, message) = self.open(request, |message| message.spec.take()).await?;
-        let ask = PatternsParams { ask, limit: message.limit };
+        let ask = PatternsParams { ask, limit: message.limit, group: message.group };
         let QueryResponse { found, info } = self.answers.patterns(&scope, ask).await.map_err(status_of_answer)?;
         let count = found.rows_total;
         Ok(Response::new(PatternsResponse {

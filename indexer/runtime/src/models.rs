@@ -56,7 +56,7 @@ pub struct ModelCache {
 }
 
 impl ModelCache {
-    /// The model embedded in the binary.
+    /// The built-in model that new stores use.
     #[must_use]
     pub fn built_in() -> &'static StaticModel {
         StaticModel::built_in()
@@ -67,7 +67,10 @@ impl ModelCache {
         if let Some(loaded) = self.loaded.lock().get(&record.id) {
             return Ok(loaded.clone());
         }
-        let model: Arc<dyn Embedder> = if record.source.is_empty() { Arc::new(BuiltIn) } else { Arc::new(open(Path::new(&record.source))?) };
+        let model: Arc<dyn Embedder> = match record.source.as_str() {
+            "" => Arc::new(BuiltIn(StaticModel::built_in_with_id(&record.id).unwrap_or_else(StaticModel::built_in))),
+            folder => Arc::new(open(Path::new(folder))?),
+        };
         if model.id() != &record.id {
             return Err(ModelError::Another { wanted: record.id.clone(), found: model.id().clone(), source_path: record.source.clone() });
         }
@@ -94,19 +97,19 @@ pub fn open(folder: &Path) -> Result<Transformer, EmbedError> {
     Transformer::open(if name.is_empty() { "model" } else { &name }, folder)
 }
 
-/// A handle to the static built-in model.
-struct BuiltIn;
+/// A handle to a built-in model.
+struct BuiltIn(&'static StaticModel);
 
 impl Embedder for BuiltIn {
     fn id(&self) -> &ModelId {
-        ModelCache::built_in().id()
+        self.0.id()
     }
 
     fn dimension(&self) -> usize {
-        ModelCache::built_in().dimension()
+        self.0.dimension()
     }
 
     fn embed(&self, texts: &[&str]) -> Result<Vec<f32>, EmbedError> {
-        ModelCache::built_in().embed(texts)
+        self.0.embed(texts)
     }
 }

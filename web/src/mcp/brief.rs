@@ -13,6 +13,9 @@ const CELL_BYTES_MIN: usize = 48;
 
 const NAMESPACES_MAX: usize = 50;
 const ROLLOUTS_MAX: usize = 20;
+const SUSPECTS_MAX: usize = 3;
+const SHIFTS_MAX: usize = 3;
+const TRACE_ROWS_MAX: usize = 50;
 
 /// The keys that identify a row for the `context` tool.
 const ROW_KEYS: &[&str] = &["namespace", "deployment", "pod", "container", "timestamp", "address"];
@@ -53,7 +56,7 @@ fn narrowed(arguments: &Value, condition: &str) -> Value {
     let (filter, stages) = split_stages(arguments["query"].as_str().unwrap_or_default());
     // `near:` is not allowed in parentheses, and cannot be combined with OR.
     let query = match filter.trim_end() {
-        query if query.contains("OR") && !query.contains("near:") => format!("({query}) {condition}"),
+        query if (query.contains("OR") || query.contains("||")) && !query.contains("near:") => format!("({query}) {condition}"),
         query => format!("{query} {condition}"),
     };
     merged(pick(arguments, SCOPE), &json!({"query": format!("{query} {stages}").trim()}))
@@ -76,6 +79,11 @@ pub(super) fn namespaces(answer: &Value, _: &Value) -> Value {
 
 pub(super) fn changes(answer: &Value, arguments: &Value) -> Value {
     let (changes, rollouts) = (list(&answer["changes"]), list(&answer["rollouts"]));
+    let (suspects, shifts) = (list(&answer["suspects"]), list(&answer["shifts"]));
+    let of_suspect = suspects.first().map(|first| {
+        let more = json!({"since": answer["new_since"], "until": answer["until"], "limit": 3});
+        call("search", "show lines of the first suspect", narrowed(arguments, first["query"].as_str().unwrap_or_default()), &more)
+    });
     let next = match changes.first() {
         Some(first) => {
             let since = &answer[if first["count"] == 0 { "since" } else { "new_since" }];
@@ -86,20 +94,32 @@ pub(super) fn changes(answer: &Value, arguments: &Value) -> Value {
         None => vec![call("histogram", "check whether errors rose at another time", narrowed(arguments, "severity>=error"), &Value::Null)],
     };
     let shown = json!({
+        // Keys are sorted, so this one comes first.
+        "assessment": answer["summary"],
+        "suspects": suspects.iter().take(SUSPECTS_MAX).map(suspect).collect::<Value>(),
+        "shifts": items(&shifts[..shifts.len().min(SHIFTS_MAX)], &["namespace", "deployment"], "message"),
         "changes": items(changes, &["change", "namespace", "deployment", "severity", "count", "factor", "at", "query"], "message"),
         "rollouts": items(&rollouts[..rollouts.len().min(ROLLOUTS_MAX)], &["namespace", "deployment", "at"], "message"),
         "rollouts_total": rollouts.len(),
-        "next": next,
+        "next": of_suspect.into_iter().chain(next).collect::<Value>(),
     });
     merged(pick(answer, &["new_since", "until", "changes_total"]), &shown)
+}
+
+fn suspect(suspect: &Value) -> Value {
+    let evidence: Value = list(&suspect["evidence"]).iter().map(|evidence| evidence["message"].clone()).collect();
+    let fields: Value = list(&suspect["fields"]).iter().map(|value| pick(value, &["field", "value", "share"])).collect();
+    merged(pick(suspect, &["namespace", "deployment", "at", "query"]), &json!({"evidence": evidence, "fields": fields}))
 }
 
 pub(super) fn patterns(answer: &Value, arguments: &Value) -> Value {
     let with_origin = |pattern: &Value| merged(pick(&pattern["example"], &["deployment", "severity"]), pattern);
     let patterns: Vec<_> = list(&answer["patterns"]).iter().map(with_origin).collect();
-    let first = answer["patterns"][0]["id"].as_str().map(|id| narrowed(arguments, &format!("pattern:{id}")));
+    // An older server does not group, and returns no query.
+    let (id, query) = (answer["patterns"][0]["id"].as_str(), answer["patterns"][0]["query"].as_str());
+    let first = id.map(|id| narrowed(arguments, query.unwrap_or(&format!("pattern:{id}"))));
     let next = first.map(|scope| call("search", "show lines of the first pattern", scope, &json!({"limit": 3})));
-    let patterns = items(&patterns, &["id", "count", "deployment", "severity", "first_seen", "last_seen"], "message");
+    let patterns = items(&patterns, &["id", "count", "deployment", "severity", "first_seen", "last_seen", "query"], "message");
     merged(pick(answer, &["count", "patterns_total"]), &json!({"patterns": patterns, "next": next.as_slice()}))
 }
 
@@ -154,7 +174,10 @@ pub(super) fn search(answer: &Value, arguments: &Value) -> Value {
     let rows: Vec<_> = list(&answer["rows"]).iter().map(with_attributes).collect();
     let around = rows.first().map(|row| call("context", "show the context of the first line", pick(row, ROW_KEYS), &json!({"limit": 5})));
     let more = answer["next_page"].as_str().map(|page| call("search", "fetch the next page", arguments.clone(), &json!({"page": page})));
-    json!({"rows": items(&rows, &[ROW_KEYS, &["severity", "pattern_count"]].concat(), "line"), "next": around.into_iter().chain(more).collect::<Value>()})
+    let id = rows.iter().find_map(|row| row.get("trace_id"));
+    let follow = id.map(|id| call("trace", "follow the request of the first line that has a trace id", json!({"id": id}), &Value::Null));
+    let next: Value = around.into_iter().chain(more).chain(follow).collect();
+    json!({"rows": items(&rows, &[ROW_KEYS, &["severity", "pattern_count", "trace_id"]].concat(), "line"), "next": next})
 }
 
 /// An import turns the fields of a JSON line into attributes, so the body alone may lack the error or the trace id.
@@ -166,4 +189,23 @@ fn with_attributes(row: &Value) -> Value {
 pub(super) fn context(answer: &Value, _: &Value) -> Value {
     let [before, after] = ["before", "after"].map(|side| items(list(&answer[side]), &["timestamp", "severity"], "message"));
     json!({"before": before, "after": after, "next": []})
+}
+
+/// The duration and the longest gap cover the whole response, also if its later rows are omitted.
+pub(super) fn trace(answer: &Value, arguments: &Value) -> Value {
+    const KEYS: &[&str] = &["offset_ms", "gap_ms", "namespace", "deployment", "severity"];
+    let rows = list(&answer["rows"]);
+    let mut brief = merged(pick(answer, &["trace_id", "duration_ms", "truncated"]), &json!({"start": answer["rows"][0]["timestamp"]}));
+    brief["rows_total"] = rows.len().into();
+    brief["rows"] = items(&rows[..rows.len().min(TRACE_ROWS_MAX)], KEYS, "message");
+    let mut next = Vec::new();
+    if let Some([before, after]) = answer["longest_gap_row"].as_u64().and_then(|at| rows.get((at as usize).checked_sub(1)?..=at as usize)) {
+        brief["longest_gap"] = items(&[before.clone(), after.clone()], KEYS, "message");
+        next.push(call("context", "show what the container logged around the end of the longest gap", pick(after, ROW_KEYS), &json!({"limit": 5})));
+    }
+    // A page that starts at the same time would be the same page.
+    if let Some(row) = rows.get(TRACE_ROWS_MAX).filter(|row| row["timestamp"] != rows[0]["timestamp"]) {
+        next.push(call("trace", "show the later lines", arguments.clone(), &json!({"since": row["timestamp"]})));
+    }
+    merged(brief, &json!({"next": next}))
 }

@@ -39,7 +39,7 @@ pub(super) struct Tool {
     brief: fn(&Value, &Value) -> Value,
 }
 
-pub(super) static TOOLS: [Tool; 7] = [
+pub(super) static TOOLS: [Tool; 8] = [
     Tool {
         name: "namespaces",
         description: "Lists the namespaces that you have permission to read, largest first.",
@@ -50,8 +50,8 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "what_changed",
-        description: "Start here in an incident. Lists log patterns that are new, disappeared or changed rate, by deployment and most \
-            surprising first, plus rollouts in that period. The earliest `at` is often closest to the cause.",
+        description: "Start here in an incident. Ranks the deployments that may have caused it, with evidence (new errors, slowdowns, missing \
+            steps). Also lists log patterns that are new, disappeared or changed rate, and rollouts.",
         endpoint: "changes",
         required: &[NAMESPACE],
         optional: &[
@@ -65,7 +65,8 @@ pub(super) static TOOLS: [Tool; 7] = [
     },
     Tool {
         name: "patterns",
-        description: "Groups matching lines into patterns with exact counts, most frequent first. Use it before search.",
+        description: "Groups matching lines into patterns with exact counts, most frequent first. Use it before search. A pattern's \
+            `query` shows its lines.",
         endpoint: "patterns",
         required: &[NAMESPACE],
         optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT, INDEX],
@@ -107,6 +108,15 @@ pub(super) static TOOLS: [Tool; 7] = [
         optional: &[("deployment", AS_FOUND), ("pod", AS_FOUND), ("container", AS_FOUND), LIMIT],
         brief: brief::context,
     },
+    Tool {
+        name: "trace",
+        description: "Follows one request across namespaces: all lines with its id, oldest first, each with the time since the first line \
+            (`offset_ms`) and since the previous one (`gap_ms`). The longest gap shows where the request waited.",
+        endpoint: "trace",
+        required: &[("id", "The trace_id of a search result row, or any trace id or request id.")],
+        optional: &[("namespace", "Namespaces or globs, separated by commas. Default: all that you have permission to read."), SINCE, UNTIL],
+        brief: brief::trace,
+    },
 ];
 
 impl Tool {
@@ -139,6 +149,9 @@ impl Tool {
         params.reject_unknown(&self.parameters().map(|(name, _)| name).collect::<Vec<_>>())?;
         if self.optional.contains(&LIMIT) {
             params.add_form(format!("limit={}", params.limit(self.default_limit(&params), LIMIT_MAX)?).as_bytes());
+        }
+        if matches!(self.endpoint, "patterns" | "search") {
+            params.add_form(b"group=true");
         }
         let answer = api::answer(self.endpoint, backend, &params).await?;
         Ok(brief::with_hints((self.brief)(&answer, &arguments.into()), &answer))

@@ -1,5 +1,5 @@
-//! Measures relevance on the judged questions for keyword (BM25), vector and hybrid search, with the built-in model and optionally a transformer.
-//! The documents are patterns, each represented by the words of its first line.
+//! Measures relevance on the judged questions for keyword (BM25), vector and hybrid search, with `siltstone-static-1` and optionally a
+//! transformer. The documents are patterns, each represented by the words of its first line. `bench/quality/relevance.py` measures whole servers.
 //!
 //! Prints nDCG@10 with the fraction of unjudged results (these count as 0, so scores are lower bounds); hybrid search with the shipped weight and
 //! with a weight chosen by two-fold cross-validation; and differences with a paired bootstrap interval over questions. Fails if a threshold is
@@ -40,7 +40,8 @@ fn main() -> anyhow::Result<()> {
     let of_texts = Words::new(texts.iter().map(|text| text.as_bytes()));
     row("words alone, of pattern texts", &questions, |index| top(&of_texts.score(&query_text(&questions[index].text)).documents));
 
-    let hybrid = model(StaticModel::built_in(), &texts, &questions, &scores, &words)?.hybrid;
+    let first = StaticModel::built_in_named("siltstone-static-1").context("the first built-in model is missing")?;
+    let hybrid = model(first, &texts, &questions, &scores, &words)?.hybrid;
     ensure!(hybrid >= BAR_BUILT_IN, "hybrid with the built-in model scored {hybrid:.3}, expected at least {BAR_BUILT_IN}");
 
     let Some(folder) = std::env::var_os("SILTSTONE_TEST_MODEL") else {

@@ -120,7 +120,7 @@ impl ReadLoad {
                 }
                 Call::Count => search.count(CountRequest { spec }).await?.into_inner().info,
                 Call::Histogram => search.histogram(HistogramRequest { spec, step_ns: 0 }).await?.into_inner().info,
-                Call::Patterns => search.patterns(PatternsRequest { spec, limit }).await?.into_inner().info,
+                Call::Patterns => search.patterns(PatternsRequest { spec, limit, group: false }).await?.into_inner().info,
             };
             // A query on a misspelled namespace costs nothing, and would inflate the result.
             let unknown = info.and_then(|mut info| info.unknown_namespaces.pop());

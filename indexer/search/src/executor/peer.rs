@@ -5,8 +5,9 @@ use super::run;
 use crate::plan::aggregate::{Aggregate, FieldInput};
 use crate::plan::count::{Count, Probe};
 use crate::plan::logql::SampleProgram;
-use crate::plan::patterns::{PatternDetails, PatternTexts, PatternTotals, PatternsOfRows};
+use crate::plan::patterns::{PatternDetails, PatternMessages, PatternTexts, PatternTotals, PatternsOfRows};
 use crate::plan::rank::{ByTime, Statistics, TopK};
+use crate::plan::sample::SampleLines;
 use crate::plan::schema::{Explain, Names, Warm};
 use crate::plan::sort::Sort;
 use crate::plan::values::RowsWithValues;
@@ -29,7 +30,7 @@ const VERSION_WAIT: Duration = Duration::from_millis(200);
 type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
-const HANDLERS: [(&str, Handler); 18] = [
+const HANDLERS: [(&str, Handler); 20] = [
     handler::<Aggregate<FieldInput>>(),
     handler::<Aggregate<SampleProgram>>(),
     handler::<Bitmaps>(),
@@ -39,11 +40,13 @@ const HANDLERS: [(&str, Handler); 18] = [
     handler::<Fetch>(),
     handler::<Names>(),
     handler::<PatternDetails>(),
+    handler::<PatternMessages>(),
     handler::<PatternTexts>(),
     handler::<PatternTotals>(),
     handler::<PatternsOfRows>(),
     handler::<Probe>(),
     handler::<RowsWithValues>(),
+    handler::<SampleLines>(),
     handler::<Sort>(),
     handler::<Statistics>(),
     handler::<TopK>(),

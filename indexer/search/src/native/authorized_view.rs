@@ -47,7 +47,7 @@ impl SearchEngine {
     /// Returns the patterns of a view that are most similar to a text, sorted by hash.
     pub(crate) async fn nearest_patterns(&self, opened: &Arc<AuthorizedView>, text: &str, count: usize) -> Result<Arc<[PatternHash]>, SearchError> {
         let meaning = SemanticTarget { text: text.to_owned(), words: None };
-        let near = self.near(&opened.view, None, &meaning, false).await?.ok_or(SearchError::NoModel)?;
+        let near = self.near(&opened.view, None, &meaning, None).await?.ok_or(SearchError::NoModel)?;
         let opened = Arc::clone(opened);
         on_query_thread(move || query::nearest_patterns(&opened.view.namespaces, &near, count).map(Into::into)).await
     }

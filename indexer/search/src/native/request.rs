@@ -47,6 +47,8 @@ pub struct RowsRequest {
     pub order: Order,
     /// For semantic search: whether to return one row per pattern.
     pub collapse_patterns: bool,
+    /// With `collapse_patterns`: whether the variants of a message count as one pattern.
+    pub group: bool,
     /// Whether rows include the elements of their vectors.
     pub with_entry_vectors: bool,
 }
@@ -58,6 +60,8 @@ pub struct PatternsParams {
     pub ask: QueryRequest,
     /// Patterns at most; 0 for 20.
     pub limit: u32,
+    /// Whether the variants of a message count as one pattern.
+    pub group: bool,
 }
 
 /// How many rows there are in each step of time.
@@ -80,7 +84,7 @@ pub struct TailParams {
 
 impl From<QueryRequest> for RowsRequest {
     fn from(ask: QueryRequest) -> Self {
-        Self { ask, limit: 0, order: Order::Natural, collapse_patterns: false, with_entry_vectors: false }
+        Self { ask, limit: 0, order: Order::Natural, collapse_patterns: false, group: false, with_entry_vectors: false }
     }
 }
 

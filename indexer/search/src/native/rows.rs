@@ -6,7 +6,7 @@ use super::request::{LIMIT_MAX, limit_of};
 use super::service::on_query_thread;
 use super::validated::ValidatedRequest;
 use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
-use crate::query::{self, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows};
+use crate::query::{self, Collapse, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows};
 use crate::view::View;
 use siltstone_core::CallerScope;
 use siltstone_query::{EntryField, EntryStages, Expr, Pipeline, SortKey};
@@ -27,7 +27,7 @@ pub(super) struct ValidatedRowsRequest {
     limit: usize,
     stages: EntryStages,
     order: Order,
-    collapse_patterns: bool,
+    collapse: Option<Collapse>,
     with_entry_vectors: bool,
     page: Option<PageToken>,
 }
@@ -135,7 +135,7 @@ impl SearchEngine {
         ask: RowsRequest,
         page: Option<PageToken>,
     ) -> Result<ValidatedRowsRequest, SearchError> {
-        let RowsRequest { ask, limit, mut order, collapse_patterns, with_entry_vectors } = ask;
+        let RowsRequest { ask, limit, mut order, collapse_patterns, group, with_entry_vectors } = ask;
         // Relative times on every page are resolved against the time of the first page.
         let now_ns = page.map_or_else(|| self.clock.now_ns(), |page| page.now_ns);
         let mut asked = ValidatedRequest::new(scope, ask, order == Order::Natural, now_ns)?;
@@ -161,16 +161,17 @@ impl SearchEngine {
         if collapse_patterns && asked.meaning.is_none() {
             return Err(SearchError::CollapseWithoutNear);
         }
-        Ok(ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, with_entry_vectors, page })
+        let collapse = collapse_patterns.then_some(if group { Collapse::Groups } else { Collapse::Patterns });
+        Ok(ValidatedRowsRequest { asked, limit, stages, order, collapse, with_entry_vectors, page })
     }
 
     pub(super) async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
-        let ValidatedRowsRequest { asked, limit, stages, order, collapse_patterns, page, .. } = rows;
+        let ValidatedRowsRequest { asked, limit, stages, order, collapse, page, .. } = rows;
         let stage_limit = stages.limit.map_or(usize::MAX, |limit| limit as usize);
         let (limit, order, given) = (stage_limit.min(*limit), *order, page.map(|page| page.given));
         let (mut hits, view, info) = if let Some(meaning) = &asked.meaning {
             let ask = move |views: &[_], filter: &_, near: &_| query::search_near(views, filter, near, limit);
-            let (answer, view) = self.run_semantic(asked, meaning, *collapse_patterns, ask, |found| found.patterns_waiting).await?;
+            let (answer, view) = self.run_semantic(asked, meaning, *collapse, ask, |found| found.patterns_waiting).await?;
             let QueryResponse { found: SemanticRows { rows, .. }, info } = answer;
             (rows, view, info)
         } else if let Some(vectors) = asked.entry_vectors.clone() {

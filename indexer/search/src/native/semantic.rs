@@ -4,10 +4,10 @@ use super::resolve::ResolvedQuery;
 use super::service::on_query_thread;
 use super::validated::ValidatedRequest;
 use super::{QueryResponse, SearchEngine, SearchError};
-use crate::query::{QueryError, RowFilter, SemanticQuery};
+use crate::query::{Collapse, QueryError, RowFilter, SemanticQuery};
 use crate::view::{NamespaceView, View};
 use siltstone_core::ModelId;
-use siltstone_embedder::query_text;
+use siltstone_embedder::{StaticModel, query_text};
 use siltstone_format::manifest::Manifest;
 use siltstone_format::vectors::QueryVector;
 use siltstone_query::{Expr, Text};
@@ -64,7 +64,7 @@ impl SearchEngine {
         &self,
         asked: &ValidatedRequest,
         meaning: &SemanticTarget,
-        is_collapsed: bool,
+        collapse: Option<Collapse>,
         ask: F,
         waiting: W,
     ) -> Result<(QueryResponse<T>, View), SearchError>
@@ -76,7 +76,7 @@ impl SearchEngine {
         let until = Instant::now() + WAIT_MAX;
         loop {
             let view = self.view(asked).await?;
-            let Some(near) = self.near(&view, asked.model.as_ref(), meaning, is_collapsed).await? else {
+            let Some(near) = self.near(&view, asked.model.as_ref(), meaning, collapse).await? else {
                 if asked.wait_pattern_vectors && Instant::now() < until {
                     pause().await;
                     continue;
@@ -110,24 +110,29 @@ impl SearchEngine {
         view: &View,
         model: Option<&ModelId>,
         meaning: &SemanticTarget,
-        is_collapsed: bool,
+        collapse: Option<Collapse>,
     ) -> Result<Option<SemanticQuery>, SearchError> {
         let record = match model {
             None => view.manifest.serving_model(),
             Some(id) => Some(view.manifest.models.get(id).ok_or_else(|| SearchError::UnknownModel { model: id.clone() })?),
         };
         let Some(record) = record.cloned() else { return Ok(None) };
-        let (models, text, model) = (self.models.clone(), query_text(&meaning.text), record.id.clone());
-        let embedded = usage::spawn_blocking(move || models.get(&record)?.embed(&[&text]).map_err(Into::into));
+        let (models, text, model) = (self.models.clone(), meaning.text.clone(), record.id.clone());
+        let embedded = usage::spawn_blocking(move || {
+            let matcher = StaticModel::built_in_with_id(&record.id).and_then(|model| model.matcher(&text));
+            let text = matcher.map_or_else(|| query_text(&text), |matcher| matcher.words().collect::<Vec<_>>().join(" "));
+            models.get(&record)?.embed(&[&text]).map_err(Into::into)
+        });
         let sets = self.views.pattern_vectors_by_namespace(view, &model).await?;
         let vector = embedded.await.map_err(|_| SearchError::Thread { what: "embed the query" })?.map_err(SearchError::Model)?;
         Ok(Some(SemanticQuery {
             model,
+            text: meaning.text.clone(),
             outcome: TextOutcome::of(&meaning.text),
             vector: QueryVector::new(&vector),
             sets,
             words: Expr::All,
-            is_collapsed,
+            collapse,
         }))
     }
 }

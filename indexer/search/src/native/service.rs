@@ -108,20 +108,25 @@ impl SearchEngine {
     /// Returns the patterns of matching rows: the most frequent, or the most similar to the query for a semantic search.
     pub async fn patterns(&self, scope: &CallerScope, ask: PatternsParams) -> Result<QueryResponse<Patterns>, SearchError> {
         self.as_query(async {
-            let PatternsParams { ask, limit } = ask;
+            let PatternsParams { ask, limit, group } = ask;
             let asked = self.asked(scope, ask, false)?;
             asked.reject_entry_vectors("list patterns")?;
             let limit = limit_of(limit)?;
             let (mut answer, _) = match &asked.meaning {
                 Some(meaning) => {
-                    let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit);
-                    self.run_semantic(&asked, meaning, false, ask, |found: &Patterns| found.patterns_waiting).await?
+                    let ask = move |views: &[_], filter: &_, near: &_| query::patterns(views, filter, Some(near), limit, group);
+                    self.run_semantic(&asked, meaning, None, ask, |found: &Patterns| found.patterns_waiting).await?
                 }
                 None => {
-                    let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit);
+                    let ask = move |views: &[_], filter: &_| query::patterns(views, filter, None, limit, group);
                     self.ask(&asked, ask, |found: &Patterns| found.rows_total == 0).await?
                 }
             };
+            if let ungrouped @ 1.. = answer.found.patterns_ungrouped {
+                let hint =
+                    format!("too many patterns: the last {ungrouped} were not grouped, so counts may be too low; narrow the query or time range");
+                answer.info.hints.push(hint);
+            }
             for pattern in &mut answer.found.patterns {
                 asked.authorize_rows(std::slice::from_mut(&mut pattern.example), false)?;
             }

@@ -3,9 +3,10 @@
 use super::{Collector, LeafInput, StateMemory};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use siltstone_core::pattern::PatternHash;
+use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
 use siltstone_core::{NamespaceId, RowAddress};
 use siltstone_embedder::pattern_text;
+use siltstone_line::LineMessage;
 use siltstone_segment::{LeafPatterns, PatternCount, SegmentError};
 use siltstone_vector::fusion::TextOutcome;
 use std::collections::hash_map::Entry;
@@ -71,7 +72,10 @@ impl Collector for PatternTotals {
 
 /// Collects all details of each pattern, with the namespace of its example.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct PatternDetails;
+pub(crate) struct PatternDetails {
+    /// Whether to keep the bytes of the patterns.
+    pub(crate) with_bytes: bool,
+}
 
 impl PatternDetails {
     fn add(state: &mut <Self as Collector>::State, namespace: NamespaceId, pattern: PatternCount) {
@@ -91,7 +95,11 @@ impl Collector for PatternDetails {
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
         let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
-        rows.iter().try_for_each(|pattern| lookup.pattern(pattern.number).map(|pattern| Self::add(state, input.namespace, pattern)))
+        for pattern in rows {
+            let pattern = lookup.pattern(pattern.number)?;
+            Self::add(state, input.namespace, if self.with_bytes { pattern } else { PatternCount { bytes: Box::default(), ..pattern } });
+        }
+        Ok(())
     }
 
     fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
@@ -112,6 +120,45 @@ impl Collector for PatternTexts {
         for pattern in rows {
             if let Entry::Vacant(place) = state.entry(pattern.hash) {
                 place.insert(lookup.bytes(pattern.number)?.into());
+            }
+        }
+        Ok(())
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        state.extend(other);
+    }
+}
+
+/// Collects the start of each pattern's message, with `0` for each variable.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternMessages;
+
+impl PatternMessages {
+    /// Enough for the words that grouping and ranking compare.
+    const BYTES_MAX: usize = 1_024;
+
+    fn of(pattern: &[u8]) -> Box<str> {
+        let parts: Vec<&[u8]> = pieces(pattern).map(|piece| if let PatternPiece::Literal(text) = piece { text } else { b"0" }).collect();
+        let line = parts.concat();
+        let message = match siltstone_line::message(&line) {
+            Some(LineMessage { text, error: Some(error) }) => format!("{text}: {error}"),
+            Some(LineMessage { text, error: None }) => text,
+            None => String::from_utf8_lossy(&line).into_owned(),
+        };
+        message[..message.floor_char_boundary(Self::BYTES_MAX)].into()
+    }
+}
+
+impl Collector for PatternMessages {
+    const NAME: &'static str = "pattern messages";
+    type State = FxHashMap<PatternHash, Box<str>>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
+        for pattern in rows {
+            if let Entry::Vacant(place) = state.entry(pattern.hash) {
+                place.insert(Self::of(lookup.bytes(pattern.number)?));
             }
         }
         Ok(())

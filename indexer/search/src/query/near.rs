@@ -2,9 +2,12 @@
 //! score.
 //!
 //! The candidates are the best rows by words and the rows of the nearest patterns. Each gets a [`Fusion`] score from its words and its vector,
-//! which depends only on the row and the query (RK-1). Not handled here: models and vector storage.
+//! which depends only on the row and the query (RK-1). A [`Reranker`] first refines the similarities of the candidates. Not handled here: models and
+//! vector storage.
 
+use super::pattern_groups::{self, GROUPED_MAX, Messages, read_messages};
 use super::prefetch::open_segments;
+use super::rerank::{CANDIDATES_MIN, RERANKED_WORDS_WEIGHT, Reranker};
 use super::search::{Hit, first_in};
 use super::similarity::PatternScorer;
 use super::{QueryError, RowFilter};
@@ -20,7 +23,7 @@ use siltstone_format::vectors::QueryVector;
 use siltstone_query::Expr;
 use siltstone_runtime::read::VectorSet;
 use siltstone_segment::{ScoredRow, ScoringTerms, TextStatistics, TimeOrder, words_bound};
-use siltstone_vector::fusion::{Fusion, TextOutcome};
+use siltstone_vector::fusion::{Fusion, TextOutcome, WORDS_WEIGHT};
 
 /// The minimum number of nearest patterns whose rows are candidates in hybrid ranking. The row limit is used if it is higher.
 const PATTERNS_MIN: usize = 50;
@@ -31,12 +34,25 @@ const WORD_ROWS_MIN: usize = 200;
 
 /// The maximum number of word searches for rows of further patterns when results are collapsed by pattern.
 const COLLAPSE_ROUNDS_MAX: usize = 16;
+/// The factor by which the candidates grow while they form too few groups.
+const DEPTH_FACTOR: usize = 8;
+
+/// What a semantic search returns one row of.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Collapse {
+    /// Each stored pattern.
+    Patterns,
+    /// Each group of patterns that are variants of one message.
+    Groups,
+}
 
 /// The parameters of a semantic search.
 #[derive(Clone)]
 pub struct SemanticQuery {
     /// The model that produced the query vector and the vectors in `sets` (VE-1).
     pub model: ModelId,
+    /// The description or question.
+    pub text: String,
     /// Whether the query describes a failure or a success.
     pub outcome: TextOutcome,
     /// The query's vector.
@@ -45,8 +61,8 @@ pub struct SemanticQuery {
     pub sets: Vec<Vec<VectorSet>>,
     /// The words that also contribute to the score, from the query or the plain-English question.
     pub words: Expr,
-    /// Whether to return one row per pattern.
-    pub is_collapsed: bool,
+    /// Whether to return one row per pattern or group.
+    pub collapse: Option<Collapse>,
 }
 
 impl SemanticQuery {
@@ -61,9 +77,9 @@ impl SemanticQuery {
 pub struct Ranks {
     /// The row's pattern.
     pub pattern: PatternHash,
-    /// The number of matching rows with this pattern in the row's namespace.
+    /// The number of matching rows with this pattern, or with the variants that were collapsed into it, in the row's namespace.
     pub pattern_count: u64,
-    /// The cosine similarity of the pattern and the query, or `None` if the pattern has no vector yet.
+    /// The similarity of the pattern and the query, or `None` if the pattern has no vector yet.
     pub similarity: Option<f32>,
     /// The BM25 score of the words.
     pub words: f32,
@@ -83,22 +99,27 @@ pub fn search_near(views: &[NamespaceView], filter: &RowFilter, near: &SemanticQ
     open_segments(views, filter)?;
     let mut answer = SemanticRows::default();
     let mut best: Vec<(usize, ScoredRow, Ranks)> = Vec::new();
-    let mut scorer = PatternScorer::new(near);
+    let (mut scorer, mut reranker) = (PatternScorer::new(near), Reranker::new(near));
     for (at, view) in views.iter().enumerate() {
         let expr = filter.for_namespace(view.name());
         if expr == Expr::Nothing {
             continue;
         }
-        let namespace = NamespaceRanker::open(view, &expr, near, near.sets.get(at).map_or(&[][..], Vec::as_slice), &mut scorer)?;
+        let sets = near.sets.get(at).map_or(&[][..], Vec::as_slice);
+        let words_weight = if reranker.is_some() { RERANKED_WORDS_WEIGHT } else { WORDS_WEIGHT };
+        let mut namespace = NamespaceRanker::open(view, &expr, near, sets, &mut scorer, words_weight)?;
         answer.patterns_waiting += namespace.waiting;
-        let rows = if namespace.terms.is_empty() { namespace.by_vector(limit)? } else { namespace.by_both(limit)? };
+        let word_rows = namespace.word_rows(limit)?;
+        namespace.refine(limit, &word_rows, reranker.as_mut())?;
+        let mut rows = if namespace.terms.is_empty() { namespace.by_vector(limit)? } else { namespace.by_both(limit, word_rows)? };
+        if near.collapse.is_some() {
+            let mut seen = FxHashSet::default();
+            rows.sort_unstable_by(|(left, _), (right, _)| left.best_first(right));
+            rows.retain(|(_, ranks)| seen.insert(namespace.group_of(ranks.pattern).0));
+        }
         best.extend(rows.into_iter().map(|(row, ranks)| (at, row, ranks)));
     }
     best.sort_unstable_by(|(_, left, _), (_, right, _)| left.best_first(right));
-    if near.is_collapsed {
-        let mut seen = FxHashSet::default();
-        best.retain(|(at, _, ranks)| seen.insert((*at, ranks.pattern)));
-    }
     best.truncate(limit);
     answer.rows = best.into_iter().map(|(at, row, ranks)| Hit { ranks: Some(ranks), ..Hit::new(at, row.position.address, row.score) }).collect();
     Ok(answer)
@@ -114,6 +135,8 @@ struct NamespaceRanker<'a> {
     patterns: FxHashMap<PatternHash, PatternTotal>,
     similarities: FxHashMap<PatternHash, f32>,
     waiting: u64,
+    /// If variants are collapsed: the first pattern and the rows of each candidate's group.
+    groups: FxHashMap<PatternHash, (PatternHash, u64)>,
 }
 
 impl<'a> NamespaceRanker<'a> {
@@ -123,6 +146,7 @@ impl<'a> NamespaceRanker<'a> {
         near: &'a SemanticQuery,
         sets: &[VectorSet],
         scorer: &mut PatternScorer<'_>,
+        words_weight: f32,
     ) -> Result<Self, QueryError> {
         let terms = view.scoring_terms(&near.words);
         let views = std::slice::from_ref(view);
@@ -131,8 +155,55 @@ impl<'a> NamespaceRanker<'a> {
         let patterns = execute(views, Plan { filter: expr.clone().into(), collector: near.totals() })?;
         let similarities = scorer.similarities(sets, &patterns)?;
         let waiting = (patterns.len() - similarities.len()) as u64;
-        let fusion = Fusion::new(if terms.is_empty() { 0.0 } else { words_bound(&terms, &statistics) }).with_query_outcome(near.outcome);
-        Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting })
+        let bound = if terms.is_empty() { 0.0 } else { words_bound(&terms, &statistics) };
+        let fusion = Fusion::with_weight(bound, words_weight).with_query_outcome(near.outcome);
+        Ok(Self { view, expr, near, terms, statistics, fusion, patterns, similarities, waiting, groups: FxHashMap::default() })
+    }
+
+    /// Reads the messages of the candidates to group them and to score them again, and drops all other patterns.
+    fn refine(&mut self, limit: usize, word_rows: &[(ScoredRow, PatternHash)], reranker: Option<&mut Reranker>) -> Result<(), QueryError> {
+        let is_grouped = self.near.collapse == Some(Collapse::Groups);
+        if self.patterns.is_empty() || (reranker.is_none() && !is_grouped) {
+            return Ok(());
+        }
+        let (views, filter) = (std::slice::from_ref(self.view), self.expr.clone().into());
+        let (mut depth, mut messages) = (limit.max(CANDIDATES_MIN), Messages::default());
+        let groups = loop {
+            let mut hashes: Vec<PatternHash> = self.nearest(depth).into_iter().map(|(_, hash)| hash).collect();
+            hashes.extend(word_rows.iter().map(|(_, hash)| *hash));
+            hashes.sort_unstable();
+            hashes.dedup();
+            let unread = hashes.iter().copied().filter(|hash| !messages.contains_key(hash));
+            messages.extend(read_messages(views, &filter, unread)?);
+            let groups = if is_grouped { pattern_groups::group(&hashes, &messages) } else { Vec::new() };
+            // The variants of a few messages can take all the places.
+            if !is_grouped || groups.len() >= limit.max(PATTERNS_MIN) || depth >= self.patterns.len().min(GROUPED_MAX) {
+                break groups;
+            }
+            depth = GROUPED_MAX.min(depth * DEPTH_FACTOR);
+        };
+        self.patterns.retain(|hash, _| messages.contains_key(hash));
+        for group in groups {
+            let rows = group.iter().filter_map(|hash| self.patterns.get(hash)).map(|total| total.rows).sum();
+            self.groups.extend(group.iter().map(|hash| (*hash, (group[0], rows))));
+        }
+        if let Some(reranker) = reranker {
+            reranker.weigh(views)?;
+            reranker.rerank(&messages, &self.patterns, &mut self.similarities);
+        }
+        Ok(())
+    }
+
+    /// Returns the pattern that identifies a pattern's group, and the group's rows. A pattern that was not grouped is its own group.
+    fn group_of(&self, hash: PatternHash) -> (PatternHash, u64) {
+        self.groups.get(&hash).copied().unwrap_or_else(|| (hash, self.patterns.get(&hash).map_or(0, |pattern| pattern.rows)))
+    }
+
+    /// Like [`nearest`](Self::nearest), with only the best pattern of each group.
+    fn nearest_groups(&self, count: usize) -> Vec<(f32, PatternHash)> {
+        let mut seen = FxHashSet::default();
+        let nearest = self.nearest(if self.groups.is_empty() { count } else { usize::MAX });
+        nearest.into_iter().filter(|(_, hash)| seen.insert(self.group_of(*hash).0)).take(count).collect()
     }
 
     /// Returns the `count` best patterns with their scores without words, best first. Ties go to the most recently seen.
@@ -158,16 +229,15 @@ impl<'a> NamespaceRanker<'a> {
     }
 
     fn ranks(&self, hash: PatternHash, words: f32) -> Ranks {
-        let pattern_count = self.patterns.get(&hash).map_or(0, |pattern| pattern.rows);
-        Ranks { pattern: hash, pattern_count, similarity: self.similarities.get(&hash).copied(), words }
+        Ranks { pattern: hash, pattern_count: self.group_of(hash).1, similarity: self.similarities.get(&hash).copied(), words }
     }
 
     /// Returns the newest rows of each pattern, nearest pattern first.
     fn by_vector(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
         let mut rows = Vec::new();
         // Each pattern has a matching row, so `limit` patterns are enough.
-        for (score, hash) in self.nearest(limit) {
-            let room = if self.near.is_collapsed { 1.min(limit - rows.len()) } else { limit - rows.len() };
+        for (score, hash) in self.nearest_groups(limit) {
+            let room = if self.near.collapse.is_some() { 1.min(limit - rows.len()) } else { limit - rows.len() };
             if room == 0 {
                 break;
             }
@@ -177,18 +247,26 @@ impl<'a> NamespaceRanker<'a> {
         Ok(rows)
     }
 
-    /// Returns the best rows by words and the rows of the nearest patterns, with combined scores.
-    fn by_both(&self, limit: usize) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
-        let mut candidates: Vec<(ScoredRow, PatternHash)> = Vec::new();
+    /// Returns the best rows by words.
+    fn word_rows(&self, limit: usize) -> Result<Vec<(ScoredRow, PatternHash)>, QueryError> {
+        let mut candidates = Vec::new();
+        if self.terms.is_empty() {
+            return Ok(candidates);
+        }
         let words = &self.near.words;
-        if self.near.is_collapsed {
+        if self.near.collapse.is_some() {
             self.word_rows_by_pattern(words, limit, &mut candidates)?;
         } else {
             let rows = self.best(std::slice::from_ref(words), (limit * WORD_ROWS_FACTOR).max(WORD_ROWS_MIN))?.concat();
             self.add(rows, &mut candidates)?;
         }
-        let of_each = if self.near.is_collapsed { 1 } else { limit };
-        let hashes: Vec<PatternHash> = self.nearest(limit.max(PATTERNS_MIN)).into_iter().map(|(_, hash)| hash).collect();
+        Ok(candidates)
+    }
+
+    /// Adds the rows of the nearest patterns to the best rows by words, and returns them with combined scores.
+    fn by_both(&self, limit: usize, mut candidates: Vec<(ScoredRow, PatternHash)>) -> Result<Vec<(ScoredRow, Ranks)>, QueryError> {
+        let of_each = if self.near.collapse.is_some() { 1 } else { limit };
+        let hashes: Vec<PatternHash> = self.nearest_groups(limit.max(PATTERNS_MIN)).into_iter().map(|(_, hash)| hash).collect();
         for hashes in hashes.chunks(PATTERNS_MIN) {
             let found = self.best(&hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect::<Vec<_>>(), of_each)?;
             candidates.extend(found.into_iter().zip(hashes).flat_map(|(rows, hash)| rows.into_iter().map(|row| (row, *hash))));

@@ -1,6 +1,8 @@
 //! The patterns of matching rows, merged by hash across leaves and namespaces. All are counted, but details are read only for those returned.
 
 use super::near::SemanticQuery;
+use super::pattern_groups::{self, GROUPED_MAX, GroupDescriber, Messages, PatternGroup, of_patterns, read_messages};
+use super::rerank::{CANDIDATES_MIN, Reranker};
 use super::search::found_row;
 use super::similarity::PatternScorer;
 use super::{FoundRow, QueryError, RowFilter};
@@ -21,8 +23,10 @@ pub struct FoundPattern {
     pub pattern: PatternCount,
     /// A matching row.
     pub example: FoundRow,
-    /// For a semantic search, the cosine similarity to the query, if the pattern has a vector.
+    /// For a semantic search, the similarity to the query, if the pattern has a vector.
     pub similarity: Option<f32>,
+    /// Set if patterns were grouped. `pattern` then has the count and times of the whole group, the hash of the example, and no bytes.
+    pub group: Option<PatternGroup>,
 }
 
 /// The top patterns of the matching rows.
@@ -30,47 +34,94 @@ pub struct FoundPattern {
 pub struct Patterns {
     /// Sorted by descending count and then by hash. A semantic search sorts by similarity first.
     pub patterns: Vec<FoundPattern>,
-    /// The number of distinct matching patterns, including those beyond the limit.
+    /// The number of distinct matching patterns or groups, including those beyond the limit.
     pub patterns_total: u64,
     /// Rows that match.
     pub rows_total: u64,
     /// For a semantic search, the number of patterns that have no vector yet.
     pub patterns_waiting: u64,
+    /// The number of patterns beyond those that one query can group.
+    pub patterns_ungrouped: u64,
 }
 
-/// Finds the `limit` most frequent patterns of the matching rows, or those most similar to `near`.
-pub fn patterns(views: &[NamespaceView], filter: &RowFilter, near: Option<&SemanticQuery>, limit: usize) -> Result<Patterns, QueryError> {
-    let totals =
-        execute(views, Plan { filter: filter.clone(), collector: near.map_or(PatternTotals { with_outcomes: false }, SemanticQuery::totals) })?;
-    let by_meaning = near.map(|near| PatternScorer::new(near).similarities(near.sets.iter().flatten(), &totals)).transpose()?.unwrap_or_default();
-    let fusion = near.map(|near| Fusion::new(0.0).with_query_outcome(near.outcome));
-    // Patterns without a vector come last.
-    let score = |hash, outcome| {
-        fusion.as_ref().map_or(0.0, |fusion| by_meaning.get(hash).map_or(f32::MIN, |similarity| fusion.score_with(*similarity, 0.0, outcome)))
-    };
-    let mut ranked: Vec<(f32, u64, PatternHash)> = totals.iter().map(|(hash, total)| (score(hash, total.outcome()), total.rows, *hash)).collect();
-    let mut found = Patterns {
-        patterns: Vec::new(),
-        patterns_total: ranked.len() as u64,
-        rows_total: ranked.iter().map(|(_, rows, _)| rows).sum(),
-        patterns_waiting: if near.is_some() { (totals.len() - by_meaning.len()) as u64 } else { 0 },
-    };
-    let best_first = |left: &(f32, u64, PatternHash), right: &(f32, u64, PatternHash)| {
-        right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2))
-    };
-    if limit < ranked.len() {
-        ranked.select_nth_unstable_by(limit, best_first);
-        ranked.truncate(limit);
+/// A score, a number of rows and a pattern.
+type Ranked = (f32, u64, PatternHash);
+
+fn best_first(left: &Ranked, right: &Ranked) -> std::cmp::Ordering {
+    right.0.total_cmp(&left.0).then(right.1.cmp(&left.1)).then(left.2.cmp(&right.2))
+}
+
+fn keep_best(ranked: &mut Vec<Ranked>, count: usize) {
+    if count < ranked.len() {
+        ranked.select_nth_unstable_by(count, best_first);
+        ranked.truncate(count);
     }
     ranked.sort_unstable_by(best_first);
-    let mut hashes: Vec<PatternHash> = ranked.iter().map(|(.., hash)| *hash).collect();
-    hashes.sort_unstable();
-    let expr = if hashes.is_empty() { Expr::Nothing } else { Expr::And(vec![Expr::Patterns(hashes.into()), filter.expr.clone()]) };
-    let (mut details, place_of) =
-        (execute(views, Plan { filter: RowFilter { expr, range: filter.range }, collector: PatternDetails })?, namespace_places(views));
-    for (namespace, pattern) in ranked.iter().filter_map(|(.., hash)| details.remove(hash)) {
+}
+
+/// Finds the `limit` most frequent patterns or groups of the matching rows, or those most similar to `near`.
+pub fn patterns(
+    views: &[NamespaceView],
+    filter: &RowFilter,
+    near: Option<&SemanticQuery>,
+    limit: usize,
+    is_grouped: bool,
+) -> Result<Patterns, QueryError> {
+    let collector = near.map_or(PatternTotals { with_outcomes: false }, SemanticQuery::totals);
+    let totals = execute(views, Plan { filter: filter.clone(), collector })?;
+    let similarities = near.map(|near| PatternScorer::new(near).similarities(near.sets.iter().flatten(), &totals));
+    let mut similarities = similarities.transpose()?.unwrap_or_default();
+    let fusion = near.map(|near| Fusion::new(0.0).with_query_outcome(near.outcome));
+    let rank = |similarities: &FxHashMap<PatternHash, f32>, hash: PatternHash| {
+        let total = totals[&hash];
+        // Patterns without a vector come last.
+        let score = |fusion: Fusion| similarities.get(&hash).map_or(f32::MIN, |similarity| fusion.score_with(*similarity, 0.0, total.outcome()));
+        (fusion.map_or(0.0, score), total.rows, hash)
+    };
+    let mut found = Patterns {
+        patterns_total: totals.len() as u64,
+        rows_total: totals.values().map(|total| total.rows).sum(),
+        patterns_waiting: if near.is_some() { (totals.len() - similarities.len()) as u64 } else { 0 },
+        ..Patterns::default()
+    };
+
+    let reranker = near.and_then(Reranker::new);
+    let candidates = if reranker.is_some() { limit.max(CANDIDATES_MIN) } else { limit };
+    let mut ranked: Vec<Ranked> = totals.keys().map(|hash| rank(&similarities, *hash)).collect();
+    keep_best(&mut ranked, if is_grouped { GROUPED_MAX } else { candidates });
+    let hashes: Vec<PatternHash> = ranked.iter().map(|(.., hash)| *hash).collect();
+    let messages = if is_grouped || reranker.is_some() { read_messages(views, filter, hashes.iter().copied())? } else { Messages::default() };
+    let mut groups = if is_grouped { pattern_groups::group(&hashes, &messages) } else { hashes.iter().map(|hash| vec![*hash]).collect() };
+    if is_grouped {
+        found.patterns_ungrouped = (totals.len() - hashes.len()) as u64;
+        found.patterns_total = groups.len() as u64 + found.patterns_ungrouped;
+    }
+    if let Some(mut reranker) = reranker {
+        // The first pattern represents its group.
+        groups.truncate(candidates);
+        let firsts = groups.iter().filter_map(|group| Some((group[0], messages.get(&group[0])?.clone()))).collect();
+        reranker.weigh(views)?;
+        reranker.rerank(&firsts, &totals, &mut similarities);
+    }
+    let mut groups: Vec<(Ranked, Vec<PatternHash>)> = groups
+        .into_iter()
+        .map(|group| ((rank(&similarities, group[0]).0, group.iter().map(|hash| totals[hash].rows).sum(), group[0]), group))
+        .collect();
+    groups.sort_unstable_by(|(left, _), (right, _)| best_first(left, right));
+    groups.truncate(limit);
+
+    let chosen = of_patterns(filter, groups.iter().flat_map(|(_, group)| group).copied());
+    let mut details = execute(views, Plan { filter: chosen, collector: PatternDetails { with_bytes: !is_grouped } })?;
+    let (place_of, mut describer) = (namespace_places(views), GroupDescriber { views, filter, totals: &totals, messages, checks: 0 });
+    for (_, members) in groups {
+        let Some((namespace, mut pattern)) = details.remove(&members[0]) else { continue };
+        for (_, variant) in members.iter().filter_map(|hash| details.remove(hash)) {
+            pattern.count += variant.count;
+            (pattern.first_ns, pattern.last_ns) = (pattern.first_ns.min(variant.first_ns), pattern.last_ns.max(variant.last_ns));
+        }
         let example = found_row(&views[place_of(namespace)?], pattern.example, 0.0)?;
-        found.patterns.push(FoundPattern { example, similarity: by_meaning.get(&pattern.hash).copied(), pattern });
+        let group = is_grouped.then(|| describer.describe(&members)).transpose()?;
+        found.patterns.push(FoundPattern { example, similarity: similarities.get(&pattern.hash).copied(), pattern, group });
     }
     Ok(found)
 }

@@ -80,11 +80,12 @@ mod tests {
         let model = |id: &str| ModelId::new(id).expect("an id");
         let near = SemanticQuery {
             model: model("ours+p1"),
+            text: String::new(),
             outcome: TextOutcome::Open,
             vector: QueryVector::new(&[1.0, 0.0]),
             sets: Vec::new(),
             words: Expr::All,
-            is_collapsed: false,
+            collapse: None,
         };
         let set = |id: u64, made_by: &str| VectorSet {
             id: VectorSetId(id),

@@ -1,0 +1,260 @@
+//! Compares a query with a message word by word. A mean vector loses the few words that matter in a long line, and cannot show that a line has
+//! only one of the query's two topics.
+//!
+//! Each word of the query is matched with the most similar word of the message (late interaction: Khattab and Zaharia, 2020). The *coverage* is the
+//! weighted mean of these similarities.
+
+use super::{Buffers, StaticModel};
+use crate::query_text;
+use rustc_hash::FxHashMap;
+
+/// These bound the work per message, and the memory.
+const QUERY_WORDS_MAX: usize = 16;
+const MESSAGE_WORDS_MAX: usize = 96;
+const CACHED_WORDS_MAX: usize = 50_000;
+/// The similarity of two forms of one word, and the factor for a match with the explanation of a query's term.
+const SAME_STEM: f32 = 0.95;
+const EXPLAINED: f32 = 0.9;
+/// A long message matches more words by chance. The penalty is per natural logarithm of its distinct words beyond the first few.
+const LENGTH_PENALTY: f32 = 0.025;
+const SHORT_WORDS: f32 = 8.0;
+
+/// Words that form a question but do not describe its subject. Sorted.
+const STOP_WORDS: &[&str] = &[
+    "a",
+    "about",
+    "again",
+    "all",
+    "am",
+    "an",
+    "and",
+    "any",
+    "anyone",
+    "anything",
+    "are",
+    "as",
+    "at",
+    "be",
+    "been",
+    "being",
+    "but",
+    "by",
+    "can",
+    "could",
+    "did",
+    "do",
+    "does",
+    "doing",
+    "for",
+    "from",
+    "get",
+    "go",
+    "going",
+    "had",
+    "has",
+    "have",
+    "how",
+    "i",
+    "if",
+    "in",
+    "into",
+    "is",
+    "it",
+    "its",
+    "just",
+    "many",
+    "me",
+    "much",
+    "my",
+    "of",
+    "on",
+    "or",
+    "our",
+    "s",
+    "so",
+    "some",
+    "someone",
+    "something",
+    "such",
+    "than",
+    "that",
+    "the",
+    "their",
+    "them",
+    "there",
+    "these",
+    "they",
+    "this",
+    "those",
+    "to",
+    "us",
+    "was",
+    "we",
+    "were",
+    "what",
+    "when",
+    "where",
+    "which",
+    "while",
+    "who",
+    "whom",
+    "whose",
+    "why",
+    "will",
+    "with",
+    "would",
+    "you",
+];
+/// Longer endings precede those that they end with.
+const ENDINGS: [&str; 16] = ["ations", "ation", "ions", "ion", "ings", "ing", "ures", "ure", "ies", "ied", "ed", "es", "ly", "s", "e", "y"];
+
+fn is_content(word: &str) -> bool {
+    STOP_WORDS.binary_search(&word).is_err()
+}
+
+/// Removes an English ending, so that "failure", "failing" and "fails" are equal.
+fn stem(word: &str) -> &str {
+    let stem = ENDINGS.iter().filter_map(|ending| word.strip_suffix(ending)).find(|stem| stem.len() >= 3 && !word.ends_with("ss")).unwrap_or(word);
+    match stem.as_bytes() {
+        [_, _, .., before, last] if before == last && last.is_ascii() => &stem[..stem.len() - 1],
+        _ => stem,
+    }
+}
+
+/// A word of the query, or of the explanation of one.
+struct Probe {
+    word: String,
+    vector: Vec<f32>,
+}
+
+/// Scores messages for one query.
+pub struct WordMatcher {
+    model: &'static StaticModel,
+    /// The query's words, then the words of their explanations.
+    probes: Vec<Probe>,
+    /// For each word of the query, the probes of its explanation.
+    explanations: Vec<std::ops::Range<usize>>,
+    /// The similarity of each message word to each probe.
+    similarities: FxHashMap<String, Vec<f32>>,
+    buffers: Buffers,
+}
+
+impl StaticModel {
+    /// Returns `None` for a model that ranks by its vectors alone, and for a query without words.
+    #[must_use]
+    pub fn matcher(&'static self, query: &str) -> Option<WordMatcher> {
+        let text = query_text(query).to_lowercase();
+        let has_content = text.split_whitespace().any(is_content);
+        let mut words = Vec::new();
+        for word in text.split_whitespace().filter(|word| is_content(word) || !has_content) {
+            if words.len() < QUERY_WORDS_MAX && word.chars().all(char::is_alphabetic) && !words.contains(&word) {
+                words.push(word);
+            }
+        }
+        if self.glossary.is_empty() || words.is_empty() {
+            return None;
+        }
+        let mut explanations = Vec::new();
+        for at in 0..words.len() {
+            let start = words.len();
+            words.extend(self.glossary.explain(words[at]).into_iter().flat_map(str::split_whitespace).filter(|word| is_content(word)));
+            explanations.push(start..words.len());
+        }
+        let mut buffers = Buffers::default();
+        let probes = words.into_iter().map(|word| Probe { word: word.to_owned(), vector: self.word_vector(word, &mut buffers) }).collect();
+        Some(WordMatcher { model: self, probes, explanations, similarities: FxHashMap::default(), buffers })
+    }
+
+    /// Returns a word's unit vector without the bias, which all texts share and which would make all words similar.
+    fn word_vector(&self, word: &str, buffers: &mut Buffers) -> Vec<f32> {
+        let mut vector = vec![0.0; self.parts.dimension];
+        buffers.ids.clear();
+        self.pieces.cut(word, self.parts.pieces_max, &mut buffers.scratch, &mut buffers.ids);
+        self.add_pieces(&buffers.ids, &mut vector);
+        let length = vector.iter().map(|number| number * number).sum::<f32>().sqrt().max(f32::MIN_POSITIVE);
+        vector.iter_mut().for_each(|number| *number /= length);
+        vector
+    }
+}
+
+impl WordMatcher {
+    /// The words of the query that describe its subject, in lowercase.
+    pub fn words(&self) -> impl Iterator<Item = &str> {
+        self.probes.iter().take(self.explanations.len()).map(|probe| probe.word.as_str())
+    }
+
+    /// Returns the mean of `cosine` and the coverage of the message, less the penalty for its length. `weights` has one positive number for each
+    /// of the [`words`](Self::words).
+    pub fn similarity(&mut self, cosine: f32, message: &str, weights: &[f32]) -> f32 {
+        if self.similarities.len() > CACHED_WORDS_MAX {
+            self.similarities.clear();
+        }
+        let (text, glossary) = (query_text(message).to_lowercase(), &self.model.glossary);
+        let explained = text.split(' ').flat_map(|word| [word].into_iter().chain(glossary.explain(word).into_iter().flat_map(str::split_whitespace)));
+        let mut words: Vec<&str> = explained.collect();
+        let mut best = vec![0.0_f32; self.probes.len()];
+        for word in words.iter().take(MESSAGE_WORDS_MAX) {
+            if !self.similarities.contains_key(*word) {
+                let similarities = self.compare(word);
+                self.similarities.insert((*word).to_owned(), similarities);
+            }
+            best.iter_mut().zip(&self.similarities[*word]).for_each(|(best, similarity)| *best = best.max(*similarity));
+        }
+        let matches = self
+            .explanations
+            .iter()
+            .zip(&best)
+            .map(|(explanation, own)| own.max(EXPLAINED * best[explanation.clone()].iter().copied().reduce(f32::min).unwrap_or(0.0)));
+        let coverage = matches.zip(weights).map(|(matched, weight)| matched * weight).sum::<f32>() / weights.iter().sum::<f32>();
+        words.sort_unstable();
+        words.dedup();
+        cosine.midpoint(coverage) - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
+    }
+
+    fn compare(&mut self, word: &str) -> Vec<f32> {
+        let vector = self.model.word_vector(word, &mut self.buffers);
+        let similarity = |probe: &Probe| match probe.word == word {
+            true => 1.0,
+            false if stem(&probe.word) == stem(word) => SAME_STEM,
+            false => probe.vector.iter().zip(&vector).map(|(left, right)| left * right).sum(),
+        };
+        self.probes.iter().map(similarity).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Embedder;
+
+    fn similarity(query: &str, message: &str) -> f32 {
+        let model = StaticModel::built_in();
+        let mut matcher = model.matcher(query).unwrap();
+        let words: Vec<&str> = matcher.words().collect();
+        let (weights, vectors) = (vec![1.0; words.len()], model.embed(&[&words.join(" "), &query_text(message)]).unwrap());
+        let (query, text) = vectors.split_at(model.dimension());
+        matcher.similarity(query.iter().zip(text).map(|(left, right)| left * right).sum(), message, &weights)
+    }
+
+    #[test]
+    fn jargon_and_other_forms_of_a_word_match() {
+        for (query, wanted, other) in [
+            ("which pods ran out of memory?", "container api in pod web was OOMKilled", "pod web requests more memory than a node has"),
+            ("oom", "the worker is out of memory", "the zoom level of the room changed"),
+            ("is the disk full?", "write failed: ENOSPC", "attached the disk to the node"),
+            ("which retries failed?", "failure while retrying the upload", "the upload failed"),
+        ] {
+            assert!(similarity(query, wanted) > similarity(query, other), "{query}");
+        }
+    }
+
+    #[test]
+    fn a_query_keeps_the_words_of_its_subject() {
+        assert!(STOP_WORDS.is_sorted());
+        let words = |query| StaticModel::built_in().matcher(query).map(|matcher| matcher.words().collect::<Vec<_>>().join(" "));
+        assert_eq!(words("Why is the orderQueue of queue 7 stuck?").unwrap(), "order queue stuck");
+        assert_eq!(words("who is it").unwrap(), "who is it");
+        assert_eq!([words("404"), words("")], [None, None]);
+        assert!(StaticModel::built_in_named("siltstone-static-1").unwrap().matcher("stuck queue").is_none());
+    }
+}
