@@ -1,10 +1,15 @@
 //! model list, add, use, remove.
 
+#[cfg(feature = "hub")]
+mod hub;
+mod name;
+
 use super::compare::compare;
 use crate::args::{ModelAddArgs, ModelCommand, ModelIdArgs, ModelListArgs, ModelUseArgs, Output};
 use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, grouped};
+use name::HubName;
 use serde_json::json;
 use siltstone_proto::v1::{AddModelRequest, ListModelsRequest, ModelStatus, RemoveModelRequest, UseModelRequest};
 use std::time::Duration;
@@ -57,9 +62,28 @@ const fn state_of(model: &ModelStatus) -> &'static str {
     }
 }
 
+/// Returns what to send to the server: the directory of a model that was downloaded, or else the argument itself.
+async fn source_of(args: &ModelAddArgs, screen: &mut Screen) -> Result<String, Failure> {
+    match HubName::parse(&args.path) {
+        None => Ok(args.path.clone()),
+        #[cfg(feature = "hub")]
+        Some(name) => {
+            let path = hub::download(&name, args.download_dir.as_deref()).await?.to_string_lossy().into_owned();
+            screen.note(&format!("the model is in {path}; every server must be able to read it at that path"));
+            Ok(path)
+        }
+        #[cfg(not(feature = "hub"))]
+        Some(_) => {
+            let _ = (screen, &args.download_dir);
+            Err(Failure::usage(format!("failed to download {}: {}", args.path, siltstone_core::feature_disabled("model downloads"))))
+        }
+    }
+}
+
 async fn add(args: &ModelAddArgs, screen: &mut Screen) -> Result<(), Failure> {
     let client = connect(&args.server).await?;
-    let answer = client.admin().add_model(AddModelRequest { path: args.path.clone() }).await?.into_inner();
+    let path = source_of(args, screen).await?;
+    let answer = client.admin().add_model(AddModelRequest { path }).await?.into_inner();
     let Some(model) = answer.model else { return Err(Failure::failed("failed to add the model: the server's response contains no model")) };
     screen.line(&model.id)?;
     screen.flush()?;
