@@ -210,7 +210,7 @@ impl RequestGenerator {
             "search_stream" => Request::SearchStream(v1::SearchRequest { spec, limit, order, ..v1::SearchRequest::default() }),
             "count" => Request::Count(v1::CountRequest { spec }),
             "histogram" => Request::Histogram(v1::HistogramRequest { spec, step_ns: *self.random.choose(&[0, 600 * SECOND_NS]) }),
-            "patterns" => Request::Patterns(v1::PatternsRequest { spec, limit }),
+            "patterns" => Request::Patterns(v1::PatternsRequest { spec, limit, group: false }),
             "count_by" => {
                 Request::CountBy(v1::CountByRequest { spec, field: self.fill(FIELDS), limit, step_ns: self.random.once_in(3).then_some(0) })
             }

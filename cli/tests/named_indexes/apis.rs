@@ -50,7 +50,7 @@ async fn every_query_api_searches_the_named_index() {
         streamed.message().await.unwrap().unwrap().rows.len() as u64,
         search.execute(v1::ExecuteRequest { handle, spec: in_prose(""), ..Default::default() }).await.unwrap().into_inner().rows.len() as u64,
         search.histogram(v1::HistogramRequest { spec: spec(), step_ns: 0 }).await.unwrap().into_inner().count,
-        search.patterns(v1::PatternsRequest { spec: spec(), limit: 0 }).await.unwrap().into_inner().count,
+        search.patterns(v1::PatternsRequest { spec: spec(), limit: 0, group: true }).await.unwrap().into_inner().count,
         search.changes(v1::ChangesRequest { spec: spec(), all_patterns: true, ..Default::default() }).await.unwrap().into_inner().count,
         count(&server, "-n shop --index prose refunding --by deployment"),
         server.ok(&words("export -n shop --index prose refunding")).lines().count() as u64,
