@@ -21,6 +21,7 @@ mod rest;
 mod soak;
 mod story;
 mod tunnel;
+mod upgrade;
 mod users;
 mod wait;
 mod web;
@@ -40,6 +41,15 @@ const PARTS: &str = "SILTSTONE_KUBERNETES_PARTS";
 
 /// Selects the chaos test (`cargo xtask soak chaos`) and its duration in hours. The seed then selects the faults.
 const CHAOS: &str = "SILTSTONE_CHAOS_HOURS";
+
+/// The disk space of the chaos test's cluster, in GiB.
+const CHAOS_DISK: &str = "SILTSTONE_CHAOS_DISK_GIB";
+
+/// The file with the chaos test's progress, relative to the repository.
+const CHAOS_PROGRESS: &str = "SILTSTONE_CHAOS_PROGRESS";
+
+/// Selects the upgrade test (`cargo xtask soak kubernetes-upgrade`), and the seconds of load before the upgrade.
+const UPGRADE: &str = "SILTSTONE_UPGRADE_SECONDS";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -77,10 +87,21 @@ fn main() -> ExitCode {
 
 async fn run(nodes: &Nodes) -> Result<usize> {
     let variable = |name| std::env::var(name).ok();
+    if let Some(seconds) = variable(UPGRADE) {
+        return upgrade::run(nodes, Duration::from_secs(seconds.parse().context(UPGRADE)?)).await;
+    }
     let seed = variable(SOAK).map(|seed| seed.parse::<u64>()).transpose().context(SOAK)?;
     let hours = variable(CHAOS).map(|hours| hours.parse::<f64>()).transpose().context(CHAOS)?;
     match (hours, seed) {
-        (Some(hours), _) => chaos::run(nodes, seed.unwrap_or(1), Duration::try_from_secs_f64(hours * 3_600.0).context(CHAOS)?).await,
+        (Some(hours), _) => {
+            let options = chaos::ChaosOptions {
+                seed: seed.unwrap_or(1),
+                length: Duration::try_from_secs_f64(hours * 3_600.0).context(CHAOS)?,
+                disk_bytes_max: variable(CHAOS_DISK).map_or(Ok(20), |gib| gib.parse::<u64>()).context(CHAOS_DISK)? << 30,
+                progress_file: nodes::root().join(variable(CHAOS_PROGRESS).as_deref().unwrap_or("target/chaos.json")),
+            };
+            chaos::run(nodes, &options).await
+        }
         (None, Some(seed)) => soak::run(nodes, seed, variable(PARTS).as_deref()).await,
         (None, None) => story::run(nodes).await,
     }

@@ -158,6 +158,20 @@ impl Nodes {
         said(script("up").env("CLUSTER_NODES", NODES)).map(drop)
     }
 
+    /// Replaces the cluster with an empty one.
+    pub(crate) fn recreate(&self) -> Result<()> {
+        said(&mut script("down"))?;
+        self.bring_back()
+    }
+
+    /// Returns the disk space of the nodes and their volumes.
+    pub(crate) fn disk_bytes(&self) -> Result<u64> {
+        // `du` fails if a file is deleted while it runs, but still prints the total.
+        let output = Command::new("du").arg("-sk").arg(cluster_dir().join("run")).output().context("failed to start du")?;
+        let kibibytes: u64 = String::from_utf8_lossy(&output.stdout).split_whitespace().next().context("du printed no total")?.parse()?;
+        Ok(kibibytes << 10)
+    }
+
     /// Signals a pod's process. After KILL, the container restarts in place, as after an OOM kill.
     pub(crate) fn signal_pod(&self, name: &str, uid: &str) -> Result<()> {
         signal(name, "siltstone", &format!("/pod{uid}/"))

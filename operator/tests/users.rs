@@ -16,6 +16,9 @@ pub(crate) const READ: (&str, &str, &str) = ("get", "", "pods/log");
 /// The permission to write a namespace's logs.
 pub(crate) const WRITE: (&str, &str, &str) = ("create", "siltstone.dev", "lognamespaces/entries");
 
+/// The permission to change a namespace's settings, and to replace and delete its entries.
+pub(crate) const ADMINISTER: (&str, &str, &str) = ("update", "siltstone.dev", "lognamespaces");
+
 /// Creates a ServiceAccount with permissions (verb, group, resource) in a namespace, and returns its token for Siltstone.
 pub(crate) async fn somebody(nodes: &Nodes, client: &kube::Client, name: &str, namespace: &str, rights: &[(&str, &str, &str)]) -> Result<String> {
     let rules: Vec<_> =

@@ -24,6 +24,10 @@ enum SoakKind {
     TestWithBinary,
     /// `cargo test --release`, after building the binary of an earlier release unless `SILTSTONE_OLD_PROGRAM` is set.
     TestWithOldBinary,
+    /// `cargo test --release`, after building both of these binaries.
+    TestWithBothBinaries,
+    /// A script with its arguments.
+    Script,
     /// `cargo run --release`, in the simulation's workspace.
     Simulate,
 }
@@ -100,6 +104,13 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_OUTAGE_SECONDS", "30"),
     },
     Soak {
+        name: "cloud-stores",
+        about: "the store's conformance suite and a server on the GCS and Azure emulators",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "cloud_stores::", "--", "--ignored", "--nocapture"],
+        variable: ("SILTSTONE_CLOUD_ROUNDS", "1"),
+    },
+    Soak {
         name: "real",
         about: "all tests on the full real log samples in ../shared or SILTSTONE_SHARED",
         kind: SoakKind::Test,
@@ -112,6 +123,20 @@ const SOAKS: &[Soak] = &[
         kind: SoakKind::Test,
         arguments: &["--package", "siltstone", "--test", "integration", "changes::each_incident", "--", "--nocapture"],
         variable: ("SILTSTONE_CHANGES_DAYS", "20"),
+    },
+    Soak {
+        name: "suspects",
+        about: "measures how often the cause is among the first suspects, on injected faults and generated days, and counts false alarms",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "suspects_soak::accuracy", "--", "--ignored", "--nocapture"],
+        variable: ("SILTSTONE_CHANGES_DAYS", "20"),
+    },
+    Soak {
+        name: "changes-speed",
+        about: "measures the time for an hour's changes and suspects",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "suspects_soak::speed", "--", "--ignored", "--nocapture"],
+        variable: ("SILTSTONE_CHANGES_LINES", "10000000"),
     },
     Soak {
         name: "power",
@@ -162,6 +187,20 @@ const SOAKS: &[Soak] = &[
         arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
         variable: ("SILTSTONE_CHAOS_HOURS", "2"),
     },
+    Soak {
+        name: "kubernetes-upgrade",
+        about: "upgrades the chart and the image of 475c973 on real nodes under load",
+        kind: SoakKind::TestWithBothBinaries,
+        arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
+        variable: ("SILTSTONE_UPGRADE_SECONDS", "90"),
+    },
+    Soak {
+        name: "aarch64",
+        about: "cross-compiles the binary for aarch64, and queries it under qemu-user",
+        kind: SoakKind::Script,
+        arguments: &["xtask/scripts/aarch64.sh"],
+        variable: ("SILTSTONE_AARCH64_PROFILE", "release"),
+    },
 ];
 
 /// Soak-specific options: the soak, the flag, and the variable that the flag sets.
@@ -171,6 +210,8 @@ const OPTIONS: &[(&str, &str, &str)] = &[
     ("kubernetes", "--parts", "SILTSTONE_KUBERNETES_PARTS"),
     ("kubernetes", "--seed", "SILTSTONE_KUBERNETES_SEED"),
     ("chaos", "--hours", "SILTSTONE_CHAOS_HOURS"),
+    ("chaos", "--disk-gib", "SILTSTONE_CHAOS_DISK_GIB"),
+    ("chaos", "--progress", "SILTSTONE_CHAOS_PROGRESS"),
     ("chaos", "--seed", "SILTSTONE_KUBERNETES_SEED"),
 ];
 
@@ -200,7 +241,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let [name, arguments @ ..] = arguments else {
         for soak in SOAKS {
             let flags = soak.options().flat_map(|(flag, _)| ["; ", flag]).collect::<String>();
-            println!("{:<15} {} ({}, default {}{flags})", soak.name, soak.about, soak.variable.0, soak.variable.1);
+            println!("{:<18} {} ({}, default {}{flags})", soak.name, soak.about, soak.variable.0, soak.variable.1);
         }
         return Ok(());
     };
@@ -211,19 +252,22 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let environment = variables.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ");
     let shown = soak.arguments.join(" ");
     let mut command = match soak.kind {
-        SoakKind::Test | SoakKind::TestWithBinary => {
-            if matches!(soak.kind, SoakKind::TestWithBinary) && std::env::var_os("SILTSTONE_PROGRAM").is_none() {
+        SoakKind::Test | SoakKind::TestWithBinary | SoakKind::TestWithOldBinary | SoakKind::TestWithBothBinaries => {
+            if matches!(soak.kind, SoakKind::TestWithBinary | SoakKind::TestWithBothBinaries) && std::env::var_os("SILTSTONE_PROGRAM").is_none() {
                 steps::run(cargo(&["build", "--release", "--locked", "--package", "siltstone"]))?;
             }
-            println!("{environment} cargo test --release {shown}");
-            cargo(&["test", "--release", "--locked"])
-        }
-        SoakKind::TestWithOldBinary => {
-            let old = old_binary::find_or_build()?;
-            println!("SILTSTONE_OLD_PROGRAM={} {environment} cargo test --release {shown}", old.display());
             let mut command = cargo(&["test", "--release", "--locked"]);
-            command.env("SILTSTONE_OLD_PROGRAM", old);
+            if matches!(soak.kind, SoakKind::TestWithOldBinary | SoakKind::TestWithBothBinaries) {
+                let old = old_binary::find_or_build()?;
+                print!("SILTSTONE_OLD_PROGRAM={} ", old.display());
+                command.env("SILTSTONE_OLD_PROGRAM", old);
+            }
+            println!("{environment} cargo test --release {shown}");
             command
+        }
+        SoakKind::Script => {
+            println!("{environment} bash {shown}");
+            steps::command("bash", &[])
         }
         SoakKind::Simulate => {
             println!("cd metadata/sim && {environment} cargo run --release -- {shown}");

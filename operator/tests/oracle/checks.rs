@@ -33,9 +33,13 @@ pub(super) async fn total(stream: &Stream, asks_for_newest: bool) -> Result<Viol
 }
 
 /// Searches and counts entries whose requests have completed: all of them, or those that contain a word.
-pub(super) async fn window(stream: &Stream, numbers: Range<usize>, word: Option<&String>) -> Result<Violation> {
+pub(super) async fn window(stream: &Stream, numbers: Range<usize>, word: Option<&String>, index: Option<&str>) -> Result<Violation> {
     let ledger = stream.ledger.lock().clone();
     let mut spec = QuerySpec { min_commit: ledger.commit_token.clone(), ..stream.spec(&numbers) };
+    if let Some(index) = index {
+        // The index's prefix replaces the filter on the writer.
+        (spec.index, spec.query) = (index.to_owned(), String::new());
+    }
     spec.query.extend(word.map(|word| format!(" \"{word}\"")));
     let order = if word.is_some() { Order::Best } else { Order::Newest };
     let request = SearchRequest { spec: Some(spec.clone()), limit: LIMIT, order: order.into(), ..SearchRequest::default() };
@@ -57,7 +61,7 @@ fn compare(stream: &Stream, ledger: &Ledger, matching: &BTreeSet<usize>, found: 
     ensure!(lost.is_empty(), "AK-1: {} acknowledged entries are not found, from number {} on", lost.len(), lost[0]);
     // If all of them were acknowledged, every later view contains the same ones.
     let is_same_view = found.info.as_ref().map(|info| &info.view) == counted.info.as_ref().map(|info| &info.view);
-    if is_same_view || matching.is_disjoint(&ledger.unknown) {
+    if is_same_view || !matching.iter().any(|number| ledger.unknown.contains(number)) {
         ensure!(counted.count == seen.len() as u64, "CT-1: {} entries are counted, and {} found", counted.count, seen.len());
     }
     Ok(())

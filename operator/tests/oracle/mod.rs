@@ -6,8 +6,12 @@
 //! visible, as a dashboard does. The other requests everything acknowledged and compares it row by row.
 
 mod checks;
+mod records;
+mod shard_objects;
+mod shards;
 mod stream;
 mod timeline;
+mod workloads;
 
 use crate::connection::{Connection, Server};
 use crate::failure::{Result, ensure};
@@ -19,20 +23,32 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
+use serde_json::json;
+use siltstone_proto::v1::WriteRequest;
 use siltstone_testkit::{Line, own_lines, words};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use stream::Stream;
 use timeline::{Calls, Timeline};
 use tokio::task::JoinSet;
+use workloads::Workloads;
 
 /// The pause between two calls of a writer or reader.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The number of entries per check while writers are running.
 const WINDOW: usize = 300;
+
+/// The named index of the first stream.
+const INDEX: &str = "keyed";
+
+/// The write limit of the limited namespace, in entries per second. Its two writers offer about five times as much.
+const LIMIT: usize = 40;
+
+/// The wrong results so far.
+pub(crate) type Violations = Arc<Mutex<Vec<String>>>;
 
 /// The workload.
 pub(crate) struct Load {
@@ -43,12 +59,14 @@ pub(crate) struct Load {
     pub(crate) lines: Vec<Line>,
     /// The seed for the readers' choices.
     pub(crate) seed: u64,
+    /// Adds a named index, a namespace with a write limit, updates, deletes and log shards.
+    pub(crate) has_all_workloads: bool,
 }
 
 impl Load {
     /// A load that is just enough to detect a pause or a loss.
     pub(crate) fn light() -> Self {
-        Self { namespaces: 2, request_entries: 5, lines: own_lines(5_000), seed: 1 }
+        Self { namespaces: 2, request_entries: 5, lines: own_lines(5_000), seed: 1, has_all_workloads: false }
     }
 }
 
@@ -85,7 +103,9 @@ struct Shared {
     is_held: AtomicBool,
     counts: Timeline,
     checks: Timeline,
-    violations: Mutex<Vec<String>>,
+    violations: Violations,
+    /// The number of checks through the named index.
+    index_checks: AtomicUsize,
 }
 
 impl Shared {
@@ -97,7 +117,7 @@ impl Shared {
     }
 
     fn keyed_writes(&self) -> impl Iterator<Item = &Timeline> {
-        self.streams.iter().filter(|stream| stream.is_keyed).map(|stream| &stream.writes)
+        self.streams.iter().filter(|stream| stream.is_keyed && !stream.is_limited).map(|stream| &stream.writes)
     }
 
     fn note(&self, stream: &Stream, violation: Violation) {
@@ -131,7 +151,10 @@ impl Shared {
                     let end = if random.random_bool(0.5) { ended } else { random.random_range(1..=ended) };
                     let words = words(stream.body(end - 1));
                     let word = words.choose(&mut random).filter(|word| word.len() < 20 && word.bytes().all(|byte| byte.is_ascii_alphabetic()));
-                    checks::window(stream, end.saturating_sub(WINDOW)..end, word).await
+                    let index = stream.index.filter(|_| random.random_bool(0.5));
+                    let outcome = checks::window(stream, end.saturating_sub(WINDOW)..end, word, index).await;
+                    self.index_checks.fetch_add(usize::from(index.is_some() && outcome.is_ok()), Ordering::Relaxed);
+                    outcome
                 }
             };
             self.checks.record(&outcome.map(|violation| self.note(stream, violation)));
@@ -139,10 +162,33 @@ impl Shared {
     }
 }
 
+/// Repeats a request that has a key until it is acknowledged, and returns the commit token.
+async fn acknowledged(connection: &Connection, request: &WriteRequest) -> String {
+    let write = async || connection.answer(connection.client().await?.ingest().write(request.clone()).await);
+    loop {
+        match write().await {
+            Ok(response) if response.refused == 0 => return response.commit_token,
+            _ => tokio::time::sleep(10 * PAUSE).await,
+        }
+    }
+}
+
+/// Defines the named index and the write limit, and waits until the operator has applied them.
+async fn define_index_and_limit(nodes: &Nodes, indexed: &str, limited: &str) -> Result<()> {
+    let resource = |kind, name, namespace, spec| json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": kind, "metadata": {"name": name, "namespace": namespace}, "spec": spec});
+    let limits = json!({"writeLimits": {"namespace": {"entriesPerSecond": LIMIT, "policy": "Reject"}}});
+    let prefixes = json!({"prefixes": [format!("{indexed}/keyed")]});
+    nodes.apply(&json!([resource("LogNamespace", "default", limited, limits), resource("LogIndex", INDEX, indexed, prefixes)]))?;
+    let phase = || nodes.kubectl(&["get", "logindex", INDEX, "-n", indexed, "-o", "jsonpath={.status.phase}"]);
+    until("the named index is ready", LONG, async || Ok((phase()? == "Ready").then_some(()))).await
+}
+
 /// The running writers and readers.
 pub(crate) struct Oracle {
     shared: Arc<Shared>,
     tasks: JoinSet<()>,
+    workloads: Option<Workloads>,
+    started: Instant,
 }
 
 impl Oracle {
@@ -150,21 +196,30 @@ impl Oracle {
     pub(crate) async fn start(nodes: &Nodes, server: &Arc<Server>, load: Load) -> Result<Self> {
         let client = nodes.client().await?;
         let mut streams = Vec::new();
-        let writers = 2 * load.namespaces;
-        for number in 1..=load.namespaces {
+        let namespaces = load.namespaces + usize::from(load.has_all_workloads);
+        let writers = 2 * namespaces;
+        for number in 1..=namespaces {
             let namespace = format!("oracle-{number}");
             let connection = Arc::new(Connection::new(server, somebody(nodes, &client, "oracle", &namespace, &[READ, WRITE]).await?));
             for is_keyed in [true, false] {
                 let lines = load.lines.iter().skip(streams.len()).step_by(writers).cloned().collect();
                 let (namespace, connection) = (namespace.clone(), connection.clone());
-                streams.push(Stream { namespace, is_keyed, connection, lines, ledger: Mutex::default(), writes: Timeline::default() });
+                let (is_limited, index) = (number > load.namespaces, (load.has_all_workloads && streams.is_empty()).then_some(INDEX));
+                let (ledger, writes) = (Mutex::default(), Timeline::default());
+                streams.push(Stream { namespace, is_keyed, is_limited, index, connection, lines, ledger, writes });
             }
         }
+        if load.has_all_workloads {
+            define_index_and_limit(nodes, &streams[0].namespace, &streams[writers - 1].namespace).await?;
+        }
+        let started = Instant::now();
         let shared = Arc::new(Shared { streams, ..Shared::default() });
         let mut tasks: JoinSet<()> = (0..writers).map(|stream| shared.clone().write(stream, load.request_entries)).collect();
         tasks.spawn(shared.clone().count());
         tasks.spawn(shared.clone().check(StdRng::seed_from_u64(load.seed)));
-        let oracle = Self { shared, tasks };
+        let workloads =
+            if load.has_all_workloads { Some(Workloads::start(nodes, server, &load, &shared.violations, &mut tasks).await?) } else { None };
+        let oracle = Self { shared, tasks, workloads, started };
         oracle.works().await?;
         Ok(oracle)
     }
@@ -179,6 +234,10 @@ impl Oracle {
             counts: shared.counts.since(since),
             checks: shared.checks.since(since),
         }
+    }
+
+    pub(crate) fn violations(&self) -> Violations {
+        self.shared.violations.clone()
     }
 
     /// Pauses or resumes writing and reading.
@@ -207,21 +266,48 @@ impl Oracle {
         Ok(())
     }
 
-    /// Stops the writers and compares their ledgers with the stored entries. The error names any lost or duplicated entry.
+    /// Reads back the entries since the last checkpoint, and checks the other workloads. Returns the totals.
+    pub(crate) async fn checkpoint(&self) -> Result<String> {
+        let others = self.verify_workloads().await?;
+        Ok(self.read_back().await? + &others)
+    }
+
+    /// Stops the writers and compares their whole ledgers with the stored entries. The error names any lost or duplicated entry.
     pub(crate) async fn judge(mut self) -> Result<String> {
         self.works().await?;
+        let others = self.verify_workloads().await?;
         self.tasks.shutdown().await;
+        self.shared.streams.iter().for_each(|stream| stream.ledger.lock().verified = 0);
+        Ok(self.read_back().await? + &others)
+    }
+
+    async fn read_back(&self) -> Result<String> {
         let (mut acknowledged, mut unknown) = (0, 0);
         for stream in &self.shared.streams {
             let ledger = stream.ledger.lock().clone();
-            for first in (0..ledger.ended).step_by(WINDOW_MAX) {
-                let read = async || checks::window(stream, first..ledger.ended.min(first + WINDOW_MAX), None).await.map(Some);
+            for first in (ledger.verified..ledger.ended).step_by(WINDOW_MAX) {
+                let read = async || checks::window(stream, first..ledger.ended.min(first + WINDOW_MAX), None, None).await.map(Some);
                 self.shared.note(stream, until("all entries are read", LONG, read).await?);
             }
+            stream.ledger.lock().verified = ledger.ended;
             acknowledged += ledger.ended - ledger.unknown.len();
             unknown += ledger.unknown.len();
         }
         self.all_answers_were_right()?;
-        Ok(format!("{acknowledged} acknowledged entries are there once each; {unknown} without a key were given up"))
+        Ok(format!("{acknowledged} acknowledged entries are stored exactly once; {unknown} without a key were abandoned"))
+    }
+
+    async fn verify_workloads(&self) -> Result<String> {
+        let Some(workloads) = &self.workloads else { return Ok(String::new()) };
+        let limited = self.shared.streams.iter().filter(|stream| stream.is_limited).map(|stream| stream.ledger.lock().clone());
+        let (accepted, rejections) =
+            limited.fold((0, 0), |(accepted, rejections), ledger| (accepted + ledger.ended - ledger.unknown.len(), rejections + ledger.rejections));
+        let rate = accepted as f64 / self.started.elapsed().as_secs_f64();
+        // Each new coordinator starts with an empty budget, and the limit applies shortly after the writers start.
+        ensure!(rate < 1.2 * LIMIT as f64 && rejections > 0, "{rate:.1} entries a second passed a limit of {LIMIT}, with {rejections} rejections");
+        let index_checks = self.shared.index_checks.load(Ordering::Relaxed);
+        ensure!(index_checks > 0, "no query of the named index succeeded");
+        let limit = format!("{rate:.1} entries a second under a limit of {LIMIT}, {rejections} rejections");
+        Ok(format!("; {}; {index_checks} queries of a named index; {limit}", workloads.verify().await?))
     }
 }

@@ -1,6 +1,9 @@
 //! Injects faults into three indexers on three nodes while the oracle checks results: each fault once, then at random until the time is up.
 //!
-//! A wrong result fails the run immediately. A missed availability target is counted, and fails the run at the end.
+//! A wrong result fails the run immediately. A missed availability target is counted, and fails the run at the end. A run continues on a new
+//! cluster after an interruption, or when its cluster reaches the disk limit.
+
+mod progress;
 
 use crate::failure::{Context, Result, ensure};
 use crate::faults;
@@ -9,6 +12,7 @@ use crate::nodes::Nodes;
 use crate::oracle::{Load, Oracle};
 use crate::quickstart::{NAMESPACE, Quickstart};
 use crate::story::{ProgressReporter, begin};
+use progress::{Pass, Progress, Tally};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -17,6 +21,7 @@ use siltstone_testkit::s3_proxy::{Outage, ProxyFaults, S3Proxy};
 use siltstone_testkit::{all_real_lines, own_lines};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// The maximum write pause after a pod or node is lost, or after the object store returns.
@@ -31,7 +36,19 @@ const NODE_AWAY: Duration = Duration::from_secs(50);
 /// Errors within this time after a fault are attributed to it.
 const AFTERMATH: Duration = Duration::from_secs(5);
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// How often all new entries are read back and the progress is saved.
+const CHECKPOINT_EVERY: Duration = Duration::from_secs(600);
+
+pub(crate) struct ChaosOptions {
+    pub(crate) seed: u64,
+    /// The total time under load, including that of interrupted runs.
+    pub(crate) length: Duration,
+    /// A cluster that uses more disk at a checkpoint is replaced.
+    pub(crate) disk_bytes_max: u64,
+    pub(crate) progress_file: PathBuf,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Fault {
     Kill,
     Pause,
@@ -66,61 +83,86 @@ impl Fault {
     }
 }
 
-/// The combined results of all faults of one kind.
-#[derive(Default)]
-struct Tally {
-    times: usize,
-    missed: usize,
-    failed_reads: usize,
-    longest_pause: Duration,
-}
-
 struct Chaos<'n> {
     quickstart: Quickstart<'n>,
     oracle: Oracle,
     proxy: S3Proxy,
     random: StdRng,
     version: &'static str,
-    tallies: BTreeMap<Fault, Tally>,
+    tallies: BTreeMap<String, Tally>,
 }
 
-/// Injects faults for `length`, each at least once, and returns the number of steps. Fails if a result is wrong, the cluster does not recover, or
-/// a target is missed.
-pub(crate) async fn run(nodes: &Nodes, seed: u64, length: Duration) -> Result<usize> {
+/// Injects faults until the run is complete, and returns the number of steps. Fails if a result is wrong, a cluster does not recover, or a target
+/// is missed.
+pub(crate) async fn run(nodes: &Nodes, options: &ChaosOptions) -> Result<usize> {
     ensure!(nodes.are_ours, "chaos loses nodes and kills processes, so it needs a cluster of its own");
-    let mut teller = ProgressReporter::new();
-    let files = tempfile::tempdir()?;
-    let (quickstart, server) = begin(nodes, &mut teller, files.path()).await?;
-    let store = nodes.kubectl(&["get", "service", "s3", "-n", NAMESPACE, "-o", "jsonpath={.spec.clusterIP}:{.spec.ports[0].port}"])?;
-    let proxy = S3Proxy::start(SocketAddr::new(nodes.own_address()?, 0), store.parse()?).context("start the proxy before the object store")?;
-    quickstart.patch(&json!({"metadata": {"replicas": 3}, "indexers": {"replicas": 3}, "store": {"endpoint": proxy.endpoint()}}))?;
-    quickstart.spread(OLD).await?;
-
-    let (kind, lines) = all_real_lines("logs.jsonl.gz").map_or_else(|| ("generated", own_lines(200_000)), |lines| ("real", lines));
-    let load = Load { namespaces: 4, request_entries: 50, lines, seed };
-    teller.tell(&format!("seed {seed}: {} {kind} lines are written over and over to {} namespaces", load.lines.len(), load.namespaces));
-    let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, load).await?;
-    let begun = Instant::now();
-    tokio::time::sleep(AFTERMATH).await;
-    teller.tell(&format!("without a fault: {}", oracle.stopped(begun)));
-
-    let mut chaos = Chaos { quickstart, oracle, proxy, random: StdRng::seed_from_u64(seed), version: OLD, tallies: BTreeMap::new() };
-    for fault in Fault::ALL {
-        teller.tell(&chaos.round(fault).await.context(fault.name())?);
+    let (mut teller, mut progress) = (ProgressReporter::new(), Progress::load(&options.progress_file)?);
+    teller.tell(&format!("{} has {:.2} completed hours", options.progress_file.display(), progress.hours()));
+    while progress.verified() < options.length {
+        let files = tempfile::tempdir()?;
+        let seed = options.seed + progress.passes.len() as u64;
+        let chaos = Chaos::start(nodes, &mut teller, files.path(), seed, progress.tallies.clone()).await?;
+        let violations = chaos.oracle.violations();
+        progress.passes.push(Pass::default());
+        let outcome = chaos.pass(options, &mut teller, &mut progress).await;
+        progress.wrong_results = violations.lock().clone();
+        progress.passes.last_mut().context("there is no pass")?.error = outcome.as_ref().err().map(ToString::to_string);
+        progress.save(&options.progress_file)?;
+        outcome?;
+        if progress.verified() < options.length {
+            nodes.recreate()?;
+        }
     }
-    while begun.elapsed() < length {
-        let fault = *Fault::ALL.choose(&mut chaos.random).context("there are no faults")?;
-        teller.tell(&chaos.round(fault).await.context(fault.name())?);
-    }
-    print_table(&chaos.tallies);
-    let minutes = begun.elapsed().as_secs() / 60;
-    teller.tell(&format!("in {minutes} minutes no answer was wrong: {}", chaos.oracle.judge().await?));
-    let missed: usize = chaos.tallies.values().map(|tally| tally.missed).sum();
-    ensure!(missed == 0, "{missed} faults missed a bar");
+    progress.print();
+    teller.tell(&format!("no result was wrong in {:.2} hours", progress.hours()));
+    // The next run starts from zero.
+    std::fs::rename(&options.progress_file, options.progress_file.with_extension("done.json"))?;
+    let missed: usize = progress.tallies.values().map(|tally| tally.missed).sum();
+    let failed = progress.passes.iter().filter(|pass| pass.error.is_some()).count();
+    ensure!(missed + failed == 0, "{missed} faults missed a target, and {failed} clusters failed");
     Ok(teller.steps)
 }
 
-impl Chaos<'_> {
+impl<'n> Chaos<'n> {
+    async fn start(nodes: &'n Nodes, teller: &mut ProgressReporter, files: &Path, seed: u64, tallies: BTreeMap<String, Tally>) -> Result<Self> {
+        let (quickstart, server) = begin(nodes, teller, files).await?;
+        let store = nodes.kubectl(&["get", "service", "s3", "-n", NAMESPACE, "-o", "jsonpath={.spec.clusterIP}:{.spec.ports[0].port}"])?;
+        let proxy = S3Proxy::start(SocketAddr::new(nodes.own_address()?, 0), store.parse()?).context("failed to start the S3 proxy")?;
+        quickstart.patch(&json!({"metadata": {"replicas": 3}, "indexers": {"replicas": 3}, "store": {"endpoint": proxy.endpoint()}}))?;
+        quickstart.spread(OLD).await?;
+
+        let (kind, lines) = all_real_lines("logs.jsonl.gz").map_or_else(|| ("generated", own_lines(200_000)), |lines| ("real", lines));
+        let load = Load { namespaces: 4, request_entries: 50, lines, seed, has_all_workloads: true };
+        teller.tell(&format!("seed {seed}: {} {kind} lines are written repeatedly to {} namespaces", load.lines.len(), load.namespaces));
+        let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, load).await?;
+        Ok(Self { quickstart, oracle, proxy, random: StdRng::seed_from_u64(seed), version: OLD, tallies })
+    }
+
+    /// Injects each fault once, then random ones until the run is complete or the cluster reaches the disk limit.
+    async fn pass(mut self, options: &ChaosOptions, teller: &mut ProgressReporter, progress: &mut Progress) -> Result<()> {
+        let (begun, length) = (Instant::now(), options.length.saturating_sub(progress.verified()));
+        let mut record = |verified: Duration, totals: String, tallies: &BTreeMap<String, Tally>| {
+            *progress.passes.last_mut().context("there is no pass")? = Pass { verified, totals, error: None };
+            progress.tallies = tallies.clone();
+            progress.save(&options.progress_file).map(|()| progress.hours())
+        };
+        let (mut first_faults, mut last_checkpoint) = (Fault::ALL.into_iter(), Duration::ZERO);
+        while let Some(fault) = first_faults.next().or_else(|| Fault::ALL.choose(&mut self.random).copied().filter(|_| begun.elapsed() < length)) {
+            teller.tell(&self.round(fault).await.context(fault.name())?);
+            if begun.elapsed() > last_checkpoint + CHECKPOINT_EVERY {
+                last_checkpoint = begun.elapsed();
+                let totals = self.oracle.checkpoint().await?;
+                let (hours, disk_bytes) = (record(last_checkpoint, totals.clone(), &self.tallies)?, self.quickstart.nodes.disk_bytes()?);
+                teller.tell(&format!("checkpoint at {hours:.2} hours, with {} MiB on disk: {totals}", disk_bytes >> 20));
+                if disk_bytes > options.disk_bytes_max {
+                    break;
+                }
+            }
+        }
+        let verified = begun.elapsed();
+        record(verified, self.oracle.judge().await?, &self.tallies).map(drop)
+    }
+
     /// Injects one fault and waits for recovery. Returns a description of the impact on clients.
     async fn round(&mut self, fault: Fault) -> Result<String> {
         let since = Instant::now();
@@ -147,12 +189,12 @@ impl Chaos<'_> {
         });
         let misses = [
             failed_reads.first().map(|error| format!("{} reads failed, first: {error}", failed_reads.len())),
-            failed_writes.first().map(|error| format!("{} writes failed as they may not, first: {error}", failed_writes.len())),
+            failed_writes.first().map(|error| format!("{} writes failed, first: {error}", failed_writes.len())),
             fault.pause_max().filter(|most| pause > *most).map(|most| format!("writes paused for more than {} s", most.as_secs())),
         ];
         told.extend(misses.iter().flatten().map(|miss| format!("\n          MISSED: {miss}")));
 
-        let tally = self.tallies.entry(fault).or_default();
+        let tally = self.tallies.entry(fault.name().to_owned()).or_default();
         tally.times += 1;
         tally.missed += usize::from(misses.iter().any(Option::is_some));
         tally.failed_reads += failed_reads.len();
@@ -191,7 +233,7 @@ impl Chaos<'_> {
             Fault::SlowStore => self.disturb_store(ProxyFaults { delay: Duration::from_millis(60), ..ProxyFaults::default() }).await,
             Fault::FailingStore => self.disturb_store(ProxyFaults { failing_share: 0.05, ..ProxyFaults::default() }).await,
             Fault::LoseStore => {
-                let is_silent = self.tallies.get(&fault).is_some_and(|tally| tally.times % 2 == 1);
+                let is_silent = self.tallies.get(fault.name()).is_some_and(|tally| tally.times % 2 == 1);
                 let (outage, detail) = if is_silent { (Outage::Silent, " (it is silent)") } else { (Outage::Closed, " (it hangs up)") };
                 self.disturb_store(ProxyFaults { outage: Some(outage), ..ProxyFaults::default() }).await;
                 return Ok(detail.to_owned());
@@ -205,13 +247,4 @@ impl Chaos<'_> {
         tokio::time::sleep(STORE_FAULT).await;
         self.proxy.set(ProxyFaults::default());
     }
-}
-
-fn print_table(tallies: &BTreeMap<Fault, Tally>) {
-    println!("\nfault                 times  missed  failed reads (bar 0)  longest pause of writes");
-    for (fault, Tally { times, missed, failed_reads, longest_pause }) in tallies {
-        let bar = fault.pause_max().map(|most| format!(" (bar {} s)", most.as_secs())).unwrap_or_default();
-        println!("{:<21} {times:>5}  {missed:>6}  {failed_reads:>20}  {:.1} s{bar}", fault.name(), longest_pause.as_secs_f64());
-    }
-    println!("While S3 is gone only reads of what is cached count, and the pause of writes counts from its return.\n");
 }
