@@ -4,19 +4,11 @@
 
 use super::group::MachineLock;
 use crate::support::vectors::{npy, numbers};
-use siltstone_loggen::{Config, Generator, LogEntry};
 use std::fmt::Write as _;
 use std::ops::Range;
 use std::path::Path;
+use std::process::Command;
 use tempfile::TempDir;
-
-/// 2026-01-10T00:00:00Z, the end of the generated logs.
-const END_MS: i64 = 1_768_003_200_000;
-
-const LOGS: u64 = 560;
-
-/// The generated logs are split into this many files.
-const LOG_FILES: usize = 5;
 
 /// Row ranges of the files with vectors. The last file is imported by a recorded command.
 const SHARDS: [Range<usize>; 3] = [0..60, 60..100, 100..110];
@@ -118,18 +110,9 @@ fn shards(dir: &Path, number: usize) {
 
 /// Writes all input files into a directory.
 pub fn write_all(dir: &Path) {
-    let mut generator = Generator::new(&Config::day(6, LOGS, END_MS));
-    let mut files = vec![Vec::new(); LOG_FILES];
-    let (mut entry, mut number) = (LogEntry::default(), 0);
-    while generator.next_into(&mut entry) {
-        if ["shop", "payments"].contains(&entry.namespace) {
-            entry.write_ndjson(&mut files[number * LOG_FILES / LOGS as usize]);
-        }
-        number += 1;
-    }
-    for (number, lines) in files.iter().enumerate() {
-        write(dir, &format!("logs-{number}.ndjson"), lines);
-    }
+    // `logs-0.ndjson` to `logs-4.ndjson` are stored, because the generator's output changes.
+    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/logs.tar.gz");
+    assert!(Command::new("tar").arg("-xmzf").arg(archive).arg("-C").arg(dir).status().unwrap().success());
     write(dir, "typed.ndjson", TYPED);
     write(dir, "odd.txt", odd_lines());
     write(dir, "later.ndjson", LATER);
