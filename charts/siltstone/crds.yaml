@@ -53,6 +53,143 @@ spec:
           spec:
             description: Desired state of the SearchCluster.
             properties:
+              audit:
+                description: "Audit log: one JSON line per call, on the standard output of the indexers. An empty object enables it. Default: disabled."
+                nullable: true
+                properties:
+                  level:
+                    description: "Calls to record in addition to denied ones: Changes (deletes, settings and sign-ins), Reads (also searches, exports and tails) or All (also\nwrites of entries). Default: Reads."
+                    enum:
+                    - Changes
+                    - Reads
+                    - All
+                    - null
+                    nullable: true
+                    type: string
+                  omitQueries:
+                    description: "Leave the text of queries out. The query of a delete is never recorded. Default: false."
+                    nullable: true
+                    type: boolean
+                type: object
+              backups:
+                description: "Scheduled backups, and their copy in another bucket. Default: a daily backup, of which three are retained. A cluster that was created by\nan operator without this field has no scheduled backups until it is set."
+                nullable: true
+                properties:
+                  copyTo:
+                    description: "Another bucket that mirrors all backups of this cluster, including those of SearchBackups, with their logs. To change the bucket or\nprefix, remove this field first. Default: backups are not copied."
+                    nullable: true
+                    properties:
+                      account:
+                        description: Name of the Azure storage account. Immutable.
+                        maxLength: 24
+                        minLength: 3
+                        nullable: true
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must contain only a-z and 0-9
+                          rule: "self.matches('^[a-z0-9]+$')"
+                      bucket:
+                        description: Name of an existing bucket or Azure container. Immutable.
+                        maxLength: 63
+                        minLength: 3
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "must contain only a-z, 0-9, ., _ and -, and start and end with a letter or digit"
+                          rule: "self.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')"
+                      caConfigMapName:
+                        description: "Name of a ConfigMap whose ca.crt key contains CA certificates to trust for the store, in addition to the public ones."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      endpoint:
+                        description: "URL of the server, such as `http://minio.storage:9000` or `https://[fd00::1]:9000`. Default: the provider's public endpoint."
+                        maxLength: 300
+                        nullable: true
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "must be an HTTP or HTTPS URL, such as http://minio.storage:9000"
+                          rule: "self.matches('^https?://([[][0-9A-Fa-f:.]+[]]|[A-Za-z0-9.:_/-])[A-Za-z0-9.:_/-]*$')"
+                      prefix:
+                        description: "Key prefix in the bucket that only this cluster uses, such as team-a/logs. Immutable. Default: the root of the bucket."
+                        maxLength: 200
+                        minLength: 1
+                        nullable: true
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "must be slash-separated segments of A-Z a-z 0-9 . _ = -, such as team-a/logs"
+                          rule: "self.matches('^[A-Za-z0-9._=-]+(/[A-Za-z0-9._=-]+)*$')"
+                      provider:
+                        description: "Storage service: S3 (AWS or a compatible server), GCS or Azure. Immutable. Default: S3."
+                        enum:
+                        - S3
+                        - GCS
+                        - Azure
+                        - null
+                        nullable: true
+                        type: string
+                      region:
+                        description: "Region of an S3 bucket, such as eu-central-1."
+                        maxLength: 50
+                        minLength: 1
+                        nullable: true
+                        type: string
+                        x-kubernetes-validations:
+                        - message: "must be a region name, such as eu-central-1"
+                          rule: "self.matches('^[a-z0-9-]+$')"
+                      secretName:
+                        description: "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (S3), GOOGLE_SERVICE_ACCOUNT_KEY (GCS) or\nAZURE_STORAGE_ACCOUNT_KEY (Azure). Default: the workload identity of the pods' ServiceAccounts."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      serviceAccountAnnotations:
+                        additionalProperties:
+                          type: string
+                        description: "Annotations that give the pods' ServiceAccounts an identity, such as eks.amazonaws.com/role-arn or azure.workload.identity/client-id. EKS\nPod Identity and GKE need none. Mutually exclusive with secretName."
+                        maxProperties: 10
+                        nullable: true
+                        type: object
+                    required:
+                    - bucket
+                    type: object
+                    x-kubernetes-validations:
+                    - message: secretName (keys) and serviceAccountAnnotations (workload identity) are mutually exclusive
+                      rule: "!(has(self.secretName) && has(self.serviceAccountAnnotations))"
+                    - message: "bucket and prefix are immutable because the logs are stored there: create a new SearchCluster to use another store"
+                      rule: "self.bucket == oldSelf.bucket && has(self.prefix) == has(oldSelf.prefix) && (!has(self.prefix) || self.prefix == oldSelf.prefix)"
+                    - message: "provider is immutable because the logs are stored there: create a new SearchCluster to use another store"
+                      rule: "(has(self.provider) ? self.provider : 'S3') == (has(oldSelf.provider) ? oldSelf.provider : 'S3')"
+                    - message: "account is immutable because the logs are stored there: create a new SearchCluster to use another store"
+                      rule: "!has(self.account) || !has(oldSelf.account) || self.account == oldSelf.account"
+                    - message: "account is required with provider Azure, and not allowed with other providers"
+                      rule: "has(self.account) == (has(self.provider) && self.provider == 'Azure')"
+                    - message: region is only allowed with provider S3
+                      rule: "!has(self.region) || !has(self.provider) || self.provider == 'S3'"
+                    - message: only a GCS bucket may have _ in its name
+                      rule: "!self.bucket.contains('_') || (has(self.provider) && self.provider == 'GCS')"
+                    - message: an Azure container may not have . in its name
+                      rule: "!has(self.account) || !self.bucket.contains('.')"
+                  enabled:
+                    description: "Whether the operator takes scheduled backups, named Auto-TIME. Setting it to false also removes them. Default: true."
+                    nullable: true
+                    type: boolean
+                  keep:
+                    description: "Number of scheduled backups to retain. Deleted and expired entries stay in the bucket until their last backup is removed. Default: 3."
+                    format: int32
+                    maximum: 1000.0
+                    minimum: 1.0
+                    nullable: true
+                    type: integer
+                  schedule:
+                    description: "Cron schedule in UTC (minute, hour, day, month, weekday). Default: \"0 2 * * *\", every day at 02:00."
+                    maxLength: 100
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "must be five cron fields, such as 0 2 * * *"
+                      rule: "self.matches('^ *([0-9*,/-]+ +){4}[0-9*,/-]+ *$')"
+                type: object
               costs:
                 description: Prices and team assignment for cost reports.
                 nullable: true
@@ -120,7 +257,7 @@ spec:
                     type: string
                 type: object
               deletionPolicy:
-                description: "What happens to metadata volumes when a member is removed or the cluster is deleted: Retain keeps them, and Delete deletes them. Data in\nthe object store is kept in both cases. Default: Retain."
+                description: "What happens to metadata volumes when a member is removed or the cluster is deleted: Retain keeps them, and Delete deletes them. Data in\nthe object store is kept in both cases. The Secret of the CA is kept or deleted with the cluster's volumes. Default: Retain."
                 enum:
                 - Retain
                 - Delete
@@ -131,6 +268,282 @@ spec:
                 description: "Embedders: optional dedicated pods that compute vectors for semantic search, instead of the indexers."
                 nullable: true
                 properties:
+                  podTemplate:
+                    description: "Additions to the pods of embedders, on top of spec.podTemplate."
+                    nullable: true
+                    properties:
+                      affinity:
+                        description: "Affinity rules, as in a Pod spec. They replace pods.affinity and the default spreading."
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations. AppArmor annotations and keys under siltstone.dev/ are ignored.
+                        maxProperties: 50
+                        type: object
+                      args:
+                        description: Additional command-line flags of the siltstone container. Metadata members accept different flags than the other pools.
+                        items:
+                          type: string
+                        maxItems: 50
+                        type: array
+                      env:
+                        description: "Environment variables of the siltstone container. They replace the operator's variables of the same name."
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              type: string
+                            value:
+                              description: Its value.
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: "Source of its value, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 50
+                        type: array
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: "Additional labels. The operator's own labels cannot be changed."
+                        maxProperties: 50
+                        type: object
+                      nodeSelector:
+                        additionalProperties:
+                          type: string
+                        description: Node labels that are required in addition to pods.nodeSelector.
+                        maxProperties: 20
+                        type: object
+                      priorityClassName:
+                        description: "Name of a PriorityClass. Default: pods.priorityClassName."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      runtimeClassName:
+                        description: "Name of a RuntimeClass, such as nvidia."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      securityContext:
+                        description: User and group IDs of all containers.
+                        nullable: true
+                        properties:
+                          assignedIds:
+                            description: "Omit the IDs that are not set here, so that the platform assigns them. Default: true on OpenShift, otherwise false."
+                            nullable: true
+                            type: boolean
+                          fsGroup:
+                            description: "Group that owns the volumes. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsGroup:
+                            description: "Group ID. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsUser:
+                            description: "User ID, which cannot be root. Default: 1000."
+                            format: int32
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      sidecars:
+                        description: "Containers that start before the siltstone container and stop after it. They run unprivileged, with a read-only root file system."
+                        items:
+                          description: A sidecar container.
+                          properties:
+                            args:
+                              description: Its arguments.
+                              items:
+                                type: string
+                              type: array
+                            command:
+                              description: "Its command. Default: the image's entry point."
+                              items:
+                                type: string
+                              type: array
+                            env:
+                              description: Its environment variables.
+                              items:
+                                description: An environment variable.
+                                properties:
+                                  name:
+                                    description: Name of the variable.
+                                    type: string
+                                  value:
+                                    description: Its value.
+                                    nullable: true
+                                    type: string
+                                  valueFrom:
+                                    description: "Source of its value, as in a Pod spec."
+                                    nullable: true
+                                    type: object
+                                    x-kubernetes-preserve-unknown-fields: true
+                                required:
+                                - name
+                                type: object
+                              type: array
+                            image:
+                              description: Its image.
+                              type: string
+                            name:
+                              description: Name of the container.
+                              type: string
+                            resources:
+                              description: Its compute resources.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            volumeMounts:
+                              description: Its volume mounts.
+                              items:
+                                description: A volume mount.
+                                properties:
+                                  mountPath:
+                                    description: Path in the container.
+                                    type: string
+                                  name:
+                                    description: Name of the volume.
+                                    type: string
+                                  readOnly:
+                                    description: "Whether the mount is read-only. Default: false."
+                                    nullable: true
+                                    type: boolean
+                                  subPath:
+                                    description: "Path in the volume. Default: its root."
+                                    nullable: true
+                                    type: string
+                                required:
+                                - mountPath
+                                - name
+                                type: object
+                              type: array
+                          required:
+                          - image
+                          - name
+                          type: object
+                        maxItems: 5
+                        type: array
+                      tolerations:
+                        description: Tolerations in addition to pods.tolerations.
+                        items:
+                          description: "A toleration, as in a Pod spec."
+                          properties:
+                            effect:
+                              description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              nullable: true
+                              type: string
+                            key:
+                              description: Key of the taint to tolerate.
+                              nullable: true
+                              type: string
+                            operator:
+                              description: "How the value is matched: Exists or Equal."
+                              nullable: true
+                              type: string
+                            tolerationSeconds:
+                              description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
+                              format: int64
+                              nullable: true
+                              type: integer
+                            value:
+                              description: "Value of the taint to tolerate, if the operator is Equal."
+                              nullable: true
+                              type: string
+                          type: object
+                        maxItems: 20
+                        type: array
+                      topologySpreadConstraints:
+                        description: "Constraints as in a Pod spec. One without a labelSelector counts the pods of its pool. Default: nodes and zones are spread where possible."
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 5
+                        type: array
+                      volumeMounts:
+                        description: Additional mounts of the siltstone container.
+                        items:
+                          description: A volume mount.
+                          properties:
+                            mountPath:
+                              description: Path in the container.
+                              type: string
+                            name:
+                              description: Name of the volume.
+                              type: string
+                            readOnly:
+                              description: "Whether the mount is read-only. Default: false."
+                              nullable: true
+                              type: boolean
+                            subPath:
+                              description: "Path in the volume. Default: its root."
+                              nullable: true
+                              type: string
+                          required:
+                          - mountPath
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                      volumes:
+                        description: Additional volumes.
+                        items:
+                          description: A volume with exactly one source.
+                          properties:
+                            configMap:
+                              description: "A ConfigMap, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            csi:
+                              description: "An inline CSI volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            emptyDir:
+                              description: "A temporary directory, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            name:
+                              description: "Name of the volume. It must differ from the operator's volumes, such as data, tls and tmp."
+                              type: string
+                            persistentVolumeClaim:
+                              description: "An existing PersistentVolumeClaim, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            projected:
+                              description: "A projected volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            secret:
+                              description: "A Secret, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                    type: object
                   replicas:
                     description: "Number of embedders, from 0 to 100. With 0, the indexers compute the vectors. Default: 0."
                     format: int32
@@ -153,6 +566,12 @@ spec:
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
                           memory:
                             description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
@@ -166,6 +585,12 @@ spec:
                         properties:
                           cpu:
                             description: "CPU in cores, such as 500m or 2."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -219,12 +644,288 @@ spec:
                     x-kubernetes-validations:
                     - message: "must be a positive amount in quotes, such as '4.10'"
                       rule: "self.matches('^[0-9]{1,9}([.][0-9]{1,6})?$') && self.matches('[1-9]')"
-                  pods:
-                    description: "Scheduling and image pull settings for workers. If set, replaces spec.pods entirely. Default: spec.pods."
+                  podTemplate:
+                    description: "Additions to the pods of workers, on top of spec.podTemplate."
                     nullable: true
                     properties:
                       affinity:
-                        description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes where possible."
+                        description: "Affinity rules, as in a Pod spec. They replace pods.affinity and the default spreading."
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations. AppArmor annotations and keys under siltstone.dev/ are ignored.
+                        maxProperties: 50
+                        type: object
+                      args:
+                        description: Additional command-line flags of the siltstone container. Metadata members accept different flags than the other pools.
+                        items:
+                          type: string
+                        maxItems: 50
+                        type: array
+                      env:
+                        description: "Environment variables of the siltstone container. They replace the operator's variables of the same name."
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              type: string
+                            value:
+                              description: Its value.
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: "Source of its value, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 50
+                        type: array
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: "Additional labels. The operator's own labels cannot be changed."
+                        maxProperties: 50
+                        type: object
+                      nodeSelector:
+                        additionalProperties:
+                          type: string
+                        description: Node labels that are required in addition to pods.nodeSelector.
+                        maxProperties: 20
+                        type: object
+                      priorityClassName:
+                        description: "Name of a PriorityClass. Default: pods.priorityClassName."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      runtimeClassName:
+                        description: "Name of a RuntimeClass, such as nvidia."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      securityContext:
+                        description: User and group IDs of all containers.
+                        nullable: true
+                        properties:
+                          assignedIds:
+                            description: "Omit the IDs that are not set here, so that the platform assigns them. Default: true on OpenShift, otherwise false."
+                            nullable: true
+                            type: boolean
+                          fsGroup:
+                            description: "Group that owns the volumes. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsGroup:
+                            description: "Group ID. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsUser:
+                            description: "User ID, which cannot be root. Default: 1000."
+                            format: int32
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      sidecars:
+                        description: "Containers that start before the siltstone container and stop after it. They run unprivileged, with a read-only root file system."
+                        items:
+                          description: A sidecar container.
+                          properties:
+                            args:
+                              description: Its arguments.
+                              items:
+                                type: string
+                              type: array
+                            command:
+                              description: "Its command. Default: the image's entry point."
+                              items:
+                                type: string
+                              type: array
+                            env:
+                              description: Its environment variables.
+                              items:
+                                description: An environment variable.
+                                properties:
+                                  name:
+                                    description: Name of the variable.
+                                    type: string
+                                  value:
+                                    description: Its value.
+                                    nullable: true
+                                    type: string
+                                  valueFrom:
+                                    description: "Source of its value, as in a Pod spec."
+                                    nullable: true
+                                    type: object
+                                    x-kubernetes-preserve-unknown-fields: true
+                                required:
+                                - name
+                                type: object
+                              type: array
+                            image:
+                              description: Its image.
+                              type: string
+                            name:
+                              description: Name of the container.
+                              type: string
+                            resources:
+                              description: Its compute resources.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            volumeMounts:
+                              description: Its volume mounts.
+                              items:
+                                description: A volume mount.
+                                properties:
+                                  mountPath:
+                                    description: Path in the container.
+                                    type: string
+                                  name:
+                                    description: Name of the volume.
+                                    type: string
+                                  readOnly:
+                                    description: "Whether the mount is read-only. Default: false."
+                                    nullable: true
+                                    type: boolean
+                                  subPath:
+                                    description: "Path in the volume. Default: its root."
+                                    nullable: true
+                                    type: string
+                                required:
+                                - mountPath
+                                - name
+                                type: object
+                              type: array
+                          required:
+                          - image
+                          - name
+                          type: object
+                        maxItems: 5
+                        type: array
+                      tolerations:
+                        description: Tolerations in addition to pods.tolerations.
+                        items:
+                          description: "A toleration, as in a Pod spec."
+                          properties:
+                            effect:
+                              description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              nullable: true
+                              type: string
+                            key:
+                              description: Key of the taint to tolerate.
+                              nullable: true
+                              type: string
+                            operator:
+                              description: "How the value is matched: Exists or Equal."
+                              nullable: true
+                              type: string
+                            tolerationSeconds:
+                              description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
+                              format: int64
+                              nullable: true
+                              type: integer
+                            value:
+                              description: "Value of the taint to tolerate, if the operator is Equal."
+                              nullable: true
+                              type: string
+                          type: object
+                        maxItems: 20
+                        type: array
+                      topologySpreadConstraints:
+                        description: "Constraints as in a Pod spec. One without a labelSelector counts the pods of its pool. Default: nodes and zones are spread where possible."
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 5
+                        type: array
+                      volumeMounts:
+                        description: Additional mounts of the siltstone container.
+                        items:
+                          description: A volume mount.
+                          properties:
+                            mountPath:
+                              description: Path in the container.
+                              type: string
+                            name:
+                              description: Name of the volume.
+                              type: string
+                            readOnly:
+                              description: "Whether the mount is read-only. Default: false."
+                              nullable: true
+                              type: boolean
+                            subPath:
+                              description: "Path in the volume. Default: its root."
+                              nullable: true
+                              type: string
+                          required:
+                          - mountPath
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                      volumes:
+                        description: Additional volumes.
+                        items:
+                          description: A volume with exactly one source.
+                          properties:
+                            configMap:
+                              description: "A ConfigMap, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            csi:
+                              description: "An inline CSI volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            emptyDir:
+                              description: "A temporary directory, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            name:
+                              description: "Name of the volume. It must differ from the operator's volumes, such as data, tls and tmp."
+                              type: string
+                            persistentVolumeClaim:
+                              description: "An existing PersistentVolumeClaim, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            projected:
+                              description: "A projected volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            secret:
+                              description: "A Secret, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                    type: object
+                  pods:
+                    description: "Scheduling and image pull settings for workers. If set, replaces spec.pods, except that imagePullSecrets are inherited. Default: spec.pods."
+                    nullable: true
+                    properties:
+                      affinity:
+                        description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes and zones where possible."
                         nullable: true
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
@@ -299,6 +1000,12 @@ spec:
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
                           memory:
                             description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
@@ -312,6 +1019,12 @@ spec:
                         properties:
                           cpu:
                             description: "CPU in cores, such as 500m or 2."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -354,6 +1067,10 @@ spec:
                 - schedule
                 - timeZone
                 type: object
+              hibernated:
+                description: "Stop all pods and keep the data. Logs cannot be ingested or searched, and backups fail. Default: false."
+                nullable: true
+                type: boolean
               image:
                 description: "Full container image reference, such as registry.example/siltstone:0.2.0. Mutually exclusive with version."
                 maxLength: 500
@@ -396,6 +1113,282 @@ spec:
                     x-kubernetes-validations:
                     - message: must be at least 1
                       rule: "self >= 1"
+                  podTemplate:
+                    description: "Additions to the pods of indexers, on top of spec.podTemplate."
+                    nullable: true
+                    properties:
+                      affinity:
+                        description: "Affinity rules, as in a Pod spec. They replace pods.affinity and the default spreading."
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations. AppArmor annotations and keys under siltstone.dev/ are ignored.
+                        maxProperties: 50
+                        type: object
+                      args:
+                        description: Additional command-line flags of the siltstone container. Metadata members accept different flags than the other pools.
+                        items:
+                          type: string
+                        maxItems: 50
+                        type: array
+                      env:
+                        description: "Environment variables of the siltstone container. They replace the operator's variables of the same name."
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              type: string
+                            value:
+                              description: Its value.
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: "Source of its value, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 50
+                        type: array
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: "Additional labels. The operator's own labels cannot be changed."
+                        maxProperties: 50
+                        type: object
+                      nodeSelector:
+                        additionalProperties:
+                          type: string
+                        description: Node labels that are required in addition to pods.nodeSelector.
+                        maxProperties: 20
+                        type: object
+                      priorityClassName:
+                        description: "Name of a PriorityClass. Default: pods.priorityClassName."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      runtimeClassName:
+                        description: "Name of a RuntimeClass, such as nvidia."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      securityContext:
+                        description: User and group IDs of all containers.
+                        nullable: true
+                        properties:
+                          assignedIds:
+                            description: "Omit the IDs that are not set here, so that the platform assigns them. Default: true on OpenShift, otherwise false."
+                            nullable: true
+                            type: boolean
+                          fsGroup:
+                            description: "Group that owns the volumes. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsGroup:
+                            description: "Group ID. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsUser:
+                            description: "User ID, which cannot be root. Default: 1000."
+                            format: int32
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      sidecars:
+                        description: "Containers that start before the siltstone container and stop after it. They run unprivileged, with a read-only root file system."
+                        items:
+                          description: A sidecar container.
+                          properties:
+                            args:
+                              description: Its arguments.
+                              items:
+                                type: string
+                              type: array
+                            command:
+                              description: "Its command. Default: the image's entry point."
+                              items:
+                                type: string
+                              type: array
+                            env:
+                              description: Its environment variables.
+                              items:
+                                description: An environment variable.
+                                properties:
+                                  name:
+                                    description: Name of the variable.
+                                    type: string
+                                  value:
+                                    description: Its value.
+                                    nullable: true
+                                    type: string
+                                  valueFrom:
+                                    description: "Source of its value, as in a Pod spec."
+                                    nullable: true
+                                    type: object
+                                    x-kubernetes-preserve-unknown-fields: true
+                                required:
+                                - name
+                                type: object
+                              type: array
+                            image:
+                              description: Its image.
+                              type: string
+                            name:
+                              description: Name of the container.
+                              type: string
+                            resources:
+                              description: Its compute resources.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            volumeMounts:
+                              description: Its volume mounts.
+                              items:
+                                description: A volume mount.
+                                properties:
+                                  mountPath:
+                                    description: Path in the container.
+                                    type: string
+                                  name:
+                                    description: Name of the volume.
+                                    type: string
+                                  readOnly:
+                                    description: "Whether the mount is read-only. Default: false."
+                                    nullable: true
+                                    type: boolean
+                                  subPath:
+                                    description: "Path in the volume. Default: its root."
+                                    nullable: true
+                                    type: string
+                                required:
+                                - mountPath
+                                - name
+                                type: object
+                              type: array
+                          required:
+                          - image
+                          - name
+                          type: object
+                        maxItems: 5
+                        type: array
+                      tolerations:
+                        description: Tolerations in addition to pods.tolerations.
+                        items:
+                          description: "A toleration, as in a Pod spec."
+                          properties:
+                            effect:
+                              description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              nullable: true
+                              type: string
+                            key:
+                              description: Key of the taint to tolerate.
+                              nullable: true
+                              type: string
+                            operator:
+                              description: "How the value is matched: Exists or Equal."
+                              nullable: true
+                              type: string
+                            tolerationSeconds:
+                              description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
+                              format: int64
+                              nullable: true
+                              type: integer
+                            value:
+                              description: "Value of the taint to tolerate, if the operator is Equal."
+                              nullable: true
+                              type: string
+                          type: object
+                        maxItems: 20
+                        type: array
+                      topologySpreadConstraints:
+                        description: "Constraints as in a Pod spec. One without a labelSelector counts the pods of its pool. Default: nodes and zones are spread where possible."
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 5
+                        type: array
+                      volumeMounts:
+                        description: Additional mounts of the siltstone container.
+                        items:
+                          description: A volume mount.
+                          properties:
+                            mountPath:
+                              description: Path in the container.
+                              type: string
+                            name:
+                              description: Name of the volume.
+                              type: string
+                            readOnly:
+                              description: "Whether the mount is read-only. Default: false."
+                              nullable: true
+                              type: boolean
+                            subPath:
+                              description: "Path in the volume. Default: its root."
+                              nullable: true
+                              type: string
+                          required:
+                          - mountPath
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                      volumes:
+                        description: Additional volumes.
+                        items:
+                          description: A volume with exactly one source.
+                          properties:
+                            configMap:
+                              description: "A ConfigMap, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            csi:
+                              description: "An inline CSI volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            emptyDir:
+                              description: "A temporary directory, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            name:
+                              description: "Name of the volume. It must differ from the operator's volumes, such as data, tls and tmp."
+                              type: string
+                            persistentVolumeClaim:
+                              description: "An existing PersistentVolumeClaim, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            projected:
+                              description: "A projected volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            secret:
+                              description: "A Secret, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                    type: object
                   purgeDeadline:
                     description: "Time within which the bytes of deleted entries are purged from the object store and the caches, such as 72h. Default and minimum: 25h."
                     maxLength: 5
@@ -426,6 +1419,12 @@ spec:
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
                           memory:
                             description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
@@ -443,6 +1442,12 @@ spec:
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
                           memory:
                             description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
@@ -456,10 +1461,316 @@ spec:
                     nullable: true
                     type: boolean
                 type: object
+              ingress:
+                description: "Ingress for the web UI and the HTTP APIs. Default: none."
+                nullable: true
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Annotations of the Ingress. Most controllers need one to connect to the backend with HTTPS.
+                    maxProperties: 50
+                    type: object
+                  className:
+                    description: "Name of the IngressClass. Default: the default IngressClass."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  host:
+                    description: DNS name of the Ingress. It is also added to the certificate that the operator issues.
+                    maxLength: 253
+                    pattern: "^(\\*\\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                    type: string
+                  tlsSecretName:
+                    description: "Name of the Secret with the certificate for the host. Default: the ingress controller's default certificate."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                required:
+                - host
+                type: object
               metadata:
                 description: "Metadata group: the Raft group that tracks which logs exist and where they are stored."
                 nullable: true
                 properties:
+                  podTemplate:
+                    description: "Additions to the pods of members, restores and backup copies, on top of spec.podTemplate."
+                    nullable: true
+                    properties:
+                      affinity:
+                        description: "Affinity rules, as in a Pod spec. They replace pods.affinity and the default spreading."
+                        nullable: true
+                        type: object
+                        x-kubernetes-preserve-unknown-fields: true
+                      annotations:
+                        additionalProperties:
+                          type: string
+                        description: Additional annotations. AppArmor annotations and keys under siltstone.dev/ are ignored.
+                        maxProperties: 50
+                        type: object
+                      args:
+                        description: Additional command-line flags of the siltstone container. Metadata members accept different flags than the other pools.
+                        items:
+                          type: string
+                        maxItems: 50
+                        type: array
+                      env:
+                        description: "Environment variables of the siltstone container. They replace the operator's variables of the same name."
+                        items:
+                          description: An environment variable.
+                          properties:
+                            name:
+                              description: Name of the variable.
+                              type: string
+                            value:
+                              description: Its value.
+                              nullable: true
+                              type: string
+                            valueFrom:
+                              description: "Source of its value, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 50
+                        type: array
+                      labels:
+                        additionalProperties:
+                          type: string
+                        description: "Additional labels. The operator's own labels cannot be changed."
+                        maxProperties: 50
+                        type: object
+                      nodeSelector:
+                        additionalProperties:
+                          type: string
+                        description: Node labels that are required in addition to pods.nodeSelector.
+                        maxProperties: 20
+                        type: object
+                      priorityClassName:
+                        description: "Name of a PriorityClass. Default: pods.priorityClassName."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      runtimeClassName:
+                        description: "Name of a RuntimeClass, such as nvidia."
+                        maxLength: 253
+                        minLength: 1
+                        nullable: true
+                        type: string
+                      securityContext:
+                        description: User and group IDs of all containers.
+                        nullable: true
+                        properties:
+                          assignedIds:
+                            description: "Omit the IDs that are not set here, so that the platform assigns them. Default: true on OpenShift, otherwise false."
+                            nullable: true
+                            type: boolean
+                          fsGroup:
+                            description: "Group that owns the volumes. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsGroup:
+                            description: "Group ID. Default: 1000."
+                            format: int32
+                            minimum: 0.0
+                            nullable: true
+                            type: integer
+                          runAsUser:
+                            description: "User ID, which cannot be root. Default: 1000."
+                            format: int32
+                            minimum: 1.0
+                            nullable: true
+                            type: integer
+                        type: object
+                      sidecars:
+                        description: "Containers that start before the siltstone container and stop after it. They run unprivileged, with a read-only root file system."
+                        items:
+                          description: A sidecar container.
+                          properties:
+                            args:
+                              description: Its arguments.
+                              items:
+                                type: string
+                              type: array
+                            command:
+                              description: "Its command. Default: the image's entry point."
+                              items:
+                                type: string
+                              type: array
+                            env:
+                              description: Its environment variables.
+                              items:
+                                description: An environment variable.
+                                properties:
+                                  name:
+                                    description: Name of the variable.
+                                    type: string
+                                  value:
+                                    description: Its value.
+                                    nullable: true
+                                    type: string
+                                  valueFrom:
+                                    description: "Source of its value, as in a Pod spec."
+                                    nullable: true
+                                    type: object
+                                    x-kubernetes-preserve-unknown-fields: true
+                                required:
+                                - name
+                                type: object
+                              type: array
+                            image:
+                              description: Its image.
+                              type: string
+                            name:
+                              description: Name of the container.
+                              type: string
+                            resources:
+                              description: Its compute resources.
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            volumeMounts:
+                              description: Its volume mounts.
+                              items:
+                                description: A volume mount.
+                                properties:
+                                  mountPath:
+                                    description: Path in the container.
+                                    type: string
+                                  name:
+                                    description: Name of the volume.
+                                    type: string
+                                  readOnly:
+                                    description: "Whether the mount is read-only. Default: false."
+                                    nullable: true
+                                    type: boolean
+                                  subPath:
+                                    description: "Path in the volume. Default: its root."
+                                    nullable: true
+                                    type: string
+                                required:
+                                - mountPath
+                                - name
+                                type: object
+                              type: array
+                          required:
+                          - image
+                          - name
+                          type: object
+                        maxItems: 5
+                        type: array
+                      tolerations:
+                        description: Tolerations in addition to pods.tolerations.
+                        items:
+                          description: "A toleration, as in a Pod spec."
+                          properties:
+                            effect:
+                              description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                              nullable: true
+                              type: string
+                            key:
+                              description: Key of the taint to tolerate.
+                              nullable: true
+                              type: string
+                            operator:
+                              description: "How the value is matched: Exists or Equal."
+                              nullable: true
+                              type: string
+                            tolerationSeconds:
+                              description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
+                              format: int64
+                              nullable: true
+                              type: integer
+                            value:
+                              description: "Value of the taint to tolerate, if the operator is Equal."
+                              nullable: true
+                              type: string
+                          type: object
+                        maxItems: 20
+                        type: array
+                      topologySpreadConstraints:
+                        description: "Constraints as in a Pod spec. One without a labelSelector counts the pods of its pool. Default: nodes and zones are spread where possible."
+                        items:
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        maxItems: 5
+                        type: array
+                      volumeMounts:
+                        description: Additional mounts of the siltstone container.
+                        items:
+                          description: A volume mount.
+                          properties:
+                            mountPath:
+                              description: Path in the container.
+                              type: string
+                            name:
+                              description: Name of the volume.
+                              type: string
+                            readOnly:
+                              description: "Whether the mount is read-only. Default: false."
+                              nullable: true
+                              type: boolean
+                            subPath:
+                              description: "Path in the volume. Default: its root."
+                              nullable: true
+                              type: string
+                          required:
+                          - mountPath
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                      volumes:
+                        description: Additional volumes.
+                        items:
+                          description: A volume with exactly one source.
+                          properties:
+                            configMap:
+                              description: "A ConfigMap, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            csi:
+                              description: "An inline CSI volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            emptyDir:
+                              description: "A temporary directory, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            name:
+                              description: "Name of the volume. It must differ from the operator's volumes, such as data, tls and tmp."
+                              type: string
+                            persistentVolumeClaim:
+                              description: "An existing PersistentVolumeClaim, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            projected:
+                              description: "A projected volume, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                            secret:
+                              description: "A Secret, as in a Pod spec."
+                              nullable: true
+                              type: object
+                              x-kubernetes-preserve-unknown-fields: true
+                          required:
+                          - name
+                          type: object
+                        maxItems: 20
+                        type: array
+                    type: object
                   replicas:
                     description: "Number of members: 1, 3 or 5. Three tolerate the loss of one member, and five the loss of two. With one member, the cluster is interrupted\nwhenever it restarts. Default: 3."
                     format: int32
@@ -482,6 +1793,12 @@ spec:
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
                           memory:
                             description: "Memory, such as 512Mi or 2Gi."
                             maxLength: 20
@@ -495,6 +1812,12 @@ spec:
                         properties:
                           cpu:
                             description: "CPU in cores, such as 500m or 2."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
                             maxLength: 20
                             nullable: true
                             pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
@@ -524,12 +1847,446 @@ spec:
                     nullable: true
                     type: string
                 type: object
+              namespaces:
+                description: "Namespaces that the cluster serves, bounds on their retention, and access to the logs of deleted ones."
+                nullable: true
+                properties:
+                  inMetrics:
+                    description: "Whether the unauthenticated metrics port shows the names of namespaces, teams and indexes. Default: true."
+                    nullable: true
+                    type: boolean
+                  inherit:
+                    description: "Namespaces that can access the logs of a deleted namespace with the same name, or * for all. Default: none."
+                    items:
+                      maxLength: 63
+                      pattern: "^([*]|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$"
+                      type: string
+                    maxItems: 1000
+                    nullable: true
+                    type: array
+                  maxRetention:
+                    description: "Longest retention that a namespace may choose, such as 1y. Lowering it deletes older entries. Default: forever."
+                    maxLength: 10
+                    nullable: true
+                    pattern: "^([1-9][0-9]*[hdwy]|forever)$"
+                    type: string
+                  minRetention:
+                    description: "Shortest retention that a namespace may choose, such as 7d. It takes precedence over maxRetention. Default: 1h."
+                    maxLength: 10
+                    nullable: true
+                    pattern: "^([1-9][0-9]*[hdwy]|forever)$"
+                    type: string
+                  scope:
+                    description: "All serves every namespace, and only cluster administrators may choose it. Own uses only the LogNamespace, LogIndexes and RBAC\npermissions of the SearchCluster's namespace. Default: All."
+                    enum:
+                    - All
+                    - Own
+                    - null
+                    nullable: true
+                    type: string
+                type: object
+              networkPolicy:
+                description: "NetworkPolicy that restricts the internal ports to the cluster's pods and the operator. Set it to {} to enable it. Default: none."
+                nullable: true
+                properties:
+                  clients:
+                    description: "Sources that may connect to the gRPC and HTTP ports, as in the from field of a NetworkPolicy. An empty list allows none. Default: all."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 50
+                    nullable: true
+                    type: array
+                  monitoring:
+                    description: "Sources that may connect to the metrics ports, in the same format. An empty list allows none. Default: all."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 50
+                    nullable: true
+                    type: array
+                type: object
+              oidc:
+                description: OpenID Connect provider whose users can sign in to the web UI and send its tokens to all APIs. Kubernetes RBAC decides their permissions.
+                nullable: true
+                properties:
+                  audiences:
+                    description: Audiences that bearer tokens may have instead of the client ID.
+                    items:
+                      maxLength: 300
+                      pattern: "^[^, ]+$"
+                      type: string
+                    maxItems: 10
+                    minItems: 1
+                    nullable: true
+                    type: array
+                  caConfigMapName:
+                    description: "Name of a ConfigMap whose ca.crt key has the CA certificates of the provider. Default: the public CAs."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  clientId:
+                    description: "Client ID at the provider. Register the URL of the web UI, with its final slash, as the client's redirect URI."
+                    maxLength: 300
+                    minLength: 1
+                    type: string
+                  clientSecretName:
+                    description: "Name of a Secret whose clientSecret key has the client secret. Default: a public client, which has none."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  groupsClaim:
+                    description: "Claim that has the user's groups. Default: users have no groups."
+                    maxLength: 300
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  groupsPrefix:
+                    description: "Prefix of group names. Default: none."
+                    maxLength: 300
+                    minLength: 1
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "must not start with system:, which Kubernetes reserves"
+                      rule: "!self.startsWith('system:')"
+                  issuerUrl:
+                    description: "Issuer URL of the provider, exactly as it appears in its tokens."
+                    maxLength: 300
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be an HTTPS URL without a query or fragment
+                      rule: "self.matches('^https://[^?# ]+$')"
+                  requiredClaims:
+                    description: "Claims that a token must have, each as CLAIM=VALUE, such as hd=example.com."
+                    items:
+                      maxLength: 300
+                      pattern: "^[^,=]+=[^,]*$"
+                      type: string
+                    maxItems: 10
+                    minItems: 1
+                    nullable: true
+                    type: array
+                  scopes:
+                    description: "Scopes that the web UI requests in addition to openid. Default: email and profile."
+                    items:
+                      maxLength: 300
+                      pattern: "^[^, ]+$"
+                      type: string
+                    maxItems: 20
+                    minItems: 1
+                    nullable: true
+                    type: array
+                  usernameClaim:
+                    description: "Claim that has the user name. Default: sub."
+                    maxLength: 300
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  usernamePrefix:
+                    description: "Prefix of user names, or - for none. Default: none if the claim is email, otherwise the issuer URL and #."
+                    maxLength: 300
+                    minLength: 1
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: "must not start with system:, which Kubernetes reserves"
+                      rule: "!self.startsWith('system:')"
+                required:
+                - clientId
+                - issuerUrl
+                type: object
+                x-kubernetes-validations:
+                - message: groupsPrefix requires groupsClaim
+                  rule: "!has(self.groupsPrefix) || has(self.groupsClaim)"
+              paused:
+                description: "Stop changing pods, Services and volumes. The status, certificates, retention, limits and backups are still managed. Default: false."
+                nullable: true
+                type: boolean
+              podTemplate:
+                description: "Labels, environment variables, volumes, sidecars and other additions to all pods. The podTemplate of a pool is applied on top."
+                nullable: true
+                properties:
+                  affinity:
+                    description: "Affinity rules, as in a Pod spec. They replace pods.affinity and the default spreading."
+                    nullable: true
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: Additional annotations. AppArmor annotations and keys under siltstone.dev/ are ignored.
+                    maxProperties: 50
+                    type: object
+                  args:
+                    description: Additional command-line flags of the siltstone container. Metadata members accept different flags than the other pools.
+                    items:
+                      type: string
+                    maxItems: 50
+                    type: array
+                  env:
+                    description: "Environment variables of the siltstone container. They replace the operator's variables of the same name."
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Name of the variable.
+                          type: string
+                        value:
+                          description: Its value.
+                          nullable: true
+                          type: string
+                        valueFrom:
+                          description: "Source of its value, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                      required:
+                      - name
+                      type: object
+                    maxItems: 50
+                    type: array
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: "Additional labels. The operator's own labels cannot be changed."
+                    maxProperties: 50
+                    type: object
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: Node labels that are required in addition to pods.nodeSelector.
+                    maxProperties: 20
+                    type: object
+                  priorityClassName:
+                    description: "Name of a PriorityClass. Default: pods.priorityClassName."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  runtimeClassName:
+                    description: "Name of a RuntimeClass, such as nvidia."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  securityContext:
+                    description: User and group IDs of all containers.
+                    nullable: true
+                    properties:
+                      assignedIds:
+                        description: "Omit the IDs that are not set here, so that the platform assigns them. Default: true on OpenShift, otherwise false."
+                        nullable: true
+                        type: boolean
+                      fsGroup:
+                        description: "Group that owns the volumes. Default: 1000."
+                        format: int32
+                        minimum: 0.0
+                        nullable: true
+                        type: integer
+                      runAsGroup:
+                        description: "Group ID. Default: 1000."
+                        format: int32
+                        minimum: 0.0
+                        nullable: true
+                        type: integer
+                      runAsUser:
+                        description: "User ID, which cannot be root. Default: 1000."
+                        format: int32
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                    type: object
+                  sidecars:
+                    description: "Containers that start before the siltstone container and stop after it. They run unprivileged, with a read-only root file system."
+                    items:
+                      description: A sidecar container.
+                      properties:
+                        args:
+                          description: Its arguments.
+                          items:
+                            type: string
+                          type: array
+                        command:
+                          description: "Its command. Default: the image's entry point."
+                          items:
+                            type: string
+                          type: array
+                        env:
+                          description: Its environment variables.
+                          items:
+                            description: An environment variable.
+                            properties:
+                              name:
+                                description: Name of the variable.
+                                type: string
+                              value:
+                                description: Its value.
+                                nullable: true
+                                type: string
+                              valueFrom:
+                                description: "Source of its value, as in a Pod spec."
+                                nullable: true
+                                type: object
+                                x-kubernetes-preserve-unknown-fields: true
+                            required:
+                            - name
+                            type: object
+                          type: array
+                        image:
+                          description: Its image.
+                          type: string
+                        name:
+                          description: Name of the container.
+                          type: string
+                        resources:
+                          description: Its compute resources.
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        volumeMounts:
+                          description: Its volume mounts.
+                          items:
+                            description: A volume mount.
+                            properties:
+                              mountPath:
+                                description: Path in the container.
+                                type: string
+                              name:
+                                description: Name of the volume.
+                                type: string
+                              readOnly:
+                                description: "Whether the mount is read-only. Default: false."
+                                nullable: true
+                                type: boolean
+                              subPath:
+                                description: "Path in the volume. Default: its root."
+                                nullable: true
+                                type: string
+                            required:
+                            - mountPath
+                            - name
+                            type: object
+                          type: array
+                      required:
+                      - image
+                      - name
+                      type: object
+                    maxItems: 5
+                    type: array
+                  tolerations:
+                    description: Tolerations in addition to pods.tolerations.
+                    items:
+                      description: "A toleration, as in a Pod spec."
+                      properties:
+                        effect:
+                          description: "Effect of the taint to tolerate: `NoSchedule`, `PreferNoSchedule` or `NoExecute`."
+                          nullable: true
+                          type: string
+                        key:
+                          description: Key of the taint to tolerate.
+                          nullable: true
+                          type: string
+                        operator:
+                          description: "How the value is matched: Exists or Equal."
+                          nullable: true
+                          type: string
+                        tolerationSeconds:
+                          description: "Seconds for which a pod stays on a node after a `NoExecute` taint is added."
+                          format: int64
+                          nullable: true
+                          type: integer
+                        value:
+                          description: "Value of the taint to tolerate, if the operator is Equal."
+                          nullable: true
+                          type: string
+                      type: object
+                    maxItems: 20
+                    type: array
+                  topologySpreadConstraints:
+                    description: "Constraints as in a Pod spec. One without a labelSelector counts the pods of its pool. Default: nodes and zones are spread where possible."
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 5
+                    type: array
+                  volumeMounts:
+                    description: Additional mounts of the siltstone container.
+                    items:
+                      description: A volume mount.
+                      properties:
+                        mountPath:
+                          description: Path in the container.
+                          type: string
+                        name:
+                          description: Name of the volume.
+                          type: string
+                        readOnly:
+                          description: "Whether the mount is read-only. Default: false."
+                          nullable: true
+                          type: boolean
+                        subPath:
+                          description: "Path in the volume. Default: its root."
+                          nullable: true
+                          type: string
+                      required:
+                      - mountPath
+                      - name
+                      type: object
+                    maxItems: 20
+                    type: array
+                  volumes:
+                    description: Additional volumes.
+                    items:
+                      description: A volume with exactly one source.
+                      properties:
+                        configMap:
+                          description: "A ConfigMap, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        csi:
+                          description: "An inline CSI volume, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        emptyDir:
+                          description: "A temporary directory, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        name:
+                          description: "Name of the volume. It must differ from the operator's volumes, such as data, tls and tmp."
+                          type: string
+                        persistentVolumeClaim:
+                          description: "An existing PersistentVolumeClaim, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        projected:
+                          description: "A projected volume, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                        secret:
+                          description: "A Secret, as in a Pod spec."
+                          nullable: true
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
+                      required:
+                      - name
+                      type: object
+                    maxItems: 20
+                    type: array
+                type: object
               pods:
                 description: Scheduling and image pull settings for all pods of the cluster.
                 nullable: true
                 properties:
                   affinity:
-                    description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes where possible."
+                    description: "Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes and zones where possible."
                     nullable: true
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
@@ -584,17 +2341,22 @@ spec:
                     type: array
                 type: object
               restoreFrom:
-                description: "Backup to restore the metadata from. Takes effect only if the cluster has no metadata yet, has lost all of it, or does not own its store."
+                description: "State to restore the metadata from. Takes effect only if the cluster has no metadata yet, has lost all of it, or does not own its store."
                 nullable: true
                 properties:
                   backup:
-                    description: "Name of a backup in the object store, as shown in status.newest or status.backups of a SearchBackup."
+                    description: "Name of a backup in the object store, as shown in status.backups of the SearchCluster or of a SearchBackup."
                     maxLength: 128
                     minLength: 1
+                    nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: must contain only A-Z a-z 0-9 . _ -
                       rule: "self.matches('^[A-Za-z0-9._-]+$')"
+                  newest:
+                    description: Restore the latest state in the object store instead of a backup. A running cluster publishes its state every ten minutes.
+                    nullable: true
+                    type: boolean
                   owner:
                     description: "Incarnation of the metadata group that currently owns the store and will be permanently superseded, as shown in\nstatus.metadata.incarnation of its SearchCluster. Required if the operator does not know it; the status then reports the owner and when it\nlast wrote."
                     maxLength: 16
@@ -603,9 +2365,10 @@ spec:
                     x-kubernetes-validations:
                     - message: must be up to 16 lowercase hexadecimal digits
                       rule: "self.matches('^[0-9a-f]+$')"
-                required:
-                - backup
                 type: object
+                x-kubernetes-validations:
+                - message: "set either backup or newest: true"
+                  rule: "has(self.backup) != (has(self.newest) && self.newest)"
               retention:
                 description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. A LogNamespace overrides this for its namespace. Default: forever."
                 maxLength: 10
@@ -614,25 +2377,81 @@ spec:
                 x-kubernetes-validations:
                 - message: "must be a whole number followed by h, d, w or y, such as 30d, or forever"
                   rule: "self.matches('^([1-9][0-9]*[hdwy]|forever)$')"
-              store:
-                description: S3-compatible object store in which all logs are stored. Set exactly one of secretName and serviceAccountAnnotations.
+              service:
+                description: Settings of the Service that clients connect to.
+                nullable: true
                 properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: "Annotations of the Service, for example to configure a cloud load balancer."
+                    maxProperties: 50
+                    type: object
+                  hostnames:
+                    description: "Additional DNS names for the certificate that the operator issues, such as the load balancer's name."
+                    items:
+                      maxLength: 253
+                      pattern: "^(\\*\\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$"
+                      type: string
+                    maxItems: 20
+                    type: array
+                  ipFamilyPolicy:
+                    description: "SingleStack, PreferDualStack or RequireDualStack. Default: SingleStack, with the Kubernetes cluster's primary IP family."
+                    nullable: true
+                    pattern: "^(SingleStack|PreferDualStack|RequireDualStack)$"
+                    type: string
+                  loadBalancerClass:
+                    description: Load balancer implementation to use. Requires the type LoadBalancer.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  loadBalancerSourceRanges:
+                    description: "Networks that may connect to the load balancer, in CIDR notation. Default: all."
+                    items:
+                      type: string
+                    maxItems: 100
+                    type: array
+                  type:
+                    description: "Type of the Service: ClusterIP, NodePort or LoadBalancer. Default: ClusterIP."
+                    nullable: true
+                    pattern: "^(ClusterIP|NodePort|LoadBalancer)$"
+                    type: string
+                type: object
+              store:
+                description: "Object store in which all logs are stored: a bucket on S3, Google Cloud Storage or Azure Blob Storage."
+                properties:
+                  account:
+                    description: Name of the Azure storage account. Immutable.
+                    maxLength: 24
+                    minLength: 3
+                    nullable: true
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must contain only a-z and 0-9
+                      rule: "self.matches('^[a-z0-9]+$')"
                   bucket:
-                    description: Name of an existing bucket. Immutable.
+                    description: Name of an existing bucket or Azure container. Immutable.
                     maxLength: 63
                     minLength: 3
                     type: string
                     x-kubernetes-validations:
-                    - message: "must contain only a-z, 0-9, . and -, and start and end with a letter or digit"
-                      rule: "self.matches('^[a-z0-9][a-z0-9.-]*[a-z0-9]$')"
+                    - message: "must contain only a-z, 0-9, ., _ and -, and start and end with a letter or digit"
+                      rule: "self.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')"
+                  caConfigMapName:
+                    description: "Name of a ConfigMap whose ca.crt key contains CA certificates to trust for the store, in addition to the public ones."
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
                   endpoint:
-                    description: "URL of an S3-compatible server, such as `http://minio.storage:9000`. Default: AWS S3."
+                    description: "URL of the server, such as `http://minio.storage:9000` or `https://[fd00::1]:9000`. Default: the provider's public endpoint."
                     maxLength: 300
                     nullable: true
                     type: string
                     x-kubernetes-validations:
                     - message: "must be an HTTP or HTTPS URL, such as http://minio.storage:9000"
-                      rule: "self.matches('^https?://[A-Za-z0-9.:_/-]+$')"
+                      rule: "self.matches('^https?://([[][0-9A-Fa-f:.]+[]]|[A-Za-z0-9.:_/-])[A-Za-z0-9.:_/-]*$')"
                   prefix:
                     description: "Key prefix in the bucket that only this cluster uses, such as team-a/logs. Immutable. Default: the root of the bucket."
                     maxLength: 200
@@ -642,8 +2461,17 @@ spec:
                     x-kubernetes-validations:
                     - message: "must be slash-separated segments of A-Z a-z 0-9 . _ = -, such as team-a/logs"
                       rule: "self.matches('^[A-Za-z0-9._=-]+(/[A-Za-z0-9._=-]+)*$')"
+                  provider:
+                    description: "Storage service: S3 (AWS or a compatible server), GCS or Azure. Immutable. Default: S3."
+                    enum:
+                    - S3
+                    - GCS
+                    - Azure
+                    - null
+                    nullable: true
+                    type: string
                   region:
-                    description: "Region of the bucket, such as eu-central-1."
+                    description: "Region of an S3 bucket, such as eu-central-1."
                     maxLength: 50
                     minLength: 1
                     nullable: true
@@ -652,7 +2480,7 @@ spec:
                     - message: "must be a region name, such as eu-central-1"
                       rule: "self.matches('^[a-z0-9-]+$')"
                   secretName:
-                    description: Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Mutually exclusive with serviceAccountAnnotations.
+                    description: "Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (S3), GOOGLE_SERVICE_ACCOUNT_KEY (GCS) or\nAZURE_STORAGE_ACCOUNT_KEY (Azure). Default: the workload identity of the pods' ServiceAccounts."
                     maxLength: 253
                     minLength: 1
                     nullable: true
@@ -660,7 +2488,7 @@ spec:
                   serviceAccountAnnotations:
                     additionalProperties:
                       type: string
-                    description: "Annotations that give the pods' ServiceAccounts a web identity, such as eks.amazonaws.com/role-arn. Mutually exclusive with secretName."
+                    description: "Annotations that give the pods' ServiceAccounts an identity, such as eks.amazonaws.com/role-arn or azure.workload.identity/client-id. EKS\nPod Identity and GKE need none. Mutually exclusive with secretName."
                     maxProperties: 10
                     nullable: true
                     type: object
@@ -668,10 +2496,22 @@ spec:
                 - bucket
                 type: object
                 x-kubernetes-validations:
-                - message: set exactly one of store.secretName (a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY) and store.serviceAccountAnnotations (web identity)
-                  rule: "has(self.secretName) != has(self.serviceAccountAnnotations)"
+                - message: secretName (keys) and serviceAccountAnnotations (workload identity) are mutually exclusive
+                  rule: "!(has(self.secretName) && has(self.serviceAccountAnnotations))"
                 - message: "bucket and prefix are immutable because the logs are stored there: create a new SearchCluster to use another store"
                   rule: "self.bucket == oldSelf.bucket && has(self.prefix) == has(oldSelf.prefix) && (!has(self.prefix) || self.prefix == oldSelf.prefix)"
+                - message: "provider is immutable because the logs are stored there: create a new SearchCluster to use another store"
+                  rule: "(has(self.provider) ? self.provider : 'S3') == (has(oldSelf.provider) ? oldSelf.provider : 'S3')"
+                - message: "account is immutable because the logs are stored there: create a new SearchCluster to use another store"
+                  rule: "!has(self.account) || !has(oldSelf.account) || self.account == oldSelf.account"
+                - message: "account is required with provider Azure, and not allowed with other providers"
+                  rule: "has(self.account) == (has(self.provider) && self.provider == 'Azure')"
+                - message: region is only allowed with provider S3
+                  rule: "!has(self.region) || !has(self.provider) || self.provider == 'S3'"
+                - message: only a GCS bucket may have _ in its name
+                  rule: "!self.bucket.contains('_') || (has(self.provider) && self.provider == 'GCS')"
+                - message: an Azure container may not have . in its name
+                  rule: "!has(self.account) || !self.bucket.contains('.')"
               tokensSecretName:
                 description: Name of a Secret whose tokens.json key defines static access tokens. They are accepted in addition to Kubernetes tokens and RBAC.
                 maxLength: 253
@@ -887,6 +2727,28 @@ spec:
             description: Observed state of the SearchCluster.
             nullable: true
             properties:
+              backups:
+                description: State of the scheduled backups and of the copy.
+                nullable: true
+                properties:
+                  copied:
+                    description: Name of the newest backup that was copied to spec.backups.copyTo.
+                    nullable: true
+                    type: string
+                  copyDigest:
+                    description: Digest of the backups and settings of the last completed copy.
+                    nullable: true
+                    type: string
+                  names:
+                    description: "Names of the completed scheduled backups, newest first."
+                    items:
+                      type: string
+                    type: array
+                  schedule:
+                    default: ""
+                    description: Cron schedule in effect. Empty if scheduled backups are disabled.
+                    type: string
+                type: object
               conditions:
                 default: []
                 description: "Ready is True when logs can be ingested and searched. Progressing is True while a change is in progress and, with reason Done, after it\nhas completed; it is False when a change has failed, is blocked, or has stalled for more than 10 minutes."
@@ -948,6 +2810,15 @@ spec:
                 description: Value of spec.version when the image was selected.
                 nullable: true
                 type: string
+              indexerReplicas:
+                description: "Current number of indexers, for the scale subresource."
+                format: int32
+                nullable: true
+                type: integer
+              indexerSelector:
+                description: "Label selector of the indexer pods, for the scale subresource."
+                nullable: true
+                type: string
               indexers:
                 description: "Ready and desired number of indexers, such as 3/3."
                 nullable: true
@@ -998,7 +2869,7 @@ spec:
                 nullable: true
                 type: integer
               restoredFrom:
-                description: Backup that the cluster was last restored from. It is not restored again while spec.restoreFrom names the same backup.
+                description: "Backup that the cluster was last restored from, or (newest). It is not restored again while spec.restoreFrom names the same source."
                 nullable: true
                 type: string
               stored:
@@ -1022,6 +2893,11 @@ spec:
                   type: object
                 maxItems: 100
                 type: array
+              warnings:
+                description: Problems that need attention but may not affect readiness yet. The first is also the message if no change is in progress.
+                items:
+                  type: string
+                type: array
             type: object
         required:
         - spec
@@ -1035,6 +2911,10 @@ spec:
     served: true
     storage: true
     subresources:
+      scale:
+        labelSelectorPath: ".status.indexerSelector"
+        specReplicasPath: ".spec.indexers.replicas"
+        statusReplicasPath: ".status.indexerReplicas"
       status: {}
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -1150,7 +3030,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: Applied is True when all SearchClusters have applied the settings.
+                description: Applied is True when all SearchClusters that serve this namespace have applied the settings.
                 items:
                   description: "One aspect of an object's current state. Usable with kubectl wait."
                   properties:

@@ -413,7 +413,7 @@ pub(crate) struct ModelAddArgs {
     /// Directory for downloaded models. Every server must have it at the same path. Default: siltstone/models in $XDG_DATA_HOME or ~/.local/share.
     #[arg(long, value_name = "DIR")]
     pub download_dir: Option<PathBuf>,
-/// Wait until all of the model's vectors are computed, and show progress.
+    /// Wait until all of the model's vectors are computed, and show progress.
     #[arg(long)]
     pub wait: bool,
     #[command(flatten)]

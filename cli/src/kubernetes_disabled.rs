@@ -4,8 +4,8 @@ use crate::args::{AccessArg, Cli};
 use crate::failure::Failure;
 use crate::output::Screen;
 use clap::Args;
-use siltstone_core::{Clock, feature_disabled};
 use siltstone_access::Authorizer;
+use siltstone_core::{Clock, feature_disabled};
 use std::ffi::OsString;
 use std::sync::Arc;
 

@@ -15,6 +15,7 @@ pub mod metadata;
 #[cfg(not(feature = "metadata"))]
 #[path = "metadata_disabled.rs"]
 mod metadata;
+mod oidc;
 mod output;
 mod similar;
 
@@ -74,7 +75,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
     match command {
         Command::Demo(args) => commands::demo::demo(&args, clock, screen).await,
         Command::Dev(args) => commands::dev::dev(&args).await,
-        Command::Indexer(args) => commands::indexer::indexer(&args).await,
+        Command::Indexer(args) => commands::indexer::indexer(&args, clock).await,
         Command::Import(args) => commands::import::import(&args, clock, screen).await,
         Command::Shard(command) => commands::shard::shard(&command).await,
         Command::Search(args) => commands::query::search(&args, clock, screen).await,
@@ -83,6 +84,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Patterns(args) => commands::query::patterns(&args, clock, screen).await,
         Command::Histogram(args) => commands::query::histogram(&args, clock, screen).await,
         Command::Tail(args) => commands::tail::tail(&args, clock, screen).await,
+        Command::Trace(args) => commands::trace::trace(&args, clock, screen).await,
         Command::Explain(args) => commands::query::explain(&args, clock, screen).await,
         Command::Mcp(args) => commands::mcp::mcp(&args).await,
         Command::Status(args) => commands::status::status(&args, screen).await,
@@ -94,6 +96,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Delete(args) => commands::delete::delete(&args, clock, screen).await,
         Command::ConvertRules(args) => commands::convert_rules::convert_rules(&args, screen),
         Command::Model(command) => commands::model::model(&command, screen).await,
+        Command::Completions(args) => commands::completions::completions(&args, screen),
         Command::Metadata(command) => metadata::metadata(&command).await,
         Command::Operator(args) => kubernetes::operator(args).await,
         Command::Kubectl(args) => kubernetes::kubectl(args, clock, screen).await,

@@ -55,6 +55,7 @@ struct Inner {
     costs: CostTracker,
     embedder: Option<Arc<EmbedJob>>,
     gpu_pool: GpuPool,
+    gpu_batcher: Option<GpuBatcher>,
     /// Dropped last: dropping it ends the background tasks.
     _tasks: JoinSet<()>,
 }
@@ -134,7 +135,7 @@ impl Indexer {
         }
         siltstone_search::executor::join(&views, &runtime.cluster, &runtime.usage);
         let costs = CostTracker::start(config.costs, &runtime);
-        if let Some(batcher) = batcher {
+        if let Some(batcher) = batcher.clone() {
             GpuWorker::start(batcher, &runtime, &mut tasks);
         }
         let gpu_pool =
@@ -181,6 +182,7 @@ impl Indexer {
                 costs,
                 embedder,
                 gpu_pool,
+                gpu_batcher: batcher,
                 _tasks: tasks,
             }),
         })
@@ -204,6 +206,12 @@ impl Indexer {
     #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.inner.runtime.cluster
+    }
+
+    /// The backend of the `gpu` role, if this process has that role.
+    #[must_use]
+    pub fn gpu_batcher(&self) -> Option<&GpuBatcher> {
+        self.inner.gpu_batcher.as_ref()
     }
 
     /// The pool that expensive vector searches are offloaded to.
@@ -253,7 +261,7 @@ impl Indexer {
         if let Some(embedder) = embedder {
             families.gauge("patterns_waiting", "Patterns not yet embedded by at least one model.", embedder.patterns_waiting() as f64);
         }
-        [
+        let mut all = [
             families.into_vec(),
             call_metrics.collect(),
             ingest_metrics.collect(&runtime.metadata.manifest()),
@@ -261,7 +269,12 @@ impl Indexer {
             runtime.usage.metrics(),
             self.costs().metrics(),
         ]
-        .concat()
+        .concat();
+        if runtime.usage.metric_namespaces_max() == 0 {
+            // The name of an index includes that of its namespace.
+            all.retain(|family| family.get_metric().iter().flat_map(|metric| metric.get_label()).all(|label| label.name() != "index"));
+        }
+        all
     }
 
     /// Query limits and usage accounting.

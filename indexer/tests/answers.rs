@@ -288,7 +288,7 @@ async fn by_time_pages_go_on_behind_the_last_row_on_a_server_that_remembers_noth
 /// Serves the test fixture until it is stopped.
 async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinHandle<Result<(), ServeError>>) {
     let any = || SocketAddr::from(([127, 0, 0, 1], 0));
-    let (grpc, http) = (siltstone_api::bind(any()).await.unwrap(), siltstone_api::bind(any()).await.unwrap());
+    let (grpc, http) = (siltstone_api::bind(any()).unwrap(), siltstone_api::bind(any()).unwrap());
     let address = grpc.local_addr().unwrap();
     let authenticator = Arc::new(AllowAllOnLoopback::for_binds(&[address]).unwrap());
     let config = ServeConfig {
@@ -299,6 +299,7 @@ async fn served(bed: &Bed) -> (SearchClient<Channel>, watch::Sender<bool>, JoinH
         mapping: OtlpMapping::default(),
         namespaces: Default::default(),
         gateway: None,
+        audit: None,
         connections_max: 8,
     };
     let (stop, stopped) = watch::channel(false);

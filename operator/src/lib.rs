@@ -23,6 +23,7 @@ mod events;
 mod indexer_call;
 mod indexes;
 pub mod kubectl;
+mod kubernetes_namespace;
 mod lease;
 mod metrics;
 mod run;

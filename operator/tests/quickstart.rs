@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub(crate) const NAMESPACE: &str = "obs";
 pub(crate) const CLUSTER: &str = "logs";
 
-const OPERATOR_NAMESPACE: &str = "siltstone-system";
+pub(crate) const OPERATOR_NAMESPACE: &str = "siltstone-system";
 pub(crate) const OPERATOR: &str = "siltstone-operator";
 
 /// The relevant fields of a pod.

@@ -13,8 +13,8 @@ const VALUE_LENGTH_MAX = 120;
 const USED_FIELDS_MAX = 100;
 const OTHER_FIELDS_MAX = 20;
 
-// The rows already show these.
-const NOT_LISTED = /^(@?timestamp|time|ts|level|message|msg|body)$/;
+// The rows already show these, except for `pattern`: a count by that name returns pattern ids instead of the field's values.
+const NOT_LISTED = /^(@?timestamp|time|ts|level|message|msg|body|pattern)$/;
 
 const narrowScreen = matchMedia("(max-width: 62rem)");
 const expanded = new Set(["deployment"]);

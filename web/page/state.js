@@ -81,6 +81,9 @@ function withFilter(query, change) {
 /** @param {string} term */
 export const isNear = (term) => term.startsWith("near:");
 
+/** @param {string} term */
+const isOr = (term) => term === "OR" || term === "||";
+
 /** Mirrors `question_words` in the query crate. @param {string} query */
 export function isQuestion(query) {
   const isPlain = /^[\p{L}\p{N}',./_\s-]+\??$/u.test(query) && !/(^|\s)(-|(AND|OR|NOT)\b)/.test(query);
@@ -97,7 +100,7 @@ export function filterOf(query) {
 /** The query with one more condition, before its stages. @param {string} more */
 export const narrowed = (more, query = current().query) => withFilter(query, (filter) => {
   const parts = terms(filter);
-  const all = parts.includes("OR") ? [...parts.filter(isNear), `(${filterOf(filter)})`] : parts;
+  const all = parts.some(isOr) ? [...parts.filter(isNear), `(${filterOf(filter)})`] : parts;
   return (all.at(-1) === more ? all : [...all, more]).join(" ");
 });
 
@@ -105,7 +108,7 @@ export const narrowed = (more, query = current().query) => withFilter(query, (fi
 export const toggledMeaning = (query) => withFilter(query, (filter) => {
   const parts = terms(filter);
   if (parts.some(isNear)) return parts.map((term) => (isNear(term) ? term.slice(5).replace(/^"|"$/g, "").replace(/\\(.)/g, "$1") : term)).join(" ");
-  const conditions = parts.filter((term) => !parts.includes("OR") && /^(-\S|[\w.@/-]+[:<>]\S)/.test(term));
+  const conditions = parts.filter((term) => !parts.some(isOr) && /^(-\S|[\w.@/-]+[:<>]\S)/.test(term));
   const words = parts.filter((term) => !conditions.includes(term)).join(" ").replaceAll('"', "");
   return words ? [`near:${quoted(words)}`, ...conditions].join(" ") : filter;
 });

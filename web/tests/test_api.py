@@ -211,6 +211,8 @@ def test_the_examples_of_the_manual_have_the_fields_that_it_shows(server: Server
     manual = (Path(__file__).parents[2] / "docs/reference/http-api.md").read_text()
     examples = re.findall(r"^    curl (?:-N )?\$API/(\w+)(.*)\n((?:    [^c].*\n)+)", manual, re.MULTILINE)
     assert {endpoint for endpoint, _, _ in examples} >= set(ENDPOINTS)
+    trace_id = server.ask("search", namespace="payments", query="trace_id:*", limit=1)["rows"][0]["trace_id"]
     for endpoint, flags, shown in examples:
+        flags = flags.replace("$TRACE_ID", trace_id)
         status, answer = server.send(f"/api/v1/{endpoint}", body="&".join(quote(pair, "=") for pair in shlex.split(flags)[1::2]).encode())
         assert status == 200 and not [name for name in re.findall(r'"\w+":', shown) if name not in json.dumps(answer)], (endpoint, answer)

@@ -54,6 +54,8 @@ async def use_every_tool(client: Client, errors: int) -> None:
     answers["trace"] = await call("trace", {"id": id})
     assert {row["namespace"] for row in answers["trace"]["rows"]} == {"shop", "payments"}
     assert answers["trace"]["longest_gap"][1]["gap_ms"] == max(row["gap_ms"] for row in answers["trace"]["rows"])
+    step = answers["what_changed"]["suspect_lines"]
+    assert (await call(step["tool"], step["arguments"]))["rows"]
     for answer in answers.values():
         assert answer["next"]
         for step in answer["next"]:

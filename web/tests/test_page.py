@@ -255,6 +255,15 @@ def test_stats_show_a_table_and_bars_and_a_group_narrows_the_filter(page: Page, 
     expect(page.get_by_role("status")).not_to_contain_text("stage")
 
 
+def test_a_filter_narrows_every_alternative(page: Page, server: Server) -> None:
+    server.write("either", {"body": "disk full", "job": "a"}, {"body": "disk slow", "job": "b"}, {"body": "link down", "job": "a"})
+    visit(page, namespace="either", query="disk || link")
+    page.locator("summary").filter(has_text="link down").click()
+    page.get_by_role("button", name="Only this job").click()
+    assert settled(page)["query"] == "(disk || link) job:a"
+    expect(page.locator("summary")).to_have_count(2)
+
+
 def test_time_buckets_show_lines_that_keys_can_read(page: Page, server: Server) -> None:
     names = ["<b>web</b>", *"abcdefghi"]
     times = [f"2026-01-01T00:{minute:02}:00Z" for minute in range(12)]

@@ -42,7 +42,8 @@ pub(crate) struct OidcArgs {
     #[arg(long, env = "SILTSTONE_OIDC_GROUPS_PREFIX", value_name = "PREFIX", requires = "oidc_groups_claim")]
     pub oidc_groups_prefix: Option<String>,
     /// Comma-separated claims that a token must have, such as hd=example.com.
-    #[arg(long, env = "SILTSTONE_OIDC_REQUIRED_CLAIMS", value_name = "CLAIM=VALUE", value_delimiter = ',', value_parser = claim, requires = "oidc_issuer_url")]
+    #[arg(long, env = "SILTSTONE_OIDC_REQUIRED_CLAIMS", value_name = "CLAIM=VALUE", value_delimiter = ',', value_parser = claim)]
+    #[arg(requires = "oidc_issuer_url")]
     pub oidc_required_claims: Vec<(String, String)>,
 }
 

@@ -1,6 +1,6 @@
 //! Arguments of the server commands: `dev`, `indexer` and `demo`.
 
-use super::LimitArgs;
+use super::{AuditArgs, LimitArgs, OidcArgs};
 use crate::metadata::TlsArgs;
 use clap::{Args, ValueEnum};
 use siltstone_node::{BackendKind, IndexLayout, Role, Roles};
@@ -20,7 +20,7 @@ pub(crate) struct DevArgs {
     /// TLS settings for connections to the metadata group.
     #[command(flatten)]
     pub tls: TlsArgs,
-    /// Object store: a directory or s3://BUCKET/PREFIX?endpoint=URL&region=NAME. Default: objects in the data directory.
+    /// Object store: a directory or an s3://, gs:// or az:// URL. Default: objects in the data directory.
     #[arg(long, value_name = "URL")]
     pub store: Option<String>,
     #[command(flatten)]
@@ -48,7 +48,7 @@ pub(crate) struct IndexerArgs {
     /// TLS settings for connections to the metadata group.
     #[command(flatten)]
     pub tls: TlsArgs,
-    /// Object store of the cluster: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory.
+    /// Object store of the cluster: a directory or an s3://, gs:// or az:// URL.
     #[arg(long, env = "SILTSTONE_STORE", value_name = "URL")]
     pub store: String,
     /// Comma-separated roles: ingest (accept writes), build (sealing, compaction, indexing, garbage collection), search (run queries), embed
@@ -58,6 +58,9 @@ pub(crate) struct IndexerArgs {
     /// Backend of the gpu role: cuda or cpu.
     #[arg(long, env = "SILTSTONE_GPU_BACKEND", value_name = "NAME", default_value = "cuda")]
     pub gpu_backend: BackendKind,
+    /// Exit successfully at this time, in milliseconds since the Unix epoch. The operator sets it to the end of a GPU worker's budget.
+    #[arg(long, env = "SILTSTONE_EXIT_AT_MS", value_name = "MS")]
+    pub exit_at_ms: Option<i64>,
     #[command(flatten)]
     pub ports: PortArgs,
     #[command(flatten)]
@@ -102,7 +105,7 @@ pub(crate) struct PortArgs {
     /// Memory limit of this process, such as 2GiB. Default: the container's memory limit, or the machine's memory.
     #[arg(long, env = "SILTSTONE_MEMORY", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub memory: Option<u64>,
-    /// Size of the disk cache in DIR/cache, such as 20GiB; 0 disables it. Used only with an S3 store. Default: 1GiB.
+    /// Size of the disk cache in DIR/cache, such as 20GiB; 0 disables it. Used only with a bucket. Default: 1GiB.
     #[arg(long, env = "SILTSTONE_CACHE_BYTES", value_name = "BYTES", value_parser = siltstone_node::parse_bytes)]
     pub cache_bytes: Option<u64>,
     /// Layout of vector indexes: clustered, graph (HNSW over all rows) or usearch (HNSW built in memory by usearch). Existing indexes are rebuilt.
@@ -125,6 +128,10 @@ pub(crate) struct PortArgs {
     /// Authentication and authorization provider for tokens that are not in the --tokens file.
     #[arg(long, env = "SILTSTONE_ACCESS", value_enum, value_name = "WHO")]
     pub access: Option<AccessArg>,
+    #[command(flatten)]
+    pub oidc: OidcArgs,
+    #[command(flatten)]
+    pub audit: AuditArgs,
     /// TLS certificate for the gRPC and HTTP ports, in PEM format, followed by any intermediate certificates.
     #[arg(long, env = "SILTSTONE_SERVE_CERT", value_name = "FILE", requires = "serve_key")]
     pub serve_cert: Option<PathBuf>,
@@ -153,6 +160,8 @@ impl Default for PortArgs {
             tenant_namespaces: false,
             tokens: None,
             access: None,
+            oidc: OidcArgs::default(),
+            audit: AuditArgs::default(),
             serve_cert: None,
             serve_key: None,
             limits: LimitArgs::default(),
@@ -167,6 +176,8 @@ pub(crate) enum AccessArg {
     Kubernetes,
     /// Like kubernetes, but accept only tokens issued for the audience siltstone, which cannot be used to call the API server.
     KubernetesStrict,
+    /// Like kubernetes, but check permissions only in this pod's namespace, and apply them to all logs.
+    KubernetesNamespace,
 }
 
 /// Hidden flags that let tests speed up background work. The defaults suit a laptop.
@@ -224,6 +235,9 @@ pub(crate) struct DemoArgs {
     /// Number of sample log lines to generate and import.
     #[arg(long, default_value_t = 200_000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub lines: u64,
+    /// End of the day that the sample logs cover, such as 2026-06-01. Default: now, or that of an earlier run in the data directory.
+    #[arg(long, value_name = "TIME")]
+    pub end: Option<String>,
     /// gRPC listen address.
     #[arg(long, default_value = "127.0.0.1:7070", value_name = "ADDR")]
     pub listen: SocketAddr,

@@ -2,7 +2,7 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{cost, delete, export, index, mcp, query, tail};
+use super::{cost, delete, export, index, mcp, query, tail, trace};
 use crate::args::{
     Cli, Command, CountByArgs, ExplainArgs, ExportArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs, SelectionArgs, ServerArgs, TailArgs,
 };
@@ -51,6 +51,9 @@ enum KubectlCommand {
     /// Stream matching entries as they arrive (live tail).
     #[command(mut_args(as_plugin))]
     Tail(TailArgs),
+    /// Follow a request: show all entries with its trace id, across namespaces, as a timeline with the gaps between them.
+    #[command(mut_args(as_plugin))]
+    Trace(trace::TraceArgs),
     /// Show how a query is parsed, its execution plan and its estimated cost.
     #[command(mut_args(as_plugin))]
     Explain(ExplainArgs),
@@ -144,6 +147,10 @@ pub(crate) async fn kubectl(args: KubectlArgs, clock: &dyn Clock, screen: &mut S
             let _open = lead(&kubernetes, &mut args.query).await?;
             tail::tail(&args, clock, screen).await
         }
+        KubectlCommand::Trace(mut args) => {
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
+            trace::trace(&args, clock, screen).await
+        }
         KubectlCommand::Cost(mut args) => {
             let _open = forward_requests(&kubernetes, &mut args.server).await?;
             cost::cost(&args, clock, screen).await
@@ -200,7 +207,7 @@ async fn forward_requests(kubernetes: &Kubernetes, server: &mut ServerArgs) -> R
         ));
     }
     if server.caller.token.is_none() && server.caller.token_file.is_none() {
-        server.caller.token = Some(kubernetes.token().await?);
+        server.caller.renewed_token = Some(kubernetes.renewed_token().await?);
     }
     let ForwardedCluster { forward, authorities, tls_name } = kubernetes.open().await?;
     server.server = format!("https://{}", forward.address);
@@ -230,6 +237,12 @@ mod tests {
             };
             assert_eq!(args.server_mut().server, "", "{line:?}");
         }
+    }
+
+    #[test]
+    fn a_trace_connects_through_the_api_server() {
+        let KubectlCommand::Trace(args) = Plugin::parse_from(["kubectl", "trace", "r-17"]).args.command else { panic!("it is a trace") };
+        assert_eq!(args.server.server, "");
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! One module per command. Each turns arguments into requests and responses into output.
 
 mod compare;
+pub(crate) mod completions;
 mod context;
 pub(crate) mod convert_rules;
 pub(crate) mod cost;
@@ -22,6 +23,7 @@ pub(crate) mod retention;
 pub(crate) mod shard;
 pub(crate) mod status;
 pub(crate) mod tail;
+pub(crate) mod trace;
 mod vectors;
 pub(crate) mod write_limit;
 

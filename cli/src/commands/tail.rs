@@ -57,6 +57,8 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
             Err(status) if is_away(&status) => status.message().to_owned(),
             // The server ends a stream when its token expires. If the current token is rejected too, resuming fails.
             Err(status) if status.code() == Code::Unauthenticated => {
+                // The first stream already waited for the commit token, and the server may have restarted since.
+                let spec = QuerySpec { min_commit: String::new(), ..spec.clone() };
                 stream = tokio::select! {
                     again = resume(args, &spec, &mut shower) => again?,
                     _ = &mut interrupted => return Ok(()),

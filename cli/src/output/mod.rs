@@ -9,6 +9,7 @@ pub(crate) mod patterns;
 pub(crate) mod rows;
 pub(crate) mod table;
 mod text;
+pub(crate) mod timeline;
 
 pub(crate) use entry::unknown_fields;
 pub(crate) use siltstone_render::time_text;
@@ -146,7 +147,7 @@ pub(crate) fn remarks(screen: &mut Screen, info: &AnswerInfo) {
         screen.note(&format!("note: {what} no vector yet and can only be ranked by keywords; use --wait-vectors to wait"));
     }
     for name in &info.unknown_namespaces {
-        screen.note(&format!("note: there is no namespace {name:?}; `siltstone status` lists the existing namespaces"));
+        screen.note(&format!("note: there is no namespace {name:?}; `count -n '*' --by namespace` lists the namespaces that have entries"));
     }
 }
 

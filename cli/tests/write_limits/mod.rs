@@ -100,6 +100,7 @@ fn a_limit_rejects_whole_requests_retryably_and_leaves_other_namespaces_and_jobs
 
     let server = Server::start(dir.path(), &[&FLAGS[..], &["--usage-namespaces", "0"]].concat());
     assert!(!passes(&server, ("bank", "web"), "storage quota"), "limits survive a restart");
+    server.ok(&words("index create of-bank --prefix bank/web"));
     let page = get(server.ready.split_whitespace().find_map(|word| word.strip_prefix("metrics=")).unwrap(), "/metrics");
     assert!(!page.contains("bank") && metric(&server, "storage_quota_ratio{target=\"(other)\"}") > 1.0, "{page}");
     server.ok(&words("write-limit unset storage -n bank"));

@@ -78,6 +78,12 @@ fn messages_that_report_different_things_stay_apart() {
 }
 
 #[test]
+fn a_run_of_slashes_is_one_token() {
+    let texts: Vec<&str> = tokens::tokens("a ////-/. / b", usize::MAX).iter().map(|token| token.text).collect();
+    assert_eq!(texts, ["a", "////-/", "/", "b"]);
+}
+
+#[test]
 fn phrases_are_the_plain_words_between_placeholders() {
     assert_eq!(phrases("no seat for <*> on \"night train\" pool_a"), ["no seat for", "night train", "on"]);
 }

@@ -97,8 +97,12 @@ fn token_end(text: &str, start: usize) -> usize {
             ":" | "::" => is_numeric(&text[run.clone()]) && is_numeric(&text[next.clone()]),
             joiner => !joiner.is_empty() && !joiner.starts_with(".."),
         };
+        if run.is_empty() && next.is_empty() {
+            // One token for all the slashes, because scanning the rest again for each would take quadratic time.
+            return text[..next.start].rfind('/').unwrap_or(start) + 1;
+        }
         if next.is_empty() || !is_joined {
-            return run.end + usize::from(rest.starts_with('/') && (run.is_empty() || bytes[start] == b'/'));
+            return run.end + usize::from(rest.starts_with('/') && bytes[start] == b'/');
         }
         run = next;
     }

@@ -4,7 +4,9 @@
 //! execution (`siltstone-search`) and ingestion (`siltstone-ingest`).
 
 mod admin;
+mod audit;
 mod caller;
+mod cluster_rejections;
 mod connection_limiter;
 mod convert;
 mod costs;
@@ -21,6 +23,7 @@ mod meter;
 mod missing_role;
 mod models;
 mod otlp;
+mod owners;
 mod prepared;
 mod read_positions;
 mod rejection_log;
@@ -28,12 +31,15 @@ mod request;
 mod retention;
 mod revoked;
 mod search;
+mod sign_in;
 mod startup;
 mod status;
+mod suspects;
 mod table;
 mod tenant;
 mod write_limits;
 
+pub use audit::{AuditConfig, AuditCounts, AuditError, AuditLevel, AuditLog};
 pub use loki::entry_of_loki_export;
 pub use otlp::{OtlpMapping, entry_of_otlp_export};
 pub use siltstone_access::{AllowAllOnLoopback, AuthError, Authenticator, ChainedAuthenticator, StaticTokens};
@@ -103,6 +109,8 @@ pub struct ServeConfig {
     pub connections_max: usize,
     /// Additional routes for the HTTP listener.
     pub gateway: Option<Gateway>,
+    /// The audit log, if there is one.
+    pub audit: Option<AuditLog>,
 }
 
 /// A failure to start or run the server.
@@ -139,8 +147,8 @@ impl ServeError {
 ///
 /// # Errors
 /// [`ServeError::Bind`], which includes the address.
-pub async fn bind(addr: SocketAddr) -> Result<TcpListener, ServeError> {
-    TcpListener::bind(addr).await.map_err(|source| ServeError::Bind { addr, source })
+pub fn bind(addr: SocketAddr) -> Result<TcpListener, ServeError> {
+    siltstone_tls::listen(addr).map_err(|source| ServeError::Bind { addr, source })
 }
 
 /// Serves until `stop` becomes true, then briefly drains in-flight calls. It listens immediately and rejects calls until the indexer is ready.
@@ -155,7 +163,8 @@ pub fn serve(
 }
 
 async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>, mut stop: watch::Receiver<bool>) -> Result<(), ServeError> {
-    let ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, connections_max, gateway } = config;
+    let ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, connections_max, gateway, audit } = config;
+    let auditor = audit.map(|log| (log, clock.clone()));
     let (health, health_service) = tonic_health::server::health_reporter();
     health::begin(&health).await;
     let reflection = || {
@@ -187,9 +196,12 @@ async fn serve_here(config: ServeConfig, startup: Startup, clock: Arc<dyn Clock>
         let (grpc, http) = services(&indexer, &authenticator, tls, mapping, namespaces, clock, told);
         let meter = RequestMeter::new(indexer.call_metrics().clone(), indexer.requests().bytes_max);
         let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
+        let grpc = grpc.layer(from_fn_with_state(auditor.clone(), audit::record));
         let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
         late_grpc.open(grpc);
-        late_http.open(http.layer(from_fn_with_state(meter, measure)).merge(gateway).layer(axum::middleware::from_fn(elasticsearch::answer_clients)));
+        let http = http.layer(from_fn_with_state(meter, measure)).merge(sign_in::routes(authenticator.clone()));
+        let http = http.layer(from_fn_with_state(auditor, audit::record));
+        late_http.open(http.merge(gateway).layer(axum::middleware::from_fn(elasticsearch::answer_clients)));
         let (roles, ingest) = (indexer.roles(), indexer.ingest().ok().cloned());
         drop(indexer);
         health::open(&health, roles).await;
@@ -216,6 +228,8 @@ fn services(
     let refused = RejectionLog::new(clock.clone());
     let metadata = indexer.views().metadata().clone();
     indexes::serve_operator(indexer.cluster(), &metadata);
+    cluster_rejections::serve(indexer.cluster(), &refused);
+    authenticator.use_owners(&(Arc::new(owners::ManifestOwners(metadata.clone())) as Arc<dyn siltstone_access::NamespaceOwners>));
     let answers = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
         .with_purge_deadline(indexer.purge_deadline_ms())
         .with_usage(indexer.usage().clone())
@@ -240,9 +254,10 @@ fn services(
     let bytes_max = indexer.requests().message_bytes_max;
     match indexer.ingest().cloned() {
         Ok(ingest) => {
-            let service = IngestService { ingest: ingest.clone(), metadata, authenticator: authenticator.clone(), refused: refused.clone() };
+            let service =
+                IngestService { ingest: ingest.clone(), metadata: metadata.clone(), authenticator: authenticator.clone(), refused: refused.clone() };
             let service = IngestServer::new(service).max_decoding_message_size(bytes_max).accept_compressed(CompressionEncoding::Gzip);
-            let otlp = OtlpReceiver { ingest, authenticator: authenticator.clone(), mapping, namespaces, clock, refused, bytes_max };
+            let otlp = OtlpReceiver { ingest, metadata, authenticator: authenticator.clone(), mapping, namespaces, clock, refused, bytes_max };
             let http = otlp::routes(otlp.clone()).merge(elasticsearch::routes(Ok(otlp.clone()))).merge(loki::routes(asks, Ok(otlp.clone())));
             (routes.add_service(service).add_service(OtlpService(otlp)), http)
         }

@@ -3,7 +3,7 @@
 use crate::crd::SearchCluster;
 use kube::ResourceExt;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The value of the label `app.kubernetes.io/managed-by` on all cluster objects. Also the field manager.
 pub const MANAGER: &str = "siltstone-operator";
@@ -33,6 +33,13 @@ pub const MEMBER_PORT: u16 = 7401;
 /// The name of the port at which indexers and embedders call each other.
 pub const PEER_PORT_NAME: &str = "peers";
 
+/// The annotations for objects without an owner. Argo CD can mistake them for leftovers of an application with the cluster's name, because of
+/// the label `app.kubernetes.io/instance`, and delete them.
+#[must_use]
+pub fn unowned_annotations() -> BTreeMap<&'static str, &'static str> {
+    BTreeMap::from([("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"), ("argocd.argoproj.io/compare-options", "IgnoreExtraneous")])
+}
+
 /// The process that runs in a pod.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Component {
@@ -46,9 +53,17 @@ pub enum Component {
     Gpu,
     /// Restores the metadata group.
     Restore,
+    /// Copies backups to another bucket.
+    BackupCopy,
 }
 
 impl Component {
+    /// Whether its pods run until they are stopped, unlike those that complete a task.
+    #[must_use]
+    pub const fn is_server(self) -> bool {
+        matches!(self, Self::Metadata | Self::Indexer | Self::Embedder | Self::Gpu)
+    }
+
     /// The value of the label `app.kubernetes.io/component`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -58,6 +73,7 @@ impl Component {
             Self::Embedder => "embedder",
             Self::Gpu => "gpu",
             Self::Restore => "restore",
+            Self::BackupCopy => "backup-copy",
         }
     }
 }
@@ -165,6 +181,12 @@ impl ResourceNames {
             "app.kubernetes.io/component": component.as_str(),
             "app.kubernetes.io/managed-by": MANAGER,
         })
+    }
+
+    /// [`Self::selector`] in the syntax of `kubectl --selector`.
+    #[must_use]
+    pub fn selector_text(&self, component: Component) -> String {
+        format!("app.kubernetes.io/component={},app.kubernetes.io/instance={}", component.as_str(), self.cluster)
     }
 
     /// The labels that select a component's pods.

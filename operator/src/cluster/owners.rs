@@ -79,10 +79,11 @@ async fn replace(group: &GroupAdmin, name: &str, mut owner: NamespaceOwner, is_r
     if group.rename_namespace(name, &to, if is_recreated { i64::MAX } else { owner.created_at_ms }).await? || is_recreated {
         tracing::info!(namespace = name, previous_logs = to, "a namespace was recreated; its earlier logs have a new name");
         owner.previous_logs = Some(to);
-        // The renamed logs have a copy of the retention. One that was set manually also stays with the name.
+        // The renamed logs have a copy of the retention. The previous owner's must not expire the new owner's logs, but one that was set
+        // manually for a name without an owner stays.
         let key = retention_key(Some(name));
         let marker = format!("{NOTED}{key}");
-        if group.settings(&marker).await?.iter().any(|setting| setting.key == marker) {
+        if is_recreated || group.settings(&marker).await?.iter().any(|setting| setting.key == marker) {
             group.put_setting(&key, None).await?;
             group.put_setting(&marker, None).await?;
         }

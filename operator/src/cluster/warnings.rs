@@ -30,7 +30,9 @@ pub(super) fn warnings(cluster: &SearchCluster, observed: &ObservedCluster, pods
              node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
         ));
     }
-    let store_trouble = observed.group.as_ref().filter(|group| group.refusal.is_none()).and_then(|group| group.store_trouble.as_ref());
+    // Publishing also fails without a quorum, which is not a problem of the store.
+    let live = observed.group.as_ref().filter(|group| group.is_live && group.refusal.is_none());
+    let store_trouble = live.and_then(|group| group.store_trouble.as_ref());
     all.extend(store_trouble.map(|trouble| short(&format!("the metadata group cannot use the object store: {trouble}"))));
     let killed = pods.iter().filter_map(|pod| Some((oom_kill(pod)?, pod.name_any())));
     let latest = killed.filter(|((at, _), _)| at.is_some_and(|at| now.duration_since(at) < OOM_REPORTED)).max();
@@ -165,6 +167,15 @@ mod tests {
         let limit = |memory: &str| with(json!({"indexers": {"resources": {"limits": {"memory": memory}}}}));
         assert!(limit("24Mi").contains("at least 384Mi") && limit("512m").contains("thousandths") && limit("384Mi").is_empty());
         assert!(with(json!({"restoreFrom": {"newest": true}})).starts_with("spec.restoreFrom is ignored"));
+    }
+
+    #[test]
+    fn a_lost_quorum_is_not_blamed_on_the_store() {
+        let count = |is_live| {
+            let group = Some(ObservedGroup { is_live, store_trouble: Some("failed to publish".to_owned()), ..ObservedGroup::default() });
+            warnings(&cluster(json!({})), &ObservedCluster { group, ..ObservedCluster::default() }, &[], &[], Timestamp::UNIX_EPOCH).len()
+        };
+        assert_eq!([count(true), count(false)], [1, 0]);
     }
 
     #[test]

@@ -7,29 +7,41 @@
 
 #![allow(unreachable_pub, reason = "code derived for schemas")]
 
+mod access;
+mod backups;
 mod common;
 mod cost_report;
 mod gpu_pool;
 mod log_index;
 mod log_namespace;
+mod namespaces;
+mod network;
+mod pod_template;
 mod search_backup;
 mod search_cluster;
 mod status;
+mod store;
 mod write_limits;
 mod yaml;
 
 #[cfg(test)]
 mod crd_test;
 
+pub use access::{Audit, AuditLevel, Oidc};
+pub use backups::{Backups, BackupsState, RestoreFrom};
+pub(crate) use common::resources_or;
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
 pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
 pub use gpu_pool::GpuPool;
 pub use log_index::{ClusterLogIndex, ClusterLogIndexSpec, LogIndex, LogIndexField, LogIndexFieldType, LogIndexSpec, LogIndexStatus};
 pub use log_namespace::{LogNamespace, LogNamespaceSpec, LogNamespaceStatus};
+pub use namespaces::{NamespaceScope, NamespaceSettings};
+pub use network::{IngressOptions, NetworkPolicyOptions, ServiceOptions};
+pub use pod_template::{EnvVar, KubernetesObject, PodTemplate, PodUser, PodVolume, Sidecar, VolumeMount};
 pub use search_backup::{BackupStatus, SearchBackup, SearchBackupSpec, TakenBackup};
-pub(crate) use search_cluster::resources_or;
-pub use search_cluster::{Embedders, Indexers, Metadata, Pods, RestoreFrom, SearchCluster, SearchClusterSpec, Store, Toleration};
+pub use search_cluster::{Embedders, Indexers, Metadata, Pods, SearchCluster, SearchClusterSpec, Toleration};
 pub use status::{LeftVolume, MemberState, MetadataState, SearchClusterStatus};
+pub use store::{Store, StoreProvider};
 pub use write_limits::{ClusterWriteLimits, NamespaceWriteLimits, WriteLimitOverride, WritePolicy, WriteRateLimit};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;

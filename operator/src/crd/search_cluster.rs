@@ -1,6 +1,9 @@
 //! `SearchCluster`: the desired state of a Siltstone cluster.
 
-use super::{Amount, ClusterWriteLimits, Costs, DeletionPolicy, GpuPool, Resources, SearchClusterStatus};
+use super::{Backups, RestoreFrom};
+use super::{ClusterWriteLimits, Costs, DeletionPolicy, GpuPool, Resources, SearchClusterStatus};
+use super::{IngressOptions, NetworkPolicyOptions, PodTemplate, ServiceOptions, Store};
+use crate::cluster::names::Component;
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,6 +21,11 @@ use std::collections::BTreeMap;
     category = "siltstone",
     namespaced,
     status = "SearchClusterStatus",
+    scale(
+        spec_replicas_path = ".spec.indexers.replicas",
+        status_replicas_path = ".status.indexerReplicas",
+        label_selector_path = ".status.indexerSelector"
+    ),
     derive = "PartialEq",
     doc = "SearchCluster is a Siltstone cluster that ingests, stores and searches the logs of Kubernetes namespaces.",
     annotation("helm.sh/resource-policy", "keep"),
@@ -49,7 +57,7 @@ pub struct SearchClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 500))]
     pub image: Option<String>,
-    /// S3-compatible object store in which all logs are stored. Set exactly one of secretName and serviceAccountAnnotations.
+    /// Object store in which all logs are stored: a bucket on S3, Google Cloud Storage or Azure Blob Storage.
     pub store: Store,
     /// Metadata group: the Raft group that tracks which logs exist and where they are stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,6 +76,9 @@ pub struct SearchClusterSpec {
     #[schemars(length(max = 10))]
     #[x_kube(validation = Rule::new("self.matches('^([1-9][0-9]*[hdwy]|forever)$')").message("must be a whole number followed by h, d, w or y, such as 30d, or forever"))]
     pub retention: Option<String>,
+    /// Namespaces that the cluster serves, bounds on their retention, and access to the logs of deleted ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespaces: Option<super::NamespaceSettings>,
     /// Write limits and storage quotas. A LogNamespace can add stricter ones, but cannot lift these. Default: unlimited.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_limits: Option<ClusterWriteLimits>,
@@ -75,58 +86,47 @@ pub struct SearchClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub tokens_secret_name: Option<String>,
-    /// Backup to restore the metadata from. Takes effect only if the cluster has no metadata yet, has lost all of it, or does not own its store.
+    /// OpenID Connect provider whose users can sign in to the web UI and send its tokens to all APIs. Kubernetes RBAC decides their permissions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub oidc: Option<super::Oidc>,
+    /// Audit log: one JSON line per call, on the standard output of the indexers. An empty object enables it. Default: disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audit: Option<super::Audit>,
+    /// Scheduled backups, and their copy in another bucket. Default: a daily backup, of which three are retained. A cluster that was created by
+    /// an operator without this field has no scheduled backups until it is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Backups>,
+    /// State to restore the metadata from. Takes effect only if the cluster has no metadata yet, has lost all of it, or does not own its store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFrom>,
     /// What happens to metadata volumes when a member is removed or the cluster is deleted: Retain keeps them, and Delete deletes them. Data in
-    /// the object store is kept in both cases. Default: Retain.
+    /// the object store is kept in both cases. The Secret of the CA is kept or deleted with the cluster's volumes. Default: Retain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
     /// Scheduling and image pull settings for all pods of the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pods: Option<Pods>,
+    /// Labels, environment variables, volumes, sidecars and other additions to all pods. The podTemplate of a pool is applied on top.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<PodTemplate>,
+    /// Settings of the Service that clients connect to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceOptions>,
+    /// Ingress for the web UI and the HTTP APIs. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ingress: Option<IngressOptions>,
+    /// NetworkPolicy that restricts the internal ports to the cluster's pods and the operator. Set it to {} to enable it. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_policy: Option<NetworkPolicyOptions>,
+    /// Stop changing pods, Services and volumes. The status, certificates, retention, limits and backups are still managed. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
+    /// Stop all pods and keep the data. Logs cannot be ingested or searched, and backups fail. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hibernated: Option<bool>,
     /// Prices and team assignment for cost reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
-}
-
-/// An S3 bucket.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
-#[serde(rename_all = "camelCase")]
-#[x_kube(
-    validation = Rule::new("has(self.secretName) != has(self.serviceAccountAnnotations)")
-        .message("set exactly one of store.secretName (a Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY) and store.serviceAccountAnnotations (web identity)"),
-    validation = Rule::new("self.bucket == oldSelf.bucket && has(self.prefix) == has(oldSelf.prefix) && (!has(self.prefix) || self.prefix == oldSelf.prefix)")
-        .message("bucket and prefix are immutable because the logs are stored there: create a new SearchCluster to use another store")
-)]
-pub struct Store {
-    /// Name of an existing bucket. Immutable.
-    #[schemars(length(min = 3, max = 63))]
-    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9][a-z0-9.-]*[a-z0-9]$')").message("must contain only a-z, 0-9, . and -, and start and end with a letter or digit"))]
-    pub bucket: String,
-    /// Key prefix in the bucket that only this cluster uses, such as team-a/logs. Immutable. Default: the root of the bucket.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 200))]
-    #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9._=-]+(/[A-Za-z0-9._=-]+)*$')").message("must be slash-separated segments of A-Z a-z 0-9 . _ = -, such as team-a/logs"))]
-    pub prefix: Option<String>,
-    /// URL of an S3-compatible server, such as `http://minio.storage:9000`. Default: AWS S3.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 300))]
-    #[x_kube(validation = Rule::new("self.matches('^https?://[A-Za-z0-9.:_/-]+$')").message("must be an HTTP or HTTPS URL, such as http://minio.storage:9000"))]
-    pub endpoint: Option<String>,
-    /// Region of the bucket, such as eu-central-1.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 50))]
-    #[x_kube(validation = Rule::new("self.matches('^[a-z0-9-]+$')").message("must be a region name, such as eu-central-1"))]
-    pub region: Option<String>,
-    /// Name of a Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Mutually exclusive with serviceAccountAnnotations.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253))]
-    pub secret_name: Option<String>,
-    /// Annotations that give the pods' ServiceAccounts a web identity, such as eks.amazonaws.com/role-arn. Mutually exclusive with secretName.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("maxProperties" = 10))]
-    pub service_account_annotations: Option<BTreeMap<String, String>>,
 }
 
 /// The metadata group.
@@ -153,6 +153,9 @@ pub struct Metadata {
     /// Compute resources of each member. Default: requests of 50m CPU and 128Mi of memory, and a memory limit of 1Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
+    /// Additions to the pods of members, restores and backup copies, on top of spec.podTemplate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<PodTemplate>,
 }
 
 /// The indexers.
@@ -192,6 +195,9 @@ pub struct Indexers {
     /// Compute resources of each indexer. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
+    /// Additions to the pods of indexers, on top of spec.podTemplate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod_template: Option<PodTemplate>,
 }
 
 /// The embedders.
@@ -205,23 +211,9 @@ pub struct Embedders {
     /// Compute resources of each embedder. Default: requests of 200m CPU and 512Mi of memory, and a memory limit of 2Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
-}
-
-/// A backup to restore.
-#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, KubeSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RestoreFrom {
-    /// Name of a backup in the object store, as shown in status.newest or status.backups of a SearchBackup.
-    #[schemars(length(min = 1, max = 128))]
-    #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9._-]+$')").message("must contain only A-Z a-z 0-9 . _ -"))]
-    pub backup: String,
-    /// Incarnation of the metadata group that currently owns the store and will be permanently superseded, as shown in
-    /// status.metadata.incarnation of its SearchCluster. Required if the operator does not know it; the status then reports the owner and when it
-    /// last wrote.
+    /// Additions to the pods of embedders, on top of spec.podTemplate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 16))]
-    #[x_kube(validation = Rule::new("self.matches('^[0-9a-f]+$')").message("must be up to 16 lowercase hexadecimal digits"))]
-    pub owner: Option<String>,
+    pub pod_template: Option<PodTemplate>,
 }
 
 /// Scheduling and image pull settings for pods.
@@ -236,7 +228,7 @@ pub struct Pods {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 20))]
     pub tolerations: Option<Vec<Toleration>>,
-    /// Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes where possible.
+    /// Affinity rules, as in a Pod spec. Default: pods of the same component are spread over nodes and zones where possible.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "any_object")]
     pub affinity: Option<Value>,
@@ -306,34 +298,33 @@ impl SearchClusterSpec {
         self.embedder_replicas() > 0
     }
 
+    /// Whether the operator leaves the cluster's objects alone.
+    #[must_use]
+    pub fn is_paused(&self) -> bool {
+        self.paused == Some(true)
+    }
+
+    /// Whether all pods should be stopped.
+    #[must_use]
+    pub fn is_hibernated(&self) -> bool {
+        self.hibernated == Some(true)
+    }
+
+    /// Returns the templates for a component's pods: that of all pods, and that of its pool.
+    #[must_use]
+    pub fn pod_templates(&self, component: Component) -> [Option<&PodTemplate>; 2] {
+        let of_pool = match component {
+            Component::Indexer => self.indexers.as_ref().map(|pool| &pool.pod_template),
+            Component::Embedder => self.embedders.as_ref().map(|pool| &pool.pod_template),
+            Component::Gpu => self.gpu_pool.as_ref().map(|pool| &pool.pod_template),
+            _ => self.metadata.as_ref().map(|pool| &pool.pod_template),
+        };
+        [self.pod_template.as_ref(), of_pool.and_then(Option::as_ref)]
+    }
+
     /// Whether volumes are deleted with their members.
     #[must_use]
     pub fn deletes(&self) -> bool {
         self.deletion_policy == Some(DeletionPolicy::Delete)
     }
-}
-
-impl Store {
-    /// Returns the store URL in the format that the binary accepts.
-    #[must_use]
-    pub fn url(&self) -> String {
-        let place = self.prefix.as_ref().map_or_else(|| self.bucket.clone(), |prefix| format!("{}/{prefix}", self.bucket));
-        let options = [("endpoint", &self.endpoint), ("region", &self.region)];
-        let options: Vec<String> = options.into_iter().filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?))).collect();
-        if options.is_empty() { format!("s3://{place}") } else { format!("s3://{place}?{}", options.join("&")) }
-    }
-}
-
-/// Returns a container's resources from the spec, filling gaps with the defaults (CPU request, memory request, memory limit).
-pub(crate) fn resources_or(asked: Option<&Resources>, [cpu, memory, limit]: [&str; 3]) -> Resources {
-    let mut resources = asked.cloned().unwrap_or_default();
-    let limits = resources.limits.get_or_insert_default();
-    limits.memory.get_or_insert_with(|| Amount(limit.to_owned()));
-    let limit = limits.memory.clone();
-    let requests = resources.requests.get_or_insert_default();
-    requests.cpu.get_or_insert_with(|| Amount(cpu.to_owned()));
-    // If only a limit is specified, the request must not exceed it.
-    let has_limit = asked.is_some_and(|asked| asked.limits.as_ref().is_some_and(|limits| limits.memory.is_some()));
-    requests.memory.get_or_insert_with(|| limit.filter(|_| has_limit).unwrap_or_else(|| Amount(memory.to_owned())));
-    resources
 }

@@ -165,7 +165,8 @@ fn create(cluster: Quickstart<'_>, spec: &Value) -> Result<()> {
 }
 
 fn delete(cluster: Quickstart<'_>) -> Result<()> {
-    cluster.nodes.kubectl(&["delete", "searchcluster", cluster.name, "-n", NAMESPACE, "--ignore-not-found", "--cascade=foreground"]).map(drop)
+    let arguments = ["delete", "searchcluster", cluster.name, "-n", NAMESPACE, "--ignore-not-found", "--cascade=foreground", "--timeout=600s"];
+    cluster.nodes.kubectl(&arguments).map(drop)
 }
 
 /// Runs the binary in a member's pod.

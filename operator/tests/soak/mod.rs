@@ -3,6 +3,11 @@
 
 mod embedders;
 mod gpu_pool;
+mod mistakes;
+mod namespaces;
+mod oidc;
+mod settings;
+mod stores;
 mod volumes;
 mod web_identity;
 
@@ -32,7 +37,7 @@ const ROLL: (f64, f64) = (1.0, 0.0);
 type SoakScenario = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
 /// Each scenario begins and ends with three metadata members and one indexer.
-const PARTS: [(&str, SoakScenario); 17] = [
+const PARTS: [(&str, SoakScenario); 22] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
     ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
@@ -41,9 +46,14 @@ const PARTS: [(&str, SoakScenario); 17] = [
     ("lost-volumes", |soak| Box::pin(soak.lost_volumes())),
     ("growth", |soak| Box::pin(soak.growth())),
     ("deletion", |soak| Box::pin(soak.deletion())),
+    ("namespaces", |soak| Box::pin(soak.namespaces())),
+    ("mistakes", |soak| Box::pin(soak.mistakes())),
     ("embedders", |soak| Box::pin(soak.embedders())),
     ("gpu-pool", |soak| Box::pin(soak.gpu_pool())),
     ("web-identity", |soak| Box::pin(soak.web_identity())),
+    ("settings", |soak| Box::pin(soak.settings())),
+    ("oidc", |soak| Box::pin(soak.oidc())),
+    ("stores", |soak| Box::pin(soak.stores())),
     ("operators", |soak| Box::pin(soak.operators())),
     ("api-server", |soak| Box::pin(soak.api_server())),
     ("certificates", |soak| Box::pin(soak.certificates())),
@@ -331,6 +341,11 @@ impl Soak<'_> {
         self.quickstart.settled(self.members, self.version).await?;
         // The status is final a minute after the last entry, and the operator reconciles twice a minute.
         tokio::time::sleep(Duration::from_secs(130)).await;
+        // The default backup at 02:00 UTC is recorded in the status, so the check starts before 01:54 or after 02:02.
+        let second_of_day = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() % 86_400;
+        if (6_840..7_320).contains(&second_of_day) {
+            tokio::time::sleep(Duration::from_secs(7_320 - second_of_day)).await;
+        }
         let rest = IdleCheck::begin(self.quickstart.nodes, NAMESPACE)?;
         tokio::time::sleep(Duration::from_secs(300)).await;
         let rested = rest.end(self.quickstart.nodes, NAMESPACE, OPERATOR);

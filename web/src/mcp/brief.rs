@@ -101,7 +101,9 @@ pub(super) fn changes(answer: &Value, arguments: &Value) -> Value {
         "changes": items(changes, &["change", "namespace", "deployment", "severity", "count", "factor", "at", "query"], "message"),
         "rollouts": items(&rollouts[..rollouts.len().min(ROLLOUTS_MAX)], &["namespace", "deployment", "at"], "message"),
         "rollouts_total": rollouts.len(),
-        "next": of_suspect.into_iter().chain(next).collect::<Value>(),
+        "next": next,
+        // Separate from `next`, whose steps released clients may follow by position.
+        "suspect_lines": of_suspect,
     });
     merged(pick(answer, &["new_since", "until", "changes_total"]), &shown)
 }

@@ -69,7 +69,7 @@ async fn answer(State(backend): State<Backend>, request: Request) -> Result<Resp
     if let Some(origin) = head.headers.get_all(header::ORIGIN).iter().find(|origin| is_foreign_page(origin.as_bytes())) {
         return Err(WebError::OtherOrigin { origin: String::from_utf8_lossy(origin.as_bytes()).into_owned() });
     }
-    let backend = backend.as_caller(&head.headers);
+    let backend = backend.as_caller(&head.headers, &head.extensions, "mcp");
     // Clients expect an invalid token to be rejected when they connect. An empty request fails right after the token check, so it is cheap.
     if let Err(status) = backend.search().fields(FieldsRequest::default()).await
         && status.code() == Code::Unauthenticated

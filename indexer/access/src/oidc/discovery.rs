@@ -132,7 +132,7 @@ impl Discovery {
         if keys.is_empty() {
             return Err("it publishes no RSA, ECDSA or Ed25519 signing key".to_owned());
         }
-        let endpoint = |name: &str| document[name].as_str().and_then(|url| secure_url(url).ok());
+        let endpoint = |name: &str| document[name].as_str().and_then(|url| endpoint_url(&self.issuer, url).ok());
         let methods = document["token_endpoint_auth_methods_supported"].as_array();
         let supports = |method: &str| methods.is_some_and(|methods| methods.iter().any(|supported| supported == method));
         Ok(Provider {
@@ -145,10 +145,28 @@ impl Discovery {
     }
 
     async fn get(&self, url: &str) -> Result<Value, String> {
-        match self.client.get(&secure_url(url)?).await? {
+        match self.client.get(&endpoint_url(&self.issuer, url)?).await? {
             (200, body @ Value::Object(_)) => Ok(body),
             (200, _) => Err(format!("{url} did not return a JSON object")),
             (status, _) => Err(format!("{url} returned status {status}")),
         }
+    }
+}
+
+/// An HTTPS issuer must not name HTTP endpoints even on loopback, where it could direct requests to a sidecar's administration port.
+fn endpoint_url(issuer: &str, text: &str) -> Result<Url, String> {
+    let (url, is_https_required) = (secure_url(text)?, secure_url(issuer)?.scheme() == "https");
+    if is_https_required && url.scheme() != "https" { Err(format!("{text:?} must be an HTTPS URL")) } else { Ok(url) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::endpoint_url;
+
+    #[test]
+    fn only_an_http_issuer_may_have_http_endpoints() {
+        assert!(endpoint_url("https://id.example", "https://keys.example/jwks").is_ok());
+        assert!(endpoint_url("http://localhost:1", "http://127.0.0.1:1/jwks").is_ok());
+        assert!(endpoint_url("https://id.example", "http://127.0.0.1:1/jwks").is_err());
     }
 }

@@ -115,6 +115,18 @@ async fn unauthenticated_calls_are_throttled_and_the_next_line_reports_the_gap()
     assert_eq!(gaps, [json!(["tail", 5])]);
 }
 
+#[test]
+fn calls_that_end_out_of_order_do_not_reset_the_throttle() {
+    let (log, _) = collecting(&config(AuditLevel::Reads));
+    let mut anonymous = event("/v1/logs");
+    anonymous.caller = Some(Err("no token".to_owned()));
+    for time_ms in [2_000, 1_000].repeat(UNAUTHENTICATED_PER_S_MAX as usize) {
+        anonymous.time_ms = time_ms;
+        log.record(&anonymous, Code::Unauthenticated);
+    }
+    assert_eq!(log.counts().throttled, u64::from(UNAUTHENTICATED_PER_S_MAX));
+}
+
 #[tokio::test]
 async fn a_stuck_or_failing_destination_loses_lines_without_blocking_calls() {
     let (release, stuck) = std::sync::mpsc::channel::<()>();

@@ -108,7 +108,8 @@ impl QueueState {
 
     fn is_throttled(&mut self, second: i64) -> bool {
         let (current, count) = &mut self.unauthenticated;
-        if *current != second {
+        // Calls end out of order, so one that started slightly earlier must not reset the count. A larger step back is a clock change.
+        if !(0..60).contains(&(*current - second)) {
             (*current, *count) = (second, 0);
         }
         *count = count.saturating_add(1);

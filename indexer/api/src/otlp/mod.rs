@@ -88,7 +88,10 @@ impl OtlpReceiver {
         self.refused.note(scope.principal(), agent_of(headers), &receipt.refusals);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing was stored, so a retry is safe.
         if receipt.refusals.len() == count && receipt.refusals.iter().any(|refusal| matches!(refusal.reason, RejectReason::NotAllowed(_))) {
-            return Err(RequestFailure::unavailable(format!("stored nothing: {}; retry once the permission is granted", reasons_of(&receipt.refusals))));
+            return Err(RequestFailure::unavailable(format!(
+                "stored nothing: {}; retry once the permission is granted",
+                reasons_of(&receipt.refusals)
+            )));
         }
         Ok(receipt.refusals)
     }

@@ -11,6 +11,7 @@ pub(crate) mod fields;
 pub(crate) mod logql;
 pub(crate) mod patterns;
 pub(crate) mod rank;
+pub(crate) mod sample;
 pub(crate) mod schema;
 pub(crate) mod sort;
 pub(crate) mod values;

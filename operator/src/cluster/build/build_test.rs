@@ -31,7 +31,7 @@ fn pod_of(object: &Object) -> PodSpec {
 
 /// Objects with pods.
 fn workloads(cluster: &SearchCluster) -> Vec<Object> {
-    let from = RestoreFrom { backup: "monday".to_owned(), owner: None };
+    let from = RestoreFrom { backup: Some("monday".to_owned()), ..RestoreFrom::default() };
     vec![
         member(cluster, 2, "siltstone:1", "asked", None),
         indexer(cluster, &[1, 2], "siltstone:1", "asked"),

@@ -1,6 +1,7 @@
 //! Members of the metadata group. Each has its own single-pod StatefulSet, because a member's ID is tied to its volume.
 
-use super::pods::{Process, env, store_env, template, tls_env};
+use super::pods::{Process, env, template, tls_env};
+use super::store::store_env;
 use super::{Kind, MEMBER_METRICS_PORT, Object};
 use crate::cluster::names::{Component, MEMBER, MEMBER_PORT, ResourceNames};
 use crate::cluster::observed::BootstrapMode;
@@ -24,7 +25,7 @@ pub(super) const DATA: &str = "/data/member";
 pub(crate) fn member(cluster: &SearchCluster, number: u64, image: &str, asked: &str, volume: Option<&KnownVolume>) -> Object {
     let names = ResourceNames::of(cluster);
     let metadata = cluster.spec.metadata.as_ref();
-    let listen = |port: u16| format!("0.0.0.0:{port}");
+    let listen = |port: u16| format!("[::]:{port}");
     let mut variables = vec![
         env("SILTSTONE_DATA", DATA),
         env("SILTSTONE_MEMBER", number.to_string()),

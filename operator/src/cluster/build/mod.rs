@@ -3,19 +3,29 @@
 //!
 //! Not handled here: writing the objects ([`super::apply`]).
 
+mod access;
+mod backup_copy;
+mod bindings;
 mod gpu;
 mod metadata;
+mod overrides;
 mod parts;
 mod pods;
+mod policies;
 mod restore;
 mod stateless;
+mod store;
 
 #[cfg(test)]
 mod build_test;
+#[cfg(test)]
+mod settings_test;
 
+pub(crate) use backup_copy::backup_copy;
 pub(crate) use gpu::{gpu_worker, gpu_worker_name};
 pub(crate) use metadata::{KnownVolume, member, start};
 pub(crate) use parts::parts;
+pub(crate) use policies::policies;
 pub(crate) use restore::{restore, restore_volume};
 pub(crate) use stateless::{embedder, indexer};
 
@@ -24,8 +34,9 @@ use super::spec_digests::digest;
 use crate::crd::SearchCluster;
 use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
+use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
+use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding};
 use kube::Resource;
 use kube::core::ApiResource;
 use serde_json::{Value, json};
@@ -45,9 +56,12 @@ pub(crate) enum Kind {
     ClusterRoleBinding,
     ConfigMap,
     Deployment,
+    Ingress,
+    NetworkPolicy,
     PersistentVolumeClaim,
     Pod,
     PodDisruptionBudget,
+    RoleBinding,
     Secret,
     Service,
     ServiceAccount,
@@ -62,9 +76,12 @@ impl Kind {
             Self::ClusterRoleBinding => ApiResource::erase::<ClusterRoleBinding>(&()),
             Self::ConfigMap => ApiResource::erase::<ConfigMap>(&()),
             Self::Deployment => ApiResource::erase::<Deployment>(&()),
+            Self::Ingress => ApiResource::erase::<Ingress>(&()),
+            Self::NetworkPolicy => ApiResource::erase::<NetworkPolicy>(&()),
             Self::PersistentVolumeClaim => ApiResource::erase::<PersistentVolumeClaim>(&()),
             Self::Pod => ApiResource::erase::<Pod>(&()),
             Self::PodDisruptionBudget => ApiResource::erase::<PodDisruptionBudget>(&()),
+            Self::RoleBinding => ApiResource::erase::<RoleBinding>(&()),
             Self::Secret => ApiResource::erase::<Secret>(&()),
             Self::Service => ApiResource::erase::<Service>(&()),
             Self::ServiceAccount => ApiResource::erase::<ServiceAccount>(&()),

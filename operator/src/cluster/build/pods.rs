@@ -44,7 +44,8 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     let Process { component, image, args, env, resources, defaults, container, pod, volumes } = process;
     // Only a request reserves disk space. A volume's size limit does not, and some platforms apply a small default limit to the pod.
     let disk_bytes = volumes.iter().filter_map(|(volume, _)| bytes_of(volume["emptyDir"]["sizeLimit"].as_str()?)).reduce(|one, other| one + other);
-    let disk = disk_bytes.map(|bytes| format!("{}Mi", (bytes as u64 >> 20) + SCRATCH_MIB));
+    let overrides = pod_template(cluster, component);
+    let disk = disk_bytes.map(|bytes| format!("{}Mi", ((bytes + added_disk_bytes(&overrides)) as u64 >> 20) + SCRATCH_MIB));
     let mut all_volumes = vec![json!({ "name": "tls", "secret": { "secretName": names.tls() } }), json!({ "name": "tmp", "emptyDir": {} })];
     let mut mounts = vec![json!({ "name": "tls", "mountPath": "/tls", "readOnly": true }), json!({ "name": "tmp", "mountPath": "/tmp" })];
     for (volume, path) in volumes {
@@ -66,13 +67,19 @@ pub(super) fn template(cluster: &SearchCluster, process: Process<'_>) -> Value {
     merge(&mut main, container);
     let security = json!({ "runAsNonRoot": true, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": { "type": "RuntimeDefault" } });
     let mut spec = json!({ "securityContext": security, "containers": [main], "volumes": all_volumes });
-    let overrides = pod_template(cluster, component);
     place(&mut spec, cluster.spec.pods.as_ref(), &overrides, &names, component);
     merge(&mut spec, pod);
     let mut template = json!({ "metadata": { "labels": names.labels(component), "annotations": mesh_annotations(component) }, "spec": spec });
     add_store(&mut template, &cluster.spec.store);
     apply_overrides(&mut template, &overrides);
     template
+}
+
+/// Returns the total size limit of a template's `emptyDir` volumes on disk, which count against the pod's ephemeral storage limit.
+fn added_disk_bytes(overrides: &PodTemplate) -> f64 {
+    let directories = overrides.volumes.iter().filter_map(|volume| volume.empty_dir.as_ref());
+    let on_disk = directories.filter(|directory| directory.0.get("medium").and_then(Value::as_str).is_none_or(str::is_empty));
+    on_disk.filter_map(|directory| bytes_of(directory.0.get("sizeLimit")?.as_str()?)).sum()
 }
 
 /// Returns the annotations for Istio, which have no effect without it.
@@ -118,6 +125,12 @@ fn place(spec: &mut Value, pods: Option<&Pods>, overrides: &PodTemplate, names: 
     let Pods { node_selector, tolerations, affinity, priority_class_name, image_pull_secrets } = pods.cloned().unwrap_or_default();
     let affinity = overrides.affinity.as_ref().map(|affinity| json!(affinity)).or(affinity);
     merge(spec, affinity.map_or_else(|| spread(names, component), |affinity| json!({ "affinity": affinity })));
+    if component == Component::BackupCopy
+        && let Some(rules) = spec["affinity"].as_object_mut()
+    {
+        // It inherits the members' rules. One that separates members would leave it no node if every node has a member.
+        rules.remove("podAntiAffinity");
+    }
     if !overrides.topology_spread_constraints.is_empty() {
         let constraints = overrides.topology_spread_constraints.iter().cloned().map(|mut constraint| {
             constraint.0.entry("labelSelector").or_insert_with(|| json!({ "matchLabels": names.selector(component) }));

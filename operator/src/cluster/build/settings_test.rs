@@ -1,4 +1,4 @@
-use super::{Kind, Object, embedder, gpu_worker, indexer, member, parts, policies, restore};
+use super::{Kind, Object, backup_copy, embedder, gpu_worker, indexer, member, parts, policies, restore};
 use crate::cluster::Platform;
 use crate::cluster::spec_digests::SpecDigests;
 use crate::crd::SearchCluster;
@@ -144,6 +144,21 @@ fn a_default_never_puts_a_request_above_its_limit_and_the_cache_is_reserved() {
     assert_eq!(resources(json!({ "requests": { "cpu": 2 } }), "cpu"), ["2", "none"]);
     assert_eq!(resources(json!({}), "ephemeral-storage"), ["6656Mi", "6656Mi"]);
     assert_eq!(resources(json!({ "requests": { "ephemeral-storage": "1Gi" } }), "ephemeral-storage"), ["1Gi", "6656Mi"]);
+}
+
+#[test]
+fn an_added_volume_on_disk_raises_the_ephemeral_storage_limit() {
+    let on_disk = json!({ "name": "a", "emptyDir": { "sizeLimit": "10Gi" } });
+    let in_memory = json!({ "name": "b", "emptyDir": { "sizeLimit": "1Gi", "medium": "Memory" } });
+    let [_, indexer, ..] = pods(&cluster(&json!({ "podTemplate": { "volumes": [on_disk, in_memory] } })));
+    assert_eq!(indexer["spec"]["containers"][0]["resources"]["limits"]["ephemeral-storage"], "16896Mi");
+}
+
+#[test]
+fn the_pod_that_copies_backups_can_share_a_node_with_a_member() {
+    let cluster = cluster(&json!({ "metadata": { "podTemplate": { "affinity": { "nodeAffinity": {}, "podAntiAffinity": {} } } } }));
+    let pod = backup_copy(&cluster, "i", &cluster.spec.store, &["monday"], "a").body;
+    assert_eq!(pod["spec"]["affinity"], json!({ "nodeAffinity": {} }));
 }
 
 #[test]

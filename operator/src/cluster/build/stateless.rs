@@ -1,6 +1,7 @@
 //! Indexers and embedders, which are stateless Deployments.
 
-use super::pods::{Process, env, store_env, template, tls_env};
+use super::pods::{Process, env, template, tls_env};
+use super::store::store_env;
 use super::{GRPC_PORT, HTTP_PORT, Kind, METRICS_PORT, Object, PEER_PORT};
 use crate::cluster::amounts::bytes_of;
 use crate::cluster::names::{Component, MEMBER_PORT, PEER_PORT_NAME, ResourceNames};
@@ -21,13 +22,15 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, ask
     let cache_bytes = cache_size.and_then(bytes_of).map_or(INDEXER_CACHE_BYTES, |bytes| bytes as u64);
     let mut variables = common_env(cluster, Component::Indexer, members, roles, cache_bytes);
     variables.extend([
-        env("SILTSTONE_LISTEN", format!("0.0.0.0:{GRPC_PORT}")),
-        env("SILTSTONE_LISTEN_HTTP", format!("0.0.0.0:{HTTP_PORT}")),
-        env("SILTSTONE_ACCESS", "kubernetes"),
+        env("SILTSTONE_LISTEN", format!("[::]:{GRPC_PORT}")),
+        env("SILTSTONE_LISTEN_HTTP", format!("[::]:{HTTP_PORT}")),
+        env("SILTSTONE_ACCESS", if cluster.is_confined() { "kubernetes-namespace" } else { "kubernetes" }),
         env("SILTSTONE_SERVE_CERT", "/tls/tls.crt"),
         env("SILTSTONE_SERVE_KEY", "/tls/tls.key"),
     ]);
     let mut volumes = vec![data_volume(cache_bytes)];
+    variables.extend(super::access::access_env(&cluster.spec));
+    volumes.extend(super::access::access_volumes(&cluster.spec));
     if let Some(secret) = &cluster.spec.tokens_secret_name {
         variables.push(env("SILTSTONE_TOKENS", "/tokens/tokens.json"));
         volumes.push((json!({ "name": "tokens", "secret": { "secretName": secret } }), "/tokens"));
@@ -120,12 +123,13 @@ pub(super) fn common_env(cluster: &SearchCluster, pool: Component, members: &[u6
         env("SILTSTONE_ROLES", roles),
         env("SILTSTONE_POOL", pool.as_str()),
         env("SILTSTONE_CACHE_BYTES", cache_bytes.to_string()),
-        env("SILTSTONE_LISTEN_PEERS", format!("0.0.0.0:{PEER_PORT}")),
+        env("SILTSTONE_LISTEN_PEERS", format!("[::]:{PEER_PORT}")),
         json!({ "name": "SILTSTONE_ADVERTISE_HOST", "valueFrom": { "fieldRef": { "fieldPath": "status.podIP" } } }),
         // Certificates do not contain pod IPs.
         env("SILTSTONE_PEER_NAME", names.host()),
-        env("SILTSTONE_LISTEN_METRICS", format!("0.0.0.0:{METRICS_PORT}")),
+        env("SILTSTONE_LISTEN_METRICS", format!("[::]:{METRICS_PORT}")),
     ];
+    variables.extend(cluster.hides_names_in_metrics().then(|| env("SILTSTONE_USAGE_NAMESPACES", "0")));
     variables.extend(tls_env());
     variables.extend(store_env(cluster));
     variables

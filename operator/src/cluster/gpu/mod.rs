@@ -9,7 +9,7 @@ use super::build::{Kind, gpu_worker, gpu_worker_name};
 use super::dereference::is_of;
 use super::names::{ASKED, Component, RESTART};
 use super::pod::{is_ready, trouble};
-use super::spec_digests::digest;
+use super::spec_digests::{digest, with_namespace_settings, with_pod_templates};
 use crate::watched::{WatchCaches, of_cluster};
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
@@ -43,7 +43,7 @@ impl StepExecutor<'_> {
         failures.extend(pool.and_then(|pool| pool.policy().err()).map(|error| format!("spec.gpuPool: {error}")));
         // Without the group no budget can be reserved, and running workers stop at their deadline.
         let is_live = self.seen.observed.group.as_ref().is_some_and(|group| group.is_live);
-        if !is_live || (pool.is_none() && before.summary.is_none() && pods.is_empty()) {
+        if !is_live || self.cluster.spec.is_paused() || (pool.is_none() && before.summary.is_none() && pods.is_empty()) {
             return before;
         }
         self.run_workers(&pods).await.map_err(|error| failures.push(error.to_string())).unwrap_or(before)
@@ -54,6 +54,7 @@ impl StepExecutor<'_> {
         let (pool, now_ms) = (cluster.spec.gpu_pool.as_ref(), self.now.as_millisecond());
         // The digest includes the schedule, price and caps, because a pod's deadline was computed from them.
         let asked = digest(&(pool, image, &cluster.spec.store, &cluster.spec.pods, cluster.annotations().get(RESTART)));
+        let asked = with_pod_templates(with_namespace_settings(asked, cluster), cluster, Component::Gpu);
         let workers: Vec<Worker> = pods.iter().map(|pod| worker(pod, &asked)).collect();
         let planned = self.seen.members.update_budget(|budget| plan(budget, pool, &workers, |block| gpu_worker_name(names, block), now_ms)).await;
         let (budget, plan) = planned.map_err(|source| StepError::Group { verb: "update the GPU pool's budget".to_owned(), source })?;
