@@ -22,6 +22,7 @@ use crate::story::{ProgressReporter, begin};
 use crate::wait::{LONG, until};
 use futures::future::LocalBoxFuture;
 use serde_json::json;
+use siltstone_core::{Clock, SystemClock};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -342,7 +343,7 @@ impl Soak<'_> {
         // The status is final a minute after the last entry, and the operator reconciles twice a minute.
         tokio::time::sleep(Duration::from_secs(130)).await;
         // The default backup at 02:00 UTC is recorded in the status, so the check starts before 01:54 or after 02:02.
-        let second_of_day = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() % 86_400;
+        let second_of_day = SystemClock.now_ms().unsigned_abs() / 1_000 % 86_400;
         if (6_840..7_320).contains(&second_of_day) {
             tokio::time::sleep(Duration::from_secs(7_320 - second_of_day)).await;
         }
