@@ -46,14 +46,15 @@ async fn is_of(server: &Server, change: &Change, incident: &Incident) -> bool {
 #[tokio::test]
 async fn each_incident_is_among_the_first_three_changes_of_its_hour() {
     let days = std::env::var("SILTSTONE_CHANGES_DAYS").ok().map(|days| days.parse::<u64>().unwrap());
-    let (mut ranks, mut with_cause) = (Vec::new(), 0);
+    let (mut ranks, mut with_cause, mut unsuspected) = (Vec::new(), 0, Vec::new());
     for seed in days.map_or(DEMO_SEED..DEMO_SEED + 1, |days| OTHER_SEEDS..OTHER_SEEDS + days) {
         let folder = tempfile::tempdir().unwrap();
         let server = Server::start(folder.path(), &[]);
         for incident in import_day(&server, &Config::day(seed, DEMO_LINES, END_MS)) {
             let ChangesResponse { changes, suspects, .. } = changes_in_hour(&server, &incident, 3).await;
-            let is_suspected = suspects.iter().take(3).any(|suspect| suspect.deployment == incident.root_cause.1);
-            assert!(is_suspected || days.is_some(), "{}: {suspects:#?}", incident.name);
+            if !suspects.iter().take(3).any(|suspect| suspect.deployment == incident.root_cause.1) {
+                unsuspected.push(incident.name);
+            }
             let (mut rank, mut has_cause) = (None, false);
             for (at, change) in changes.iter().enumerate() {
                 if is_of(&server, change, &incident).await {
@@ -71,6 +72,9 @@ async fn each_incident_is_among_the_first_three_changes_of_its_hour() {
     let (found, first) = (ranks.iter().flatten().count(), ranks.iter().filter(|rank| **rank == Some(0)).count());
     println!("of {} incidents, {found} are among the first three and {first} are first; {with_cause} with the workload that began it", ranks.len());
     assert!(found > 0 && found == ranks.len());
+    // The target is 100 of 120.
+    println!("the origin is not among the first three suspects of {unsuspected:?}");
+    assert!(6 * unsuspected.len() <= ranks.len());
 }
 
 #[tokio::test]

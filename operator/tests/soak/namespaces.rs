@@ -157,13 +157,16 @@ impl Soak<'_> {
     /// Checks the status and the plugin, and then restores the permission.
     async fn forbidden_collector(&mut self) -> Result<()> {
         let (quickstart, nodes) = (self.quickstart, self.quickstart.nodes);
-        let reported =
-            until("the status reports forbidden writes", LONG, async || Ok(quickstart.status("message")?.contains(FORBIDDEN).then_some(()))).await;
-        let plugin = said(&mut nodes.command(&program()?.to_string_lossy(), &["kubectl", "status"]));
+        let reported = until("the status and the plugin report forbidden writes", LONG, async || {
+            let message = quickstart.status("message")?;
+            ensure!(message.contains(FORBIDDEN), "the status is {message:?}");
+            let plugin = said(&mut nodes.command(&program()?.to_string_lossy(), &["kubectl", "status"])).unwrap_or_else(|error| error.to_string());
+            ensure!(plugin.lines().any(|line| line.contains("! ") && line.contains(FORBIDDEN)), "the plugin reports:\n{plugin}");
+            Ok(Some(()))
+        })
+        .await;
         nodes.kubectl(&["apply", "-f", SAMPLE, "-l", "app.kubernetes.io/name=collector"])?;
         reported?;
-        let plugin = plugin.unwrap_or_else(|error| error.to_string());
-        ensure!(plugin.lines().any(|line| line.contains("! ") && line.contains(FORBIDDEN)), "the plugin reports:\n{plugin}");
         self.teller.tell("the status and the plugin report a collector without permission");
         Ok(())
     }

@@ -103,7 +103,8 @@ impl Soak<'_> {
             prints(cluster, &budget("expectedPods"), "2").await?;
             let second = pods.evict(&members[1].name, &EvictParams::default()).await;
             kubectl(cluster, "delete quota no-pods")?;
-            ensure!(second.is_err_and(|error| error.to_string().contains("disruption budget")), "the budget did not prevent the second eviction");
+            let is_prevented = second.as_ref().is_err_and(|error| error.to_string().contains("disruption budget"));
+            ensure!(is_prevented, "the budget did not prevent the second eviction: {second:?}");
             Ok(())
         })
         .await

@@ -17,12 +17,14 @@ pub(crate) fn policies(cluster: &SearchCluster, members: usize, operator_namespa
     objects
 }
 
-/// An unhealthy pod can always be evicted, or it would block draining its node forever.
 fn budget(cluster: &SearchCluster, component: Component, field: &str, pods: usize) -> Object {
     let names = ResourceNames::of(cluster);
+    // Members are unready during an election, so an unready one may only be evicted while enough others are ready. Any other unready pod can
+    // always be evicted, or it would block draining its node forever.
+    let protects_quorum = component == Component::Metadata && pods > 0;
     let body = json!({ "spec": {
         field: pods,
-        "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        "unhealthyPodEvictionPolicy": if protects_quorum { "IfHealthyBudget" } else { "AlwaysAllow" },
         "selector": { "matchLabels": names.selector(component) },
     } });
     Object::plain(cluster, component, Kind::PodDisruptionBudget, names.of_component(component), body)

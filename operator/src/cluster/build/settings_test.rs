@@ -167,6 +167,7 @@ fn the_budget_allows_one_member_of_the_larger_group_to_be_evicted() {
         let objects = policies(&cluster(&json!({ "metadata": { "replicas": specified } })), existing, "system");
         let budget = find(objects, Kind::PodDisruptionBudget, "logs-metadata").unwrap();
         assert_eq!((&budget["spec"]["minAvailable"], budget["spec"].get("maxUnavailable")), (&json!(available_min), None));
+        assert_eq!(budget["spec"]["unhealthyPodEvictionPolicy"], if available_min == 0 { "AlwaysAllow" } else { "IfHealthyBudget" });
     }
 }
 
