@@ -77,6 +77,12 @@ impl Soak<'_> {
         let token = somebody(nodes, &nodes.client().await?, "root", "platform", &[READ]).await?;
         nodes.kubectl(&["create", "clusterrolebinding", "root", "--clusterrole=cluster-admin", "--serviceaccount=platform:root"])?;
         ensure!(self.metrics()?.contains("\"shop\""), "by default, metrics have the names of namespaces");
+        // The oracle's entries are older than the default retention below.
+        for namespace in ["oracle-1", "oracle-2"] {
+            let request = SetRetentionRequest { namespace: namespace.to_owned(), retention: "forever".to_owned() };
+            let set = async || Ok(Some(self.server.connect(&token).await?.admin().set_retention(request.clone()).await?));
+            until("the oracle's entries are exempt from retention", LONG, set).await?;
+        }
         let namespaces = json!({"minRetention": "2d", "maxRetention": "1y", "inMetrics": false});
         quickstart.patch(&json!({"retention": "30d", "indexers": {"replicas": 3}, "namespaces": namespaces}))?;
         quickstart.settled(self.members, self.version).await?;
