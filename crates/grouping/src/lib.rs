@@ -1,6 +1,6 @@
 //! Groups log messages that are variants of each other, for display.
 //!
-//! Stored patterns treat only words with digits as variables, so every user name, path and host makes another pattern. [`group`] first masks the
+//! Stored patterns treat only words with digits as variables, so every user name, path and host makes another pattern. [`group()`] first masks the
 //! tokens that are variables or names by their form, and then the words that take many values in otherwise equal messages. [`VaryingWords`]
 //! formats a group's message.
 //!
