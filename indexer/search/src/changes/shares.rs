@@ -10,7 +10,7 @@ use std::ops::Range;
 /// Weaker results are discarded. Of the hundreds of tests in a query, a few reach this by chance, so they can only support other evidence.
 pub(super) const SURPRISE_MIN: f64 = 4.0;
 
-/// Evidence of this strength stands on its own. Chance reaches it in about one of 30,000 tests.
+/// Evidence of this strength is sufficient alone. Chance reaches it in about one of 30,000 tests.
 pub(super) const STRONG: f64 = 8.0;
 
 /// The odds of a bad observation must grow by this factor: with enough entries, any drift is significant.
