@@ -87,6 +87,7 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
     let crash = changes(&server, "crash").await.suspects;
     assert!(crash[0].evidence.iter().any(|evidence| evidence.kind() == DeepestCall) && crash[1].deployment == "orders", "{crash:#?}");
     let (quiet, queue) = (changes(&server, "none").await, changes(&server, "queue").await);
+    assert!(quiet.supports_suspects);
     assert_eq!((quiet.suspects, quiet.shifts, queue.suspects), (vec![], vec![], vec![]));
     assert_eq!((queue.shifts[0].kind(), count(&server, "queue", &queue.shifts[0].query).await), (NumberShift, 60));
 

@@ -41,7 +41,7 @@ fn at(time_ns: i64) -> String {
 
 fn suspects(screen: &mut Screen, answer: &ChangesResponse) -> Result<(), Failure> {
     if answer.suspects.is_empty() {
-        screen.note(&suspects_summary(&[]));
+        screen.note(&suspects_summary(answer));
         return Ok(());
     }
     let (detailed, others) = answer.suspects.split_at(answer.suspects.len().min(DETAILED_SUSPECTS));

@@ -1129,7 +1129,7 @@ pub struct Ranks {
     /// The number of matching rows in the namespace with this pattern. With `group`, it includes the variants that the row represents.
     #[prost(uint64, tag = "2")]
     pub pattern_count: u64,
-    /// The cosine similarity of the pattern and the query. Unset if the pattern has no vector yet.
+    /// The similarity of the pattern and the query: their cosine, which some models refine word by word. Unset if the pattern has no vector yet.
     #[prost(double, optional, tag = "3")]
     pub similarity: ::core::option::Option<f64>,
     /// The BM25 score of the query's words.
@@ -1386,7 +1386,7 @@ pub struct Pattern {
     pub last_seen_ns: i64,
     #[prost(message, optional, tag = "7")]
     pub example: ::core::option::Option<Row>,
-    /// The cosine similarity to the query, if the query has near: and the pattern has a vector.
+    /// The similarity to the query, if the query has near: and the pattern has a vector.
     #[prost(double, optional, tag = "8")]
     pub similarity: ::core::option::Option<f64>,
     /// With `group`: the number of stored patterns in the group. `id` is that of the example, and `text` is the message that they share.
@@ -1647,6 +1647,9 @@ pub struct ChangesResponse {
     /// Slowdowns, other shifts in numbers, and missing steps, strongest first, up to the limit.
     #[prost(message, repeated, tag = "10")]
     pub shifts: ::prost::alloc::vec::Vec<Evidence>,
+    /// False if the server predates suspects. Their absence then says nothing about the logs.
+    #[prost(bool, tag = "11")]
+    pub supports_suspects: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

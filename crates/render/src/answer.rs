@@ -78,7 +78,7 @@ pub fn changes_json(answer: &ChangesResponse) -> Value {
         "since": time_text(answer.start_ns, 9),
         "new_since": time_text(answer.new_since_ns, 9),
         "until": time_text(answer.end_ns, 9),
-        "summary": suspects_summary(&answer.suspects),
+        "summary": suspects_summary(answer),
         "suspects": answer.suspects.iter().map(suspect_json).collect::<Value>(),
         "count": answer.count,
         "changes_total": answer.changes_total,

@@ -2,7 +2,7 @@
 
 use crate::time_text;
 use serde_json::{Value, json};
-use siltstone_proto::v1::{DistinguishingValue, Evidence, EvidenceKind, Suspect};
+use siltstone_proto::v1::{ChangesResponse, DistinguishingValue, Evidence, EvidenceKind, Suspect};
 
 /// Returns the name of an evidence kind.
 #[must_use]
@@ -21,9 +21,10 @@ pub const fn evidence_name(kind: EvidenceKind) -> &'static str {
 
 /// States the conclusion in one line.
 #[must_use]
-pub fn suspects_summary(suspects: &[Suspect]) -> String {
-    match suspects.first() {
+pub fn suspects_summary(answer: &ChangesResponse) -> String {
+    match answer.suspects.first() {
         Some(first) => format!("{} is the most likely cause", format!("{}/{}", first.namespace, first.deployment).trim_end_matches('/')),
+        None if !answer.supports_suspects => "this server does not rank suspects: upgrade it".to_owned(),
         None => "nothing stands out: no significant new errors, slowdowns or missing steps".to_owned(),
     }
 }
@@ -61,4 +62,15 @@ pub(crate) fn evidence_json(evidence: &Evidence) -> Value {
         "after": evidence.after.map(rounded),
         "unit": evidence.unit,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_old_server_is_not_reported_as_finding_nothing() {
+        let summary = |supports_suspects| suspects_summary(&ChangesResponse { supports_suspects, ..ChangesResponse::default() });
+        assert!(summary(true).starts_with("nothing stands out") && summary(false).contains("upgrade"));
+    }
 }

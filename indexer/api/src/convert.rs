@@ -128,6 +128,7 @@ pub(super) fn wire_changes(answer: QueryResponse<Comparison>) -> v1::ChangesResp
         info: Some(wire_info(answer.info)),
         suspects: diagnosis.suspects.into_iter().map(crate::suspects::wire_suspect).collect(),
         shifts: diagnosis.shifts.into_iter().map(crate::suspects::wire_evidence).collect(),
+        supports_suspects: true,
     }
 }
 
