@@ -193,8 +193,7 @@ impl SearchEngine {
             found.truncate(limit.saturating_sub(skipped));
             return Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }));
         };
-        // These orders have no cursor, so skip the rows already returned.
-        hits.drain(..given.map_or(0, |given| given.rows).min(hits.len()));
+        hits.drain(..given.map_or(0, |given| given.position_in(&hits)));
         Ok((self.reader(view, hits, rows).await?, info))
     }
 

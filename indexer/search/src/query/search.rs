@@ -105,6 +105,14 @@ pub struct ResumePoint {
     pub last: RowPosition,
 }
 
+impl ResumePoint {
+    /// Returns where the next page begins in an approximate ranking. A deeper search can find better rows than the earlier pages had, which moves
+    /// their rows down, so skipping a number of rows would repeat some.
+    pub(crate) fn position_in(&self, hits: &[Hit]) -> usize {
+        hits.iter().position(|hit| hit.address == self.last.address).map_or(self.rows.min(hits.len()), |index| index + 1)
+    }
+}
+
 /// Finds the first `limit` rows in the order, and reads them.
 pub fn search(views: &[NamespaceView], filter: &RowFilter, order: Order, limit: usize) -> Result<Vec<FoundRow>, QueryError> {
     find(views, filter, order, limit, None)?.iter().map(|hit| hit.read(views)).collect()
@@ -192,4 +200,16 @@ pub fn load_entry_vectors(views: &[NamespaceView], rows: &mut [FoundRow]) -> Res
 pub(crate) fn found_row(view: &NamespaceView, address: RowAddress, score: f32) -> Result<FoundRow, QueryError> {
     let (entry, flags) = view.entry(address)?;
     Ok(FoundRow { address, entry, flags, score, ranks: None, distance: None, highlights: Vec::new() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_continues_after_the_last_row_even_if_the_ranking_changed() {
+        let given = ResumePoint { rows: 2, last: RowPosition { timestamp_ns: 0, address: RowAddress::from_u64(2) } };
+        let position = |rows: &[u64]| given.position_in(&rows.iter().map(|row| Hit::new(0, RowAddress::from_u64(*row), 0.0)).collect::<Vec<_>>());
+        assert_eq!([position(&[1, 2, 3]), position(&[9, 1, 2, 3]), position(&[1, 9, 3]), position(&[1])], [2, 3, 2, 1]);
+    }
 }
