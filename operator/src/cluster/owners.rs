@@ -14,6 +14,9 @@ use std::collections::BTreeMap;
 /// use up the cluster's settings.
 const DELETED_MAX: usize = 5_000;
 
+/// This namespace cannot be deleted, so its UID identifies the Kubernetes cluster.
+const SYSTEM_NAMESPACE: &str = "kube-system";
+
 /// A change to the recorded owners.
 #[derive(PartialEq, Eq, Debug)]
 enum OwnerChange<'a> {
@@ -53,6 +56,11 @@ fn changes<'a>(known: &'a [Setting], namespaces: &'a BTreeMap<String, Kubernetes
     changes
 }
 
+/// Whether the owners were recorded in another Kubernetes cluster, and no administrator has said which namespaces inherit their logs.
+fn has_moved(changes: &[OwnerChange<'_>]) -> bool {
+    changes.iter().any(|change| matches!(change, OwnerChange::Replace { name: SYSTEM_NAMESPACE, is_recreated: true, .. }))
+}
+
 /// The name is the same on every attempt, so a retry does not rename the new owner's logs.
 fn previous_logs_name(name: &str, owner: &NamespaceOwner) -> String {
     format!("{name}{PREVIOUS_LOGS_INFIX}{}", Timestamp::from_millisecond(owner.created_at_ms).unwrap_or_default().strftime("%Y%m%d-%H%M%S"))
@@ -61,7 +69,12 @@ fn previous_logs_name(name: &str, owner: &NamespaceOwner) -> String {
 /// Updates the owners. This must precede changes of retention, which would otherwise apply a new owner's to the previous owner's logs.
 pub(super) async fn apply(group: &GroupAdmin, client: &Client, desired: &DesiredSettings) -> Result<(), SettingsError> {
     let known = group.settings(OWNER_KEY_PREFIX).await?;
-    for change in changes(&known, &desired.namespaces, &desired.inherit) {
+    let changes = changes(&known, &desired.namespaces, &desired.inherit);
+    // Every namespace would count as recreated, and renaming cannot be undone.
+    if has_moved(&changes) {
+        return Err(SettingsError::Moved);
+    }
+    for change in changes {
         match change {
             OwnerChange::Record(name, owner) => group.put_setting(&owner_key(name), Some(owner.encode())).await?,
             OwnerChange::Replace { name, .. } if !is_current(client, desired, name).await? => {}
@@ -129,6 +142,15 @@ mod tests {
         let known = enabled(&[("shop".to_owned(), replaced.clone())]);
         assert_eq!(changes(&known, &shop(), &[]), []);
         assert_eq!(changes(&known, &shop(), &["shop".to_owned()]), [Record("shop", NamespaceOwner { inherits: true, ..replaced })]);
+    }
+
+    #[test]
+    fn a_restore_into_another_kubernetes_cluster_waits_for_an_administrator() {
+        let known = |system_uid| enabled(&[(SYSTEM_NAMESPACE.to_owned(), owner(system_uid, false)), ("shop".to_owned(), owner("old", false))]);
+        let mut namespaces = shop();
+        namespaces.insert(SYSTEM_NAMESPACE.to_owned(), namespaces["shop"].clone());
+        let waits = |system_uid, inherit: &str| has_moved(&changes(&known(system_uid), &namespaces, &[inherit.to_owned()]));
+        assert_eq!([waits("old", "shop"), waits("old", "*"), waits("old", SYSTEM_NAMESPACE), waits("new", "bank")], [true, false, false, false]);
     }
 
     #[test]

@@ -61,6 +61,10 @@ pub(super) enum SettingsError {
     Group(#[from] AdminError),
     #[error("failed to read a Kubernetes namespace: {}", told(.0))]
     Namespace(Box<kube::Error>),
+    #[error(
+        r#"the logs come from another Kubernetes cluster; set spec.namespaces.inherit to ["*"] to give them to the namespaces of the same names"#
+    )]
+    Moved,
 }
 
 /// Parses a schema-valid retention. One that is too long means forever, so that one namespace's 999y does not block all the others.
