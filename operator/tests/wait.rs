@@ -20,7 +20,7 @@ pub(crate) async fn until<T>(what: &str, limit: Duration, mut look: impl AsyncFn
         }
         if begin.elapsed() > limit {
             let last = seen.err().unwrap_or_else(|| Failure::new("it was looked at, and was not so"));
-            return Err(last).context(format!("waited {} s in vain until {what}", limit.as_secs()));
+            return Err(last).context(format!("timed out after {} s waiting until {what}", limit.as_secs()));
         }
         tokio::time::sleep(PAUSE).await;
     }

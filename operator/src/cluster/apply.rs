@@ -3,10 +3,10 @@
 //! Not handled here: deciding whether a write is needed, which the caller does.
 
 use super::build::{Kind, Object};
-use super::names::{MANAGER, ResourceNames};
+use super::names::{ASKED, MANAGER, ResourceNames};
 use crate::metrics::Metrics;
 use kube::api::{DeleteParams, DynamicObject, ObjectMeta, Patch, PatchParams, Preconditions};
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
 use siltstone_core::with_causes;
 use std::sync::Arc;
@@ -50,6 +50,13 @@ impl Writer {
         let params = PatchParams::apply(MANAGER).force();
         let written = self.api(names, object.kind).patch(&object.name, &params, &Patch::Apply(&object.body)).await;
         self.done("apply", object.kind, &object.name, written.map(drop))
+    }
+
+    /// Whether an object of this name exists that the operator did not write. The caches have only objects with the operator's labels.
+    pub(crate) async fn is_foreign(&self, names: &ResourceNames, kind: Kind, name: &str) -> Result<bool, ApplyError> {
+        let found = self.api(names, kind).get_opt(name).await;
+        let found = found.map_err(|source| ApplyError { verb: "read", kind, name: name.to_owned(), source: Box::new(source) })?;
+        Ok(found.is_some_and(|object| !object.annotations().contains_key(ASKED)))
     }
 
     /// Patches some fields of an object; null removes a field. Does nothing if the object does not exist.

@@ -3,7 +3,7 @@
 use super::act::StepExecutor;
 use super::apply::{Writer, told};
 use super::backups::backups_state;
-use super::build::{Kind, parts, policies};
+use super::build::{Kind, Object, parts, policies};
 use super::certify::{Certified, certify};
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
 use super::diagnose::{EventCache, diagnose};
@@ -48,6 +48,9 @@ const STILL: SignedDuration = SignedDuration::from_mins(1);
 
 /// How long the certificate is cached while a pod is pending.
 const DOUBTED: SignedDuration = SignedDuration::from_secs(15);
+
+/// Users may have written their own objects of these kinds, under the cluster's name.
+const OPTIONAL_KINDS: [Kind; 2] = [Kind::Ingress, Kind::NetworkPolicy];
 
 /// The state shared by all reconciliations.
 pub(crate) struct Context {
@@ -278,7 +281,7 @@ async fn delete_obsolete(act: &StepExecutor<'_>, objects: &MemberObjects, failur
 async fn write_parts(cluster: &SearchCluster, names: &ResourceNames, context: &Context, seen: &ClusterObservation, failures: &mut Vec<String>) {
     let members = seen.observed.members.values().filter(|member| member.workload.is_some()).count();
     let desired = [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
-    for kind in [Kind::Ingress, Kind::NetworkPolicy] {
+    for kind in OPTIONAL_KINDS {
         // An object without a digest was written by a user.
         let is_written = seen.parts.get(&(kind, names.cluster.clone())).is_some_and(|digest| !digest.is_empty());
         if is_written && desired.iter().all(|part| part.kind != kind) {
@@ -293,7 +296,7 @@ async fn write_parts(cluster: &SearchCluster, names: &ResourceNames, context: &C
     }
     for part in desired {
         if seen.parts.get(&(part.kind, part.name.clone())) != Some(&part.asked) {
-            failures.extend(context.writer.apply(names, &part).await.err().map(|error| error.to_string()));
+            failures.extend(write_part(names, &context.writer, &part).await.err());
         }
     }
     let sets = of_cluster(&context.watched.stateful_sets, names);
@@ -305,6 +308,14 @@ async fn write_parts(cluster: &SearchCluster, names: &ResourceNames, context: &C
         let changed = context.writer.change(names, change.kind, &change.name, &change.fields).await;
         failures.extend(changed.err().map(|error| error.to_string()));
     }
+}
+
+async fn write_part(names: &ResourceNames, writer: &Writer, part: &Object) -> Result<(), String> {
+    let Object { kind, name, .. } = part;
+    if OPTIONAL_KINDS.contains(kind) && writer.is_foreign(names, *kind, name).await.map_err(|error| error.to_string())? {
+        return Err(format!("{kind:?} {name} was not created by the operator: delete it, or remove it from the spec"));
+    }
+    writer.apply(names, part).await.map_err(|error| error.to_string())
 }
 
 /// Returns the status for a spec that cannot be applied.

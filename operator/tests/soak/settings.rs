@@ -6,8 +6,8 @@ use crate::failure::{Context, Result, ensure};
 use crate::images::{OLD, SHELL};
 use crate::quickstart::{NAMESPACE, OPERATOR, Quickstart};
 use crate::wait::{LONG, until};
-use k8s_openapi::api::core::v1::{Pod, Secret};
-use kube::api::{Api, EvictParams};
+use k8s_openapi::api::core::v1::Secret;
+use kube::Api;
 use serde_json::{Value, json};
 
 const ASSIGNED_ID: &str = "1000660000";
@@ -33,6 +33,13 @@ fn id_assignment() -> Value {
 /// Runs kubectl in the quickstart's namespace. The arguments are separated by spaces.
 fn kubectl(cluster: Quickstart<'_>, arguments: &str) -> Result<String> {
     cluster.nodes.kubectl(&["-n", NAMESPACE].into_iter().chain(arguments.split(' ')).collect::<Vec<_>>())
+}
+
+/// Tries once. kube's client would retry a rejected eviction until it succeeds.
+fn evict(cluster: Quickstart<'_>, pod: &str) -> Result<String> {
+    let file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&file, json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod, "namespace": NAMESPACE}}).to_string())?;
+    cluster.nodes.kubectl(&["create", "--raw", &format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}/eviction"), "-f", &file.path().to_string_lossy()])
 }
 
 /// Waits until a command prints this text.
@@ -94,16 +101,16 @@ impl Soak<'_> {
 
     async fn eviction(&mut self) -> Result<()> {
         self.event("a second member cannot be evicted while the first has no pod", (1.1, 0.0), async |cluster| {
-            let (pods, members) = (Api::<Pod>::namespaced(cluster.nodes.client().await?, NAMESPACE), cluster.pods_of("metadata")?);
+            let members = cluster.pods_of("metadata")?;
             let budget = |field: &str| format!("get poddisruptionbudget logs-metadata -o jsonpath={{.status.{field}}}");
             prints(cluster, &budget("disruptionsAllowed"), "1").await?;
             kubectl(cluster, "create quota no-pods --hard=pods=0")?;
             prints(cluster, "get quota no-pods -o jsonpath={.status.hard.pods}", "0").await?;
-            pods.evict(&members[0].name, &EvictParams::default()).await?;
+            evict(cluster, &members[0].name)?;
             prints(cluster, &budget("expectedPods"), "2").await?;
-            let second = pods.evict(&members[1].name, &EvictParams::default()).await;
+            let second = evict(cluster, &members[1].name).map_err(|error| error.to_string());
             kubectl(cluster, "delete quota no-pods")?;
-            let is_prevented = second.as_ref().is_err_and(|error| error.to_string().contains("disruption budget"));
+            let is_prevented = second.as_ref().is_err_and(|error| error.contains("disruption budget"));
             ensure!(is_prevented, "the budget did not prevent the second eviction: {second:?}");
             Ok(())
         })
@@ -112,11 +119,18 @@ impl Soak<'_> {
 
     async fn networking(&mut self) -> Result<()> {
         self.event("a NodePort, an Ingress and a NetworkPolicy are added and removed", (0.0, 0.0), async |cluster| {
+            kubectl(cluster, "create ingress logs --rule=mine.example/*=logs:7071")?;
             cluster.patch(&json!({
                 "service": {"type": "NodePort", "ipFamilyPolicy": "PreferDualStack", "annotations": {"team": "logs"}},
                 "ingress": {"host": HOST, "className": "public"},
                 "networkPolicy": {"clients": [{"namespaceSelector": {}}], "monitoring": []},
             }))?;
+            until("the status names the user's Ingress", LONG, async || {
+                Ok(cluster.status("message")?.contains("Ingress logs was not").then_some(()))
+            })
+            .await?;
+            prints(cluster, "get ingress logs -o jsonpath={.spec.rules[*].host}", "mine.example").await?;
+            kubectl(cluster, "delete ingress logs")?;
             let objects = "get ingresses,networkpolicies -l app.kubernetes.io/instance=logs -o jsonpath={.items[*].kind}";
             let service = "get service logs -o jsonpath={.spec.type}/{.metadata.annotations.team}";
             prints(cluster, objects, "Ingress NetworkPolicy").await?;
