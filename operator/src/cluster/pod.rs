@@ -113,8 +113,8 @@ pub(super) fn termination_text(pod: &Pod) -> Option<String> {
     let end = last_end(pod)?;
     let message = end.message.clone().unwrap_or_default();
     let message = message.trim();
-    // Use the text from the error onwards. Log lines precede it.
-    let error = message.rfind("error: ").map_or(message, |at| &message[at + "error: ".len()..]);
+    // Log lines precede the error, and its causes can contain the same prefix.
+    let error = message.rsplit_once("\nerror: ").map(|(_, error)| error).or_else(|| message.strip_prefix("error: ")).unwrap_or(message);
     match (error.is_empty(), end.reason.as_deref()) {
         (false, _) => Some(error.to_owned()),
         (true, Some(reason)) if reason != "Error" && reason != "Completed" => Some(reason.to_owned()),
@@ -150,6 +150,14 @@ mod tests {
     fn an_oom_kill_is_reported_instead_of_the_last_output() {
         let pod = crashed(&json!({"reason": "OOMKilled", "exitCode": 137, "message": "siltstone ready"}));
         assert!(trouble(&pod).unwrap().starts_with("OOMKilled at its memory limit of 24Mi"));
+    }
+
+    #[test]
+    fn an_error_is_reported_with_all_its_causes_and_without_log_lines() {
+        let error = "cannot reach http://s3: io error: connection refused";
+        for log in ["", "WARN retrying after error: timeout\n"] {
+            assert_eq!(termination_text(&crashed(&json!({"exitCode": 1, "message": format!("{log}error: {error}\n")}))).unwrap(), error);
+        }
     }
 
     #[test]
