@@ -1,7 +1,7 @@
 //! The pod that copies a cluster's backups to another bucket.
 
-use super::pods::{Process, template};
-use super::store::{add_second_store, store_env};
+use super::store::add_second_store;
+use super::store_task::store_task;
 use super::{Kind, Object};
 use crate::cluster::names::{BACKUP, Component, ResourceNames};
 use crate::crd::{SearchCluster, Store};
@@ -11,25 +11,7 @@ use serde_json::json;
 #[must_use]
 pub(crate) fn backup_copy(cluster: &SearchCluster, image: &str, target: &Store, backups: &[&str], asked: &str) -> Object {
     let names = ResourceNames::of(cluster);
-    let mut template = template(
-        cluster,
-        Process {
-            component: Component::BackupCopy,
-            image,
-            args: Vec::new(),
-            env: store_env(cluster),
-            // Like a member, it holds a whole manifest in memory.
-            resources: cluster.spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()),
-            defaults: ["50m", "128Mi", "1Gi"],
-            container: json!({}),
-            pod: json!({
-                "restartPolicy": "OnFailure",
-                "serviceAccountName": names.of_component(Component::Metadata),
-                "automountServiceAccountToken": false,
-            }),
-            volumes: Vec::new(),
-        },
-    );
+    let mut template = store_task(cluster, Component::BackupCopy, image, &[], Vec::new());
     let (from, to) = (cluster.spec.store.url(), add_second_store(&mut template, target));
     // A group that was restored from a copy can list backups that its store never had.
     let flags = ["metadata", "backups", "copy", "--store", &from, "--to", &to, "--prune", "--skip-missing", "--"];

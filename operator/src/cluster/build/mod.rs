@@ -15,6 +15,7 @@ mod policies;
 mod restore;
 mod stateless;
 mod store;
+mod store_task;
 
 #[cfg(test)]
 mod build_test;

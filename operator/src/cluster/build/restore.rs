@@ -1,8 +1,7 @@
 //! The pod that restores a backup into the data directory of a group's first member.
 
 use super::metadata::{DATA, claim};
-use super::pods::{Process, template};
-use super::store::store_env;
+use super::store_task::store_task;
 use super::{Kind, Object};
 use crate::cluster::names::{BACKUP, Component, MEMBER, RESTORING, ResourceNames};
 use crate::crd::{RestoreFrom, SearchCluster};
@@ -35,25 +34,8 @@ pub(crate) fn restore(cluster: &SearchCluster, number: u64, image: &str, from: &
     let mut args = vec!["metadata", "restore", "--store", &store, "--id", &number_text, "--address", &address, "--data", DATA];
     args.extend(from.backup.as_ref().map_or_else(|| vec!["--newest"], |name| vec!["--backup", name.as_str()]));
     args.extend(owner.iter().flat_map(|owner| ["--yes", "--owner", owner]));
-    let template = template(
-        cluster,
-        Process {
-            component: Component::Restore,
-            image,
-            args: args.into_iter().map(ToOwned::to_owned).collect(),
-            env: store_env(cluster),
-            resources: cluster.spec.metadata.as_ref().and_then(|metadata| metadata.resources.as_ref()),
-            defaults: ["50m", "128Mi", "1Gi"],
-            container: json!({}),
-            pod: json!({
-                // Retry if the store is briefly unavailable.
-                "restartPolicy": "OnFailure",
-                "serviceAccountName": names.of_component(Component::Metadata),
-                "automountServiceAccountToken": false,
-            }),
-            volumes: vec![(json!({ "name": "data", "persistentVolumeClaim": { "claimName": names.claim(number) } }), "/data")],
-        },
-    );
+    let volume = json!({ "name": "data", "persistentVolumeClaim": { "claimName": names.claim(number) } });
+    let template = store_task(cluster, Component::Restore, image, &args, vec![(volume, "/data")]);
     let metadata = json!({ "labels": { MEMBER: number_text }, "annotations": { BACKUP: from.source() } });
     let body = super::stateless::merged(template, json!({ "metadata": metadata }));
     Object::new(cluster, Component::Restore, Kind::Pod, names.of_component(Component::Restore), asked.to_owned(), body)
