@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import ADMIN, TEAM, Server, serving, write_demo
+from harness import ADMIN, CHROMIUM, TEAM, Server, chromium, serving, write_demo
+from playwright.sync_api import Browser
 
 LINES = 60_000
 
@@ -32,3 +33,11 @@ def server(data: Path, demo_link: str) -> Iterator[Server]:
     (data / "tokens.json").write_text(json.dumps([admin, {"token": TEAM, "principal": "team", "read": ["shop", "payments"]}]))
     with serving(data, "--tokens", str(data / "tokens.json")) as server:
         yield server
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    if not CHROMIUM:
+        pytest.skip("chromium not found")
+    with chromium() as browser:
+        yield browser

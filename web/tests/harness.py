@@ -20,7 +20,7 @@ PROGRAM = os.path.abspath(os.environ.get("SILTSTONE_PROGRAM", "target/release/si
 CHROMIUM = shutil.which(os.environ.get("SILTSTONE_CHROMIUM", "chromium"))
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SILTSTONE_")} | {"AWS_EC2_METADATA_DISABLED": "true"}
 # A generous timeout for busy machines. No passing test waits this long.
-PATIENCE_S = 60
+TIMEOUT_S = 60
 
 ADMIN = "admin-admin-admin-admin"
 # Has read permission for shop and payments.
@@ -30,7 +30,7 @@ HOUR = {"since": "2026-05-31T21:00:00Z", "until": "2026-05-31T22:00:00Z"}
 
 
 def run(*arguments: object, stdin: str = "") -> str:
-    ended = subprocess.run([PROGRAM, *map(str, arguments)], env=ENVIRONMENT, input=stdin, capture_output=True, text=True, timeout=10 * PATIENCE_S)
+    ended = subprocess.run([PROGRAM, *map(str, arguments)], env=ENVIRONMENT, input=stdin, capture_output=True, text=True, timeout=10 * TIMEOUT_S)
     assert ended.returncode == 0, ended.stderr
     return ended.stdout
 
@@ -55,7 +55,7 @@ class Server:
     def send(self, path: str, token: str | None = ADMIN, body: bytes | None = None, headers: dict[str, str] | None = None) -> tuple[int, Any]:
         headers = (headers or {}) | ({"authorization": f"Bearer {token}"} if token else {})
         try:
-            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=PATIENCE_S) as answer:
+            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=TIMEOUT_S) as answer:
                 return answer.status, json.loads(answer.readline())
         except urllib.error.HTTPError as error:
             return error.code, json.load(error)
@@ -64,7 +64,7 @@ class Server:
         """Sends a request without reading the response's body."""
         headers = (headers or {}) | ({"authorization": f"Bearer {token}"} if token else {})
         try:
-            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=PATIENCE_S) as response:
+            with urllib.request.urlopen(urllib.request.Request(self.url + path, body, headers), timeout=TIMEOUT_S) as response:
                 return int(response.status)
         except urllib.error.HTTPError as error:
             return error.code
@@ -101,7 +101,7 @@ def chromium() -> Iterator[Browser]:
 
 def audit_lines(path: Path, last_action: str) -> list[Any]:
     """Waits until an audit log, which is written in the background, ends with this action."""
-    deadline = time.monotonic() + PATIENCE_S
+    deadline = time.monotonic() + TIMEOUT_S
     while True:
         lines = [json.loads(line) for line in path.read_text().split("\n")[:-1]]
         if lines and lines[-1]["action"] == last_action:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from harness import PATIENCE_S
+from harness import TIMEOUT_S
 
 NODE = shutil.which("node")
 PACKAGE = Path(sys.prefix) / "node_modules/oidc-provider/lib/index.js"
@@ -30,7 +30,7 @@ def make_ca(directory: Path, name: str) -> Path:
         f"{new} -subj /CN={name} -keyout {name}.key -out {name}.crt",
         f"{new} -subj /CN=provider {extensions} -CA {name}.crt -CAkey {name}.key -keyout {name}-server.key -out {name}-server.crt",
     ]:
-        subprocess.run(command.split(), cwd=directory, check=True, capture_output=True, timeout=PATIENCE_S)
+        subprocess.run(command.split(), cwd=directory, check=True, capture_output=True, timeout=TIMEOUT_S)
     return directory / f"{name}.crt"
 
 

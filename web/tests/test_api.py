@@ -13,7 +13,7 @@ from urllib.parse import quote, urlencode
 from urllib.request import Request, urlopen
 
 import pytest
-from harness import ADMIN, HOUR, PATIENCE_S, TEAM, Server, serving
+from harness import ADMIN, HOUR, TEAM, TIMEOUT_S, Server, serving
 
 ENDPOINTS = ["search", "count", "histogram", "patterns", "changes", "fields", "explain", "tail", "export"]
 
@@ -28,7 +28,7 @@ def values(answer: Any) -> dict[str, int]:
 
 def export(server: Server, **params: object) -> tuple[Any, str]:
     request = Request(f"{server.url}/api/v1/export?{urlencode(params)}", headers={"authorization": f"Bearer {ADMIN}"})
-    with urlopen(request, timeout=PATIENCE_S) as response:
+    with urlopen(request, timeout=TIMEOUT_S) as response:
         return response.headers, response.read().decode()
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import httpx2
 import pytest
-from harness import ENVIRONMENT, HOUR, PATIENCE_S, PROGRAM, TEAM, Server
+from harness import ENVIRONMENT, HOUR, PROGRAM, TEAM, TIMEOUT_S, Server
 from mcp import Client, StdioServerParameters
 from mcp.client.streamable_http import streamable_http_client
 
@@ -28,7 +28,7 @@ CALLS: dict[str, dict[str, Any]] = {
 async def connected(server: Server, transport: str, mode: str) -> AsyncIterator[Client]:
     process = StdioServerParameters(command=PROGRAM, args=["mcp", "--server", server.grpc, "--token", TEAM], env=ENVIRONMENT)
     async with (
-        httpx2.AsyncClient(headers={"authorization": f"Bearer {TEAM}"}, timeout=PATIENCE_S) as http,
+        httpx2.AsyncClient(headers={"authorization": f"Bearer {TEAM}"}, timeout=TIMEOUT_S) as http,
         Client(process if transport == "stdio" else streamable_http_client(f"{server.url}/mcp", http_client=http), mode=mode) as client,
     ):
         yield client
@@ -77,7 +77,7 @@ def test_every_tool_is_listed_answers_briefly_and_leads_on(server: Server, entri
         async with connected(server, transport, mode) as client:
             await use_every_tool(client, sum(entry["namespace"] == "shop" and entry["severity"] == "ERROR" for entry in entries))
 
-    asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
+    asyncio.run(asyncio.wait_for(session(), 3 * TIMEOUT_S))
 
 
 def test_search_returns_a_compact_table(server: Server) -> None:
@@ -96,7 +96,7 @@ def test_search_returns_a_compact_table(server: Server) -> None:
             follow_up = (await call("patterns", "timeout | limit 2"))["next"][0]["arguments"]["query"]
             assert follow_up.startswith(("timeout pattern:", "timeout (pattern:")) and follow_up.endswith(" | limit 2")
 
-    asyncio.run(asyncio.wait_for(session(), 3 * PATIENCE_S))
+    asyncio.run(asyncio.wait_for(session(), 3 * TIMEOUT_S))
 
 
 def test_a_wrong_token_does_not_connect(server: Server) -> None:

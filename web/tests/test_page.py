@@ -8,7 +8,7 @@ from typing import Literal
 from urllib.parse import parse_qsl, urlencode, urlsplit
 
 import pytest
-from harness import ADMIN, CHROMIUM, HOUR, PATIENCE_S, TEAM, Server, chromium
+from harness import ADMIN, HOUR, TEAM, TIMEOUT_S, Server
 from playwright.sync_api import Browser, Page, expect
 
 AXE = Path(sys.prefix) / "node_modules/axe-core/axe.min.js"
@@ -21,15 +21,7 @@ MISPLACED = """() => [...document.querySelectorAll("button, .field, .row > :not(
   return element.checkVisibility() && (box.left < 0 || box.right > innerWidth || element.scrollWidth > element.clientWidth + 1 || overlaps);
 }).map((element) => element.outerHTML)"""
 
-expect.set_options(timeout=PATIENCE_S * 1000)
-
-
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
-    if not CHROMIUM:
-        pytest.skip("chromium not found")
-    with chromium() as browser:
-        yield browser
+expect.set_options(timeout=TIMEOUT_S * 1000)
 
 
 @pytest.fixture
@@ -37,7 +29,7 @@ def page(browser: Browser, server: Server) -> Iterator[Page]:
     """A signed-in page. Fails the test on any script error, content security policy violation or request to another host."""
     with browser.new_context(base_url=server.url, permissions=["clipboard-read", "clipboard-write"], timezone_id="UTC") as context:
         page = context.new_page()
-        page.set_default_timeout(PATIENCE_S * 1000)
+        page.set_default_timeout(TIMEOUT_S * 1000)
         wrong: list[object] = []
         page.on("pageerror", lambda error: wrong.append(error))
         page.on("request", lambda request: None if request.url.startswith(server.url) else wrong.append(request))

@@ -9,12 +9,12 @@ from pathlib import Path
 from urllib.parse import quote
 
 import pytest
-from harness import ADMIN, CHROMIUM, ENVIRONMENT, PATIENCE_S, PROGRAM, Server, audit_lines, chromium, serving
+from harness import ADMIN, ENVIRONMENT, PROGRAM, TIMEOUT_S, Server, audit_lines, serving
 from identity import CLIENT_SECRET, NODE, PACKAGE, ROBOT, Provider, make_ca, mock_kubernetes, running_provider
 from playwright.sync_api import Browser, Page, expect
 
 pytestmark = pytest.mark.skipif(not (NODE and PACKAGE.exists()), reason="node or its oidc-provider package not found")
-expect.set_options(timeout=PATIENCE_S * 1000)
+expect.set_options(timeout=TIMEOUT_S * 1000)
 
 Start = Callable[[str, Path], AbstractContextManager[Server]]
 
@@ -61,19 +61,11 @@ def first(start: Start, provider: Provider) -> Iterator[Server]:
         yield server
 
 
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
-    if not CHROMIUM:
-        pytest.skip("chromium not found")
-    with chromium() as browser:
-        yield browser
-
-
 @pytest.fixture
 def page(browser: Browser, first: Server) -> Iterator[Page]:
     # Only the browser skips the provider's certificate. The server verifies it.
     with browser.new_context(base_url=first.url, ignore_https_errors=True) as context:
-        context.set_default_timeout(PATIENCE_S * 1000)
+        context.set_default_timeout(TIMEOUT_S * 1000)
         page = context.new_page()
         errors: list[object] = []
         page.on("pageerror", lambda error: errors.append(error))
@@ -170,5 +162,5 @@ def test_a_provider_with_another_ca_is_not_trusted_and_other_tokens_still_work(s
 
 def test_a_provider_requires_kubernetes_to_decide_permissions(tmp_path: Path) -> None:
     flags = ["--data", str(tmp_path), "--listen=127.0.0.1:0", "--oidc-issuer-url=https://127.0.0.1:1", "--oidc-client-id=logs"]
-    ended = subprocess.run([PROGRAM, "dev", *flags], env=ENVIRONMENT, capture_output=True, text=True, timeout=PATIENCE_S)
+    ended = subprocess.run([PROGRAM, "dev", *flags], env=ENVIRONMENT, capture_output=True, text=True, timeout=TIMEOUT_S)
     assert ended.returncode == 2 and "--access" in ended.stderr
