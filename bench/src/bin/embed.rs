@@ -7,12 +7,14 @@
 use anyhow::Context;
 use siltstone_bench::real_lines;
 use siltstone_core::pattern::{Split, split};
-use siltstone_embedder::{Embedder, StaticModel, Transformer, pattern_text};
+use siltstone_embedder::{Embedder, StaticModel, Transformer, pattern_text, query_text};
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 /// Texts per call to the model.
 const AT_ONCE: usize = 1_024;
+
+const QUESTIONS: &str = include_str!("../../quality/questions.tsv");
 
 fn main() -> anyhow::Result<()> {
     let most = std::env::args().nth(1).map(|most| most.parse::<usize>()).transpose().context("the argument must be a number of patterns")?;
@@ -53,10 +55,26 @@ fn main() -> anyhow::Result<()> {
     }
     println!("    whole lines instead of patterns: {:.0} lines/s", lines.len() as f64 / started.elapsed().as_secs_f64());
 
+    measure_questions(built_in)?;
+
     match std::env::var_os("SILTSTONE_TEST_MODEL") {
         None => println!("transformer skipped: set SILTSTONE_TEST_MODEL to its directory"),
         Some(folder) => measure(&Transformer::open("transformer", folder.as_ref())?, &texts, most, lines.len(), splitting)?,
     }
+    Ok(())
+}
+
+/// Times each question once, with the word vectors that reranking needs.
+fn measure_questions(model: &'static StaticModel) -> anyhow::Result<()> {
+    let mut times_ms = Vec::new();
+    for (_, question) in QUESTIONS.lines().filter_map(|line| line.split_once('\t')) {
+        let started = Instant::now();
+        std::hint::black_box((model.embed(&[&query_text(question)])?, model.matcher(question)));
+        times_ms.push(started.elapsed().as_secs_f64() * 1e3);
+    }
+    times_ms.sort_by(f64::total_cmp);
+    let (median, slowest) = times_ms.get(times_ms.len() / 2).zip(times_ms.last()).context("there are no questions")?;
+    println!("    {} questions: median {median:.3} ms, slowest {slowest:.3} ms", times_ms.len());
     Ok(())
 }
 
