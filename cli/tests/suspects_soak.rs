@@ -100,7 +100,7 @@ async fn accuracy_on_injected_faults() {
     let ([first, among_three], faults) = (successes(&ranks), ranks.len());
     println!("of {faults} faults, the cause is first in {first} and among the first three in {among_three}");
     println!("of {quiet_minutes} fault-free minutes, {false_alarms} name a suspect");
-    assert!(first * 2 >= faults && among_three * 10 >= faults * 7 && false_alarms == 0);
+    assert!(first * 10 >= faults * 6 && among_three * 10 >= faults * 8 && false_alarms == 0);
 }
 
 #[tokio::test]
@@ -138,19 +138,21 @@ async fn accuracy_on_generated_days() {
     assert!(among_three * 6 >= ranks.len() * 5 && false_alarms * 10 <= quiet_hours);
 }
 
-/// The lines span seven hours, so all of them are in the last hour or its baseline.
+/// Over seven hours, all lines are in the last hour or its baseline. Over a day, about 40% are.
 #[tokio::test]
 #[ignore = "cargo xtask soak changes-speed"]
 async fn speed_of_an_hour() {
-    let config = Config { seed: 1, lines: variable("SILTSTONE_CHANGES_LINES", 10_000_000), end_ms: END_MS, span_ms: 7 * HOUR_MS };
-    let folder = tempfile::tempdir().unwrap();
-    let server = server_with(folder.path(), |out| generate(&config, out)).await;
-    let mut times_ms = Vec::new();
-    for _ in 0..6 {
-        let started = Instant::now();
-        let response = changes(&server, "*", None, (END_MS - HOUR_MS) * MS, END_MS * MS).await;
-        times_ms.push(started.elapsed().as_millis());
-        assert!(!response.suspects.is_empty() && response.info.unwrap().hints.is_empty());
+    for hours in [24, 7] {
+        let config = Config { seed: 1, lines: variable("SILTSTONE_CHANGES_LINES", 10_000_000), end_ms: END_MS, span_ms: hours * HOUR_MS };
+        let folder = tempfile::tempdir().unwrap();
+        let server = server_with(folder.path(), |out| generate(&config, out)).await;
+        let mut times_ms = Vec::new();
+        for _ in 0..8 {
+            let started = Instant::now();
+            let response = changes(&server, "*", None, (END_MS - HOUR_MS) * MS, END_MS * MS).await;
+            times_ms.push(started.elapsed().as_millis());
+            assert!(response.count > 0 && response.info.unwrap().hints.is_empty());
+        }
+        println!("the last hour's changes in {} lines over {hours} hours: first {} ms, then {:?} ms", config.lines, times_ms[0], &times_ms[1..]);
     }
-    println!("an hour's changes over {} lines: first {} ms, then {:?} ms", config.lines, times_ms[0], &times_ms[1..]);
 }

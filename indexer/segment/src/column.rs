@@ -243,7 +243,7 @@ impl ColumnBuilder {
         self.column.numbers.reserve_exact(values);
     }
 
-    fn push(&mut self, kind: ValueKind, text: &str, number: f64) -> u16 {
+    pub(crate) fn push(&mut self, kind: ValueKind, text: &str, number: f64) -> u16 {
         let column = &mut self.column;
         column.text.push_str(text);
         column.ends.push(column.text.len() as u32);

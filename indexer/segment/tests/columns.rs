@@ -58,6 +58,7 @@ proptest! {
         formats in Formats::any(),
         columns in columns(),
         parts in 1..4_usize,
+        is_from_chunk in any::<bool>(),
         order in select(vec![None, Some(TimeOrder::Newest), Some(TimeOrder::Oldest)]),
     ) {
         let values = |row: &Row| (columns.iter().map(|column| value_of(column, row)).collect::<Vec<_>>(), row.body.clone());
@@ -68,7 +69,8 @@ proptest! {
             for (source, index) in sources.iter().flat_map(|source| (0..parts).map(move |index| (source, index))) {
                 let request = ScanRequest { expr: &case.expr, order, part: LeafPart { index, count: parts } };
                 let scanned = source.scan(&request, &mut |batch| {
-                    let (times, columns) = (batch.timestamps()?, columns.iter().map(|column| batch.column(column)).collect::<Result<Vec<_>, _>>()?);
+                    let read = |column| if is_from_chunk { batch.column_of_chunk(column, batch.matches()) } else { batch.column(column) };
+                    let (times, columns) = (batch.timestamps()?, columns.iter().map(read).collect::<Result<Vec<_>, _>>()?);
                     for (row, body) in batch.matches().iter().zip(batch.bodies(batch.matches())?) {
                         let values = columns.iter().map(|column| column.text(column.code(row)).map(str::to_owned)).collect::<Vec<_>>();
                         found.push((RowPosition { timestamp_ns: times[usize::from(row)], address: batch.address(row) }, (values, body)));

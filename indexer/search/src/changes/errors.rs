@@ -1,7 +1,7 @@
 //! Finds the errors and warnings that are new or much more frequent. Unlike other evidence, they are counted exactly.
 
 use super::evidence::{Evidence, EvidenceKind, Finding, Onset, Workload, excerpt, number_text, variants_query};
-use super::periods::{BASELINE_PARTS, PARTS, Series};
+use super::periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
 use super::shares::{EARLY_PARTS, Rise, Shares};
 use super::steps::SteppedSample;
 use super::variants::GroupTemplate;
@@ -45,11 +45,17 @@ pub(crate) struct RisenErrors {
 }
 
 /// `rows` counts all entries. `server_errors` is the query for that kind of group.
-pub(crate) fn risen_errors(namespace: &str, groups: &[ErrorGroup<'_>], rows: &Series, server_errors: &str) -> Vec<RisenErrors> {
+pub(crate) fn risen_errors(
+    namespace: &str,
+    groups: &[ErrorGroup<'_>],
+    rows: &Series,
+    periods: &ComparisonPeriods,
+    server_errors: &str,
+) -> Vec<RisenErrors> {
     let normal = if rows[..EARLY_PARTS].iter().any(|count| *count > 0) { EARLY_PARTS } else { BASELINE_PARTS };
     let mut found = Vec::new();
     let mut test = |mut members: Vec<&ErrorGroup<'_>>, bad: Series, is_new: bool| {
-        let Some(mut rise) = (Shares { bad, total: *rows }).rise() else { return };
+        let Some(mut rise) = (Shares { bad, total: if is_new { without_decline(rows, periods) } else { *rows } }).rise() else { return };
         if is_new {
             rise.parts = whole_run(&members, rise.parts);
         }
@@ -91,6 +97,13 @@ pub(crate) fn risen_errors(namespace: &str, groups: &[ErrorGroup<'_>], rows: &Se
     found
 }
 
+/// Raises the window's counts to the baseline's rate. A few new errors must not become significant because other entries are missing.
+fn without_decline(rows: &Series, periods: &ComparisonPeriods) -> Series {
+    let rate = rows[..BASELINE_PARTS].iter().sum::<u64>() as f64 / (periods.start_ns - periods.baseline_ns) as f64;
+    let usual = |part: usize| (rate * (periods.cut_ns(part + 1) - periods.cut_ns(part)) as f64) as u64;
+    std::array::from_fn(|part| if part < BASELINE_PARTS { rows[part] } else { rows[part].max(usual(part)) })
+}
+
 /// The most surprising buckets can omit the sparse beginning and end of new errors, and with it their first entry. Rare patterns are ignored,
 /// because some occur in every bucket.
 fn whole_run(groups: &[&ErrorGroup<'_>], parts: Range<usize>) -> Range<usize> {
@@ -130,5 +143,24 @@ impl RisenErrors {
         let (query, at_ns) = (format!("{} {condition}", workload.query()), first_ns.unwrap_or(periods.cut_ns(rise.parts.start)));
         let evidence = Evidence { kind: EvidenceKind::NewErrors, workload, message, query, at_ns, count, caller: None, values: None };
         Finding { is_warning, ..Finding::new(evidence, strength, onset, lines) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::changes::shares::STRONG;
+
+    #[test]
+    fn a_few_new_errors_are_not_significant_because_traffic_declines() {
+        let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
+        let by_period = |baseline: u64, window: u64| std::array::from_fn(|part| if part < BASELINE_PARTS { baseline } else { window });
+        let strength = |errors: Series| {
+            let patterns = vec![(PatternHash(1), &b"failed"[..])];
+            let group = ErrorGroup { deployment: "cart", is_warning: false, patterns, series: &errors, is_more_frequent: true };
+            risen_errors("shop", &[group], &by_period(50, 10), &periods, "")[0].strength()
+        };
+        let few = std::array::from_fn(|part| u64::from(part >= BASELINE_PARTS && part % 2 == 0));
+        assert!(strength(few) < STRONG && strength(by_period(0, 2)) > STRONG);
     }
 }

@@ -12,7 +12,7 @@ use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The entries that are read of each period, in at most twelve slices.
-const READ_ROWS_MAX: u64 = 240_000;
+const READ_ROWS_MAX: u64 = 120_000;
 
 /// The entries that are kept of each period. That is some hundreds of even long requests.
 pub(crate) const SAMPLE_LINES: usize = 20_000;
@@ -181,7 +181,7 @@ mod tests {
         let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 36_000 };
         let scope = |rows| SampleScope::new(&periods, BASELINE_PARTS..PARTS, &[rows; PARTS], &[rows; PARTS]);
         assert_eq!((scope(100).slices, scope(100).key_max), (vec![TimeRange { start_ns: 24_000, end_ns: 36_000 }], u64::MAX));
-        let large = scope(80_000);
+        let large = scope(40_000);
         assert_eq!((large.slices.len(), large.slices[11]), (12, TimeRange { start_ns: 35_750, end_ns: 36_000 }));
         assert!(large.lines.abs_diff(SAMPLE_LINES as u64) <= 1);
     }

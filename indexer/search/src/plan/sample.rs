@@ -1,6 +1,6 @@
 //! The collector that samples entries for change detection.
 
-use super::fields::{column_of, severity_of};
+use super::fields::severity_of;
 use super::{Collector, LeafInput, StateMemory};
 use crate::changes::{FieldRole, NumberSource, NumberUnit, POD_FIELD, Sample, SampleScope, SampledLine, SampledNumber};
 use crate::changes::{duration_ms, durations_in, is_request_id};
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::{PatternHash, Split, split};
-use siltstone_query::{EntryField, Expr};
+use siltstone_query::Expr;
 use siltstone_segment::{Batch, Column, SegmentError, StoredColumn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -73,11 +73,17 @@ impl SampleLines {
         let times = batch.timestamps()?;
         let rows: Block =
             batch.matches().iter().filter(|row| self.scope.slices.iter().any(|slice| slice.contains(times[usize::from(*row)]))).collect();
-        let column = |name: &String| column_of(batch, input.namespace_name, &EntryField::Named(name.clone()), &rows);
-        let (ids, pods) = (self.trace_fields.iter().map(column).collect::<Result<Vec<_>, _>>()?, batch.column(&StoredColumn::Pod)?);
+        let mut ids = Vec::new();
+        for name in &self.trace_fields {
+            for column in [StoredColumn::Attribute(name.clone()), StoredColumn::InBody(name.clone())] {
+                ids.push((name, batch.column_of_chunk(&column, &rows)?));
+            }
+        }
+        ids.retain(|(_, column)| !column.present().is_empty());
+        let pods = batch.column_of_chunk(&StoredColumn::Pod, &rows)?;
         let chosen = rows.iter().filter_map(|row| {
             let time_ns = times[usize::from(row)];
-            let id = self.trace_fields.iter().zip(&ids).find_map(|(name, ids)| Some((name, text_at(ids, row).filter(|id| is_request_id(id))?)));
+            let id = ids.iter().find_map(|(name, ids)| Some((*name, text_at(ids, row).filter(|id| is_request_id(id))?)));
             let key = match id {
                 Some((_, id)) => xxh3_64(id.as_bytes()),
                 None => xxh3_64_with_seed(text_at(&pods, row).unwrap_or_default().as_bytes(), time_ns as u64),
@@ -102,10 +108,11 @@ impl SampleLines {
         sample: &mut Sample,
     ) -> Result<(), SegmentError> {
         let rows: Block = chosen.iter().map(|(row, _)| *row).collect();
-        let (deployments, severities) = (batch.column(&StoredColumn::Deployment)?, batch.column(&StoredColumn::Severity)?);
+        let (deployments, severities) =
+            (batch.column_of_chunk(&StoredColumn::Deployment, &rows)?, batch.column_of_chunk(&StoredColumn::Severity, &rows)?);
         let mut attributes = Vec::new();
         for name in &self.attributes {
-            let column = batch.column(&StoredColumn::Attribute(name.clone()))?;
+            let column = batch.column_of_chunk(&StoredColumn::Attribute(name.clone()), &rows)?;
             attributes.extend((!column.present().is_empty()).then_some((name, column)));
         }
         let mut parts = Split::default();

@@ -8,8 +8,9 @@ use crate::changes::{
     BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, ErrorGroup, GroupTemplate, PARTS, RisenErrors, SERVER_ERRORS_TEXT,
     STATUS_FIELDS, Series, Workload, compare, group_variants, having, is_failure, risen_errors, traffic_factor, variants_query,
 };
-use crate::plan::aggregate::KeyColumn;
-use crate::plan::fields::severity_of;
+use crate::executor::execute_reserved;
+use crate::plan::Plan;
+use crate::plan::aggregate::{CountPatternSeries, KeyColumn};
 use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -150,12 +151,12 @@ fn rank_namespace(
         (if all_patterns { group.window_rows() as f64 } else { verdict.score }, verdict, group)
     });
     let mut ranked: Vec<_> = ranked.collect();
-    let errors = all_rows.map(|all_rows| errors_of(view.name(), &ranked, all_rows)).unwrap_or_default();
+    let errors = all_rows.map(|all_rows| errors_of(view.name(), &ranked, all_rows, periods)).unwrap_or_default();
     ranked.retain(|(rank, ..)| *rank > 0.0);
     Ok((rows, ranked, errors))
 }
 
-fn errors_of(namespace: &str, groups: &[RankedChangeGroup], all_rows: &Series) -> Vec<RisenErrors> {
+fn errors_of(namespace: &str, groups: &[RankedChangeGroup], all_rows: &Series, periods: &ComparisonPeriods) -> Vec<RisenErrors> {
     let errors = groups.iter().filter(|(.., group)| group.severity >= Severity::WARN).map(|(_, verdict, group)| ErrorGroup {
         deployment: group.deployment.as_deref().unwrap_or_default(),
         is_warning: group.severity < Severity::ERROR && !group.patterns.is_empty(),
@@ -164,7 +165,7 @@ fn errors_of(namespace: &str, groups: &[RankedChangeGroup], all_rows: &Series) -
         is_more_frequent: matches!(verdict.kind, ChangeKind::New | ChangeKind::More),
     });
     let server_errors = groups.iter().find(|(.., group)| group.patterns.is_empty()).map(|(.., group)| format!("({})", group.condition));
-    risen_errors(namespace, &errors.collect::<Vec<_>>(), all_rows, &server_errors.unwrap_or_default())
+    risen_errors(namespace, &errors.collect::<Vec<_>>(), all_rows, periods, &server_errors.unwrap_or_default())
 }
 
 /// Counts rows by columns and by the time parts of both periods. Returns `None` if there are too many groups.
@@ -186,9 +187,13 @@ pub(super) fn series_by(
 
 /// Returns the pattern groups, in an order that does not depend on where rows are stored.
 fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Vec<ChangeGroup>, QueryError> {
-    let counted = series_by(view, expr, vec![StoredColumn::Pattern, StoredColumn::Deployment, StoredColumn::Severity], periods)?;
+    let collector = CountPatternSeries { cuts_ns: (0..=PARTS).map(|part| periods.cut_ns(part)).collect(), series_max: SERIES_MAX };
+    // The counts stay reserved while variants are grouped.
+    let (counted, _reserved) = execute_reserved(std::slice::from_ref(view), Plan { filter: expr.clone().into(), collector })?;
     let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
-    let mut counted = counted.ok_or_else(too_many)?;
+    if counted.is_overflow {
+        return Err(too_many());
+    }
     let bytes: FxHashMap<_, Arc<[u8]>> =
         pattern_bytes(std::slice::from_ref(view), expr)?.into_iter().map(|(hash, bytes)| (hash, bytes.into())).collect();
     let memory = view.context.reservation();
@@ -196,11 +201,9 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Comp
         return Err(too_many());
     }
     let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    // Iterate by reference, so that the memory stays reserved while variants are grouped.
-    for (values, series) in counted.by_ref() {
-        let [Some(hash), deployment, severity] = values.as_slice() else { continue };
-        let Some((hash, bytes)) = u128::from_str_radix(hash, 16).ok().and_then(|hash| bytes.get_key_value(&PatternHash(hash))) else { continue };
-        workloads.entry((deployment.clone(), severity_of(severity.as_deref()))).or_default().push((*hash, bytes, series));
+    for (hash, deployment, severity, series) in counted.into_series() {
+        let Some(bytes) = bytes.get(&hash) else { continue };
+        workloads.entry((deployment, severity)).or_default().push((hash, bytes, series));
     }
     let mut groups = Vec::new();
     for ((deployment, severity), mut patterns) in workloads {

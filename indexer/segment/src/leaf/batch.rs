@@ -96,6 +96,12 @@ pub trait Batch {
     /// Returns a column.
     fn column(&self, column: &StoredColumn) -> Result<Arc<Column>, SegmentError>;
 
+    /// Returns a column that is only valid for `rows`. It is cheaper than [`column`](Self::column) for a scan that skips most batches, because it
+    /// reads this chunk instead of the postings of all chunks.
+    fn column_of_chunk(&self, column: &StoredColumn, _rows: &Block) -> Result<Arc<Column>, SegmentError> {
+        self.column(column)
+    }
+
     /// Returns the columns that an extractor finds in the bodies.
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError>;
 

@@ -85,6 +85,10 @@ impl Batch for ProjectedBatch<'_> {
         self.batch.column(column)
     }
 
+    fn column_of_chunk(&self, column: &StoredColumn, rows: &Block) -> Result<Arc<Column>, SegmentError> {
+        self.batch.column_of_chunk(column, rows)
+    }
+
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
         self.batch.extract(extractor)
     }

@@ -1,7 +1,7 @@
 //! The columns of a segment's chunks. Tags and attributes come from postings, and body fields from the columns of packs, so lines are not assembled.
 
 use super::{Evaluator, PatternSet, RowRestriction};
-use crate::column::{Column, ColumnBuilder};
+use crate::column::{Column, ColumnBuilder, ValueKind};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::extract::extract;
@@ -13,12 +13,14 @@ use crate::leaf::StoredColumn;
 use crate::postings::GroupRef;
 use crate::scan::column_of_rows;
 use crate::source::Derived;
+use rustc_hash::FxHashMap;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
 use siltstone_format::pack::{FieldStorage, NumberBounds, StoredChunk};
 use siltstone_query::Field;
 use std::cell::RefCell;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
 /// Postings are opened for the whole segment. For more values than this, such as trace ids, the chunks are read instead, which bounds the memory.
@@ -49,8 +51,11 @@ enum OpenedColumn<'a> {
     Rows,
     /// The name, and the patterns whose lines may have the field.
     InBody(Arc<str>, Arc<PatternSet>),
-    Patterns,
+    Patterns(HashTexts),
 }
+
+/// The hashes of patterns as text, by pattern number. Most patterns occur in many chunks.
+type HashTexts = FxHashMap<u32, String>;
 
 /// The rows of one chunk that have a value.
 struct ValueRows<'a> {
@@ -76,12 +81,9 @@ impl<'a> SegmentColumns<'a> {
         if place == opened.len() {
             opened.push((column.clone(), self.open(column)?));
         }
-        Ok(match &opened[place].1 {
+        Ok(match &mut opened[place].1 {
             OpenedColumn::Constant(column) => Arc::clone(column),
-            OpenedColumn::Rows => {
-                let stored = self.stored(ordinal)?;
-                Arc::new(column_of_rows(stored.columns().map_err(SegmentError::of_chunk(stored.entry().chunk))?, matches, column))
-            }
+            OpenedColumn::Rows => self.read(column, ordinal, matches)?,
             OpenedColumn::InBody(_, named) if !evaluator.is_wanted(ordinal, RowRestriction::Patterns(named)) => Arc::new(Column::constant(None)),
             OpenedColumn::InBody(name, _) => evaluator.body_column(name, ordinal, &|| self.stored(ordinal))?,
             OpenedColumn::Postings { values, rows, has_nan } => {
@@ -89,11 +91,14 @@ impl<'a> SegmentColumns<'a> {
                 let (nan, others) = rows.split_at(if *has_nan { rows.partition_point(|rows| rows.value == 0) } else { 0 });
                 Arc::new(evaluator.posted_column(values, [nan, others], ordinal)?)
             }
-            OpenedColumn::Patterns => {
-                let patterns = &evaluator.reader.patterns;
-                Arc::new(evaluator.column_by_pattern(ordinal, |pattern, builder| Ok(builder.add_text(&patterns.hash(pattern)?.to_string())))?)
-            }
+            OpenedColumn::Patterns(hashes) => Arc::new(evaluator.pattern_column(ordinal, hashes)?),
         })
+    }
+
+    /// Reads a tag or an attribute of some rows from their chunk.
+    pub(super) fn read(&self, column: &StoredColumn, ordinal: u32, rows: &Block) -> Result<Arc<Column>, SegmentError> {
+        let stored = self.stored(ordinal)?;
+        Ok(Arc::new(column_of_rows(stored.columns().map_err(SegmentError::of_chunk(stored.entry().chunk))?, rows, column)))
     }
 
     pub(super) fn extract(&self, extractor: &dyn BodyExtractor, ordinal: u32) -> Result<Arc<ExtractedColumns>, SegmentError> {
@@ -119,7 +124,7 @@ impl<'a> SegmentColumns<'a> {
             StoredColumn::Container => key::field(&Field::Container),
             StoredColumn::Severity => vec![key::SEVERITY],
             StoredColumn::Attribute(name) => key::attribute(name),
-            StoredColumn::Pattern => return Ok(OpenedColumn::Patterns),
+            StoredColumn::Pattern => return Ok(OpenedColumn::Patterns(HashTexts::default())),
             StoredColumn::InBody(name) => {
                 let name: Arc<str> = name.as_str().into();
                 let named = self.evaluator.patterns_with_name(&name)?;
@@ -199,13 +204,22 @@ impl Evaluator<'_> {
         Ok(builder.finish())
     }
 
-    /// Builds a column in which the rows of a pattern share their value.
-    fn column_by_pattern<F>(&self, ordinal: u32, mut add: F) -> Result<Column, SegmentError>
-    where
-        F: FnMut(u32, &mut ColumnBuilder) -> Result<u16, SegmentError>,
-    {
+    /// Builds the column of pattern hashes.
+    fn pattern_column(&self, ordinal: u32, hashes: &mut HashTexts) -> Result<Column, SegmentError> {
         let (layout, mut builder) = (&self.reader.layout, ColumnBuilder::new(0));
-        let of_cell = layout.cells.patterns(ordinal).iter().map(|pattern| add(*pattern, &mut builder)).collect::<Result<Vec<_>, _>>()?;
+        let patterns = layout.cells.patterns(ordinal);
+        if hashes.len() > VALUES_MAX {
+            hashes.clear();
+        }
+        builder.reserve(patterns.len());
+        let mut of_cell = Vec::with_capacity(patterns.len());
+        for pattern in patterns {
+            let text = match hashes.entry(*pattern) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(place) => place.insert(self.reader.patterns.hash(*pattern)?.to_string()),
+            };
+            of_cell.push(builder.push(ValueKind::Text, text, f64::NAN));
+        }
         let cells = layout.cell_of_offset(ordinal)?.iter().map(|cell| of_cell.get(usize::from(*cell)).copied());
         *builder.codes() = if self.has_gaps(ordinal) { cells.flatten().collect() } else { cells.map(Option::unwrap_or_default).collect() };
         Ok(builder.finish())

@@ -105,6 +105,14 @@ impl Batch for SegmentBatch<'_, '_> {
         self.columns.get(column, self.ordinal, &self.matches)
     }
 
+    fn column_of_chunk(&self, column: &StoredColumn, rows: &Block) -> Result<Arc<Column>, SegmentError> {
+        match column {
+            // These need the bodies.
+            StoredColumn::InBody(_) | StoredColumn::Pattern => self.column(column),
+            _ => self.columns.read(column, self.ordinal, rows),
+        }
+    }
+
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
         self.columns.extract(extractor, self.ordinal)
     }

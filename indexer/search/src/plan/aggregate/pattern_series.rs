@@ -1,0 +1,134 @@
+//! The collector that counts rows by pattern, deployment, severity and time, for change detection.
+//!
+//! A chunk has hundreds of patterns. With keys of a fixed size and all buckets of a series together, this is several times faster than
+//! [`Aggregate`](super::Aggregate).
+
+use super::{Buckets, Combinations, list_of};
+use crate::plan::fields::severity_of;
+use crate::plan::{Collector, LeafInput, StateMemory};
+use rustc_hash::FxHashMap;
+use serde::{Deserialize, Serialize};
+use siltstone_core::Severity;
+use siltstone_core::pattern::PatternHash;
+use siltstone_query::{Expr, TimeRange};
+use siltstone_segment::{Batch, SegmentError, StoredColumn};
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The memory of a series apart from its counts: its place in the table, with room to grow.
+const ENTRY_BYTES: usize = 160;
+
+/// Counts the matches in the intervals between some times.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct CountPatternSeries {
+    /// Ascending.
+    pub(crate) cuts_ns: Vec<i64>,
+    pub(crate) series_max: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+struct SeriesKey {
+    /// The pattern's hash in hexadecimal, as in its column.
+    pattern: [u8; 32],
+    /// The hash of its name.
+    deployment: Option<u64>,
+    severity: u8,
+}
+
+/// The counts of some leaves.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct PatternSeries {
+    counts: FxHashMap<SeriesKey, Vec<u64>>,
+    deployments: FxHashMap<u64, String>,
+    /// Whether there were too many series. The counts are then incomplete.
+    pub(crate) is_overflow: bool,
+}
+
+impl PatternSeries {
+    /// Returns each series with its count per interval, in no particular order.
+    pub(crate) fn into_series(self) -> impl Iterator<Item = (PatternHash, Option<Arc<str>>, Severity, Vec<u64>)> {
+        let deployments: FxHashMap<u64, Arc<str>> = self.deployments.into_iter().map(|(hash, name)| (hash, name.into())).collect();
+        self.counts.into_iter().filter_map(move |(key, counts)| {
+            let pattern = PatternHash(u128::from_str_radix(str::from_utf8(&key.pattern).ok()?, 16).ok()?);
+            Some((pattern, key.deployment.and_then(|hash| deployments.get(&hash).cloned()), Severity::from_number(key.severity), counts))
+        })
+    }
+}
+
+impl CountPatternSeries {
+    const fn intervals(&self) -> usize {
+        self.cuts_ns.len().saturating_sub(1)
+    }
+
+    fn add(&self, batch: &dyn Batch, buckets: &Buckets, state: &mut PatternSeries) -> Result<(), SegmentError> {
+        let mut rows = *batch.matches();
+        let buckets = buckets.assign(batch, &mut rows)?;
+        let (patterns, deployments) = (batch.column(&StoredColumn::Pattern)?, batch.column(&StoredColumn::Deployment)?);
+        let severities = batch.column(&StoredColumn::Severity)?;
+        let mut intern = |name: &str| {
+            let hash = xxh3_64(name.as_bytes());
+            state.deployments.entry(hash).or_insert_with(|| name.to_owned());
+            hash
+        };
+        let deployment_of: Vec<_> = (0..deployments.code_count() as u16).map(|code| deployments.text(code).map(&mut intern)).collect();
+        let severity_of: Vec<_> = (0..severities.code_count() as u16).map(|code| severity_of(severities.text(code)).number()).collect();
+
+        let times = Some((buckets.codes.as_slice(), buckets.buckets.len())).filter(|(_, count)| *count > 1);
+        let columns = [&deployments, &severities, &patterns].into_iter().filter_map(|column| Some((column.codes()?, column.code_count())));
+        let Combinations { of_rows, examples } = Combinations::of(&list_of(&rows), times.into_iter().chain(columns));
+        let mut counts = vec![0_u64; examples.len()];
+        of_rows.into_iter().for_each(|combination| counts[combination as usize] += 1);
+        for (row, count) in examples.into_iter().zip(counts) {
+            let Some(pattern) = patterns.text(patterns.code(row)).and_then(|text| text.as_bytes().try_into().ok()) else { continue };
+            let (deployment, severity) = (deployment_of[usize::from(deployments.code(row))], severity_of[usize::from(severities.code(row))]);
+            let series = state.counts.entry(SeriesKey { pattern, deployment, severity }).or_insert_with(|| vec![0; self.intervals()]);
+            series[buckets.of(row) as usize] += count;
+        }
+        Ok(())
+    }
+
+    /// Reserves memory for the series beyond the first `reserved`.
+    fn fit(&self, state: &mut PatternSeries, reserved: usize, memory: &StateMemory) {
+        let bytes = |series: usize| (series * (ENTRY_BYTES + self.intervals() * size_of::<u64>())) as u64;
+        let len = state.counts.len();
+        state.is_overflow |= len > self.series_max || bytes(len) > memory.bytes_max || !memory.reservation.try_reserve(bytes(len - reserved));
+    }
+}
+
+impl Collector for CountPatternSeries {
+    const NAME: &'static str = "count pattern series";
+    type State = PatternSeries;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut PatternSeries) -> Result<(), SegmentError> {
+        let buckets = Buckets::Cuts(self.cuts_ns.clone());
+        input.scan(|batch| {
+            let reserved = state.counts.len();
+            self.add(batch, &buckets, state)?;
+            self.fit(state, reserved, input.memory);
+            Ok(!state.is_overflow)
+        })
+    }
+
+    fn merge(&self, state: &mut PatternSeries, other: PatternSeries, memory: &StateMemory) {
+        let reserved = state.counts.len();
+        state.is_overflow |= other.is_overflow;
+        state.deployments.extend(other.deployments);
+        for (key, more) in other.counts {
+            let add = |counts: &mut Vec<u64>| counts.iter_mut().zip(&more).for_each(|(count, more)| *count = count.saturating_add(*more));
+            state.counts.entry(key).and_modify(add).or_insert(more);
+        }
+        self.fit(state, reserved, memory);
+    }
+
+    fn is_divisible(&self, _: &Expr) -> bool {
+        true
+    }
+
+    fn remaining(&self, state: &PatternSeries) -> Option<TimeRange> {
+        (!state.is_overflow).then_some(TimeRange::ALL)
+    }
+
+    fn is_valid(&self, state: &PatternSeries) -> bool {
+        state.counts.values().all(|counts| counts.len() == self.intervals())
+    }
+}
