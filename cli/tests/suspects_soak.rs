@@ -151,7 +151,8 @@ async fn speed_of_an_hour() {
             let started = Instant::now();
             let response = changes(&server, "*", None, (END_MS - HOUR_MS) * MS, END_MS * MS).await;
             times_ms.push(started.elapsed().as_millis());
-            assert!(response.count > 0 && response.info.unwrap().hints.is_empty());
+            // Only the shorter span is certain to have an incident in its last hour.
+            assert!((hours == 24 || !response.suspects.is_empty()) && response.count > 0 && response.info.unwrap().hints.is_empty());
         }
         println!("the last hour's changes in {} lines over {hours} hours: first {} ms, then {:?} ms", config.lines, times_ms[0], &times_ms[1..]);
     }

@@ -47,7 +47,8 @@ pub(crate) async fn run(nodes: &Nodes, before: Duration) -> Result<usize> {
     teller.tell(&format!("the chart is upgraded, and no pod was restarted: {}", oracle.stopped(begun)));
 
     let since = Instant::now();
-    quickstart.patch(&json!({"version": NEW}))?;
+    let log_level = json!({"name": "RUST_LOG", "value": "warn,openraft=off,siltstone_jobs=info"});
+    quickstart.patch(&json!({"version": NEW, "indexers": {"podTemplate": {"env": [log_level]}}}))?;
     quickstart.settled(3, NEW).await?;
     oracle.works().await?;
     teller.tell(&format!("all pods have the new image: {}", oracle.stopped(since)));

@@ -71,6 +71,16 @@ def test_pages_give_every_row_once_also_past_ten_thousand(server: Server, entrie
     assert first["rows"] + server.ask("search", limit=3, page=first["next_page"], **best)["rows"] == server.ask("search", limit=6, **best)["rows"]
 
 
+def test_pages_of_a_semantic_search_neither_repeat_rows_nor_end_early(server: Server) -> None:
+    addresses, page = [], ""
+    for _ in range(6):
+        answer = server.ask("search", namespace="shop", query="why did the request fail?", limit=25, page=page)
+        addresses += [row["address"] for row in answer["rows"]]
+        page = answer["next_page"]
+        assert page
+    assert len(set(addresses)) == 150
+
+
 def test_stats_return_a_table_that_only_a_limit_parameter_truncates(server: Server, entries: list[Any]) -> None:
     expected = Counter(entry["deployment"] for entry in entries if entry["namespace"] == "shop")
     query = "* | stats count() as n by deployment | sort n desc"

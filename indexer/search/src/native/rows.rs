@@ -51,13 +51,20 @@ impl SearchEngine {
         self.as_query(async {
             let mut rows = self.validate_rows_request(scope, ask, page.after)?;
             let (given, rows_max) = (page.after.map_or(0, |page| page.given.rows), rows.limit);
+            // Time orders continue after the last row; other orders rank all earlier pages again.
+            let depth_max =
+                if matches!(rows.order, Order::Newest | Order::Oldest) && rows.stages.sort.is_empty() { usize::MAX } else { LIMIT_MAX as usize };
             if page.is_limit_per_page {
-                // Time orders continue after the last row; other orders rank all earlier pages again. One extra row shows whether a page follows.
-                let depth_max =
-                    if matches!(rows.order, Order::Newest | Order::Oldest) && rows.stages.sort.is_empty() { usize::MAX } else { LIMIT_MAX as usize };
+                // One extra row shows whether a page follows.
                 rows.limit = (given + rows_max + 1).min(depth_max);
             }
             let (mut reader, mut info) = self.find(&rows).await?;
+            // Newly found rows moved the earlier pages down, which left too few for this one.
+            while page.is_limit_per_page && rows.limit < depth_max && reader.ranked == Some(rows.limit) && reader.hits.len() <= rows_max {
+                rows.limit = (2 * rows.limit).min(depth_max);
+                (reader, info) = self.find(&rows).await?;
+            }
+            let given = reader.ranked.map_or(given, |ranked| ranked - reader.hits.len());
             let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
             let has_more = !reader.is_at_end() || found.len() > rows_max;
             info.is_truncated |= page.is_limit_per_page && has_more;
@@ -193,8 +200,9 @@ impl SearchEngine {
             found.truncate(limit.saturating_sub(skipped));
             return Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }));
         };
+        let ranked = Some(hits.len());
         hits.drain(..given.map_or(0, |given| given.position_in(&hits)));
-        Ok((self.reader(view, hits, rows).await?, info))
+        Ok((RowReader { ranked, ..self.reader(view, hits, rows).await? }, info))
     }
 
     async fn reader(&self, view: View, hits: Vec<Hit>, request: &ValidatedRowsRequest) -> Result<RowReader, SearchError> {
@@ -219,6 +227,8 @@ impl SearchEngine {
 pub(super) struct RowReader {
     pub(super) view: View,
     pub(super) hits: std::vec::IntoIter<Hit>,
+    /// For an approximate ranking: its length, including the earlier pages.
+    ranked: Option<usize>,
     /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
@@ -233,7 +243,7 @@ impl RowReader {
         if fields.is_empty() || request.asked.entry_vectors.is_none() {
             query::prefetch(&view.namespaces, &hits);
         }
-        Self { view, hits: hits.into_iter(), held: None, with_entry_vectors, highlighted: None }
+        Self { view, hits: hits.into_iter(), ranked: None, held: None, with_entry_vectors, highlighted: None }
     }
 
     fn is_at_end(&self) -> bool {

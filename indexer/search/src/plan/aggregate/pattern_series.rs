@@ -40,8 +40,10 @@ struct SeriesKey {
 pub(crate) struct PatternSeries {
     counts: FxHashMap<SeriesKey, Vec<u64>>,
     deployments: FxHashMap<u64, String>,
-    /// Whether there were too many series. The counts are then incomplete.
+    /// Whether there were too many series. The counts are then discarded.
     pub(crate) is_overflow: bool,
+    #[serde(skip)]
+    reserved_bytes: u64,
 }
 
 impl PatternSeries {
@@ -87,11 +89,16 @@ impl CountPatternSeries {
         Ok(())
     }
 
-    /// Reserves memory for the series beyond the first `reserved`.
-    fn fit(&self, state: &mut PatternSeries, reserved: usize, memory: &StateMemory) {
-        let bytes = |series: usize| (series * (ENTRY_BYTES + self.intervals() * size_of::<u64>())) as u64;
-        let len = state.counts.len();
-        state.is_overflow |= len > self.series_max || bytes(len) > memory.bytes_max || !memory.reservation.try_reserve(bytes(len - reserved));
+    /// Adjusts the reservation to the state, or discards a state that does not fit.
+    fn fit(&self, state: &mut PatternSeries, memory: &StateMemory) {
+        let bytes = (state.counts.len() * (ENTRY_BYTES + self.intervals() * size_of::<u64>())) as u64;
+        let is_allowed = !state.is_overflow && state.counts.len() <= self.series_max && bytes <= memory.bytes_max;
+        if is_allowed && (bytes <= state.reserved_bytes || memory.reservation.try_reserve(bytes - state.reserved_bytes)) {
+            memory.reservation.release(std::mem::replace(&mut state.reserved_bytes, bytes).saturating_sub(bytes));
+        } else {
+            memory.reservation.release(state.reserved_bytes);
+            *state = PatternSeries { is_overflow: true, ..PatternSeries::default() };
+        }
     }
 }
 
@@ -102,22 +109,21 @@ impl Collector for CountPatternSeries {
     fn collect(&self, input: &LeafInput<'_>, state: &mut PatternSeries) -> Result<(), SegmentError> {
         let buckets = Buckets::Cuts(self.cuts_ns.clone());
         input.scan(|batch| {
-            let reserved = state.counts.len();
             self.add(batch, &buckets, state)?;
-            self.fit(state, reserved, input.memory);
+            self.fit(state, input.memory);
             Ok(!state.is_overflow)
         })
     }
 
     fn merge(&self, state: &mut PatternSeries, other: PatternSeries, memory: &StateMemory) {
-        let reserved = state.counts.len();
+        state.reserved_bytes += other.reserved_bytes;
         state.is_overflow |= other.is_overflow;
         state.deployments.extend(other.deployments);
         for (key, more) in other.counts {
             let add = |counts: &mut Vec<u64>| counts.iter_mut().zip(&more).for_each(|(count, more)| *count = count.saturating_add(*more));
             state.counts.entry(key).and_modify(add).or_insert(more);
         }
-        self.fit(state, reserved, memory);
+        self.fit(state, memory);
     }
 
     fn is_divisible(&self, _: &Expr) -> bool {
@@ -129,6 +135,7 @@ impl Collector for CountPatternSeries {
     }
 
     fn is_valid(&self, state: &PatternSeries) -> bool {
-        state.counts.values().all(|counts| counts.len() == self.intervals())
+        // A peer has only a share of the query's memory, so what overflowed there is counted again here.
+        !state.is_overflow && state.counts.values().all(|counts| counts.len() == self.intervals())
     }
 }
