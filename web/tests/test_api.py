@@ -71,10 +71,11 @@ def test_pages_give_every_row_once_also_past_ten_thousand(server: Server, entrie
     assert first["rows"] + server.ask("search", limit=3, page=first["next_page"], **best)["rows"] == server.ask("search", limit=6, **best)["rows"]
 
 
-def test_pages_of_a_semantic_search_neither_repeat_rows_nor_end_early(server: Server) -> None:
+@pytest.mark.parametrize("collapse", ["true", "false"])
+def test_pages_of_a_semantic_search_neither_repeat_rows_nor_end_early(server: Server, collapse: str) -> None:
     addresses, page = [], ""
     for _ in range(6):
-        answer = server.ask("search", namespace="shop", query="why did the request fail?", limit=25, page=page)
+        answer = server.ask("search", namespace="shop", query="why did the request fail?", collapse=collapse, limit=25, page=page)
         addresses += [row["address"] for row in answer["rows"]]
         page = answer["next_page"]
         assert page

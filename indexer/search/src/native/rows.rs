@@ -18,6 +18,9 @@ use tokio_stream::wrappers::ReceiverStream;
 /// The number of parts read ahead of the consumer.
 const PARTS_AHEAD: usize = 2;
 
+/// The previous page's last row is searched for up to this multiple of the usual depth. Regrouped variants can remove it from the ranking.
+const DEPTH_FACTOR_MAX: usize = 8;
+
 /// A stream that ends after the last row or with an error. Dropping it cancels the work. The first part carries the result metadata.
 pub type RowStream = ReceiverStream<Result<(Vec<FoundRow>, Option<ResponseInfo>), SearchError>>;
 
@@ -30,6 +33,8 @@ pub(super) struct ValidatedRowsRequest {
     collapse: Option<Collapse>,
     with_entry_vectors: bool,
     page: Option<PageToken>,
+    /// If the limit applies to each page: the rows that this page needs after those of earlier pages.
+    page_rows: Option<usize>,
 }
 
 impl SearchEngine {
@@ -56,15 +61,10 @@ impl SearchEngine {
                 if matches!(rows.order, Order::Newest | Order::Oldest) && rows.stages.sort.is_empty() { usize::MAX } else { LIMIT_MAX as usize };
             if page.is_limit_per_page {
                 // One extra row shows whether a page follows.
-                rows.limit = (given + rows_max + 1).min(depth_max);
+                (rows.limit, rows.page_rows) = ((given + rows_max + 1).min(depth_max), Some(rows_max + 1));
             }
             let (mut reader, mut info) = self.find(&rows).await?;
-            // Newly found rows moved the earlier pages down, which left too few for this one.
-            while page.is_limit_per_page && rows.limit < depth_max && reader.ranked == Some(rows.limit) && reader.hits.len() <= rows_max {
-                rows.limit = (2 * rows.limit).min(depth_max);
-                (reader, info) = self.find(&rows).await?;
-            }
-            let given = reader.ranked.map_or(given, |ranked| ranked - reader.hits.len());
+            let given = reader.skipped.unwrap_or(given);
             let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
             let has_more = !reader.is_at_end() || found.len() > rows_max;
             info.is_truncated |= page.is_limit_per_page && has_more;
@@ -169,40 +169,56 @@ impl SearchEngine {
             return Err(SearchError::CollapseWithoutNear);
         }
         let collapse = collapse_patterns.then_some(if group { Collapse::Groups } else { Collapse::Patterns });
-        Ok(ValidatedRowsRequest { asked, limit, stages, order, collapse, with_entry_vectors, page })
+        Ok(ValidatedRowsRequest { asked, limit, stages, order, collapse, with_entry_vectors, page, page_rows: None })
     }
 
     pub(super) async fn find(&self, rows: &ValidatedRowsRequest) -> Result<(RowReader, ResponseInfo), SearchError> {
-        let ValidatedRowsRequest { asked, limit, stages, order, collapse, page, .. } = rows;
+        let ValidatedRowsRequest { asked, limit, stages, order, page, page_rows, .. } = rows;
         let stage_limit = stages.limit.map_or(usize::MAX, |limit| limit as usize);
         let (limit, order, given) = (stage_limit.min(*limit), *order, page.map(|page| page.given));
-        let (mut hits, view, info) = if let Some(meaning) = &asked.meaning {
-            let ask = move |views: &[_], filter: &_, near: &_| query::search_near(views, filter, near, limit);
-            let (answer, view) = self.run_semantic(asked, meaning, *collapse, ask, |found| found.patterns_waiting).await?;
-            let QueryResponse { found: SemanticRows { rows, .. }, info } = answer;
-            (rows, view, info)
-        } else if let Some(vectors) = asked.entry_vectors.clone() {
-            let pool = self.gpu_pool.clone();
-            let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, limit, &pool);
-            let (answer, view) = self.ask(asked, ask, |_| false).await?;
-            let QueryResponse { found: EntryVectorRows { rows, mut degraded, used_gpu }, mut info } = answer;
-            degraded.append(&mut info.degraded);
-            (rows, view, ResponseInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })
-        } else {
-            // One more row shows whether the request's limit cuts the result.
-            let (wanted, sort, skipped) = (stage_limit.min(limit + 1), stages.sort.clone(), given.map_or(0, |given| given.rows));
-            let ask = move |views: &[_], filter: &_| match sort.is_empty() {
-                true => query::find(views, filter, order, wanted, given),
-                false => query::find_sorted(views, filter, sort, wanted).map(|hits| hits.into_iter().skip(skipped).collect()),
-            };
-            let (QueryResponse { mut found, info }, view) = self.ask(asked, ask, move |found| found.is_empty() && given.is_none()).await?;
-            let is_truncated = found.len() > limit.saturating_sub(skipped);
-            found.truncate(limit.saturating_sub(skipped));
-            return Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }));
+        let (skipped, mut depth) = (given.map_or(0, |given| given.rows), limit);
+        while let Some((mut hits, view, info)) = self.rank_approximately(rows, depth).await? {
+            let position = given.map_or(Some(0), |given| given.position_in(&hits));
+            // Newly found rows can move the earlier pages down, which leaves too few rows for this one.
+            let is_too_shallow = |needed| position.map_or(depth < DEPTH_FACTOR_MAX * limit, |position| hits.len() - position < needed);
+            let deeper = (2 * depth).min(stage_limit).min(LIMIT_MAX as usize);
+            if hits.len() == depth && deeper > depth && page_rows.is_some_and(is_too_shallow) {
+                depth = deeper;
+                continue;
+            }
+            let skipped = position.unwrap_or(skipped.min(hits.len()));
+            hits.drain(..skipped);
+            hits.truncate(page_rows.unwrap_or(usize::MAX));
+            return Ok((RowReader { skipped: Some(skipped), ..self.reader(view, hits, rows).await? }, info));
+        }
+        // One more row shows whether the request's limit cuts the result.
+        let (wanted, sort) = (stage_limit.min(limit + 1), stages.sort.clone());
+        let ask = move |views: &[_], filter: &_| match sort.is_empty() {
+            true => query::find(views, filter, order, wanted, given),
+            false => query::find_sorted(views, filter, sort, wanted).map(|hits| hits.into_iter().skip(skipped).collect()),
         };
-        let ranked = Some(hits.len());
-        hits.drain(..given.map_or(0, |given| given.position_in(&hits)));
-        Ok((RowReader { ranked, ..self.reader(view, hits, rows).await? }, info))
+        let (QueryResponse { mut found, info }, view) = self.ask(asked, ask, move |found| found.is_empty() && given.is_none()).await?;
+        let is_truncated = found.len() > limit.saturating_sub(skipped);
+        found.truncate(limit.saturating_sub(skipped));
+        Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }))
+    }
+
+    /// Finds the best `depth` rows of a semantic or vector search. Returns `None` for any other search.
+    async fn rank_approximately(&self, rows: &ValidatedRowsRequest, depth: usize) -> Result<Option<(Vec<Hit>, View, ResponseInfo)>, SearchError> {
+        let asked = &rows.asked;
+        if let Some(meaning) = &asked.meaning {
+            let ask = move |views: &[_], filter: &_, near: &_| query::search_near(views, filter, near, depth);
+            let (answer, view) = self.run_semantic(asked, meaning, rows.collapse, ask, |found| found.patterns_waiting).await?;
+            let QueryResponse { found: SemanticRows { rows, .. }, info } = answer;
+            return Ok(Some((rows, view, info)));
+        }
+        let Some(vectors) = asked.entry_vectors.clone() else { return Ok(None) };
+        let pool = self.gpu_pool.clone();
+        let ask = move |views: &[_], filter: &_| query::search_entry_vectors(views, filter, &vectors, depth, &pool);
+        let (answer, view) = self.ask(asked, ask, |_| false).await?;
+        let QueryResponse { found: EntryVectorRows { rows, mut degraded, used_gpu }, mut info } = answer;
+        degraded.append(&mut info.degraded);
+        Ok(Some((rows, view, ResponseInfo { degraded, ran_on: Some(if used_gpu { "gpu" } else { "cpu" }), ..info })))
     }
 
     async fn reader(&self, view: View, hits: Vec<Hit>, request: &ValidatedRowsRequest) -> Result<RowReader, SearchError> {
@@ -227,8 +243,8 @@ impl SearchEngine {
 pub(super) struct RowReader {
     pub(super) view: View,
     pub(super) hits: std::vec::IntoIter<Hit>,
-    /// For an approximate ranking: its length, including the earlier pages.
-    ranked: Option<usize>,
+    /// For an approximate ranking: the number of rows before this page.
+    skipped: Option<usize>,
     /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
@@ -243,7 +259,7 @@ impl RowReader {
         if fields.is_empty() || request.asked.entry_vectors.is_none() {
             query::prefetch(&view.namespaces, &hits);
         }
-        Self { view, hits: hits.into_iter(), ranked: None, held: None, with_entry_vectors, highlighted: None }
+        Self { view, hits: hits.into_iter(), skipped: None, held: None, with_entry_vectors, highlighted: None }
     }
 
     fn is_at_end(&self) -> bool {

@@ -107,9 +107,9 @@ pub struct ResumePoint {
 
 impl ResumePoint {
     /// Returns where the next page begins in an approximate ranking. A deeper search can find better rows than the earlier pages had, which moves
-    /// their rows down, so skipping a number of rows would repeat some.
-    pub(crate) fn position_in(&self, hits: &[Hit]) -> usize {
-        hits.iter().position(|hit| hit.address == self.last.address).map_or(self.rows.min(hits.len()), |index| index + 1)
+    /// their rows down, so skipping a number of rows would repeat some. Returns `None` if the last row is not among the hits.
+    pub(crate) fn position_in(&self, hits: &[Hit]) -> Option<usize> {
+        hits.iter().position(|hit| hit.address == self.last.address).map(|index| index + 1)
     }
 }
 
@@ -210,6 +210,6 @@ mod tests {
     fn a_page_continues_after_the_last_row_even_if_the_ranking_changed() {
         let given = ResumePoint { rows: 2, last: RowPosition { timestamp_ns: 0, address: RowAddress::from_u64(2) } };
         let position = |rows: &[u64]| given.position_in(&rows.iter().map(|row| Hit::new(0, RowAddress::from_u64(*row), 0.0)).collect::<Vec<_>>());
-        assert_eq!([position(&[1, 2, 3]), position(&[9, 1, 2, 3]), position(&[1, 9, 3]), position(&[1])], [2, 3, 2, 1]);
+        assert_eq!([position(&[1, 2, 3]), position(&[9, 1, 2, 3]), position(&[1, 9, 3])], [Some(2), Some(3), None]);
     }
 }
