@@ -55,7 +55,8 @@ pub(crate) fn risen_errors(
     let normal = if rows[..EARLY_PARTS].iter().any(|count| *count > 0) { EARLY_PARTS } else { BASELINE_PARTS };
     let mut found = Vec::new();
     let mut test = |mut members: Vec<&ErrorGroup<'_>>, bad: Series, is_new: bool| {
-        let Some(mut rise) = (Shares { bad, total: if is_new { without_decline(rows, periods) } else { *rows } }).rise() else { return };
+        let was_absent = is_new || bad[..normal].iter().all(|count| *count == 0);
+        let Some(mut rise) = (Shares { bad, total: if was_absent { without_decline(rows, periods) } else { *rows } }).rise() else { return };
         if is_new {
             rise.parts = whole_run(&members, rise.parts);
         }
@@ -155,12 +156,14 @@ mod tests {
     fn a_few_new_errors_are_not_significant_because_traffic_declines() {
         let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
         let by_period = |baseline: u64, window: u64| std::array::from_fn(|part| if part < BASELINE_PARTS { baseline } else { window });
-        let strength = |errors: Series| {
-            let patterns = vec![(PatternHash(1), &b"failed"[..])];
-            let group = ErrorGroup { deployment: "cart", is_warning: false, patterns, series: &errors, is_more_frequent: true };
-            risen_errors("shop", &[group], &by_period(50, 10), &periods, "")[0].strength()
-        };
         let few = std::array::from_fn(|part| u64::from(part >= BASELINE_PARTS && part % 2 == 0));
-        assert!(strength(few) < STRONG && strength(by_period(0, 2)) > STRONG);
+        // HTTP server errors have no patterns.
+        for patterns in [vec![(PatternHash(1), &b"failed"[..])], Vec::new()] {
+            let strength = |errors: Series| {
+                let group = ErrorGroup { deployment: "cart", is_warning: false, patterns: patterns.clone(), series: &errors, is_more_frequent: true };
+                risen_errors("shop", &[group], &by_period(50, 10), &periods, "")[0].strength()
+            };
+            assert!(strength(few) < STRONG && strength(by_period(0, 2)) > STRONG, "{patterns:?}");
+        }
     }
 }
