@@ -3,6 +3,7 @@
 //! `SILTSTONE_PLAN_SEEDS` sets the number of seeds. To repeat a failure, set it to 1 and `SILTSTONE_PLAN_SEED` to the reported seed.
 
 mod bed;
+mod changes;
 mod data;
 mod entries;
 mod filter;

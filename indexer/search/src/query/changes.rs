@@ -191,7 +191,7 @@ fn groups_of(namespace: usize, view: &NamespaceView, expr: &Expr, periods: &Comp
     // The counts stay reserved while variants are grouped.
     let (counted, _reserved) = execute_reserved(std::slice::from_ref(view), Plan { filter: expr.clone().into(), collector })?;
     let too_many = || QueryError::TooManyGroups { what: format!("patterns in {}", view.name()), most: SERIES_MAX };
-    if counted.is_overflow {
+    if counted.overflow.is_some() {
         return Err(too_many());
     }
     let bytes: FxHashMap<_, Arc<[u8]>> =

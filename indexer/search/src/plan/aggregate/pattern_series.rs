@@ -35,13 +35,20 @@ struct SeriesKey {
     severity: u8,
 }
 
+/// The limit that a state exceeded. A later variant takes precedence.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum Overflow {
+    Memory,
+    Series,
+}
+
 /// The counts of some leaves.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct PatternSeries {
     counts: FxHashMap<SeriesKey, Vec<u64>>,
     deployments: FxHashMap<u64, String>,
-    /// Whether there were too many series. The counts are then discarded.
-    pub(crate) is_overflow: bool,
+    /// If set, the counts are discarded.
+    pub(crate) overflow: Option<Overflow>,
     #[serde(skip)]
     reserved_bytes: u64,
 }
@@ -92,12 +99,13 @@ impl CountPatternSeries {
     /// Adjusts the reservation to the state, or discards a state that does not fit.
     fn fit(&self, state: &mut PatternSeries, memory: &StateMemory) {
         let bytes = (state.counts.len() * (ENTRY_BYTES + self.intervals() * size_of::<u64>())) as u64;
-        let is_allowed = !state.is_overflow && state.counts.len() <= self.series_max && bytes <= memory.bytes_max;
+        let overflow = state.overflow.max((state.counts.len() > self.series_max).then_some(Overflow::Series));
+        let is_allowed = overflow.is_none() && bytes <= memory.bytes_max;
         if is_allowed && (bytes <= state.reserved_bytes || memory.reservation.try_reserve(bytes - state.reserved_bytes)) {
             memory.reservation.release(std::mem::replace(&mut state.reserved_bytes, bytes).saturating_sub(bytes));
         } else {
             memory.reservation.release(state.reserved_bytes);
-            *state = PatternSeries { is_overflow: true, ..PatternSeries::default() };
+            *state = PatternSeries { overflow: overflow.or(Some(Overflow::Memory)), ..PatternSeries::default() };
         }
     }
 }
@@ -111,13 +119,13 @@ impl Collector for CountPatternSeries {
         input.scan(|batch| {
             self.add(batch, &buckets, state)?;
             self.fit(state, input.memory);
-            Ok(!state.is_overflow)
+            Ok(state.overflow.is_none())
         })
     }
 
     fn merge(&self, state: &mut PatternSeries, other: PatternSeries, memory: &StateMemory) {
         state.reserved_bytes += other.reserved_bytes;
-        state.is_overflow |= other.is_overflow;
+        state.overflow = state.overflow.max(other.overflow);
         state.deployments.extend(other.deployments);
         for (key, more) in other.counts {
             let add = |counts: &mut Vec<u64>| counts.iter_mut().zip(&more).for_each(|(count, more)| *count = count.saturating_add(*more));
@@ -131,11 +139,11 @@ impl Collector for CountPatternSeries {
     }
 
     fn remaining(&self, state: &PatternSeries) -> Option<TimeRange> {
-        (!state.is_overflow).then_some(TimeRange::ALL)
+        state.overflow.is_none().then_some(TimeRange::ALL)
     }
 
     fn is_valid(&self, state: &PatternSeries) -> bool {
-        // A peer has only a share of the query's memory, so what overflowed there is counted again here.
-        !state.is_overflow && state.counts.values().all(|counts| counts.len() == self.intervals())
+        // A peer has only a share of the query's memory, so what does not fit there is counted again here.
+        state.overflow != Some(Overflow::Memory) && state.counts.values().all(|counts| counts.len() == self.intervals())
     }
 }
