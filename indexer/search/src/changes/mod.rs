@@ -28,6 +28,7 @@ pub use evidence::{Evidence, EvidenceKind, Workload};
 pub(crate) use evidence::{having, variants_query};
 pub(crate) use line_fields::{FieldRole, STATUS_FIELDS, duration_ms, durations_in, is_request_id};
 pub use periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
+pub(crate) use rollout::may_have_rollout;
 pub use rollout::{PodSeries, Revision, Rollout, VERSION_ATTRIBUTES, rollouts};
 pub(crate) use sample::{NumberSource, NumberUnit, Sample, SampleScope, SampledLine, SampledNumber};
 pub(crate) use steps::{SteppedSample, is_failure};

@@ -48,14 +48,32 @@ fn template_of(pod: &str) -> Option<&str> {
     (is_generated && !(hash.len() == 8 && hash.bytes().all(|byte| byte.is_ascii_digit()))).then_some(hash)
 }
 
-/// Finds the rollouts among the pods of one workload. Scaling up an existing template is not a rollout, nor is a workload's first entry.
-#[must_use]
-pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
+fn by_revision(pods: &[PodSeries]) -> BTreeMap<&str, Vec<&PodSeries>> {
     let mut revisions: BTreeMap<&str, Vec<&PodSeries>> = BTreeMap::new();
     for pod in pods {
         revisions.entry(template_of(&pod.pod).unwrap_or(&pod.version)).or_default().push(pod);
     }
     revisions.remove("");
+    revisions
+}
+
+fn has_entries(counts: &[u64]) -> bool {
+    counts.iter().any(|count| *count > 0)
+}
+
+/// Whether all pods of some revision in the window are absent from the baseline. If not, there is no rollout, however many baseline buckets were
+/// left uncounted.
+pub(crate) fn may_have_rollout(pods: &[PodSeries]) -> bool {
+    by_revision(pods).values().any(|pods| {
+        let mut active = pods.iter().filter(|pod| has_entries(&pod.series[BASELINE_PARTS..])).peekable();
+        active.peek().is_some() && active.all(|pod| !has_entries(&pod.series[..BASELINE_PARTS]))
+    })
+}
+
+/// Finds the rollouts among the pods of one workload. Scaling up an existing template is not a rollout, nor is a workload's first entry.
+#[must_use]
+pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
+    let revisions = by_revision(pods);
     let first_part = |pod: &PodSeries| pod.series.iter().position(|count| *count > 0);
     let last_before = |pods: &[&PodSeries], part: usize| pods.iter().filter_map(|pod| pod.series[..part].iter().rposition(|count| *count > 0)).max();
     let begun = |pods: &[&PodSeries]| pods.iter().filter_map(|pod| first_part(pod)).min();
@@ -66,7 +84,7 @@ pub fn rollouts(pods: &[PodSeries]) -> Vec<Rollout> {
     };
     let latest: Vec<_> = (BASELINE_PARTS..PARTS).map(latest_before).collect();
     let found = revisions.values().filter_map(|pods| {
-        let active: Vec<_> = pods.iter().filter(|pod| pod.series[BASELINE_PARTS..].iter().any(|count| *count > 0)).collect();
+        let active: Vec<_> = pods.iter().filter(|pod| has_entries(&pod.series[BASELINE_PARTS..])).collect();
         let part = active.iter().filter_map(|pod| first_part(pod)).min().filter(|part| *part >= BASELINE_PARTS)?;
         let (last_part, from) = latest[part - BASELINE_PARTS].as_ref()?;
         // A rollback returns to a known template after a different one has run.
@@ -90,13 +108,18 @@ mod tests {
     use super::*;
     use std::ops::Range;
 
-    fn told(pods: &[(&str, &str, Range<usize>)]) -> String {
+    fn series(pods: &[(&str, &str, Range<usize>)], first_part: usize) -> Vec<PodSeries> {
         let pods = pods.iter().map(|(pod, version, parts)| PodSeries {
             pod: (*pod).to_owned(),
             version: (*version).to_owned(),
-            series: std::array::from_fn(|part| u64::from(parts.contains(&part))),
+            series: std::array::from_fn(|part| u64::from(part >= first_part && parts.contains(&part))),
         });
-        let found = rollouts(&pods.collect::<Vec<_>>());
+        pods.collect()
+    }
+
+    fn told(pods: &[(&str, &str, Range<usize>)]) -> String {
+        let found = rollouts(&series(pods, 0));
+        assert!(found.is_empty() || may_have_rollout(&series(pods, BASELINE_PARTS - 1)));
         found.iter().flat_map(|Rollout { from, to, .. }| [&from.template, &from.version, ">", &to.template, &to.version]).collect()
     }
 
@@ -105,6 +128,12 @@ mod tests {
         assert_eq!(told(&[("web-bbbbbb-xxxxx", "1", 0..30), ("web-cccccc-xxxxx", "2", 29..36), ("web-cccccc-xxxxx", "", 29..36)]), "bbbbbb1>cccccc2");
         assert_eq!(told(&[("db-0", "15", 0..30), ("db-0", "16", 30..36)]), "15>16");
         assert_eq!(told(&[("web-bbbbbb-xxxxx", "", 0..10), ("web-cccccc-xxxxx", "", 10..30), ("web-bbbbbb-zzzzz", "", 30..36)]), "cccccc>bbbbbb");
+    }
+
+    #[test]
+    fn a_pod_that_continues_from_the_last_baseline_bucket_rules_out_a_rollout_of_its_revision() {
+        let pods = [("web-cccccc-xxxxx", "", 0..24), ("web-bbbbbb-xxxxx", "", 0..36), ("web-bbbbbb-zzzzz", "", 30..36)];
+        assert!(!may_have_rollout(&series(&pods, BASELINE_PARTS - 1)) && may_have_rollout(&series(&pods, BASELINE_PARTS)));
     }
 
     #[test]

@@ -73,6 +73,9 @@ impl SampleLines {
         let times = batch.timestamps()?;
         let rows: Block =
             batch.matches().iter().filter(|row| self.scope.slices.iter().any(|slice| slice.contains(times[usize::from(*row)]))).collect();
+        if rows.is_empty() {
+            return Ok(Vec::new());
+        }
         let mut ids = Vec::new();
         for name in &self.trace_fields {
             for column in [StoredColumn::Attribute(name.clone()), StoredColumn::InBody(name.clone())] {

@@ -3,7 +3,7 @@
 use super::QueryError;
 use super::changes::series_by;
 use super::search::first_in;
-use crate::changes::{ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES, having};
+use crate::changes::{BASELINE_PARTS, ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES, having, may_have_rollout};
 use crate::view::NamespaceView;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_segment::{StoredColumn, TimeOrder};
@@ -12,6 +12,11 @@ use std::sync::Arc;
 
 /// The maximum number of rollouts. Each needs a separate search.
 const ROLLOUTS_MAX: usize = 100;
+
+/// A filter on more deployments than this would save little.
+const FILTER_DEPLOYMENTS_MAX: usize = 64;
+
+type PodsByDeployment = BTreeMap<String, Vec<PodSeries>>;
 
 /// A rollout with its location and time.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -39,19 +44,9 @@ pub struct Rollouts {
 pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<Rollouts, QueryError> {
     let mut found = Rollouts::default();
     for view in views.iter().filter(|_| periods.has_baseline()) {
-        let columns =
-            [StoredColumn::Pod, StoredColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| StoredColumn::Attribute(name.to_owned())));
-        let counted = series_by(view, &Expr::All, columns.collect(), periods)?;
-        found.is_partial |= counted.is_none();
-        let mut workloads: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (values, series) in counted.into_iter().flatten() {
-            // Without a deployment, pods of different workloads would be mistaken for revisions of one.
-            let [pod, Some(deployment), versions @ ..] = values.as_slice() else { continue };
-            let text = |value: Option<&Arc<str>>| value.map(ToString::to_string).unwrap_or_default();
-            let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series: *series };
-            workloads.entry(deployment.to_string()).or_default().push(pod);
-        }
-        for (deployment, pods) in workloads {
+        let workloads = candidates(view, periods)?;
+        found.is_partial |= workloads.is_none();
+        for (deployment, pods) in workloads.into_iter().flatten() {
             for rollout in crate::changes::rollouts(&pods) {
                 if found.rollouts.len() == ROLLOUTS_MAX {
                     found.is_partial = true;
@@ -64,6 +59,34 @@ pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<
     }
     found.rollouts.sort_by_key(|rollout| rollout.at_ns);
     Ok(found)
+}
+
+/// Returns the pods of the deployments that may have a rollout. The end of the baseline rules out most, so the rest of it is seldom read.
+fn candidates(view: &NamespaceView, periods: &ComparisonPeriods) -> Result<Option<PodsByDeployment>, QueryError> {
+    let range = TimeRange { start_ns: periods.cut_ns(BASELINE_PARTS - 1), end_ns: periods.end_ns };
+    let Some(mut recent) = count_pods(view, &Expr::Time(range), periods)? else { return Ok(None) };
+    recent.retain(|_, pods| may_have_rollout(pods));
+    match recent.len() {
+        0 => Ok(Some(recent)),
+        1..=FILTER_DEPLOYMENTS_MAX => count_pods(view, &Expr::Or(recent.keys().map(|name| having(Field::Deployment, Some(name))).collect()), periods),
+        _ => count_pods(view, &Expr::All, periods),
+    }
+}
+
+/// Returns `None` if there are too many pods.
+fn count_pods(view: &NamespaceView, expr: &Expr, periods: &ComparisonPeriods) -> Result<Option<PodsByDeployment>, QueryError> {
+    let columns =
+        [StoredColumn::Pod, StoredColumn::Deployment].into_iter().chain(VERSION_ATTRIBUTES.map(|name| StoredColumn::Attribute(name.to_owned())));
+    let Some(counted) = series_by(view, expr, columns.collect(), periods)? else { return Ok(None) };
+    let mut workloads = PodsByDeployment::new();
+    for (values, series) in counted {
+        // Without a deployment, pods of different workloads would be mistaken for revisions of one.
+        let [pod, Some(deployment), versions @ ..] = values.as_slice() else { continue };
+        let text = |value: Option<&Arc<str>>| value.map(ToString::to_string).unwrap_or_default();
+        let pod = PodSeries { pod: text(pod.as_ref()), version: text(versions.iter().flatten().next()), series: *series };
+        workloads.entry(deployment.to_string()).or_default().push(pod);
+    }
+    Ok(Some(workloads))
 }
 
 fn first_ns(view: &NamespaceView, deployment: &str, rollout: &Rollout, periods: &ComparisonPeriods) -> Result<i64, QueryError> {
