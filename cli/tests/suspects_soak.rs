@@ -3,7 +3,7 @@
 use crate::support::{SILTSTONE, Server, settle, spec};
 use serde_json::Value;
 use siltstone_loggen::{Config, Generator, LogEntry};
-use siltstone_proto::v1::{ChangesRequest, ChangesResponse, Order, QuerySpec, SearchRequest};
+use siltstone_proto::v1::{ChangesRequest, ChangesResponse, CountRequest, Order, QuerySpec, SearchRequest};
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -22,9 +22,13 @@ fn variable(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().unwrap())
 }
 
+fn start(data: &Path) -> Server {
+    Server::spawn(program().args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(data))
+}
+
 /// Starts a server and imports the NDJSON that `write` produces, without storing it in a file.
 async fn server_with(data: &Path, write: impl FnOnce(&mut dyn Write)) -> Server {
-    let server = Server::spawn(program().args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(data));
+    let server = start(data);
     let mut import = program();
     import.args(["import", "-"]).env("SILTSTONE_SERVER", server.grpc.to_string()).stdin(Stdio::piped()).stdout(Stdio::null());
     let mut import = import.spawn().unwrap();
@@ -145,8 +149,8 @@ async fn speed_of_an_hour() {
     for hours in [24, 7] {
         let config = Config { seed: 1, lines: variable("SILTSTONE_CHANGES_LINES", 10_000_000), end_ms: END_MS, span_ms: hours * HOUR_MS };
         let folder = tempfile::tempdir().unwrap();
-        let server = server_with(folder.path(), |out| generate(&config, out)).await;
-        let mut times_ms = Vec::new();
+        server_with(folder.path(), |out| generate(&config, out)).await.kill();
+        let (server, mut times_ms) = (start(folder.path()), Vec::new());
         for _ in 0..8 {
             let started = Instant::now();
             let response = changes(&server, "*", None, (END_MS - HOUR_MS) * MS, END_MS * MS).await;
@@ -154,6 +158,8 @@ async fn speed_of_an_hour() {
             // Only the shorter span is certain to have an incident in its last hour.
             assert!((hours == 24 || !response.suspects.is_empty()) && response.count > 0 && response.info.unwrap().hints.is_empty());
         }
-        println!("the last hour's changes in {} lines over {hours} hours: first {} ms, then {:?} ms", config.lines, times_ms[0], &times_ms[1..]);
+        let spec = Some(QuerySpec { start_ns: Some((END_MS - 7 * HOUR_MS) * MS), ..spec(&["*".to_owned()], "") });
+        let compared = server.search().await.count(CountRequest { spec }).await.unwrap().into_inner().count;
+        println!("{} lines over {hours} hours, {compared} compared: {} ms after a restart, then {:?} ms", config.lines, times_ms[0], &times_ms[1..]);
     }
 }
