@@ -16,6 +16,7 @@ use crate::source::Derived;
 use rustc_hash::FxHashMap;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CHUNK_ROWS_MAX, Value};
 use siltstone_format::pack::{FieldStorage, NumberBounds, StoredChunk};
 use siltstone_query::Field;
@@ -55,7 +56,9 @@ enum OpenedColumn<'a> {
 }
 
 /// The hashes of patterns as text, by pattern number. Most patterns occur in many chunks.
-type HashTexts = FxHashMap<u32, String>;
+type HashTexts = FxHashMap<u32, [u8; HASH_DIGITS]>;
+
+const HASH_DIGITS: usize = 32;
 
 /// The rows of one chunk that have a value.
 struct ValueRows<'a> {
@@ -176,6 +179,11 @@ impl<'a> SegmentColumns<'a> {
     }
 }
 
+/// Returns the text of a hash without allocating.
+fn hex_digits(hash: PatternHash) -> [u8; HASH_DIGITS] {
+    std::array::from_fn(|digit| b"0123456789abcdef"[(hash.0 >> (4 * (HASH_DIGITS - 1 - digit))) as usize & 15])
+}
+
 impl Evaluator<'_> {
     /// Builds a column from the postings of a chunk. Later layers override earlier ones.
     fn posted_column(&self, values: &[Value], layers: [&[ValueRows<'_>]; 2], ordinal: u32) -> Result<Column, SegmentError> {
@@ -211,15 +219,17 @@ impl Evaluator<'_> {
         if hashes.len() > VALUES_MAX {
             hashes.clear();
         }
-        builder.reserve(patterns.len());
-        let mut of_cell = Vec::with_capacity(patterns.len());
+        // A short loop lets the cache misses of the lookups overlap.
+        let mut digits = Vec::with_capacity(patterns.len());
         for pattern in patterns {
-            let text = match hashes.entry(*pattern) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(place) => place.insert(self.reader.patterns.hash(*pattern)?.to_string()),
-            };
-            of_cell.push(builder.push(ValueKind::Text, text, f64::NAN));
+            digits.push(match hashes.entry(*pattern) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(place) => *place.insert(hex_digits(self.reader.patterns.hash(*pattern)?)),
+            });
         }
+        builder.reserve(patterns.len());
+        let texts = digits.iter().map(|digits| str::from_utf8(digits).unwrap_or_default());
+        let of_cell: Vec<_> = texts.map(|text| builder.push(ValueKind::Text, text, f64::NAN)).collect();
         let cells = layout.cell_of_offset(ordinal)?.iter().map(|cell| of_cell.get(usize::from(*cell)).copied());
         *builder.codes() = if self.has_gaps(ordinal) { cells.flatten().collect() } else { cells.map(Option::unwrap_or_default).collect() };
         Ok(builder.finish())

@@ -13,10 +13,10 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::{Batch, SegmentError, StoredColumn};
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
-/// The memory of a series apart from its counts: its place in the table, with room to grow.
-const ENTRY_BYTES: usize = 160;
+/// The memory of a series apart from its counts: its key and its place in the table, with room to grow.
+const ENTRY_BYTES: usize = 192;
 
 /// Counts the matches in the intervals between some times.
 #[derive(Clone, Serialize, Deserialize)]
@@ -26,13 +26,23 @@ pub(crate) struct CountPatternSeries {
     pub(crate) series_max: usize,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 struct SeriesKey {
     /// The pattern's hash in hexadecimal, as in its column.
     pattern: [u8; 32],
     /// The hash of its name.
     deployment: Option<u64>,
     severity: u8,
+}
+
+/// A 128-bit hash of a key. It keeps the table small, and two halves need no padding.
+type Fingerprint = [u64; 2];
+
+impl SeriesKey {
+    fn fingerprint(&self) -> Fingerprint {
+        let hash = xxh3_128_with_seed(&self.pattern, self.deployment.unwrap_or_default());
+        [hash as u64 ^ u64::from(self.severity), (hash >> 64) as u64]
+    }
 }
 
 /// The limit that a state exceeded. A later variant takes precedence.
@@ -45,7 +55,11 @@ pub(crate) enum Overflow {
 /// The counts of some leaves.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct PatternSeries {
-    counts: FxHashMap<SeriesKey, Vec<u64>>,
+    keys: Vec<SeriesKey>,
+    /// For each key, the count of each interval.
+    counts: Vec<Vec<u64>>,
+    #[serde(skip)]
+    indexes: FxHashMap<Fingerprint, u32>,
     deployments: FxHashMap<u64, String>,
     /// If set, the counts are discarded.
     pub(crate) overflow: Option<Overflow>,
@@ -57,10 +71,23 @@ impl PatternSeries {
     /// Returns each series with its count per interval, in no particular order.
     pub(crate) fn into_series(self) -> impl Iterator<Item = (PatternHash, Option<Arc<str>>, Severity, Vec<u64>)> {
         let deployments: FxHashMap<u64, Arc<str>> = self.deployments.into_iter().map(|(hash, name)| (hash, name.into())).collect();
-        self.counts.into_iter().filter_map(move |(key, counts)| {
+        self.keys.into_iter().zip(self.counts).filter_map(move |(key, counts)| {
             let pattern = PatternHash(u128::from_str_radix(str::from_utf8(&key.pattern).ok()?, 16).ok()?);
             Some((pattern, key.deployment.and_then(|hash| deployments.get(&hash).cloned()), Severity::from_number(key.severity), counts))
         })
+    }
+
+    /// Returns the index of a series, adding it if it is new.
+    #[inline]
+    fn insert(&mut self, key: &SeriesKey, fingerprint: Fingerprint, intervals: usize) -> usize {
+        let index = self.indexes.get(&fingerprint).copied().unwrap_or_else(|| {
+            let index = self.keys.len() as u32;
+            self.indexes.insert(fingerprint, index);
+            self.keys.push(*key);
+            self.counts.push(vec![0; intervals]);
+            index
+        });
+        index as usize
     }
 }
 
@@ -87,12 +114,18 @@ impl CountPatternSeries {
         let Combinations { of_rows, examples } = Combinations::of(&list_of(&rows), times.into_iter().chain(columns));
         let mut counts = vec![0_u64; examples.len()];
         of_rows.into_iter().for_each(|combination| counts[combination as usize] += 1);
-        for (row, count) in examples.into_iter().zip(counts) {
-            let Some(pattern) = patterns.text(patterns.code(row)).and_then(|text| text.as_bytes().try_into().ok()) else { continue };
+        let key_of = |row: u16| {
+            let pattern = patterns.text(patterns.code(row))?.as_bytes().try_into().ok()?;
             let (deployment, severity) = (deployment_of[usize::from(deployments.code(row))], severity_of[usize::from(severities.code(row))]);
-            let series = state.counts.entry(SeriesKey { pattern, deployment, severity }).or_insert_with(|| vec![0; self.intervals()]);
-            series[buckets.of(row) as usize] += count;
+            Some(SeriesKey { pattern, deployment, severity })
+        };
+        // Most lookups and additions miss the CPU cache. In short loops of their own, the misses overlap.
+        let mut keyed = Vec::with_capacity(examples.len());
+        for (row, count) in examples.into_iter().zip(counts) {
+            keyed.extend(key_of(row).map(|key| (key, key.fingerprint(), buckets.of(row) as usize, count)));
         }
+        let indexes: Vec<_> = keyed.iter().map(|(key, fingerprint, ..)| state.insert(key, *fingerprint, self.intervals())).collect();
+        indexes.into_iter().zip(&keyed).for_each(|(index, (.., interval, count))| state.counts[index][*interval] += count);
         Ok(())
     }
 
@@ -127,9 +160,9 @@ impl Collector for CountPatternSeries {
         state.reserved_bytes += other.reserved_bytes;
         state.overflow = state.overflow.max(other.overflow);
         state.deployments.extend(other.deployments);
-        for (key, more) in other.counts {
-            let add = |counts: &mut Vec<u64>| counts.iter_mut().zip(&more).for_each(|(count, more)| *count = count.saturating_add(*more));
-            state.counts.entry(key).and_modify(add).or_insert(more);
+        for (key, more) in other.keys.iter().zip(other.counts) {
+            let index = state.insert(key, key.fingerprint(), self.intervals());
+            state.counts[index].iter_mut().zip(more).for_each(|(count, more)| *count = count.saturating_add(more));
         }
         self.fit(state, memory);
     }
@@ -144,6 +177,8 @@ impl Collector for CountPatternSeries {
 
     fn is_valid(&self, state: &PatternSeries) -> bool {
         // A peer has only a share of the query's memory, so what does not fit there is counted again here.
-        state.overflow != Some(Overflow::Memory) && state.counts.values().all(|counts| counts.len() == self.intervals())
+        state.overflow != Some(Overflow::Memory)
+            && state.keys.len() == state.counts.len()
+            && state.counts.iter().all(|counts| counts.len() == self.intervals())
     }
 }
