@@ -12,11 +12,13 @@ const WINDOW_START_NS: i64 = MONDAY_NS + SECOND_NS;
 /// Slightly more than the memory of one series.
 const SERIES_BYTES: u64 = 512;
 
-async fn all_patterns(target: &Target) -> Result<Changes, SearchError> {
+/// Also returns the number of peer calls that were retried.
+async fn all_patterns(target: &Target) -> Result<(Changes, u32), SearchError> {
     let mut ask = request("*");
     ask.end_ns = Some(MONDAY_NS + SPAN_S * SECOND_NS);
     let params = ChangesParams { ask, new_since_ns: Some(WINDOW_START_NS), limit: 10_000, all_patterns: true };
-    Ok(target.engine.changes(&reader(None), params).await?.found.changes)
+    let response = target.engine.changes(&reader(None), params).await?;
+    Ok((response.found.changes, response.info.searched.retries))
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -25,7 +27,7 @@ async fn patterns_are_counted_exactly_if_they_fit_the_queried_indexer_and_reject
     let view = ViewConfig { threads: 1, ..random_view(random, false) };
     let mut bed = Bed::start(0, random, view, false).await;
     bed.indexers[0].settle().await.unwrap();
-    let expected = all_patterns(&bed.targets[0]).await.unwrap();
+    let (expected, _) = all_patterns(&bed.targets[0]).await.unwrap();
     assert_eq!(expected.rows_total, bed.records.iter().filter(|record| record.time_ns() >= WINDOW_START_NS).count() as u64);
 
     let series_in = |namespace| {
@@ -34,7 +36,8 @@ async fn patterns_are_counted_exactly_if_they_fit_the_queried_indexer_and_reject
     let needed_bytes = SERIES_BYTES * NAMESPACES.map(series_in).into_iter().max().unwrap();
     // Each of six peers gets a third of the limit, which is too little.
     bed.add_cluster(&[["search"; 6].as_slice(), &["metadata"]].concat(), ViewConfig { state_bytes_max: needed_bytes, ..view }).await;
-    assert_eq!(all_patterns(&bed.targets[1]).await.unwrap(), expected);
+    let (changes, retries) = all_patterns(&bed.targets[1]).await.unwrap();
+    assert_eq!((changes, retries > 0), (expected, true));
 
     bed.add_cluster(&["metadata"], ViewConfig { state_bytes_max: needed_bytes / 2, ..view }).await;
     let error = all_patterns(&bed.targets[2]).await.unwrap_err().to_string();

@@ -61,8 +61,8 @@ fn has_entries(counts: &[u64]) -> bool {
     counts.iter().any(|count| *count > 0)
 }
 
-/// Whether all pods of some revision in the window are absent from the baseline. If not, there is no rollout, however many baseline buckets were
-/// left uncounted.
+/// Whether all pods of some revision in the window are absent from the baseline. A `false` result for part of the baseline also holds for all of
+/// it, and rules out a rollout.
 pub(crate) fn may_have_rollout(pods: &[PodSeries]) -> bool {
     by_revision(pods).values().any(|pods| {
         let mut active = pods.iter().filter(|pod| has_entries(&pod.series[BASELINE_PARTS..])).peekable();

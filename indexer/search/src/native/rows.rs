@@ -176,16 +176,24 @@ impl SearchEngine {
         let ValidatedRowsRequest { asked, limit, stages, order, page, page_rows, .. } = rows;
         let stage_limit = stages.limit.map_or(usize::MAX, |limit| limit as usize);
         let (limit, order, given) = (stage_limit.min(*limit), *order, page.map(|page| page.given));
-        let (skipped, mut depth) = (given.map_or(0, |given| given.rows), limit);
-        while let Some((mut hits, view, info)) = self.rank_approximately(rows, depth).await? {
-            let position = given.map_or(Some(0), |given| given.position_in(&hits));
+        let skipped = given.map_or(0, |given| given.rows);
+        if let Some(mut ranking) = self.rank_approximately(rows, limit).await? {
+            let position_in = |hits: &[Hit]| given.map_or(Some(0), |given| given.position_in(hits));
+            let (mut position, mut depth, mut found) = (position_in(&ranking.0), limit, ranking.0.len());
             // Newly found rows can move the earlier pages down, which leaves too few rows for this one.
-            let is_too_shallow = |needed| position.map_or(depth < DEPTH_FACTOR_MAX * limit, |position| hits.len() - position < needed);
-            let deeper = (2 * depth).min(stage_limit).min(LIMIT_MAX as usize);
-            if hits.len() == depth && deeper > depth && page_rows.is_some_and(is_too_shallow) {
-                depth = deeper;
-                continue;
+            while let Some(needed) = page_rows.filter(|_| found == depth && depth < stage_limit.min(LIMIT_MAX as usize))
+                && position.map_or(depth < DEPTH_FACTOR_MAX * limit, |position| ranking.0.len() - position < needed)
+            {
+                depth = (2 * depth).min(stage_limit).min(LIMIT_MAX as usize);
+                let Some(deeper) = self.rank_approximately(rows, depth).await? else { break };
+                found = deeper.0.len();
+                // If neither has the last row, the shallower ranking is closer to that of the earlier pages.
+                let deeper_position = position_in(&deeper.0);
+                if position.or(deeper_position).is_some() {
+                    (ranking, position) = (deeper, deeper_position);
+                }
             }
+            let (mut hits, view, info) = ranking;
             let skipped = position.unwrap_or(skipped.min(hits.len()));
             hits.drain(..skipped);
             hits.truncate(page_rows.unwrap_or(usize::MAX));

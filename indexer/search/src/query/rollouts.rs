@@ -64,11 +64,11 @@ pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<
 /// Returns the pods of the deployments that may have a rollout. The end of the baseline rules out most, so the rest of it is seldom read.
 fn candidates(view: &NamespaceView, periods: &ComparisonPeriods) -> Result<Option<PodsByDeployment>, QueryError> {
     let range = TimeRange { start_ns: periods.cut_ns(BASELINE_PARTS - 1), end_ns: periods.end_ns };
-    let Some(mut recent) = count_pods(view, &Expr::Time(range), periods)? else { return Ok(None) };
-    recent.retain(|_, pods| may_have_rollout(pods));
-    match recent.len() {
-        0 => Ok(Some(recent)),
-        1..=FILTER_DEPLOYMENTS_MAX => count_pods(view, &Expr::Or(recent.keys().map(|name| having(Field::Deployment, Some(name))).collect()), periods),
+    let Some(recent) = count_pods(view, &Expr::Time(range), periods)? else { return Ok(None) };
+    let names: Vec<_> = recent.into_iter().filter_map(|(name, pods)| may_have_rollout(&pods).then_some(name)).collect();
+    match names.len() {
+        0 => Ok(Some(PodsByDeployment::new())),
+        1..=FILTER_DEPLOYMENTS_MAX => count_pods(view, &Expr::Or(names.iter().map(|name| having(Field::Deployment, Some(name))).collect()), periods),
         _ => count_pods(view, &Expr::All, periods),
     }
 }

@@ -144,7 +144,7 @@ impl CountPatternSeries {
 }
 
 impl Collector for CountPatternSeries {
-    const NAME: &'static str = "count pattern series";
+    const NAME: &'static str = "pattern series";
     type State = PatternSeries;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut PatternSeries) -> Result<(), SegmentError> {
@@ -176,9 +176,24 @@ impl Collector for CountPatternSeries {
     }
 
     fn is_valid(&self, state: &PatternSeries) -> bool {
-        // A peer has only a share of the query's memory, so what does not fit there is counted again here.
+        // A peer has only a share of the query's memory, so segments that exceed it are counted again locally.
         state.overflow != Some(Overflow::Memory)
             && state.keys.len() == state.counts.len()
             && state.counts.iter().all(|counts| counts.len() == self.intervals())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_state_is_rejected_if_it_is_malformed_or_lacked_memory() {
+        let collector = CountPatternSeries { cuts_ns: vec![0, 1, 2], series_max: 1 };
+        let overflowed = |overflow| PatternSeries { overflow: Some(overflow), ..PatternSeries::default() };
+        let key = SeriesKey { pattern: [b'0'; 32], deployment: None, severity: 0 };
+        let counted = |counts| PatternSeries { keys: vec![key], counts, ..PatternSeries::default() };
+        assert!([overflowed(Overflow::Series), counted(vec![vec![1, 0]])].iter().all(|state| collector.is_valid(state)));
+        assert!(![overflowed(Overflow::Memory), counted(vec![vec![1]]), counted(Vec::new())].iter().any(|state| collector.is_valid(state)));
     }
 }
