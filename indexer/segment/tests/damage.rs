@@ -1,27 +1,22 @@
 //! Corruption tests: every modification is detected, and corruption that passes the checksums never causes a panic.
 
-use crate::common::generate::{Case, case};
+use crate::common::generate::{Case, ChunkOfEntries, Row, case};
 use crate::common::ranges::RangeSource;
+use crate::common::rewrite::{FOOTER_TRAILER_BYTES, HEADER_BYTES, blocks, reseal, reseal_footer, reseal_pages, uncompressed};
 use crate::common::{Formats, Memory, NAMESPACE};
+use crate::differential::with_deletions;
 use bytes::Bytes;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
-use siltstone_core::{ErrorKind, Severity};
+use siltstone_core::{ErrorKind, Severity, Value};
 use siltstone_query::{Expr, Field, Needle, Predicate, Text, TimeRange};
 use siltstone_segment::{
-    Leaf, ScanRequest, ScoringTerms, Segment, SegmentBytes, SegmentFooter, SegmentLeaf, SegmentReader, StoredColumn, TimeOrder, merge,
+    Leaf, ScanRequest, ScoringTerms, Segment, SegmentError, SegmentFooter, SegmentLeaf, SegmentReader, StoredColumn, TimeOrder, merge,
 };
 use siltstone_testkit::words;
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
-
-/// The sizes of the header, a directory entry and the trailer of version 2: `docs/internals/formats/segment.md`.
-const HEADER_BYTES: usize = 16;
-const ENTRY_BYTES: usize = 16;
-const TRAILER_BYTES: usize = 24;
-const BLOCKS: usize = 11;
-/// The checksum, length and magic that end the footer of version 3.
-const FOOTER_TRAILER_BYTES: usize = 16;
 
 /// A case whose segment has some of everything.
 fn sample() -> Case {
@@ -39,60 +34,6 @@ fn sample() -> Case {
             return case;
         }
     }
-}
-
-fn u32_at(bytes: &[u8], at: usize) -> usize {
-    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes")) as usize
-}
-
-fn varint(bytes: &[u8], at: &mut usize) -> usize {
-    let digits = &bytes[*at..=*at + bytes[*at..].iter().position(|byte| *byte < 0x80).unwrap()];
-    *at += digits.len();
-    digits.iter().rev().fold(0, |number, byte| number << 7 | usize::from(byte & 0x7f))
-}
-
-/// Recomputes the checksums of all pages of version 3, whose footer must be intact.
-fn reseal_pages(SegmentBytes { bytes, footer_at }: &mut SegmentBytes) {
-    let (mut at, mut start) = (*footer_at + HEADER_BYTES, HEADER_BYTES);
-    // The index id, four totals and the flags; then the attribute names and the chunk table.
-    let [.., flags] = [(); 6].map(|()| varint(bytes, &mut at));
-    let names = if flags & 2 == 0 { 0 } else { varint(bytes, &mut at) };
-    for _ in 0..=names {
-        at += varint(bytes, &mut at);
-    }
-    for _ in 0..varint(bytes, &mut at) {
-        let [_kind, pages] = [(); 2].map(|()| varint(bytes, &mut at));
-        for _ in 0..pages {
-            let [_raw, stored] = [(); 2].map(|()| varint(bytes, &mut at));
-            let checksum = crc32c::crc32c(&bytes[start..start + stored]);
-            bytes[at..at + 4].copy_from_slice(&checksum.to_le_bytes());
-            (at, start) = (at + 4, start + stored);
-        }
-    }
-    assert_eq!(start, *footer_at, "the pages fill the segment");
-}
-
-fn reseal_footer(SegmentBytes { bytes, footer_at }: &mut SegmentBytes) {
-    let trailer = bytes.len() - FOOTER_TRAILER_BYTES;
-    let checksum = crc32c::crc32c(&bytes[*footer_at..trailer]);
-    bytes[trailer..trailer + 4].copy_from_slice(&checksum.to_le_bytes());
-}
-
-/// Recomputes all checksums of version 2.
-fn reseal(bytes: &mut [u8]) {
-    let trailer = bytes.len() - TRAILER_BYTES;
-    let directory = trailer - BLOCKS * ENTRY_BYTES;
-    let mut start = HEADER_BYTES;
-    for block in 0..BLOCKS {
-        let at = directory + block * ENTRY_BYTES;
-        let end = start + u32_at(bytes, at + 4);
-        let checksum = crc32c::crc32c(&bytes[start..end]);
-        bytes[at + 12..at + 16].copy_from_slice(&checksum.to_le_bytes());
-        start = end;
-    }
-    assert_eq!(start, directory, "the blocks fill the segment");
-    let checksum = crc32c::crc32c_append(crc32c::crc32c(&bytes[..HEADER_BYTES]), &bytes[directory..trailer + 12]);
-    bytes[trailer + 12..trailer + 16].copy_from_slice(&checksum.to_le_bytes());
 }
 
 fn expressions() -> Vec<Expr> {
@@ -124,16 +65,25 @@ fn expressions() -> Vec<Expr> {
     ]
 }
 
+/// Expressions that are counted by subtracting the counts of their parts.
+fn complements() -> Vec<Expr> {
+    let (parts, not) = (expressions(), |expr: &Expr| Expr::Not(Box::new(expr.clone())));
+    let pairs = parts.iter().zip(parts.iter().cycle().skip(2));
+    let union = |one: &Expr, other: &Expr| Expr::Or(vec![one.clone(), other.clone()]);
+    pairs.flat_map(|(one, other)| [not(one), not(&union(one, other)), Expr::And(vec![one.clone(), not(other)])]).collect()
+}
+
 /// Runs every kind of query; errors are acceptable.
-fn ask_all(memory: &Memory, segment: Segment) {
+fn ask_all(case: &Case, memory: &Memory, segment: Segment) {
     if let Ok(reader) = SegmentReader::new(segment.clone()) {
         let _ = merge(&[&reader]);
         let _ = merge(&[&reader, &memory.reader(memory.build(|_| true))]);
     }
-    let source = SegmentLeaf::new(segment, Arc::new(memory.clone()));
+    let source = SegmentLeaf::new(segment, Arc::new(memory.clone())).excluding(case.deleted.clone());
     let _ = source.field_names();
     let _ = source.attribute_names();
-    for expr in expressions() {
+    complements().iter().for_each(|expr| drop(source.count(expr)));
+    for expr in expressions().into_iter().chain([case.expr.clone()]) {
         let terms = ScoringTerms::of(&expr);
         let _ = source.rows(&expr);
         let _ = source.count(&expr);
@@ -243,6 +193,39 @@ fn damage_that_is_read_by_range_is_detected_or_does_not_change_results() {
     assert!(detected > 0 && unaffected > 0);
 }
 
+/// Returns the error messages of `run` on a segment of two lines, with each of its bytes set to each small value under valid checksums.
+fn errors_after_damage(run: impl Fn(&Memory, SegmentReader) -> Result<(), SegmentError>) -> BTreeSet<String> {
+    let attributes = vec![("code".to_owned(), Value::Bool(true))];
+    let row = |body: &str| Row { body: body.into(), timestamp_ns: 0, severity: 9, tags: ["a"; 3], attributes: attributes.clone() };
+    let chunks = vec![ChunkOfEntries { id: 1, rows: vec![(0, row("retry 7")), (1, row("connect 42"))] }];
+    let memory = Case { chunks, ..sample() }.memory(Formats::V1);
+    let segment = uncompressed(&memory.build(|_| true).bytes);
+    assert!(run(&memory, SegmentReader::open(segment.clone().into()).unwrap()).is_ok());
+    let mut errors = BTreeSet::new();
+    for at in blocks(&segment) {
+        for byte in 0..16 {
+            let mut damaged = segment.clone();
+            damaged[at] = byte;
+            reseal(&mut damaged);
+            errors.extend(SegmentReader::open(damaged.into()).and_then(|reader| run(&memory, reader)).err().map(|error| error.to_string()));
+        }
+    }
+    errors
+}
+
+#[test]
+fn more_matches_than_rows_are_reported_as_corruption() {
+    let expr = Expr::Not(Box::new(Expr::Or(["retry", "connect", "7"].map(|term| Expr::Text(Text::Term(term.to_owned()))).into())));
+    let errors = errors_after_damage(|memory, reader| SegmentLeaf::new(reader.segment().clone(), Arc::new(memory.clone())).count(&expr).map(drop));
+    assert!(errors.contains("segment block \"postings\" is corrupt: row counts are inconsistent"), "{errors:#?}");
+}
+
+#[test]
+fn a_merge_reports_misordered_keys_as_corruption() {
+    let errors = errors_after_damage(|_, reader| merge(&[&reader]).map(drop));
+    assert!(errors.contains("segment block \"dictionary\" is corrupt: keys are not in ascending order"), "{errors:#?}");
+}
+
 #[test]
 fn a_segment_of_no_chunks_answers() {
     for formats in [Formats::V1, Formats::V2] {
@@ -267,24 +250,26 @@ proptest! {
 
     #[test]
     fn damage_under_sound_checksums_never_panics(
-        case in case(),
-        places in proptest::collection::vec((any::<proptest::sample::Index>(), any::<u8>()), 1..4),
+        case in with_deletions(),
+        places in proptest::collection::vec((any::<proptest::sample::Index>(), prop_oneof![any::<u8>(), 0..4_u8]), 1..4),
+        is_compressed in proptest::bool::weighted(0.2),
     ) {
         let memory = case.memory(Formats::V1);
-        let mut damaged = memory.build(|_| true).bytes;
-        let blocks = HEADER_BYTES..damaged.len() - TRAILER_BYTES - BLOCKS * ENTRY_BYTES;
+        let intact = memory.build(|_| true).bytes;
+        let mut damaged = if is_compressed { intact } else { uncompressed(&intact) };
+        let blocks = blocks(&damaged);
         for (place, byte) in places {
             damaged[blocks.start + place.index(blocks.len())] = byte;
         }
         reseal(&mut damaged);
         if let Ok(reader) = SegmentReader::open(damaged.into()) {
-            ask_all(&memory, reader.segment().clone());
+            ask_all(&case, &memory, reader.segment().clone());
         }
     }
 
     #[test]
     fn damage_under_valid_checksums_of_version_3_never_panics(
-        case in case(),
+        case in with_deletions(),
         places in proptest::collection::vec((any::<proptest::sample::Index>(), prop_oneof![any::<u8>(), 0..4_u8]), 1..4),
         is_in_footer in proptest::bool::weighted(0.3),
     ) {
@@ -300,7 +285,7 @@ proptest! {
         reseal_footer(&mut damaged);
         let _ = SegmentReader::open(damaged.bytes.clone().into());
         match RangeSource::new(damaged).open() {
-            Ok(segment) => ask_all(&memory, segment),
+            Ok(segment) => ask_all(&case, &memory, segment),
             Err(error) => prop_assert!(is_in_footer, "{}", error),
         }
     }

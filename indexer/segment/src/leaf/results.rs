@@ -209,7 +209,7 @@ impl TextStatistics {
     /// Adds another source's statistics for the same terms.
     pub fn add(&mut self, other: &Self) {
         self.rows += other.rows;
-        self.tokens += other.tokens;
+        self.tokens = self.tokens.saturating_add(other.tokens);
         if self.row_frequencies.is_empty() {
             self.row_frequencies.resize(other.row_frequencies.len(), 0);
         }

@@ -23,7 +23,8 @@ impl Head<'_> {
         match self.entries.next()? {
             None => self.is_done = true,
             Some((key, entry)) => {
-                if !self.key.is_empty() && key <= self.key.as_slice() {
+                // This also rejects an empty first key: every key starts with its kind.
+                if key <= self.key.as_slice() {
                     return Err(SegmentError::corrupt("dictionary", "keys are not in ascending order"));
                 }
                 self.key.clear();

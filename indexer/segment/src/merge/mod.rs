@@ -41,7 +41,8 @@ pub fn merge(segments: &[&SegmentReader]) -> Result<SegmentBytes, SegmentError> 
     let chunks = MergedChunks::new(segments, &patterns)?;
     let mut writer = SegmentWriter::default();
     keys::merge_keys(segments, &chunks, &patterns, &mut writer)?;
-    let summary = SegmentSummary { tokens: segments.iter().map(|segment| segment.token_count()).sum(), ..first.segment.footer.summary.clone() };
+    let tokens = segments.iter().map(|segment| segment.token_count()).fold(0, u64::saturating_add);
+    let summary = SegmentSummary { tokens, ..first.segment.footer.summary.clone() };
     let ids = merge_ids(segments, &chunks)?;
     let MergedChunks { table, cells, forward, irregular, .. } = chunks;
     Ok(writer.finish(SegmentParts { summary, chunks: &table, cells: &cells, forward, patterns: patterns.writer, irregular: &irregular, ids }))

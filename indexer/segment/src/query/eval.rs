@@ -41,7 +41,7 @@ impl Evaluator<'_> {
             return Ok(node.rows);
         }
         match &node.kind {
-            NodeKind::Not(part) => Ok(self.reader.row_count() - self.count_node(part)?),
+            NodeKind::Not(part) => remainder(self.reader.row_count(), self.count_node(part)?),
             NodeKind::And(parts) => {
                 let Some((last, first)) = parts.split_last() else { return Ok(0) };
                 let found = self.eval_and(first)?;
@@ -51,7 +51,7 @@ impl Evaluator<'_> {
                 match &last.kind {
                     NodeKind::Not(part) => {
                         let other = self.eval(part, within(&found))?;
-                        Ok(found.count(self.reader)? - self.count_and(&found, &other)?)
+                        remainder(found.count(self.reader)?, self.count_and(&found, &other)?)
                     }
                     _ => match self.long_posting(last)? {
                         Some(posting) if found.rows.is_empty() => self.count_posting(&posting, &found.patterns),
@@ -66,7 +66,7 @@ impl Evaluator<'_> {
                         if let (Some(posting), None) = (self.long_posting(one)?, self.long_posting(other)?) {
                             let found = self.eval(other, RowRestriction::All)?;
                             if found.rows.is_empty() {
-                                return Ok(found.count(self.reader)? + posting.len() - self.count_posting(&posting, &found.patterns)?);
+                                return Ok(found.count(self.reader)? + remainder(posting.len(), self.count_posting(&posting, &found.patterns)?)?);
                             }
                         }
                     }
@@ -252,6 +252,11 @@ impl Evaluator<'_> {
         }
         Ok(count)
     }
+}
+
+/// Returns the number of rows outside a subset. The two counts come from different blocks, which may disagree in a corrupt segment.
+fn remainder(rows: u64, subset: u64) -> Result<u64, SegmentError> {
+    rows.checked_sub(subset).ok_or(SegmentError::corrupt("postings", "row counts are inconsistent"))
 }
 
 /// Returns the restriction that these matches impose on the remaining parts.

@@ -42,7 +42,7 @@ impl<'a> Expansion<'a> {
             self.bytes = 0;
         }
         if let RowsRef::Many { bytes, .. } = entry.rows {
-            self.bytes += bytes;
+            self.bytes = self.bytes.saturating_add(bytes);
         }
         self.entries.push(entry);
         Ok(())

@@ -234,6 +234,9 @@ impl<'e> Evaluator<'_> {
     pub(super) fn count_entry(&self, entry: &KeyEntry) -> Result<(u64, bool), SegmentError> {
         let by_rows = self.reader.rows_len(&entry.rows)?;
         let by_words = self.reader.word_rows(&entry.words)?;
+        if by_rows.max(by_words) > self.reader.row_count() {
+            return Err(SegmentError::corrupt("dictionary", "key has more rows than its segment"));
+        }
         Ok((by_rows + by_words, entry.rows == RowsRef::None || entry.words == WordsRef::None))
     }
 }

@@ -4,6 +4,7 @@ pub(crate) mod generate;
 mod ids;
 pub(crate) mod ranges;
 pub(crate) mod referee;
+pub(crate) mod rewrite;
 pub(crate) mod words;
 
 use bytes::Bytes;
