@@ -35,9 +35,15 @@ enum SoakKind {
 const SOAKS: &[Soak] = &[
     Soak {
         name: "properties",
-        about: "all property tests, with many cases each",
+        about: "all property tests, with many cases each, and with overflow checks and debug assertions",
         kind: SoakKind::Test,
-        arguments: &["--workspace", "--lib", "--tests"],
+        arguments: &[
+            "--config=profile.release.overflow-checks=true",
+            "--config=profile.release.debug-assertions=true",
+            "--workspace",
+            "--lib",
+            "--tests",
+        ],
         variable: ("PROPTEST_CASES", "20000"),
     },
     Soak {
@@ -205,6 +211,7 @@ const SOAKS: &[Soak] = &[
 
 /// Soak-specific options: the soak, the flag, and the variable that the flag sets.
 const OPTIONS: &[(&str, &str, &str)] = &[
+    ("properties", "--seed", "PROPTEST_RNG_SEED"),
     ("plans", "--seed", "SILTSTONE_PLAN_SEED"),
     ("isolation", "--seed", "SILTSTONE_ISOLATION_SEED"),
     ("kubernetes", "--parts", "SILTSTONE_KUBERNETES_PARTS"),

@@ -1,7 +1,6 @@
 //! Examples, errors and properties of stages.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use siltstone_query::{
     Aggregation, Comparison, Condition, EntryField, Function, GroupKey, Literal, MissingFields, NamedField, ParseOptions, ParseProblem, Pipeline,
     Query, SortKey, Stats, TableStage, has_stages, is_semantic_query, near_query, parse, question_words,
@@ -167,7 +166,7 @@ fn check(text: &str) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2_000, rng_seed: RngSeed::Fixed(29), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
     fn no_stage_panics(

@@ -1,7 +1,6 @@
 //! Examples, errors and properties of queries with parameters.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use siltstone_core::analyze;
 use siltstone_query::template::{ParameterType, ParameterValue, Template, TemplateError};
 use siltstone_query::{Condition, Expr, Literal, Number, ParseOptions, Pipeline, Predicate, Query, TableStage, Text, TimeRange, parse};
@@ -109,7 +108,7 @@ fn pieces(all: &'static str) -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2_000, rng_seed: RngSeed::Fixed(29), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
     fn a_text_value_changes_only_its_literal(

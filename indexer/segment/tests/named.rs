@@ -4,7 +4,6 @@ use crate::common::generate::{Case, Row};
 use crate::common::{Formats, Memory, NAMESPACE, referee};
 use crate::differential::{joined, top_k, with_deletions};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use rust_stemmers::{Algorithm, Stemmer};
 use siltstone_core::analyze::is_whole_word;
 use siltstone_core::{IndexId, Value};
@@ -139,7 +138,7 @@ fn has_span(expr: &Expr) -> bool {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(33), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn built_and_scanned_leaves_agree_with_the_oracle(case in with_deletions(), declared in declared()) {
