@@ -40,6 +40,8 @@ const SOAKS: &[Soak] = &[
         arguments: &[
             "--config=profile.release.overflow-checks=true",
             "--config=profile.release.debug-assertions=true",
+            // Benchmarks use the binary in target/release, which must not have these checks.
+            "--target-dir=target/properties",
             "--workspace",
             "--lib",
             "--tests",

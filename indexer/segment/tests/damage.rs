@@ -193,7 +193,7 @@ fn damage_that_is_read_by_range_is_detected_or_does_not_change_results() {
     assert!(detected > 0 && unaffected > 0);
 }
 
-/// Returns the error messages of `run` on a segment of two lines, with each of its bytes set to each small value under valid checksums.
+/// Returns the error messages of `run` on a segment of two lines, with each block byte set to each small value under valid checksums.
 fn errors_after_damage(run: impl Fn(&Memory, SegmentReader) -> Result<(), SegmentError>) -> BTreeSet<String> {
     let attributes = vec![("code".to_owned(), Value::Bool(true))];
     let row = |body: &str| Row { body: body.into(), timestamp_ns: 0, severity: 9, tags: ["a"; 3], attributes: attributes.clone() };
@@ -215,13 +215,18 @@ fn errors_after_damage(run: impl Fn(&Memory, SegmentReader) -> Result<(), Segmen
 
 #[test]
 fn more_matches_than_rows_are_reported_as_corruption() {
-    let expr = Expr::Not(Box::new(Expr::Or(["retry", "connect", "7"].map(|term| Expr::Text(Text::Term(term.to_owned()))).into())));
-    let errors = errors_after_damage(|memory, reader| SegmentLeaf::new(reader.segment().clone(), Arc::new(memory.clone())).count(&expr).map(drop));
-    assert!(errors.contains("segment block \"postings\" is corrupt: row counts are inconsistent"), "{errors:#?}");
+    let none_of = Expr::Not(Box::new(Expr::Or(["retry", "connect", "7"].map(|term| Expr::Text(Text::Term(term.to_owned()))).into())));
+    let pod = Expr::Field(Field::Pod, Predicate::Prefix("a".to_owned()));
+    for (expr, reason) in [(none_of, "row counts are inconsistent"), (pod, "key has more rows than its segment")] {
+        let errors =
+            errors_after_damage(|memory, reader| SegmentLeaf::new(reader.segment().clone(), Arc::new(memory.clone())).count(&expr).map(drop));
+        assert!(errors.iter().any(|error| error.ends_with(reason)), "{expr}: {errors:#?}");
+    }
 }
 
 #[test]
-fn a_merge_reports_misordered_keys_as_corruption() {
+fn a_merge_reports_empty_and_misordered_keys_as_corruption() {
+    // The zeros in an attribute's key decode as empty keys, which would fail the dictionary writer's debug assertion.
     let errors = errors_after_damage(|_, reader| merge(&[&reader]).map(drop));
     assert!(errors.contains("segment block \"dictionary\" is corrupt: keys are not in ascending order"), "{errors:#?}");
 }

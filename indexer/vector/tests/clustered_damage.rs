@@ -1,7 +1,7 @@
 //! Corruption of clustered indexes: every modification is detected, and corruption that passes the checksums never causes a panic.
 
-use crate::common::Random;
 use crate::common::clustered::{Access, Corpus, Stored, request, write};
+use crate::common::{Random, fuzzing};
 use siltstone_core::ErrorKind;
 use siltstone_vector::clustered::{ClusteredIndex, ClusteredRequest, Section};
 use siltstone_vector::{Metric, Residency, Threads, VectorError, open_bytes};
@@ -64,9 +64,8 @@ fn the_reader_of_version_1_rejects_a_clustered_index() {
 fn wrong_content_under_sound_checksums_never_panics() {
     let sound = sample();
     let head = ClusteredIndex::open(&sound, sound.len() as u64).unwrap().section_range(Section::Lists).start as usize;
-    let (mut random, mut rejected, mut searched) = (Random(6), 0, 0);
-    // Use a property test's case count, which `cargo xtask soak properties` raises.
-    let rounds = std::env::var("PROPTEST_CASES").map_or(2_000, |cases| cases.parse().expect("a number"));
+    let (mut random, rounds) = fuzzing(2_000);
+    let (mut rejected, mut searched) = (0, 0);
     for round in 0..rounds {
         let mut bytes = sound.clone();
         for _ in 0..=round % 4 {

@@ -1,6 +1,6 @@
 //! Corruption tests: every modification is detected, and corruption that passes the checksums never causes a panic.
 
-use crate::common::{Random, ask, set};
+use crate::common::{Random, ask, fuzzing, set};
 use bytes::Bytes;
 use siltstone_core::ErrorKind;
 use siltstone_vector::{
@@ -92,10 +92,8 @@ fn wrong_content_under_sound_checksums_never_panics() {
     let mut same = sound.clone();
     reseal(&mut same);
     assert_eq!(same, sound, "sealing follows the format");
-    let mut random = Random(6);
+    let (mut random, rounds) = fuzzing(5_000);
     let mut errors = 0;
-    // Use a property test's case count, which `cargo xtask soak properties` raises.
-    let rounds = std::env::var("PROPTEST_CASES").map_or(5_000, |cases| cases.parse().expect("a number"));
     for round in 0..rounds {
         let mut bytes = sound.clone();
         for _ in 0..=round % 4 {

@@ -12,6 +12,14 @@ const BLOCKS: usize = 11;
 /// The checksum, length and magic that end the footer of version 3.
 pub(crate) const FOOTER_TRAILER_BYTES: usize = 16;
 
+// Block numbers.
+const META: usize = 0;
+const CHUNKS: usize = 1;
+const CELLS: usize = 2;
+const PATTERN_META: usize = 5;
+const IRREGULAR_ROWS: usize = 6;
+const DICTIONARY: usize = 7;
+
 fn u32_at(bytes: &[u8], at: usize) -> usize {
     u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes")) as usize
 }
@@ -93,16 +101,16 @@ fn uncompressed_block(number: usize, block: &[u8]) -> Vec<u8> {
     let mut at = 0;
     let first = take_varint(block, &mut at);
     match number {
-        0 | 1 => block.to_vec(),
-        2 | 5 | 6 => {
-            let raw = if number == 2 { first } else { take_varint(block, &mut at) };
+        META | CHUNKS => block.to_vec(),
+        CELLS | PATTERN_META | IRREGULAR_ROWS => {
+            let raw = if number == CELLS { first } else { take_varint(block, &mut at) };
             [&block[..at], &decompress(&block[at..], raw)].concat()
         }
         _ => {
             let (mut out, mut lengths) = (block[..at].to_vec(), Vec::new());
             for _ in 0..first {
                 let start = at;
-                if number == 7 {
+                if number == DICTIONARY {
                     // The page's first key, and its offsets in three streams.
                     at += take_varint(block, &mut at);
                     let _ = [(); 3].map(|()| take_varint(block, &mut at));

@@ -74,3 +74,9 @@ where
 pub(crate) fn filter(rows: Option<&[u32]>) -> Filter<'_> {
     rows.map_or(Filter::All, Filter::Rows)
 }
+
+/// Returns the generator and the number of rounds for a fuzz test. Like property tests, it takes both from the environment.
+pub(crate) fn fuzzing(default_rounds: usize) -> (Random, usize) {
+    let number = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().expect("a number"));
+    (Random(number("PROPTEST_RNG_SEED").unwrap_or(1)), number("PROPTEST_CASES").map_or(default_rounds, |rounds| rounds as usize))
+}
