@@ -54,9 +54,10 @@ impl Soak<'_> {
         until("a warning names the store", LONG, async || Ok(trial.nodes.kubectl(&events)?.contains("127.0.0.1:1").then_some(()))).await?;
         trial.patch(&json!({"store": {"endpoint": ENDPOINT}}))?;
         self.reports(trial, "message", &["an indexer", "limits.cpu"]).await?;
-        trial.patch(&json!({"indexers": {"resources": {"limits": {"cpu": "2", "memory": "12Mi"}}}}))?;
+        // An idle indexer of a release build fits in 12 MiB.
+        trial.patch(&json!({"indexers": {"resources": {"limits": {"cpu": "2", "memory": "6Mi"}}}}))?;
         self.reports(trial, "warnings", &["at least 384Mi"]).await?;
-        self.reports(trial, "message", &["OOMKilled", "12Mi"]).await?;
+        self.reports(trial, "message", &["OOMKilled", "6Mi"]).await?;
         trial.patch(&json!({"indexers": {"resources": {"limits": {"memory": null}}}}))?;
         trial.settled(1, OLD).await?;
         ensure!(trial.status("backups.schedule")? == "0 2 * * *", "a new cluster has no default backups");
