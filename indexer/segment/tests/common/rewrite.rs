@@ -25,9 +25,10 @@ fn u32_at(bytes: &[u8], at: usize) -> usize {
 }
 
 fn take_varint(bytes: &[u8], at: &mut usize) -> usize {
-    let digits = &bytes[*at..=*at + bytes[*at..].iter().position(|byte| *byte < 0x80).unwrap()];
-    *at += digits.len();
-    digits.iter().rev().fold(0, |number, byte| number << 7 | usize::from(byte & 0x7f))
+    let mut rest = &bytes[*at..];
+    let number = varint::take(&mut rest).unwrap();
+    *at = bytes.len() - rest.len();
+    number as usize
 }
 
 /// Recomputes the checksums of all pages of version 3, whose footer must be intact.
