@@ -117,12 +117,22 @@ class Scope:
     logql: str
     victoria: str
     clickhouse: str
+    native_filter: str = ""
 
     def parsed(self, condition: str) -> str:
         return f'count_over_time({self.logql} | json | {condition} | __error__="" [1d])'
 
 
 SHOP = Scope("", "shop", '{namespace="shop"}', '{namespace="shop"} ', "Namespace = 'shop'")
+# Siltstone also finds `method`, `path` and `status` in Envoy's access log. The peers only parse JSON.
+SHOP_WITHOUT_ENVOY = Scope(
+    "",
+    "shop",
+    '{namespace="shop", container!="envoy"}',
+    '{namespace="shop", container!="envoy"} ',
+    "Namespace = 'shop' AND Container != 'envoy'",
+    " -container:envoy",
+)
 ALL = Scope("all: ", "*", '{namespace=~".+"}', "", "1")
 COUNT = " | count() n"
 
@@ -225,13 +235,26 @@ def slow_count(scope: Scope, since: str = START) -> Query:
     )
 
 
-# Siltstone also finds `method`, `path` and `status` in Envoy's access log. The peers only parse JSON.
-NO_ACCESS_LOGS = " -container:envoy"
+def count_by_method_and_status(scope: Scope) -> Query:
+    return Query(
+        "count by method and status",
+        "table",
+        NativeRequest(
+            "search", scope.namespace, f"status:*{scope.native_filter} | stats count() as n by method, status"
+        ),
+        scope.victoria + "status:* | stats by (method, status) count() n",
+        sql(
+            f"{text('method')}, {number('status')} s, count()",
+            f"{scope.clickhouse} AND s > 0",
+            "GROUP BY ALL",
+        ),
+        "sum by (method, status) (" + scope.parsed('status != ""') + ")",
+    )
 
 
 def top(scope: Scope, name: str, has_logql: bool) -> Query:
     lines = scope.parsed(f'{name} != ""')
-    native = f"{name}:*" + (NO_ACCESS_LOGS if name == "path" else "")
+    native = f"{name}:*{scope.native_filter}"
     return Query(
         f"{scope.prefix}top 10 {name}",
         "top",
@@ -337,20 +360,11 @@ QUERIES = [
         sql_lines(f"{SHOP.clickhouse} AND {number('status')} >= 500 AND {number('duration_ms')} > 1000"),
     ),
     top(SHOP, "user_id", has_logql=True),
-    top(SHOP, "path", has_logql=True),
+    top(SHOP_WITHOUT_ENVOY, "path", has_logql=True),
     distinct(SHOP, "user_id", has_logql=False),
     distinct(SHOP, "trace_id", has_logql=True),
     p99(SHOP),
-    Query(
-        "count by method and status",
-        "table",
-        NativeRequest("search", "shop", f"status:*{NO_ACCESS_LOGS} | stats count() as n by method, status"),
-        SHOP.victoria + "status:* | stats by (method, status) count() n",
-        sql(
-            f"{text('method')}, {number('status')} s, count()", f"{SHOP.clickhouse} AND s > 0", "GROUP BY ALL"
-        ),
-        "sum by (method, status) (" + SHOP.parsed('status != ""') + ")",
-    ),
+    count_by_method_and_status(SHOP_WITHOUT_ENVOY),
     Query(
         "10 slowest requests",
         "lines",
