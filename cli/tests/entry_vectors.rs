@@ -313,12 +313,12 @@ fn invalid_vectors_are_rejected_at_import_with_reason() {
         .collect();
     let args = vectors::write_import(folder.path(), &lines, &bad);
     let args: Vec<&str> = args.iter().map(String::as_str).filter(|arg| *arg != "--strict").collect();
-    let said = server.ok(&args);
+    let printed = server.ok(&args);
     assert!(
-        said.contains("imported 1 entry")
-            && said.contains("rejected 4 entries")
-            && said.contains("invalid_vector"),
-        "{said}"
+        printed.contains("imported 1 entry")
+            && printed.contains("rejected 4 entries")
+            && printed.contains("invalid_vector"),
+        "{printed}"
     );
     for (line, reason) in [
         (2, "position 1 is NaN or infinite"),
@@ -326,22 +326,22 @@ fn invalid_vectors_are_rejected_at_import_with_reason() {
         (4, "position 0 is NaN or infinite"),
         (5, "its squared norm"),
     ] {
-        let of_line = said
+        let of_line = printed
             .lines()
             .find(|text| text.contains(&format!("line {line}, ")))
-            .unwrap_or_else(|| panic!("{line}: {said}"));
+            .unwrap_or_else(|| panic!("{line}: {printed}"));
         assert!(of_line.contains("invalid_vector") && of_line.contains(reason), "{of_line}");
     }
     // The field now has dimension three.
     let args =
         vectors::write_import(folder.path(), "{\"namespace\":\"shop\",\"body\":\"flat\"}\n", &[&[1.0, 0.0]]);
     let output = server.cli(&args.iter().map(String::as_str).collect::<Vec<_>>());
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     assert!(
         !output.status.success()
-            && said.contains("vector_dimension")
-            && said.contains("has 2 dimensions, but the field has 3 in this namespace"),
-        "{said}"
+            && printed.contains("vector_dimension")
+            && printed.contains("has 2 dimensions, but the field has 3 in this namespace"),
+        "{printed}"
     );
     assert_eq!(count(&server, &["*"]), 1);
 }
@@ -396,16 +396,16 @@ async fn check_damaged_index(flags: &[&str], row_bytes_min: u64) {
     assert_eq!(damaged, 1, "the index lies in an object of its own");
     let server = Server::start(data.path(), flags);
     let output = server.cli(&args);
-    let said = String::from_utf8(output.stderr).unwrap();
+    let printed = String::from_utf8(output.stderr).unwrap();
     assert_eq!(
         (output.status.success(), String::from_utf8(output.stdout).unwrap()),
         (true, sound.clone()),
-        "{said}"
+        "{printed}"
     );
     assert!(
-        said.starts_with("degraded: failed to read vector index ")
-            && said.contains("compared one by one, until it is rebuilt"),
-        "{said}"
+        printed.starts_with("degraded: failed to read vector index ")
+            && printed.contains("compared one by one, until it is rebuilt"),
+        "{printed}"
     );
     // The index is rebuilt automatically.
     settle(&server).await;

@@ -118,12 +118,15 @@ impl GpuCluster {
             let begun = Instant::now();
             loop {
                 let (found, info) = self.search(indexer, &question.spec).await;
-                let said = format!("{}.", [vec![info.ran_on], info.degraded].concat().join(" "));
-                assert_eq!(found, question.found, "{said}");
-                if said.starts_with(expected) {
+                let report = format!("{}.", [vec![info.ran_on], info.degraded].concat().join(" "));
+                assert_eq!(found, question.found, "{report}");
+                if report.starts_with(expected) {
                     break;
                 }
-                assert!(begun.elapsed() < 2 * WAIT_TIMEOUT, "waited for {expected:?}, and it says {said:?}");
+                assert!(
+                    begun.elapsed() < 2 * WAIT_TIMEOUT,
+                    "waited for {expected:?}, and it says {report:?}"
+                );
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }

@@ -81,11 +81,11 @@ async fn expired_entries_and_objects_are_deleted_and_others_remain() {
     let before = collected(&server, data.path());
     assert!(server.ok(&["retention"]).lines().nth(1).unwrap().split_whitespace().eq(["*", "forever", "all"]));
 
-    let said = server.cli(&["retention", "-n", "shop", "36h"]);
+    let output = server.cli(&["retention", "-n", "shop", "36h"]);
     assert!(
-        said.status.success() && text(&said.stderr).contains("retained for 36h"),
+        output.status.success() && text(&output.stderr).contains("retained for 36h"),
         "{}",
-        text(&said.stderr)
+        text(&output.stderr)
     );
     wait_until("the oldest two days go", || count(&server, "*") == LINES);
     assert_eq!(
@@ -153,11 +153,11 @@ fn retention_requires_namespace_admin_and_at_least_an_hour() {
         );
         assert!(output.status.success(), "{}", text(&output.stderr));
     }
-    let said = |args: &[&str]| {
+    let retention = |args: &[&str]| {
         let output = server.cli(&[&["retention"], args].concat());
         (output.status.code().unwrap(), text(&output.stderr))
     };
-    assert_eq!(said(&["-n", "shop", "30d", "--token", ANN]).0, 0);
+    assert_eq!(retention(&["-n", "shop", "30d", "--token", ANN]).0, 0);
     for (args, reason) in [
         (&["-n", "bank", "30d", "--token", ANN][..], "does not administer namespace \"bank\""),
         (&["30d", "--token", ANN], "does not administer"),
@@ -166,10 +166,10 @@ fn retention_requires_namespace_admin_and_at_least_an_hour() {
         (&["-n", "No Name", "30d", "--token", ROOT], "not a valid namespace name"),
         (&["", "--token", ROOT], "the value is empty"),
     ] {
-        let (code, text) = said(args);
+        let (code, text) = retention(args);
         assert!(code != 0 && text.contains(reason), "{args:?}: {text}");
     }
-    let (code, text) = said(&["-n", "bank", "90d", "--token", ROOT]);
+    let (code, text) = retention(&["-n", "bank", "90d", "--token", ROOT]);
     assert!(code == 0 && text.contains("there is no namespace \"bank\" yet"), "{text}");
     let shown: Value = json(&server, &["retention", "-o", "json", "--token", ANN]);
     let of = |at: usize| {

@@ -392,9 +392,9 @@ fn invalid_models_are_detected_on_add_and_load() {
         restore();
         std::fs::write(folder.join(file), bytes).unwrap();
         let output = server.cli(&["model", "add", folder.to_str().unwrap()]);
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert!(!output.status.success() && said.contains(wanted), "{file}: {said}");
-        assert_eq!(models(&server).len(), 1, "nothing was added: {said}");
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && printed.contains(wanted), "{file}: {printed}");
+        assert_eq!(models(&server).len(), 1, "nothing was added: {printed}");
     }
     restore();
     let id = server.ok(&["model", "add", folder.to_str().unwrap(), "--wait"]).trim().to_owned();
@@ -407,10 +407,12 @@ fn invalid_models_are_detected_on_add_and_load() {
     std::fs::write(folder.join("model.safetensors"), other).unwrap();
     let server = Server::start(data.path(), &[]);
     let rejected = server.cli(&["search", "-n", "shop", "near:\"database trouble\"", "--model", &id]);
-    let said = String::from_utf8(rejected.stderr).unwrap();
+    let printed = String::from_utf8(rejected.stderr).unwrap();
     assert!(
-        !rejected.status.success() && said.contains("the files contain model tiny-") && said.contains(&id),
-        "{said}"
+        !rejected.status.success()
+            && printed.contains("the files contain model tiny-")
+            && printed.contains(&id),
+        "{printed}"
     );
     assert!(
         rows(&server, &["near:\"database trouble\"", "--limit", "1"])[0]["similarity"].is_number(),

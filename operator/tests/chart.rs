@@ -2,7 +2,7 @@
 //! acceptance by the API server.
 
 use crate::failure::{Context, Result, ensure, fail};
-use crate::nodes::{Nodes, root, said};
+use crate::nodes::{Nodes, root, stdout_of};
 use serde_json::json;
 
 const CHART: &str = "charts/siltstone";
@@ -32,20 +32,20 @@ const SAMPLES_NAMESPACE: &str = "samples";
 
 /// Checks the chart.
 pub(crate) fn check(nodes: &Nodes) -> Result<()> {
-    said(&mut nodes.command("helm", &["lint", "--strict", CHART]))?;
+    stdout_of(&mut nodes.command("helm", &["lint", "--strict", CHART]))?;
     for values in VALUES {
-        let made = said(
+        let made = stdout_of(
             &mut nodes
                 .command("helm", &[&["template", "some", CHART, "--namespace=default"], values].concat()),
         )?;
         nodes.would_take(&made).context(format!("apply the chart with {values:?}"))?;
     }
-    let monitored = said(&mut nodes.command("helm", &["template", "some", CHART, MONITORED]))?;
+    let monitored = stdout_of(&mut nodes.command("helm", &["template", "some", CHART, MONITORED]))?;
     for kind in ["ServiceMonitor", "PodMonitor", "PrometheusRule"] {
         ensure!(monitored.contains(&format!("kind: {kind}\n")), "the chart makes no {kind} with {MONITORED}");
     }
     let render = |more: &[&str]| {
-        said(
+        stdout_of(
             &mut nodes
                 .command("helm", &[&["template", "some", CHART, "--set=crds.install=false"], more].concat()),
         )
@@ -62,7 +62,7 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
         "a second release conflicts with the first: {shared:?}"
     );
     for (value, name) in WRONG {
-        match said(&mut nodes.command("helm", &["template", "some", CHART, value])) {
+        match stdout_of(&mut nodes.command("helm", &["template", "some", CHART, value])) {
             Ok(_) => fail!("the schema takes {value}"),
             Err(error) => {
                 ensure!(error.to_string().contains(name), "{value} was refused for another reason: {error}")

@@ -1,7 +1,7 @@
 //! Builds the test images from local binaries and loads them onto all nodes, which cannot pull images.
 
 use crate::failure::{Context, Result, ensure};
-use crate::nodes::{Nodes, root, said};
+use crate::nodes::{Nodes, root, stdout_of};
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -50,14 +50,14 @@ pub(crate) fn make(nodes: &Nodes) -> Result<()> {
     for version in [OLD, NEW] {
         build.args(["--name", &format!("{NAME}:{version}")]);
     }
-    print!("{}", said(build.arg(&archive))?);
+    print!("{}", stdout_of(build.arg(&archive))?);
     nodes.load(&archive)?;
     if !nodes.are_ours {
         nodes.load_programs(SHELL, &[])?;
     }
-    let collector = said(&mut Command::new(root().join("operator/tests/collector/build")))?;
+    let collector = stdout_of(&mut Command::new(root().join("operator/tests/collector/build")))?;
     nodes.load_programs(&image_in_sample("otel/")?, &[&format!("{}:/otelcol-k8s", collector.trim())])?;
-    let tools = said(Command::new("sh").arg(root().join("xtask/scripts/test-tools.sh")))?;
+    let tools = stdout_of(Command::new("sh").arg(root().join("xtask/scripts/test-tools.sh")))?;
     let weed = tools
         .lines()
         .find_map(|line| line.strip_prefix("weed "))

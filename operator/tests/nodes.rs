@@ -52,7 +52,7 @@ fn script(name: &str) -> Command {
 }
 
 /// Runs a command and returns its stdout. The error includes its output.
-pub(crate) fn said(command: &mut Command) -> Result<String> {
+pub(crate) fn stdout_of(command: &mut Command) -> Result<String> {
     let shown = || {
         std::iter::once(command.get_program())
             .chain(command.get_args())
@@ -79,7 +79,7 @@ fn signal(signal: &str, program: &str, mark: &str) -> Result<()> {
         }
     }
     ensure!(!found.is_empty(), "no {program} runs with {mark}");
-    said(Command::new("kill").arg(format!("-{signal}")).args(found)).map(drop)
+    stdout_of(Command::new("kill").arg(format!("-{signal}")).args(found)).map(drop)
 }
 
 impl Nodes {
@@ -121,7 +121,7 @@ impl Nodes {
 
     /// Runs kubectl and returns its output.
     pub(crate) fn kubectl(&self, arguments: &[&str]) -> Result<String> {
-        said(&mut self.command("kubectl", arguments))
+        stdout_of(&mut self.command("kubectl", arguments))
     }
 
     /// Applies objects given as JSON.
@@ -173,11 +173,11 @@ impl Nodes {
     /// Loads an image archive onto all nodes. An external cluster needs a configured load command.
     pub(crate) fn load(&self, archive: &Path) -> Result<()> {
         if self.are_ours {
-            return said(script("load").arg(archive)).map(drop);
+            return stdout_of(script("load").arg(archive)).map(drop);
         }
         let command =
             std::env::var(LOAD).context(format!("{LOAD} does not say how images come to the nodes"))?;
-        said(self.command("sh", &["-c", &format!("{command} \"$0\"")]).arg(archive)).map(drop)
+        stdout_of(self.command("sh", &["-c", &format!("{command} \"$0\"")]).arg(archive)).map(drop)
     }
 
     /// Loads an image with a shell and `programs` onto all nodes. The first is its entry point.
@@ -186,22 +186,22 @@ impl Nodes {
         if self.are_ours {
             command.env_remove(LOAD);
         }
-        said(command.arg(name).args(programs)).map(drop)
+        stdout_of(command.arg(name).args(programs)).map(drop)
     }
 
     /// Cuts the power of a node.
     pub(crate) fn lose(&self, node: &str) -> Result<()> {
-        said(script("down").arg(node)).map(drop)
+        stdout_of(script("down").arg(node)).map(drop)
     }
 
     /// Starts all nodes that are not running.
     pub(crate) fn bring_back(&self) -> Result<()> {
-        said(script("up").env("CLUSTER_NODES", NODES)).map(drop)
+        stdout_of(script("up").env("CLUSTER_NODES", NODES)).map(drop)
     }
 
     /// Replaces the cluster with an empty one.
     pub(crate) fn recreate(&self) -> Result<()> {
-        said(&mut script("down"))?;
+        stdout_of(&mut script("down"))?;
         self.bring_back()
     }
 
@@ -254,7 +254,7 @@ impl Nodes {
 impl Drop for Nodes {
     fn drop(&mut self) {
         if self.is_started
-            && let Err(error) = said(&mut script("down"))
+            && let Err(error) = stdout_of(&mut script("down"))
         {
             eprintln!("the cluster did not stop: {error}");
         }

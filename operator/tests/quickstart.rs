@@ -3,7 +3,7 @@
 use crate::connection::{GRPC_PORT, Route, Server};
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images;
-use crate::nodes::{Nodes, said};
+use crate::nodes::{Nodes, stdout_of};
 use crate::tunnel::ServiceTunnel;
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
@@ -48,7 +48,7 @@ impl Quickstart<'_> {
         let (image, tag) = (format!("image.repository={}", images::NAME), format!("image.tag={version}"));
         let arguments =
             [verb, "siltstone", "charts/siltstone", "-n", OPERATOR_NAMESPACE, "--set", &image, "--set", &tag];
-        said(&mut self.nodes.command("helm", &[&arguments, more].concat())).map(drop)
+        stdout_of(&mut self.nodes.command("helm", &[&arguments, more].concat())).map(drop)
     }
 
     /// Waits for the cluster's Service, and returns a route to it.

@@ -48,7 +48,7 @@ impl IdleCheck {
             .audit_log()
             .map(std::fs::metadata)
             .transpose()
-            .context("look at the log of requests")?
+            .context("read the audit log")?
             .map_or(0, |file| file.len());
         Ok(Self { versions: versions(nodes, namespace)?, log_end })
     }

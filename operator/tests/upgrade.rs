@@ -2,7 +2,7 @@
 
 use crate::failure::{Context, Result, ensure};
 use crate::images::{self, NEW};
-use crate::nodes::{Nodes, root, said};
+use crate::nodes::{Nodes, root, stdout_of};
 use crate::oracle::{Load, Oracle};
 use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR_NAMESPACE, Quickstart};
 use crate::story::ProgressReporter;
@@ -84,10 +84,10 @@ async fn install_release(quickstart: Quickstart<'_>, files: &Path) -> Result<()>
     let (nodes, image) = (quickstart.nodes, files.join("release.tar"));
     let extract =
         format!("set -o pipefail; git archive {RELEASE} Cargo.toml charts deploy | tar -x -C \"$0\"");
-    said(Command::new("bash").args(["-c", &extract]).arg(files).current_dir(root()))?;
+    stdout_of(Command::new("bash").args(["-c", &extract]).arg(files).current_dir(root()))?;
     let mut build = Command::new(files.join("deploy/image/build"));
     build.arg("--program").arg(std::env::var_os(OLD_PROGRAM).context(format!("{OLD_PROGRAM} is not set"))?);
-    said(build.args(["--name", &format!("{}:{RELEASE}", images::NAME)]).arg(&image))?;
+    stdout_of(build.args(["--name", &format!("{}:{RELEASE}", images::NAME)]).arg(&image))?;
     nodes.load(&image)?;
 
     let values = format!("image.repository={},image.tag={RELEASE}", images::NAME);
@@ -95,7 +95,7 @@ async fn install_release(quickstart: Quickstart<'_>, files: &Path) -> Result<()>
         "helm",
         &["install", "siltstone", "-n", OPERATOR_NAMESPACE, "--create-namespace", "--set", &values],
     );
-    said(helm.arg(files.join("charts/siltstone")))?;
+    stdout_of(helm.arg(files.join("charts/siltstone")))?;
     let sample = files.join("deploy/samples/quickstart.yaml");
     // Newly created CRDs may not be served yet.
     until("the quickstart is applied", LONG, async || {

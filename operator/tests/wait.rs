@@ -20,12 +20,12 @@ pub(crate) async fn until<T>(
     loop {
         let seen = tokio::time::timeout(Duration::from_secs(20), poll())
             .await
-            .unwrap_or_else(|_| Err(Failure::new("it took longer than 20 s to look")));
+            .unwrap_or_else(|_| Err(Failure::new("the check took longer than 20 s")));
         if let Ok(Some(value)) = seen {
             return Ok(value);
         }
         if begin.elapsed() > limit {
-            let last = seen.err().unwrap_or_else(|| Failure::new("it was looked at, and was not so"));
+            let last = seen.err().unwrap_or_else(|| Failure::new("the condition was false"));
             return Err(last).context(format!("timed out after {} s waiting until {what}", limit.as_secs()));
         }
         tokio::time::sleep(PAUSE).await;

@@ -75,7 +75,7 @@ impl<T> Reread<T> {
     /// without waiting.
     pub fn current(&self) -> Arc<T> {
         if let Some(mut last_check) = self.last_check.try_lock() {
-            self.look_at(&mut last_check);
+            self.reload_if_changed(&mut last_check);
         }
         self.good.read().clone()
     }
@@ -83,11 +83,11 @@ impl<T> Reread<T> {
     /// Returns the error if the current file contents could not be loaded.
     pub fn problem(&self) -> Option<String> {
         let mut last_check = self.last_check.lock();
-        self.look_at(&mut last_check);
+        self.reload_if_changed(&mut last_check);
         last_check.problem.clone()
     }
 
-    fn look_at(&self, last_check: &mut FileCheck) {
+    fn reload_if_changed(&self, last_check: &mut FileCheck) {
         if last_check.at.elapsed() < self.check_interval {
             return;
         }

@@ -35,10 +35,10 @@ const TOKEN_BYTES_MIN: usize = 16;
 impl StaticTokens {
     /// Reads a token file.
     pub fn from_file(path: &Path) -> Result<Self, AuthError> {
-        Self::looking_every(path, POLL_INTERVAL)
+        Self::with_check_interval(path, POLL_INTERVAL)
     }
 
-    fn looking_every(path: &Path, check_interval: Duration) -> Result<Self, AuthError> {
+    fn with_check_interval(path: &Path, check_interval: Duration) -> Result<Self, AuthError> {
         let name = path.to_owned();
         let make = move |contents: &[Vec<u8>]| {
             let json = contents.first().map_or(&[][..], Vec::as_slice);
@@ -152,7 +152,8 @@ mod tests {
     #[tokio::test]
     async fn revoked_token_expires_and_invalid_file_is_ignored() {
         let dir = tempfile::tempdir().expect("a directory");
-        let tokens = StaticTokens::looking_every(&written(&dir, TOKENS), Duration::ZERO).expect("tokens");
+        let tokens =
+            StaticTokens::with_check_interval(&written(&dir, TOKENS), Duration::ZERO).expect("tokens");
         let (alice, agent) = (bearer("aaaaaaaaaaaaaaaaaaaa"), bearer("bbbbbbbbbbbbbbbbbbbb"));
         assert!(tokens.identify(&alice).await.is_ok() && tokens.problem().is_none());
         written(&dir, r#"[{"token": "bbbbbbbbbbbbbbbbbbbb", "principal": "agent", "write": ["*"]}]"#);

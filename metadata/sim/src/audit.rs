@@ -23,12 +23,12 @@ pub async fn run(world: Arc<World>) {
     let mut rng = Rng::new(world.seed, Stream::Audit, 0);
     loop {
         tokio::time::sleep(Duration::from_millis(rng.within(&GAP_MS))).await;
-        world.require(look(&world, &mut rng));
+        world.require(check_invariants(&world, &mut rng));
     }
 }
 
 /// Runs one audit.
-pub fn look(world: &World, rng: &mut Rng) -> Result<(), InvariantViolation> {
+pub fn check_invariants(world: &World, rng: &mut Rng) -> Result<(), InvariantViolation> {
     let Some(last) = world.acknowledged.lock().last() else { return Ok(()) };
     let mut logs = BTreeMap::new();
     for (id, member) in &world.members {

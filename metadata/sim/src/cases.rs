@@ -428,7 +428,7 @@ impl CaseContext {
         let has_shrunk = tokio::time::timeout(Duration::from_secs(3), shrunk).await.is_ok();
         event!(self.world.trace, "case: {leader} is the only voter: {has_shrunk}");
         for _ in 0..self.rng.below(60) {
-            self.world.require(audit::look(&self.world, &mut self.rng));
+            self.world.require(audit::check_invariants(&self.world, &mut self.rng));
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         member.crash("the only voter loses power");

@@ -107,11 +107,11 @@ fn run_twice(seed: u64, options: RunOptions) -> bool {
 }
 
 fn run_many(arguments: &Arguments, options: RunOptions) -> bool {
-    let (begin, mut said) = (Instant::now(), Instant::now());
+    let (begin, mut last_report) = (Instant::now(), Instant::now());
     let sum = sweep(arguments.seeds.clone(), options, arguments.failures_max, |outcome, sum| {
         report(outcome, options);
-        if said.elapsed().as_secs() >= 10 {
-            said = Instant::now();
+        if last_report.elapsed().as_secs() >= 10 {
+            last_report = Instant::now();
             println!(
                 "{}: {} of {} seeds, {} failed",
                 options.case,

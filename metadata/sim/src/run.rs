@@ -111,7 +111,7 @@ async fn script(world: &Arc<World>, case: Case) -> Result<(), InvariantViolation
     // A client may see the last command before the member's metrics do.
     tokio::time::sleep(Duration::from_millis(50)).await;
     world.observe();
-    audit::look(world, &mut Rng::new(world.seed, Stream::Audit, 1))?;
+    audit::check_invariants(world, &mut Rng::new(world.seed, Stream::Audit, 1))?;
     world.acknowledged.lock().compare(&world.log.lock())?;
     world.history.lock().check()
 }

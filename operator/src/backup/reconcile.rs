@@ -108,14 +108,14 @@ async fn reconcile(backup: Arc<SearchBackup>, context: &Context) -> Result<Actio
             let message = format!("SearchCluster {} not found in namespace {namespace}", backup.spec.cluster);
             (waiting(&backup, message, context.now()), AFTER_FAILURE)
         }
-        Some(cluster) => observe(&backup, &context.members(&cluster).await, context.now()).await,
+        Some(cluster) => advance(&backup, &context.members(&cluster).await, context.now()).await,
     };
     write_status(&backup, context, status).await?;
     Ok(Action::requeue(wait))
 }
 
 /// Performs the next action. Returns the new status and the requeue delay.
-async fn observe(backup: &SearchBackup, group: &GroupAdmin, now: Timestamp) -> (BackupStatus, Duration) {
+async fn advance(backup: &SearchBackup, group: &GroupAdmin, now: Timestamp) -> (BackupStatus, Duration) {
     let name = backup.name_any();
     let known = match group.backups().await {
         Ok(known) => known,

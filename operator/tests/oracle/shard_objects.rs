@@ -2,7 +2,7 @@
 
 use crate::failure::{Context, Result, ensure};
 use crate::images;
-use crate::nodes::{Nodes, said};
+use crate::nodes::{Nodes, stdout_of};
 use crate::quickstart::NAMESPACE;
 use siltstone_testkit::Line;
 use std::io::Write;
@@ -61,7 +61,7 @@ impl ShardObjects {
                 "x-amz-content-sha256: UNSIGNED-PAYLOAD",
                 "--upload-file",
             ]);
-            said(curl.arg(file.path()).arg(objects.uri(object).replace("s3:/", &objects.endpoint)))?;
+            stdout_of(curl.arg(file.path()).arg(objects.uri(object).replace("s3:/", &objects.endpoint)))?;
             objects.hashes.push(blake3::hash(&content));
         }
         Ok(objects)

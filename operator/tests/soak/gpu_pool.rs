@@ -142,16 +142,16 @@ impl HardSearchClient {
             let info = response.info.context("an answer has no info")?;
             self.searches += 1;
             self.on_gpu += usize::from(info.ran_on == "gpu");
-            let said = format!("{}.", [vec![info.ran_on], info.degraded].concat().join(" "));
+            let report = format!("{}.", [vec![info.ran_on], info.degraded].concat().join(" "));
             let found: Vec<_> = response.rows.iter().map(|row| (row.body.to_vec(), row.distance)).collect();
             ensure!(
                 found.len() == 10 && *self.first.get_or_insert_with(|| found.clone()) == found,
-                "an answer has other rows: {said}"
+                "an answer has other rows: {report}"
             );
-            if said.starts_with(expected) {
+            if report.starts_with(expected) {
                 return Ok(());
             }
-            ensure!(begun.elapsed() < LONG, "waited for {expected:?}, and answers say {said:?}");
+            ensure!(begun.elapsed() < LONG, "waited for {expected:?}, and answers say {report:?}");
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
     }

@@ -3,7 +3,7 @@
 use super::Soak;
 use crate::failure::{Context, Result, ensure};
 use crate::images::OLD;
-use crate::nodes::said;
+use crate::nodes::stdout_of;
 use crate::quickstart::{NAMESPACE, Quickstart};
 use crate::users::{READ, WRITE, somebody};
 use crate::wait::{LONG, until};
@@ -171,8 +171,9 @@ impl Soak<'_> {
         nodes.lose(&member.node)?;
         let reported =
             self.reports(quickstart, "warnings", &[&format!("kubectl taint node {}", member.node)]).await;
-        let plugin =
-            said(&mut nodes.command(&crate::images::program()?.to_string_lossy(), &["kubectl", "status"]));
+        let plugin = stdout_of(
+            &mut nodes.command(&crate::images::program()?.to_string_lossy(), &["kubectl", "status"]),
+        );
         nodes.bring_back()?;
         reported?;
         ensure!(

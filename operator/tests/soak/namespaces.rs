@@ -5,7 +5,7 @@ use super::Soak;
 use crate::connection::Server;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{SHELL, program};
-use crate::nodes::{Nodes, root, said};
+use crate::nodes::{Nodes, root, stdout_of};
 use crate::quickstart::{NAMESPACE, OPERATOR};
 use crate::users::{ADMINISTER, READ, WRITE, somebody};
 use crate::wait::{LONG, until};
@@ -269,7 +269,7 @@ impl Soak<'_> {
         let reported = until("the status and the plugin report forbidden writes", LONG, async || {
             let message = quickstart.status("message")?;
             ensure!(message.contains(FORBIDDEN), "the status is {message:?}");
-            let plugin = said(&mut nodes.command(&program()?.to_string_lossy(), &["kubectl", "status"]))
+            let plugin = stdout_of(&mut nodes.command(&program()?.to_string_lossy(), &["kubectl", "status"]))
                 .unwrap_or_else(|error| error.to_string());
             ensure!(
                 plugin.lines().any(|line| line.contains("! ") && line.contains(FORBIDDEN)),

@@ -389,10 +389,10 @@ fn near_is_extracted_and_does_not_filter() {
     let near = |text: &str| {
         parse(text, &ParseOptions { now_ns: 0 }).map(|query| (query.expr.to_string(), query.near))
     };
-    let said = |text: &str| Some(text.to_owned());
-    assert_eq!(near("near:\"payments fail\"").unwrap(), ("*".to_owned(), said("payments fail")));
-    assert_eq!(near("x near:down -retry").unwrap(), ("x AND NOT retry".to_owned(), said("down")));
-    assert_eq!(near("(near:\"db is down\") pod:a").unwrap(), ("pod:a".to_owned(), said("db is down")));
+    let owned = |text: &str| Some(text.to_owned());
+    assert_eq!(near("near:\"payments fail\"").unwrap(), ("*".to_owned(), owned("payments fail")));
+    assert_eq!(near("x near:down -retry").unwrap(), ("x AND NOT retry".to_owned(), owned("down")));
+    assert_eq!(near("(near:\"db is down\") pod:a").unwrap(), ("pod:a".to_owned(), owned("db is down")));
     assert_eq!(near("\"near\":x").unwrap(), ("\"near\":x".to_owned(), None));
     assert_error("a OR near:b", "near: is not allowed inside OR, NOT or a group", "near:b");
     assert_error("-near:b", "near: is not allowed inside OR, NOT or a group", "near:b");

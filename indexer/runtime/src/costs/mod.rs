@@ -227,11 +227,11 @@ impl CostTracker {
         self.metered(Meter::files).await
     }
 
-    /// Updates the meter and applies `look` to it. Runs on a blocking thread because it visits every
+    /// Updates the meter and applies `read` to it. Runs on a blocking thread because it visits every
     /// namespace.
     async fn metered<T: Send + 'static>(&self, read: fn(&Meter) -> T) -> Result<T, CostError> {
         let inner = self.0.clone();
-        let looked = tokio::task::spawn_blocking(move || {
+        let task = tokio::task::spawn_blocking(move || {
             let mut meter = inner.meter.lock();
             for (namespace, kind, cost) in inner.usage.take_unbilled() {
                 inner.has_unsaved_work.fetch_or(!namespace.is_empty(), Ordering::Relaxed);
@@ -255,7 +255,7 @@ impl CostTracker {
             meter.advance(inner.clock.now_ms(), &stored_bytes(&manifest), terms(&manifest, &inner.cluster));
             read(&meter)
         });
-        Ok(looked.await?)
+        Ok(task.await?)
     }
 
     fn note(&self, outcome: Result<(), CostError>) {

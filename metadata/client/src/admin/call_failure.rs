@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum FailureSource {
     /// The member was unreachable.
-    Nobody,
+    NoMember,
     /// A member that is not the leader.
     Follower,
     /// The leader.
@@ -36,7 +36,7 @@ impl CallFailure {
     }
 
     pub(crate) const fn without_member(error: AdminError) -> Self {
-        Self { by: FailureSource::Nobody, error }
+        Self { by: FailureSource::NoMember, error }
     }
 
     /// Returns whether the failure may be transient, for example during an election.
@@ -48,7 +48,7 @@ impl CallFailure {
 
     /// Picks the error to report. On a tie the later one wins, unless both members were unreachable.
     pub(crate) fn or(self, later: Self) -> Self {
-        if later.by > self.by || (later.by == self.by && later.by != FailureSource::Nobody) {
+        if later.by > self.by || (later.by == self.by && later.by != FailureSource::NoMember) {
             later
         } else {
             self
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn leader_error_is_reported_regardless_of_call_order() {
         let reported = |failures: [CallFailure; 3]| {
-            failures.into_iter().reduce(CallFailure::or).map(|failures| failures.error.to_string())
+            failures.into_iter().reduce(CallFailure::or).map(|failure| failure.error.to_string())
         };
         let leader = || member("leader", "", "no quorum answers");
         let follower = || member("follower", "", "member 2 leads the group");

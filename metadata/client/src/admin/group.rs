@@ -99,10 +99,10 @@ impl GroupAdmin {
         loop {
             match self.leader_once(&call).await {
                 Ok(response) => return Ok(response),
-                Err(last_failure) if last_failure.may_change() && Instant::now() < deadline => {
+                Err(best_failure) if best_failure.may_change() && Instant::now() < deadline => {
                     sleep(ELECTION_POLL).await
                 }
-                Err(last_failure) => return Err(last_failure.error),
+                Err(best_failure) => return Err(best_failure.error),
             }
         }
     }
@@ -115,7 +115,7 @@ impl GroupAdmin {
         let mut tried = Vec::new();
         let mut waiting: Vec<String> = self.members.iter().rev().cloned().collect();
         let mut failures = Vec::new();
-        let mut last_failure: Option<CallFailure> = None;
+        let mut best_failure: Option<CallFailure> = None;
         while let Some(address) = waiting.pop() {
             if tried.contains(&address) {
                 continue;
@@ -140,12 +140,12 @@ impl GroupAdmin {
                 }
                 Err(error) => CallFailure::without_member(error),
             };
-            last_failure = Some(match last_failure {
+            best_failure = Some(match best_failure {
                 Some(earlier) => earlier.or(new),
                 None => new,
             });
         }
-        Err(last_failure.unwrap_or_else(|| CallFailure::without_member(AdminError::Unreachable(failures))))
+        Err(best_failure.unwrap_or_else(|| CallFailure::without_member(AdminError::Unreachable(failures))))
     }
 }
 

@@ -82,7 +82,7 @@ impl Spender {
     async fn indexer(mut self) {
         let (mut wallet, mut holds) = (Wallet::default(), Vec::<Hold>::new());
         loop {
-            let (budget, changed_at, now_ms) = self.look(60).await;
+            let (budget, changed_at, now_ms) = self.read_budget(60).await;
             while self.client.rng.chance(750)
                 && let Some(hold) = holds.pop()
             {
@@ -118,7 +118,7 @@ impl Spender {
         let schedule = Schedule::new(&["00:00-24:00"], "Europe/Berlin").expect("a schedule");
         let mut running: Option<(Block, Duration)> = None;
         loop {
-            let (mut budget, changed_at, now_ms) = self.look(400).await;
+            let (mut budget, changed_at, now_ms) = self.read_budget(400).await;
             let (rng, day) = (&mut self.client.rng, schedule.day(now_ms));
             let (today, month) = (
                 budget.ledger.of_day(Account::Queries, day).total(),
@@ -156,7 +156,7 @@ impl Spender {
     }
 
     /// Pauses, then returns one member's possibly stale view of the budget, and this spender's clock.
-    async fn look(&mut self, pause_ms_max: u64) -> (Budget, CommitIndex, i64) {
+    async fn read_budget(&mut self, pause_ms_max: u64) -> (Budget, CommitIndex, i64) {
         loop {
             sleep(Duration::from_millis(1 + self.client.rng.below(pause_ms_max))).await;
             if self.client.rng.chance(30) {

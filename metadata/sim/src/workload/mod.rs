@@ -256,7 +256,7 @@ impl Client {
     }
 
     /// Performs a linearizable read of the manifest.
-    async fn read<T>(&mut self, look: impl FnOnce(&Manifest) -> T) -> Outcome<T> {
+    async fn read<T>(&mut self, extract: impl FnOnce(&Manifest) -> T) -> Outcome<T> {
         let Some((life, node)) = self.world.running(self.target) else {
             self.switch_target();
             return Outcome::Rejected;
@@ -282,7 +282,7 @@ impl Client {
             if is_stale {
                 self.switch_target();
             }
-            return Outcome::Completed(look(&manifest));
+            return Outcome::Completed(extract(&manifest));
         }
         self.switch_target();
         Outcome::Rejected

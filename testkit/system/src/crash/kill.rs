@@ -133,8 +133,8 @@ impl Campaign<'_> {
         let (back, addr) = ready(process).await?;
         process = back;
         let server = Arc::new(connect(&process, &addr).await?);
-        let looked = observe_all_namespaces(server.as_ref(), &self.ledger).await;
-        looked.map_err(|failure| format!("{failure}\n{}", process.log()))?;
+        let observed = observe_all_namespaces(server.as_ref(), &self.ledger).await;
+        observed.map_err(|failure| format!("{failure}\n{}", process.log()))?;
         summary.observations += 3;
         let (End::Kill { micros } | End::Stop { micros } | End::KillAtStart { micros }) = end;
         let outcome = self.busy(&server, Duration::from_micros(micros), summary).await;
