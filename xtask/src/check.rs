@@ -8,6 +8,7 @@ use crate::programs::{self, TestBinary};
 use crate::steps::{self, Steps, cargo, command, output, root};
 use crate::{build, tidy};
 use anyhow::{Context, Result};
+use serde_json::Value;
 use std::path::Path;
 
 /// The operator's tests on real Kubernetes nodes.
@@ -20,7 +21,7 @@ const LEVELS_TEST: &str = "every_available_simd_level_has_its_own_kernels";
 pub(crate) fn run(base: &str) -> Result<()> {
     let changed = changed_files(base)?;
     Steps::run(|steps| {
-        let mut built = lint_and_build(steps)?;
+        let mut built = programs::of_build(&lint_and_build(steps)?);
         programs::take(&mut built, NODES_TEST)?;
         built.retain(|program| is_affected(program.directory(), &changed));
         steps.step("run tests", || run_tests(built))?;
@@ -32,15 +33,15 @@ pub(crate) fn run(base: &str) -> Result<()> {
     })
 }
 
-/// Runs the static checks, installs the test tools, and returns the test binaries of the workspace.
-pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<TestBinary>> {
+/// Runs the static checks, installs the test tools, and returns cargo's messages from the workspace's build.
+pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Value>> {
     steps.step("format", || {
         steps::run(cargo(&["fmt", "--all", "--check"])).context("run `cargo fmt --all` to fix it")
     })?;
     steps.step("tidy", tidy::run)?;
     let messages = steps.step("clippy and build", build::workspace)?;
     steps.step("test tools", || steps::run(command("sh", &["xtask/scripts/test-tools.sh"])))?;
-    Ok(programs::of_build(&messages))
+    Ok(messages)
 }
 
 /// Runs test binaries, and reports the instruction sets they used.

@@ -3,6 +3,7 @@
 use crate::build;
 use crate::steps::{command, output, root};
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
@@ -25,15 +26,31 @@ const QUERIES: [(&[&str], &str); 12] = [
     (&["status"], "shop"),
 ];
 
-pub(crate) fn run() -> Result<()> {
+/// `workspace` has cargo's messages from the build of the tests.
+pub(crate) fn run(workspace: &[Value]) -> Result<()> {
     let data = root().join(DATA);
     if data.exists() {
         fs::remove_dir_all(&data).with_context(|| format!("failed to remove {}", data.display()))?;
     }
     // Only this build has the stubs of the disabled features, so no other step lints them.
     let messages = build::linted(&[])?;
+    ensure!(
+        segment_library(&messages)? == segment_library(workspace)?,
+        "the demo compiled the optimized crates again; enable the features that differ in demo/Cargo.toml \
+         (see `cargo tree -e features`)"
+    );
     let binary = messages.iter().find_map(|message| message["executable"].as_str());
     check(binary.context("cargo built no demo binary")?)
+}
+
+/// The files of the segment crate. Their names depend on the features of all its dependencies.
+fn segment_library(messages: &[Value]) -> Result<&Value> {
+    let is_library = |message: &&Value| {
+        message["reason"] == "compiler-artifact"
+            && message["target"]["name"] == "siltstone_segment"
+            && message["profile"]["test"] == false
+    };
+    Ok(&messages.iter().find(is_library).context("cargo built no segment library")?["filenames"])
 }
 
 fn check(binary: &str) -> Result<()> {

@@ -11,7 +11,8 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     let mut simulation = cargo_of_simulation(&["test", "--locked"]);
     simulation.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     let simulation = Background::start("simulation", &simulation)?;
-    let mut built = check::lint_and_build(steps)?;
+    let messages = check::lint_and_build(steps)?;
+    let mut built = programs::of_build(&messages);
     let on_nodes = programs::take(&mut built, check::NODES_TEST)?;
     // The tests often wait for processes and timers, which leaves time for rustdoc and the demo's build.
     // Rustdoc starts first, or it would wait for the lock that the build holds.
@@ -22,7 +23,7 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     let demo_build = Background::start("demo", &linting_cargo(&["build", "--locked", "--quiet"]))?;
     steps.step("run tests", || check::run_tests(built))?;
     steps.step("web", || steps::run(command("web/tests/run", &[])))?;
-    steps.step("demo", || demo_build.wait().and_then(|()| demo::run()))?;
+    steps.step("demo", || demo_build.wait().and_then(|()| demo::run(&messages)))?;
     steps.step("rustdoc", || rustdoc.wait())?;
     steps.step("simulation", || {
         steps::run(cargo_of_simulation(&["fmt", "--check"]))
