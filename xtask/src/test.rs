@@ -24,14 +24,14 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     steps.step("run tests", || check::run_tests(built))?;
     steps.step("web", || steps::run(command("web/tests/run", &[])))?;
     steps.step("demo", || demo_build.wait().and_then(|()| demo::run(&messages)))?;
-    steps.step("rustdoc", || rustdoc.wait())?;
     steps.step("simulation", || {
         steps::run(cargo_of_simulation(&["fmt", "--check"]))
             .context("run `cargo fmt` in metadata/sim to fix it")?;
         simulation.wait()
     })?;
-    // Nothing runs concurrently: it has deadlines, and the nodes use both cores.
-    steps.step("kubernetes", || programs::run_shown(&on_nodes))
+    // It has deadlines, so only rustdoc may still be running: one thread, at the lowest priority.
+    steps.step("kubernetes", || programs::run_shown(&on_nodes))?;
+    steps.step("rustdoc", || rustdoc.wait())
 }
 
 pub(crate) fn run() -> Result<()> {
