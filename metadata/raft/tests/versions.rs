@@ -353,7 +353,9 @@ async fn a_lagging_older_member_gets_a_snapshot_that_it_reads() {
     let mut manifests = node.watch();
     let seen = manifests.wait_for(|manifest| manifest.names.contains_key("n39"));
     assert!(tokio::time::timeout(Duration::from_secs(30), seen).await.is_ok());
-    assert!(node.raft().metrics().borrow().snapshot.is_some(), "it caught up by a snapshot");
+    // The manifest changes before openraft updates its metrics.
+    let wait = node.raft().wait(Some(Duration::from_secs(30)));
+    wait.metrics(|metrics| metrics.snapshot.is_some(), "it caught up by a snapshot").await.unwrap();
     assert_eq!(fatal.load(Ordering::SeqCst), 0);
     group.nodes.insert(3, node);
     end(group).await;
