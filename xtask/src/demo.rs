@@ -36,7 +36,7 @@ pub(crate) fn run(workspace: &[Value]) -> Result<()> {
     let messages = build::linted(&[])?;
     ensure!(
         segment_library(&messages)? == segment_library(workspace)?,
-        "the demo compiled the optimized crates again; enable the features that differ in demo/Cargo.toml \
+        "the demo compiled the segment crate again; enable the features that differ in demo/Cargo.toml \
          (see `cargo tree -e features`)"
     );
     let binary = messages.iter().find_map(|message| message["executable"].as_str());
