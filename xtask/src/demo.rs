@@ -35,7 +35,7 @@ pub(crate) fn run(workspace: &[Value]) -> Result<()> {
     // Only this build has the stubs of the disabled features, so no other step lints them.
     let messages = build::linted(&[])?;
     ensure!(
-        segment_library(&messages)? == segment_library(workspace)?,
+        segment_metadata(&messages)? == segment_metadata(workspace)?,
         "the demo compiled the segment crate again; enable the features that differ in demo/Cargo.toml \
          (see `cargo tree -e features`)"
     );
@@ -43,14 +43,17 @@ pub(crate) fn run(workspace: &[Value]) -> Result<()> {
     check(binary.context("cargo built no demo binary")?)
 }
 
-/// The files of the segment crate. Their names depend on the features of all its dependencies.
-fn segment_library(messages: &[Value]) -> Result<&Value> {
+/// The segment crate's `.rmeta` file, whose name depends on the features of all its dependencies. Cargo
+/// reports the `.rlib` without that hash when the crate is selected directly.
+fn segment_metadata(messages: &[Value]) -> Result<&str> {
     let is_library = |message: &&Value| {
         message["reason"] == "compiler-artifact"
             && message["target"]["name"] == "siltstone_segment"
             && message["profile"]["test"] == false
     };
-    Ok(&messages.iter().find(is_library).context("cargo built no segment library")?["filenames"])
+    let files = messages.iter().filter(is_library).filter_map(|message| message["filenames"].as_array());
+    let metadata = files.flatten().filter_map(Value::as_str).find(|file| file.ends_with(".rmeta"));
+    metadata.context("cargo built no segment library")
 }
 
 fn check(binary: &str) -> Result<()> {
