@@ -7,7 +7,7 @@ use tonic::{Code, Status};
 /// The source of an error, ordered from least to most informative.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum FailureSource {
-    /// The member was unreachable.
+    /// No member's status could be fetched for this call.
     NoMember,
     /// A member that is not the leader.
     Follower,
@@ -46,7 +46,7 @@ impl CallFailure {
         is_unavailable && self.by != FailureSource::Rejecting
     }
 
-    /// Picks the error to report. On a tie the later one wins, unless both members were unreachable.
+    /// Picks the error to report. On a tie the later one wins, unless neither came from a member.
     pub(crate) fn or(self, later: Self) -> Self {
         if later.by > self.by || (later.by == self.by && later.by != FailureSource::NoMember) {
             later
