@@ -1,7 +1,8 @@
 //! Searches leaves in this process, on several threads if there is enough work.
 
+use super::erased::State;
 use super::{LeafTask, QueryError, Round};
-use crate::plan::{Collector, LeafInput};
+use crate::plan::LeafInput;
 use parking_lot::Mutex;
 use siltstone_query::Expr;
 use siltstone_runtime::usage;
@@ -16,16 +17,16 @@ const PARTS_PER_THREAD: u64 = 3;
 /// The number of threads if segments must be read, because they then mostly wait for the object store.
 const COLD_THREADS: usize = 8;
 
-impl<C: Collector> Round<C> {
+impl Round {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
-    pub(super) fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<C::State, QueryError> {
+    pub(super) fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<State, QueryError> {
         let (context, config) = (&self.context, self.context.views.config());
         let cold =
             tasks.iter().filter(|task| context.has_disk_cache() && !context.is_open(&task.leaf)).count();
-        let lookup = self.plan.collector.lookup();
+        let lookup = self.plan.lookup();
         let leaves: Vec<_> =
             tasks.iter().map(|task| (&task.leaf, lookup.as_ref().unwrap_or(&task.namespace.expr))).collect();
-        context.wait(context.prefetch(&leaves, self.plan.collector.pack_reads(), stop))?;
+        context.wait(context.prefetch(&leaves, self.plan.pack_reads(), stop))?;
         let rows: u64 = tasks.iter().map(|task| task.leaf.rows).sum();
         let threads = if rows >= config.split_rows { config.threads } else { 1 };
         let units = self.divide(tasks, rows, threads);
@@ -34,7 +35,7 @@ impl<C: Collector> Round<C> {
             .helper_threads(threads.max(cold.min(COLD_THREADS)).min(units.len()).saturating_sub(1));
         let (next, results) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
         usage::on_threads(1 + helpers.as_ref().map_or(0, |permit| permit.num_permits()), &|| {
-            let mut state = C::State::default();
+            let mut state = self.plan.empty_state();
             let mut mine = std::iter::from_fn(|| units.get(next.fetch_add(1, Ordering::Relaxed)))
                 .take_while(|_| !stop.load(Ordering::Relaxed));
             let outcome = mine.try_for_each(|(task, part)| self.search(task, *part, &mut state, stop));
@@ -43,8 +44,8 @@ impl<C: Collector> Round<C> {
         });
         let mut states = results.into_inner().into_iter().collect::<Result<Vec<_>, _>>()?;
         usage::check()?;
-        let mut merged = states.pop().unwrap_or_default();
-        states.into_iter().for_each(|state| self.plan.collector.merge(&mut merged, state, &self.memory));
+        let mut merged = states.pop().unwrap_or_else(|| self.plan.empty_state());
+        states.into_iter().for_each(|state| self.plan.merge(&mut merged, state, &self.memory));
         Ok(merged)
     }
 
@@ -54,17 +55,16 @@ impl<C: Collector> Round<C> {
             (rows / (threads as u64 * PARTS_PER_THREAD)).max(self.context.views.config().split_rows).max(1);
         let mut units = Vec::with_capacity(tasks.len());
         for task in tasks {
-            let is_divided = threads > 1
-                && task.leaf.rows > part_rows
-                && self.plan.collector.is_divisible(&task.namespace.expr);
+            let is_divided =
+                threads > 1 && task.leaf.rows > part_rows && self.plan.is_divisible(&task.namespace.expr);
             let count = if is_divided { task.leaf.rows.div_ceil(part_rows) as usize } else { 1 };
             // Chunks are nearly in time order.
-            let is_reversed = self.plan.collector.order() == Some(TimeOrder::Newest);
+            let is_reversed = self.plan.order() == Some(TimeOrder::Newest);
             units.extend((0..count).map(|index| {
                 (task, LeafPart { index: if is_reversed { count - 1 - index } else { index }, count })
             }));
         }
-        if threads > 1 && self.plan.collector.order().is_none() {
+        if threads > 1 && self.plan.order().is_none() {
             sort_largest_first(&mut units);
         }
         units
@@ -74,11 +74,11 @@ impl<C: Collector> Round<C> {
         &self,
         LeafTask { namespace, leaf }: &LeafTask,
         part: LeafPart,
-        state: &mut C::State,
+        state: &mut State,
         stop: &AtomicBool,
     ) -> Result<(), QueryError> {
         usage::check()?;
-        let Some(remaining) = self.plan.collector.remaining(state) else {
+        let Some(remaining) = self.plan.remaining(state) else {
             stop.store(true, Ordering::Relaxed);
             return Ok(());
         };
@@ -99,7 +99,6 @@ impl<C: Collector> Round<C> {
             memory: &self.memory,
         };
         self.plan
-            .collector
             .collect(&input, state)
             .map_err(|source| QueryError::Source { namespace: namespace.name.to_string(), source })
     }

@@ -5,6 +5,7 @@
 //! synchronous and runs on query threads. Not handled here: what a plan computes (`plan`), and authorization,
 //! which is checked before a view is opened.
 
+mod erased;
 mod error;
 mod local;
 mod peer;
@@ -15,11 +16,11 @@ pub use peer::join;
 
 use crate::plan::{Collector, Plan, RowFilter, StateMemory};
 use crate::view::{LeafRef, NamespaceView, ViewContext};
+use erased::{ErasedPlan, State};
 use rustc_hash::FxHashMap;
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage::{self, StageTimer};
-use siltstone_segment::TimeOrder;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -50,9 +51,9 @@ struct LeafTask {
 
 /// One round of a plan on a view. Cheap to clone.
 #[derive(Clone)]
-struct Round<C> {
+struct Round {
     context: Arc<ViewContext>,
-    plan: Arc<Plan<C>>,
+    plan: Arc<dyn ErasedPlan>,
     memory: Arc<StateMemory>,
     /// The times that earlier rounds left open.
     range: TimeRange,
@@ -69,7 +70,7 @@ pub(crate) fn execute_on<C: Collector>(
     plan: Plan<C>,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
 ) -> Result<C::State, QueryError> {
-    Ok(run(views, plan, select, None)?.0)
+    Ok(run(views, Arc::new(plan), select, None)?.0.into_typed::<C>())
 }
 
 /// Like [`execute`], for a state that may be large. Its memory stays reserved until the second value is
@@ -78,34 +79,31 @@ pub(crate) fn execute_reserved<C: Collector>(
     views: &[NamespaceView],
     plan: Plan<C>,
 ) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
-    run(views, plan, &|_, _| true, None)
+    let (state, memory) = run(views, Arc::new(plan), &|_, _| true, None)?;
+    Ok((state.into_typed::<C>(), memory))
 }
 
 /// `bytes_for_peer` is set if the plan is part of a peer's query. All leaves are then searched here, and it
 /// limits the state.
-fn run<C: Collector>(
+fn run(
     views: &[NamespaceView],
-    plan: Plan<C>,
+    plan: Arc<dyn ErasedPlan>,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
     bytes_for_peer: Option<u64>,
-) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
-    let mut state = C::State::default();
+) -> Result<(State, Option<Arc<StateMemory>>), QueryError> {
+    let mut state = plan.empty_state();
     let Some(context) = views.first().map(|view| &view.context) else { return Ok((state, None)) };
-    let (plan, memory) = (
-        Arc::new(plan),
-        Arc::new(StateMemory {
-            reservation: context.reservation(),
-            bytes_max: context.views.config().state_bytes_max.min(bytes_for_peer.unwrap_or(u64::MAX)),
-        }),
-    );
-    let collector = &plan.collector;
-    let mut waiting = tasks_of(views, &plan.filter, select);
+    let memory = Arc::new(StateMemory {
+        reservation: context.reservation(),
+        bytes_max: context.views.config().state_bytes_max.min(bytes_for_peer.unwrap_or(u64::MAX)),
+    });
+    let mut waiting = tasks_of(views, plan.filter(), select);
     let (timer, leaves) = (StageTimer::start("manifest"), waiting.len());
     waiting.retain(|LeafTask { namespace, leaf }| {
         !(namespace.expr == Expr::All
             && leaf.is_whole()
             && namespace.range.covers(leaf.bounds_ns)
-            && collector.collect_whole(namespace.id, leaf.rows, &mut state))
+            && plan.collect_whole(namespace.id, leaf.rows, &mut state))
     });
     // While the state is empty, the first result replaces it, which saves merging a large one.
     let mut is_empty = waiting.len() == leaves;
@@ -113,12 +111,12 @@ fn run<C: Collector>(
         timer.finish(0);
     }
     let mut round_size = usize::MAX;
-    if let Some(order) = collector.order() {
-        sort_by_time(&mut waiting, order);
+    if let Some(order) = plan.order() {
+        waiting.sort_by_key(|task| Reverse(order.turn_bounds(task.leaf.bounds_ns).1));
         // A further round costs little locally, but a round trip with peers.
         round_size = if context.placement().is_some() { ROUND_FACTOR } else { 1 };
     }
-    while let Some(range) = collector.remaining(&state) {
+    while let Some(range) = plan.remaining(&state) {
         waiting.retain(|task| range.overlaps(task.leaf.bounds_ns));
         if waiting.is_empty() {
             break;
@@ -136,7 +134,7 @@ fn run<C: Collector>(
             );
         }
         let tasks: Vec<LeafTask> = waiting.drain(..round_size.min(waiting.len())).collect();
-        let (timer, rows) = (StageTimer::start(C::NAME), tasks.iter().map(|task| task.leaf.rows).sum());
+        let (timer, rows) = (StageTimer::start(plan.name()), tasks.iter().map(|task| task.leaf.rows).sum());
         let round = Round {
             context: Arc::clone(context),
             plan: Arc::clone(&plan),
@@ -149,22 +147,16 @@ fn run<C: Collector>(
         if std::mem::take(&mut is_empty) {
             state = found
         } else {
-            collector.merge(&mut state, found, &memory)
+            plan.merge(&mut state, found, &memory)
         }
         for found in remote.map(|remote| remote.wait(context)).transpose()?.into_iter().flatten() {
-            collector.merge(&mut state, found, &memory);
+            plan.merge(&mut state, found, &memory);
         }
         timer.finish(rows);
         round_size = round_size.saturating_mul(ROUND_FACTOR);
     }
     usage::check()?;
     Ok((state, Some(memory)))
-}
-
-/// Sorts leaves in the order in which to search them. This is outside the generic code, because each
-/// collector would compile its own copy of the sort.
-fn sort_by_time(tasks: &mut [LeafTask], order: TimeOrder) {
-    tasks.sort_by_key(|task| Reverse(order.turn_bounds(task.leaf.bounds_ns).1));
 }
 
 /// Returns the leaves that can have matches, by the manifest alone.

@@ -57,12 +57,13 @@ const HANDLERS: [(&str, Handler); 21] = [
 
 const fn handler<C: Collector>() -> (&'static str, Handler) {
     (C::NAME, |views, plan, state_bytes_max| {
-        let (state, _memory) = run(views, decode::<Plan<C>>(plan)?, &|_, _| true, Some(state_bytes_max))
+        let plan = Arc::new(decode::<Plan<C>>(plan)?);
+        let (state, _memory) = run(views, plan, &|_, _| true, Some(state_bytes_max))
             .map_err(|error| rejected(error.kind(), &error))?;
         encode(&PeerResponse {
             segments: views.iter().map(|view| view.leaves().len()).sum(),
             reads: WorkContext::current().reads(),
-            state,
+            state: state.into_typed::<C>(),
         })
     })
 }

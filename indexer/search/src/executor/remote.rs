@@ -2,9 +2,10 @@
 //!
 //! A segment is searched on its first holder, or else on the second, or else here.
 
+use super::erased::State;
 use super::{LeafTask, QueryError, Round};
+use crate::plan::Plan;
 use crate::plan::schema::Warm;
-use crate::plan::{Collector, Plan, RowFilter};
 use crate::view::{Placement, ViewContext, ViewSize};
 use bytes::Bytes;
 use futures::future::{BoxFuture, try_join_all};
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, IndexId, NamespaceId, SegmentId};
 use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::cluster::{Member, PeerMethod, decode, encode};
+use siltstone_runtime::cluster::{Member, PeerMethod, encode};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::roles::Role;
 use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
@@ -41,7 +42,7 @@ pub(super) struct PeerRequest {
     pub(super) indexes: BTreeMap<NamespaceId, (IndexId, WordSearch)>,
     /// The memory limit of the state, which the sender must be able to receive from all its peers together.
     pub(super) state_bytes_max: u64,
-    /// The [`Collector::NAME`] of the plan.
+    /// The [`Collector::NAME`](crate::plan::Collector::NAME) of the plan.
     pub(super) collector: String,
     #[serde(with = "serde_bytes")]
     pub(super) plan: Vec<u8>,
@@ -63,15 +64,15 @@ struct PlacedTask {
 }
 
 /// The calls of one round. Dropping it cancels them, also on the peers.
-pub(super) struct RemoteCalls<S>(JoinHandle<Result<Vec<S>, QueryError>>);
+pub(super) struct RemoteCalls(JoinHandle<Result<Vec<State>, QueryError>>);
 
-impl<S> RemoteCalls<S> {
-    pub(super) fn wait(mut self, context: &ViewContext) -> Result<Vec<S>, QueryError> {
+impl RemoteCalls {
+    pub(super) fn wait(mut self, context: &ViewContext) -> Result<Vec<State>, QueryError> {
         context.wait(async { Ok((&mut self.0).await?) })?
     }
 }
 
-impl<S> Drop for RemoteCalls<S> {
+impl Drop for RemoteCalls {
     fn drop(&mut self) {
         self.0.abort();
     }
@@ -86,12 +87,9 @@ impl Drop for StopOnDrop {
     }
 }
 
-impl<C: Collector> Round<C> {
+impl Round {
     /// Starts the calls for the leaves that are placed on other members, and returns the rest.
-    pub(super) fn send_to_peers(
-        &self,
-        tasks: Vec<LeafTask>,
-    ) -> (Vec<LeafTask>, Option<RemoteCalls<C::State>>) {
+    pub(super) fn send_to_peers(&self, tasks: Vec<LeafTask>) -> (Vec<LeafTask>, Option<RemoteCalls>) {
         let Some(placement) = self.context.placement().cloned() else { return (tasks, None) };
         let (here, remote) = place(&self.warming(), &placement, tasks);
         if remote.is_empty() {
@@ -103,9 +101,9 @@ impl<C: Collector> Round<C> {
     }
 
     /// Returns a round that only opens segments.
-    fn warming(&self) -> Round<Warm> {
+    fn warming(&self) -> Self {
         let plan = Arc::new(Plan { filter: Expr::All.into(), collector: Warm });
-        Round {
+        Self {
             context: Arc::clone(&self.context),
             plan,
             memory: Arc::clone(&self.memory),
@@ -119,7 +117,7 @@ impl<C: Collector> Round<C> {
         placement: &'a Placement,
         tasks: Vec<PlacedTask>,
         copy: usize,
-    ) -> BoxFuture<'a, Result<Vec<C::State>, QueryError>> {
+    ) -> BoxFuture<'a, Result<Vec<State>, QueryError>> {
         let mut by_peer: BTreeMap<Option<Epoch>, Vec<PlacedTask>> = BTreeMap::new();
         for placed in tasks {
             by_peer
@@ -145,7 +143,7 @@ impl<C: Collector> Round<C> {
         is_peer: bool,
         placed: Vec<PlacedTask>,
         copy: usize,
-    ) -> Result<Vec<C::State>, QueryError> {
+    ) -> Result<Vec<State>, QueryError> {
         let tasks: Vec<LeafTask> = placed.iter().map(|placed| placed.task.clone()).collect();
         let Some(peer) =
             placed.first().and_then(|first| first.holders.get(copy)).filter(|_| is_peer).cloned()
@@ -164,7 +162,7 @@ impl<C: Collector> Round<C> {
         if copy == 0 {
             let rows: u64 = tasks
                 .iter()
-                .filter(|task| self.plan.collector.is_divisible(&task.namespace.expr))
+                .filter(|task| self.plan.is_divisible(&task.namespace.expr))
                 .map(|task| task.leaf.rows)
                 .sum();
             return placement
@@ -179,7 +177,7 @@ impl<C: Collector> Round<C> {
         }
     }
 
-    async fn run_here_async(&self, tasks: Vec<LeafTask>) -> Result<C::State, QueryError> {
+    async fn run_here_async(&self, tasks: Vec<LeafTask>) -> Result<State, QueryError> {
         let (round, guard) = (self.clone(), StopOnDrop(Arc::default()));
         let stop = Arc::clone(&guard.0);
         usage::spawn_blocking(move || round.run_here(&tasks, &stop)).await.map_err(ReadError::from)?
@@ -187,17 +185,12 @@ impl<C: Collector> Round<C> {
 
     /// Returns `None` if the peer fails, or runs a version without this collector. A lasting error occurs
     /// again when the leaves are searched here.
-    async fn call(&self, placement: &Placement, peer: &Member, tasks: &[LeafTask]) -> Option<C::State> {
-        let filter = RowFilter {
-            expr: self.plan.filter.expr.clone(),
-            range: self.plan.filter.range.intersect(&self.range),
-        };
-        let plan = encode(&Plan { filter, collector: &self.plan.collector }).ok()?;
-        let body = request(placement, peer, &self.context, tasks, C::NAME, plan).await?;
-        let response: PeerResponse<C::State> = decode(&body).ok()?;
+    async fn call(&self, placement: &Placement, peer: &Member, tasks: &[LeafTask]) -> Option<State> {
+        let plan = self.plan.encode(self.range)?;
+        let body = request(placement, peer, &self.context, tasks, self.plan.name(), plan).await?;
+        let response = self.plan.decode_response(&body)?;
         WorkContext::current().add_reads(response.reads);
-        (response.segments == tasks.len() && self.plan.collector.is_valid(&response.state))
-            .then_some(response.state)
+        (response.segments == tasks.len() && self.plan.is_valid(&response.state)).then_some(response.state)
     }
 }
 
@@ -241,7 +234,7 @@ async fn request(
 
 /// Splits tasks into local and remote ones, and starts opening the copies that may be needed later.
 fn place(
-    warming: &Round<Warm>,
+    warming: &Round,
     placement: &Arc<Placement>,
     tasks: Vec<LeafTask>,
 ) -> (Vec<LeafTask>, Vec<PlacedTask>) {
