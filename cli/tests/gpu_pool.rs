@@ -123,10 +123,7 @@ impl GpuCluster {
                 if report.starts_with(expected) {
                     break;
                 }
-                assert!(
-                    begun.elapsed() < 2 * WAIT_TIMEOUT,
-                    "waited for {expected:?}, and it says {report:?}"
-                );
+                assert!(begun.elapsed() < 2 * WAIT_TIMEOUT, "waited for {expected:?}, got {report:?}");
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         }

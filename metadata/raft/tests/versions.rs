@@ -346,7 +346,8 @@ async fn a_lagging_older_member_gets_a_snapshot_that_it_reads() {
     for number in 0..40 {
         group.create(&format!("n{number:02}")).await;
     }
-    let older = NodeConfig { command_version_max: BEFORE, ..Group::config(3) };
+    // It never builds a snapshot, so any that it has was sent to it.
+    let older = NodeConfig { command_version_max: BEFORE, snapshot_entries: 1_000_000, ..Group::config(3) };
     let (parts, fatal) = parts(&group.disks[&3], group.network.member(3), 3);
     let node = MetadataNode::start(older, parts).await.unwrap();
     group.network.serve(3, node.clone());

@@ -59,7 +59,7 @@ pub(crate) struct Elector {
     /// Rate-limits warnings about leading without a quorum.
     quorum_losses: FailureLogLimiter<()>,
     /// When the last check ended.
-    last_poll: Instant,
+    last_check: Instant,
 }
 
 impl Elector {
@@ -74,7 +74,7 @@ impl Elector {
             excused_until: None,
             stood: None,
             quorum_losses: FailureLogLimiter::default(),
-            last_poll: Instant::now(),
+            last_check: Instant::now(),
         };
         elector.timeout = elector.draw_timeout(inner);
         let mut ticker = Ticker::every(TICK, inner);
@@ -86,7 +86,7 @@ impl Elector {
                 } else {
                     elector.tick_as_follower(&inner).await;
                 }
-                elector.last_poll = Instant::now();
+                elector.last_check = Instant::now();
             }
         })
     }
@@ -97,7 +97,7 @@ impl Elector {
         // leader must go silent.
         let may_excuse =
             self.excused_until.is_none_or(|until| now > until + inner.config.election_timeout_max());
-        if may_excuse && now - self.last_poll > response_time(inner) {
+        if may_excuse && now - self.last_check > response_time(inner) {
             self.excused_until = Some(now + response_time(inner));
         }
     }
