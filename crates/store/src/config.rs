@@ -13,8 +13,11 @@ use siltstone_disk::{Disk, RealDisk};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
+use std::pin::Pin;
 use std::str::FromStr;
 use std::sync::Arc;
+
+type Opening<'a> = Pin<Box<dyn Future<Output = Result<Arc<dyn ObjectStore>, StoreError>> + Send + 'a>>;
 
 /// The object store location: a path, `file:///path`, `s3://bucket/prefix`, `gs://bucket/prefix` or
 /// `az://container/prefix?account=NAME`.
@@ -81,19 +84,18 @@ impl ObjectStoreConfig {
     }
 
     /// Like [`ObjectStoreConfig::open`], but a directory store uses `disk`.
-    pub async fn open_on(
-        &self,
-        disk: Arc<dyn Disk>,
-        options: &StoreOptions,
-    ) -> Result<Arc<dyn ObjectStore>, StoreError> {
-        match self {
-            Self::Directory { path } => {
-                let directory = Arc::new(DirectoryStore::open(disk, path).await?);
-                Ok(Arc::new(wrap(directory, options)))
+    pub fn open_on<'a>(&'a self, disk: Arc<dyn Disk>, options: &'a StoreOptions) -> Opening<'a> {
+        // Boxed so that the cloud SDKs are not compiled again in every crate that awaits it.
+        Box::pin(async move {
+            match self {
+                Self::Directory { path } => {
+                    let directory = Arc::new(DirectoryStore::open(disk, path).await?);
+                    Ok(Arc::new(wrap(directory, options)) as Arc<dyn ObjectStore>)
+                }
+                Self::S3 { bucket, prefix } => crate::s3::open(bucket, prefix.as_ref(), options).await,
+                Self::Cloud { bucket, prefix } => crate::cloud::open(bucket, prefix.as_ref(), options).await,
             }
-            Self::S3 { bucket, prefix } => crate::s3::open(bucket, prefix.as_ref(), options).await,
-            Self::Cloud { bucket, prefix } => crate::cloud::open(bucket, prefix.as_ref(), options).await,
-        }
+        })
     }
 }
 

@@ -7,6 +7,7 @@
 
 #![cfg_attr(not(feature = "rustls"), allow(dead_code, reason = "some shared code is only used with TLS"))]
 
+mod channel;
 mod error;
 mod fault;
 mod files;
@@ -19,6 +20,7 @@ mod secure;
 mod secure;
 mod stream;
 
+pub use channel::connect;
 pub use error::TlsError;
 pub use fault::TlsFault;
 pub use files::{Authorities, ClientFiles, Protocol, ServerFiles};

@@ -72,10 +72,7 @@ impl Dialler {
             Some(timeout) => endpoint.clone().timeout(timeout),
             None => endpoint.clone(),
         };
-        let connected = match tls {
-            Some(tls) => tls.connect(endpoint).await,
-            None => endpoint.connect().await,
-        };
+        let connected = siltstone_tls::connect(endpoint, tls.as_ref()).await;
         let channel = connected.map_err(|error| {
             if let Some(fault) = TlsFault::of(&with_causes(&error))
                 .filter(|fault| tls.is_some() && *fault != TlsFault::MereEnd)

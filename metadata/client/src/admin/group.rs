@@ -58,10 +58,7 @@ impl GroupAdmin {
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|error| unreachable(error.to_string()))?;
         let endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).timeout(CALL_TIMEOUT);
-        let channel = match &self.tls {
-            Some(tls) => tls.connect(endpoint).await,
-            None => endpoint.connect().await,
-        };
+        let channel = siltstone_tls::connect(endpoint, self.tls.as_ref()).await;
         Ok(GroupClient::new(channel.map_err(|error| unreachable(with_causes(&error)))?))
     }
 
