@@ -129,7 +129,8 @@ if [ -e "$rsyslog" ]; then
 fi
 
 # The arguments with which unshare can create network namespaces: with the caller's privileges, or else as root in a user namespace.
-probe='set -e; ip link set lo up; ip link add hub type bridge; ip link set hub up; unshare --net sleep 10 & sleep 0.2
+probe='set -e; ip link set lo up; ip link add hub type bridge; ip link set hub up; unshare --net sleep 60 &
+while [ /proc/$!/ns/net -ef /proc/$$/ns/net ]; do sleep 0.05; done
 ip link add link1 type veth peer name eth0 netns $!; ip link set link1 master hub up; nsenter --target $! --net ip link set eth0 up'
 rm -f "$tools/unshare-arguments"
 for user in '' --map-root-user; do

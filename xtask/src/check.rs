@@ -4,6 +4,7 @@
 //! Cargo always gets the whole workspace and rebuilds what is out of date. Selecting packages would change
 //! the features of their dependencies and so compile those again.
 
+use crate::background::Background;
 use crate::programs::{self, TestBinary};
 use crate::steps::{self, Steps, cargo, command, output, root};
 use crate::{build, tidy};
@@ -39,9 +40,12 @@ pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Value>> {
         steps::run(cargo(&["fmt", "--all", "--check"])).context("run `cargo fmt --all` to fix it")
     })?;
     steps.step("tidy", tidy::run)?;
-    let messages = steps.step("clippy and build", build::workspace)?;
-    steps.step("test tools", || steps::run(command("sh", &["xtask/scripts/test-tools.sh"])))?;
-    Ok(messages)
+    // Installing them is partly waiting for downloads.
+    let tools = Background::start("test-tools", &command("sh", &["xtask/scripts/test-tools.sh"]))?;
+    let messages = steps.step("clippy and build", build::workspace);
+    // Also after a failed build, because killing the script would leave its installers running.
+    let installed = steps.step("test tools", || tools.wait());
+    messages.and_then(|messages| installed.map(|()| messages))
 }
 
 /// Runs test binaries, and reports the instruction sets they used.
