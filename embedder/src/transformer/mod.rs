@@ -2,14 +2,15 @@
 //! `model.safetensors`. Uses mean pooling and normalization (Reimers and Gurevych, "Sentence-BERT", 2019).
 //!
 //! Padding and truncation settings in `tokenizer.json` are overridden: texts are truncated to [`TOKENS_MAX`]
-//! and padded only to the longest text in their batch, and each batch holds texts of similar length.
+//! and not padded.
 //!
 //! Not handled here: other architectures and pooling methods (the error names what was found), downloads, and
 //! accelerators.
 
+mod activation;
 mod bert;
 mod config;
-mod gelu;
+mod matrix;
 mod weights;
 
 use crate::{EmbedError, Embedder, PATTERN_TEXT_RULE};
@@ -26,9 +27,8 @@ use xxhash_rust::xxh3::Xxh3;
 /// inference time grows with the length.
 pub const TOKENS_MAX: usize = 64;
 
-/// Maximum tokens per batch, including padding. Large enough for efficient matrix products, and small enough
-/// that activations stay in cache (1,024 tokens × 1,536 numbers × 4 bytes = 6 MiB for the widest layer of
-/// common small models).
+/// Maximum tokens per batch. Large enough for efficient matrix products, and small enough that activations
+/// stay in cache (1,024 tokens × 1,536 numbers × 4 bytes = 6 MiB for the widest layer of small models).
 const BATCH_TOKENS_MAX: usize = 1_024;
 
 /// The files of a model.
@@ -123,26 +123,12 @@ impl Transformer {
     fn run(&self, texts: &[&str]) -> Result<Vec<f32>, String> {
         let encoded = encode(&self.tokenizer, texts)?;
         let tokens: Vec<&[u32]> = encoded.iter().map(|encoding| encoding.get_ids()).collect();
-        let mut order: Vec<usize> = (0..texts.len()).collect();
-        order.sort_by_key(|text| tokens[*text].len());
-        let dimension = self.bert.dimension();
-        let mut vectors = vec![0.0; texts.len() * dimension];
-        let mut rest = order.as_slice();
+        let mut vectors = Vec::with_capacity(texts.len() * self.bert.dimension());
+        let mut rest = tokens.as_slice();
         while !rest.is_empty() {
-            let (batch, later) = rest.split_at(batch_length(rest, &tokens));
+            let (batch, later) = rest.split_at(batch_length(rest));
+            vectors.extend(self.bert.run(batch).map_err(|error| error.to_string())?);
             rest = later;
-            // A text with no tokens keeps the zero vector.
-            let batch: Vec<usize> = batch.iter().copied().filter(|text| !tokens[*text].is_empty()).collect();
-            if batch.is_empty() {
-                continue;
-            }
-            let found = self
-                .bert
-                .run(&batch.iter().map(|text| tokens[*text]).collect::<Vec<_>>())
-                .map_err(|error| error.to_string())?;
-            for (text, vector) in batch.iter().zip(found.chunks_exact(dimension)) {
-                vectors[text * dimension..(text + 1) * dimension].copy_from_slice(vector);
-            }
         }
         Ok(vectors)
     }
@@ -170,13 +156,13 @@ fn read_tokenizer(bytes: &[u8]) -> Result<Tokenizer, String> {
     }
 }
 
-/// Returns how many texts of `order` (sorted by length) form the next batch: as many as fit the token limit
-/// with padding, and at least one.
-fn batch_length(order: &[usize], tokens: &[&[u32]]) -> usize {
-    let fitting = order
-        .iter()
-        .enumerate()
-        .take_while(|(index, text)| (index + 1) * tokens[**text].len() <= BATCH_TOKENS_MAX);
+/// Returns how many texts form the next batch: as many as fit the token limit, and at least one.
+fn batch_length(texts: &[&[u32]]) -> usize {
+    let mut tokens = 0;
+    let fitting = texts.iter().take_while(|text| {
+        tokens += text.len();
+        tokens <= BATCH_TOKENS_MAX
+    });
     fitting.count().max(1)
 }
 

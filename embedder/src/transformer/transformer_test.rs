@@ -78,13 +78,26 @@ fn empty_batch_and_empty_text_are_handled() {
 }
 
 #[test]
-fn batches_hold_texts_of_one_length_within_the_bound() {
-    let lengths = [3_usize, 60, 4, 64, 64, 2, 500];
-    let owned: Vec<Vec<u32>> = lengths.iter().map(|length| vec![0; *length]).collect();
-    let tokens: Vec<&[u32]> = owned.iter().map(Vec::as_slice).collect();
-    assert_eq!(batch_length(&[5, 0, 2, 1, 3, 4, 6], &tokens), 6);
+fn batches_stay_within_the_token_limit() {
+    let texts = [3, 60, 461, 500, 1].map(|length| vec![0_u32; length]);
+    assert_eq!(batch_length(&texts.each_ref().map(Vec::as_slice)), 4);
     let long = vec![0_u32; 5_000];
-    assert_eq!(batch_length(&[0, 1], &[&long, &long]), 1);
+    assert_eq!(batch_length(&[&long, &long]), 1);
+}
+
+#[test]
+fn tokens_without_an_embedding_are_errors() {
+    let bert = tiny().load().unwrap().bert;
+    assert!(bert.run(&[&[u32::MAX]]).unwrap_err().to_string().contains("vocabulary"));
+    assert!(bert.run(&[&[0; 5_000]]).unwrap_err().to_string().contains("positions"));
+}
+
+#[test]
+fn text_without_tokens_gets_the_zero_vector() {
+    let bert = tiny().load().unwrap().bert;
+    let zero = vec![0.0; bert.dimension()];
+    assert_eq!(bert.run(&[&[]]).unwrap(), zero);
+    assert_eq!(bert.run(&[&[], &[1, 2]]).unwrap(), [zero, bert.run(&[&[1, 2]]).unwrap()].concat());
 }
 
 #[test]

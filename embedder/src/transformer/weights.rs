@@ -1,7 +1,6 @@
 //! Reads tensors from a model's `model.safetensors`, checking that their shapes match the configuration and
 //! that all values are finite.
 
-use candle_core::{Device, Tensor};
 use safetensors::tensor::{Dtype, SafeTensorError, SafeTensors};
 
 /// A problem with the weights.
@@ -17,8 +16,6 @@ pub(super) enum WeightsError {
     Type { name: String, found: String },
     #[error("tensor {name} has a value that is not finite: the file is corrupt")]
     NotFinite { name: String },
-    #[error("invalid tensor {name}: {error}")]
-    Tensor { name: String, error: candle_core::Error },
 }
 
 /// An opened file.
@@ -31,8 +28,8 @@ impl<'a> Weights<'a> {
         Ok(Self { file: SafeTensors::deserialize(bytes)? })
     }
 
-    /// Returns the tensor `name`, which some files store as `bert.NAME`.
-    pub(super) fn tensor(&self, name: &str, shape: &[usize]) -> Result<Tensor, WeightsError> {
+    /// Returns the numbers of the tensor `name`, which some files store as `bert.NAME`.
+    pub(super) fn tensor(&self, name: &str, shape: &[usize]) -> Result<Vec<f32>, WeightsError> {
         let view = self.file.tensor(name).or_else(|_| self.file.tensor(&format!("bert.{name}")));
         let view = view.map_err(|_| WeightsError::Missing { name: name.to_owned() })?;
         if view.shape() != shape {
@@ -62,7 +59,6 @@ impl<'a> Weights<'a> {
         if !numbers.iter().all(|number| number.is_finite()) {
             return Err(WeightsError::NotFinite { name: name.to_owned() });
         }
-        Tensor::from_vec(numbers, shape, &Device::Cpu)
-            .map_err(|error| WeightsError::Tensor { name: name.to_owned(), error })
+        Ok(numbers)
     }
 }

@@ -20,13 +20,14 @@ const ASYNC_DIRECTORIES: [&str; 10] = [
 ];
 
 /// Where `unsafe` is allowed, and why.
-const UNSAFE_DIRECTORIES: [(&str, &str); 4] = [
+const UNSAFE_PATHS: [(&str, &str); 5] = [
     (
         "crates/core/src/bitmap/kernels/",
         "SIMD, with a scalar equivalent and a property test that compares them",
     ),
     ("indexer/vector/src/kernels/", "SIMD, with a scalar equivalent and a property test that compares them"),
     ("indexer/vector/src/gpu/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
+    ("embedder/src/transformer/matrix.rs", "a call of gemm, with a property test against scalar loops"),
     ("crates/import/tests/memory.rs", "a counting allocator"),
 ];
 
@@ -54,7 +55,7 @@ fn check_file(path: &str, text: &str) -> Vec<Problem> {
         if is_comment {
             continue;
         }
-        let may_be_unsafe = UNSAFE_DIRECTORIES.iter().any(|(directory, _)| path.starts_with(directory));
+        let may_be_unsafe = UNSAFE_PATHS.iter().any(|(prefix, _)| path.starts_with(prefix));
         let is_unsafe = ["unsafe {", "unsafe fn", "unsafe impl"].iter().any(|form| code.contains(form));
         // A line with a quote is assumed to contain the keyword in a string, as in this file.
         if is_unsafe && !may_be_unsafe && !code.contains('"') {
