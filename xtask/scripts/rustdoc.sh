@@ -3,17 +3,21 @@
 # `cargo doc` would check all dependencies again, whereas these arguments point to the ones that are already built.
 set -euo pipefail
 
-rustdoc "$@"
-arguments=() has_tests=false
+original=("$@") arguments=() has_tests=false sources=.
 while (($#)); do
   case $1 in
     --test) has_tests=true ;;
     --test-args | --test-run-directory) shift ;;
+    */lib.rs) sources=${1%/*} arguments+=("$1") ;;
     *) arguments+=("$1") ;;
   esac
   shift
 done
 # Cargo also calls this script to query the version.
-if $has_tests; then
-  rustdoc "${arguments[@]}" --document-private-items --deny warnings --out-dir "$(dirname "$0")/../../target/doc"
+$has_tests || exec rustdoc "${original[@]}"
+
+# Looking for examples expands the whole crate, so skip that if no documentation can contain a code block.
+if grep -rqE --include='*.rs' '//[/!](.*(```|~~~)| {4})|/\*[*!] *$|doc *= ' "$sources"; then
+  rustdoc "${original[@]}"
 fi
+rustdoc "${arguments[@]}" --document-private-items --deny warnings --out-dir "$(dirname "$0")/../../target/doc"

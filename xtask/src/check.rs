@@ -22,7 +22,7 @@ const LEVELS_TEST: &str = "every_available_simd_level_has_its_own_kernels";
 pub(crate) fn run(base: &str) -> Result<()> {
     let changed = changed_files(base)?;
     Steps::run(|steps| {
-        let mut built = programs::of_build(&lint_and_build(steps)?);
+        let mut built = programs::of_build(&lint_and_build(steps, |_| Ok(()))?);
         programs::take(&mut built, NODES_TEST)?;
         built.retain(|program| is_affected(program.directory(), &changed));
         steps.step("run tests", || run_tests(built))?;
@@ -35,15 +35,20 @@ pub(crate) fn run(base: &str) -> Result<()> {
 }
 
 /// Runs the static checks, installs the test tools, and returns cargo's messages from the workspace's build.
-pub(crate) fn lint_and_build(steps: &mut Steps) -> Result<Vec<Value>> {
+/// `meanwhile` runs after the build, while the tools may still be compiling.
+pub(crate) fn lint_and_build(
+    steps: &mut Steps,
+    meanwhile: impl FnOnce(&mut Steps) -> Result<()>,
+) -> Result<Vec<Value>> {
     steps.step("format", || {
         steps::run(cargo(&["fmt", "--all", "--check"])).context("run `cargo fmt --all` to fix it")
     })?;
     steps.step("tidy", tidy::run)?;
     // Installing them is partly waiting for downloads.
     let tools = Background::start("test-tools", &command("sh", &["xtask/scripts/test-tools.sh"]))?;
-    let messages = steps.step("clippy and build", build::workspace);
-    // Also after a failed build, because killing the script would leave its installers running.
+    let built = steps.step("clippy and build", build::workspace);
+    let messages = built.and_then(|messages| meanwhile(steps).map(|()| messages));
+    // Also after a failure, because killing the script would leave its installers running.
     let installed = steps.step("test tools", || tools.wait());
     messages.and_then(|messages| installed.map(|()| messages))
 }

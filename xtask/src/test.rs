@@ -11,7 +11,9 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     let mut simulation = cargo_of_simulation(&["test", "--locked"]);
     simulation.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
     let simulation = Background::start("simulation", &simulation)?;
-    let messages = check::lint_and_build(steps)?;
+    // The web tests need none of the test tools, and leave CPU time for compiling them.
+    let web = |steps: &mut Steps| steps.step("web", || steps::run(command("web/tests/run", &[])));
+    let messages = check::lint_and_build(steps, web)?;
     let mut built = programs::of_build(&messages);
     let on_nodes = programs::take(&mut built, check::NODES_TEST)?;
     // The tests often wait for processes and timers, which leaves time for rustdoc and the demo's build.
@@ -22,7 +24,6 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     steps.step("generated docs", || docs::run_with_built(docs::Mode::Check))?;
     let demo_build = Background::start("demo", &linting_cargo(&["build", "--locked", "--quiet"]))?;
     steps.step("run tests", || check::run_tests(built))?;
-    steps.step("web", || steps::run(command("web/tests/run", &[])))?;
     steps.step("demo", || demo_build.wait().and_then(|()| demo::run(&messages)))?;
     steps.step("simulation", || {
         steps::run(cargo_of_simulation(&["fmt", "--check"]))
