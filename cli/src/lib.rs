@@ -12,7 +12,7 @@ mod kubernetes;
 #[path = "kubernetes_disabled.rs"]
 mod kubernetes;
 #[cfg(feature = "metadata")]
-pub mod metadata;
+mod metadata;
 #[cfg(not(feature = "metadata"))]
 #[path = "metadata_disabled.rs"]
 mod metadata;

@@ -2,10 +2,10 @@
 //! moment.
 
 use clap::Parser;
-use siltstone::metadata::{CommandError, MetadataCommand, run};
 use siltstone_core::{Incarnation, SystemClock};
 use siltstone_disk::{Disk, RealDisk};
 use siltstone_metadata_client::local::LocalMetadata;
+use siltstone_metadata_commands::{CommandError, MetadataCommand, run};
 use siltstone_metadata_publish::{
     PublishConfig, Publisher, PublisherLeadership, claim_first, claim_next, find_owner,
 };

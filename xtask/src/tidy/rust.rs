@@ -6,7 +6,7 @@ use super::{Problem, Tree};
 const COLUMNS_MAX: usize = 110;
 
 /// Async crates, where a sleeping thread blocks other tasks. They use `tokio::time`.
-const ASYNC_DIRECTORIES: [&str; 10] = [
+const ASYNC_DIRECTORIES: [&str; 11] = [
     "indexer/runtime/src/",
     "indexer/ingest/src/",
     "indexer/jobs/src/",
@@ -17,6 +17,7 @@ const ASYNC_DIRECTORIES: [&str; 10] = [
     "metadata/client/src/",
     "node/src/",
     "cli/src/",
+    "cli/metadata/src/",
 ];
 
 /// Where `unsafe` is allowed, and why.

@@ -2,7 +2,7 @@
 //! directory from a backup or from one surviving member.
 //!
 //! Not handled here: backups and store ownership (`siltstone-metadata-publish`), the CLI commands
-//! (`cli/src/metadata`), and a normal restart (`node::start`).
+//! (`cli/metadata`), and a normal restart (`node::start`).
 
 mod directory_builder;
 mod first_member;

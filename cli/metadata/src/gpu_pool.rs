@@ -1,8 +1,8 @@
 //! `siltstone metadata gpu-pool`: the schedule, price, caps and spending of the GPU pool.
 
-use crate::metadata::args::GroupArgs;
-use crate::metadata::client::administer;
-use crate::metadata::error::CommandError;
+use crate::args::GroupArgs;
+use crate::client::administer;
+use crate::error::CommandError;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use siltstone_core::{Clock, SystemClock};

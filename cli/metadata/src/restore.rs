@@ -1,9 +1,9 @@
 //! `restore`: starts a new incarnation of a group from a backup.
 
-use crate::metadata::args::RestoreArgs;
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::{begin, describe, open_store};
-use crate::metadata::previous_owner::{PreviousOwner, print_fencing_deadline};
+use crate::args::RestoreArgs;
+use crate::error::CommandError;
+use crate::first_member::{begin, describe, open_store};
+use crate::previous_owner::{PreviousOwner, print_fencing_deadline};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_disk::RealDisk;
 use siltstone_metadata_publish::{claim_after, load_backup};

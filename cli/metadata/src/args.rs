@@ -1,8 +1,8 @@
 //! Command-line arguments. The doc comments are the `--help` text.
 
-use crate::metadata::address::member_address;
-use crate::metadata::backup_copy::CopyBackupsArgs;
-use crate::metadata::gpu_pool::GpuPoolCommand;
+use crate::address::member_address;
+use crate::backup_copy::CopyBackupsArgs;
+use crate::gpu_pool::GpuPoolCommand;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use siltstone_core::Incarnation;

@@ -1,9 +1,9 @@
 //! Reports on the incarnation that owns the store before a restore or recovery: whether it may still be
 //! running, and what replacing it loses.
 
-use crate::metadata::backups::time;
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::ago;
+use crate::backups::time;
+use crate::error::CommandError;
+use crate::first_member::ago;
 use siltstone_core::Incarnation;
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_publish::{

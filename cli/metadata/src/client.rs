@@ -1,7 +1,7 @@
 //! Calls to the group using a command's connection options: member status, and requests to the leader.
 
-use crate::metadata::args::GroupArgs;
-use crate::metadata::error::{CommandError, MemberConnectFailure};
+use crate::args::GroupArgs;
+use crate::error::{CommandError, MemberConnectFailure};
 use siltstone_metadata_client::admin::{AdminError, Client, GroupAdmin};
 use siltstone_proto::metadata::v1 as pb;
 use siltstone_raft::serve::{TlsFiles, tls_hint, without_preface};

@@ -1,8 +1,8 @@
 //! Code shared by restore and recover: starting a new incarnation and creating its first member's data
 //! directory.
 
-use crate::metadata::args::FirstMemberArgs;
-use crate::metadata::error::CommandError;
+use crate::args::FirstMemberArgs;
+use crate::error::CommandError;
 use siltstone_disk::{Disk, RealDisk, create_dir_durable, lock_dir};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_publish::StoreClaim;

@@ -1,9 +1,9 @@
 //! The `backup` and `backups` commands.
 
-use crate::metadata::args::{BackupArgs, BackupsArgs, RemoveBackupArgs};
-use crate::metadata::client::{administer, leader};
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::open_store;
+use crate::args::{BackupArgs, BackupsArgs, RemoveBackupArgs};
+use crate::client::{administer, leader};
+use crate::error::CommandError;
+use crate::first_member::open_store;
 use jiff::Timestamp;
 use siltstone_core::{Clock, Incarnation, SystemClock};
 use siltstone_metadata_publish::{OwnerError, check_owner, list_backups};

@@ -1,8 +1,8 @@
 //! The `members`, `transfer-lead` and `snapshot` commands.
 
-use crate::metadata::args::{AddArgs, GroupArgs, MoveArgs, RemoveArgs, VoteArgs};
-use crate::metadata::client::administer;
-use crate::metadata::error::CommandError;
+use crate::args::{AddArgs, GroupArgs, MoveArgs, RemoveArgs, VoteArgs};
+use crate::client::administer;
+use crate::error::CommandError;
 use siltstone_proto::metadata::v1 as pb;
 use std::io::Write;
 

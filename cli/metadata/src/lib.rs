@@ -23,7 +23,6 @@ pub use args::{MetadataCommand, TlsArgs};
 pub use environment::parse;
 pub use error::CommandError;
 
-use crate::failure::Failure;
 use args::{BackupsCommand, MembersCommand};
 use std::io::Write;
 use std::pin::Pin;
@@ -36,11 +35,6 @@ pub fn run<'a>(
     // Boxed so that it is compiled with this crate's optimization level. An `async fn` is compiled again in
     // every crate that awaits it.
     Box::pin(run_here(command, out))
-}
-
-pub(crate) async fn metadata(command: &MetadataCommand) -> Result<(), Failure> {
-    let outcome = run(command, &mut std::io::stdout()).await;
-    outcome.map_err(|error| Failure { message: error.to_string(), exit_code: error.exit_code() })
 }
 
 async fn run_here(command: &MetadataCommand, out: &mut (dyn Write + Send)) -> Result<(), CommandError> {

@@ -1,8 +1,8 @@
 //! `dump`: prints the contents of a member's files. If the member is running, the last records may appear
 //! corrupt.
 
-use crate::metadata::args::DumpArgs;
-use crate::metadata::error::CommandError;
+use crate::args::DumpArgs;
+use crate::error::CommandError;
 use siltstone_disk::{Disk, RealDisk};
 use siltstone_raft::{describe_record, describe_snapshot};
 use siltstone_wal::{RecordState, dump as dump_log};

@@ -1,9 +1,9 @@
 //! `serve`: validates the flags and runs a member.
 
-use crate::metadata::address::member_list;
-use crate::metadata::args::{ServeArgs, TimingArgs};
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::random;
+use crate::address::member_list;
+use crate::args::{ServeArgs, TimingArgs};
+use crate::error::CommandError;
+use crate::first_member::random;
 use siltstone_disk::{DelayedDisk, Disk, RealDisk};
 use siltstone_metadata_publish::PublishConfig;
 use siltstone_node::member::{self, MemberConfig};

@@ -1,8 +1,8 @@
 //! The `backups copy` command.
 
-use crate::metadata::backups::size;
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::{open_store, random};
+use crate::backups::size;
+use crate::error::CommandError;
+use crate::first_member::{open_store, random};
 use clap::Args;
 use siltstone_metadata_publish::{BackupCopy, LoadError, list_backups};
 use siltstone_store::{ObjectStoreConfig, StoreOptions};

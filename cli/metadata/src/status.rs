@@ -1,8 +1,8 @@
 //! `status`: the group as each of its members sees it.
 
-use crate::metadata::args::StatusArgs;
-use crate::metadata::client::{fetch_status, unreachable_error};
-use crate::metadata::error::CommandError;
+use crate::args::StatusArgs;
+use crate::client::{fetch_status, unreachable_error};
+use crate::error::CommandError;
 use siltstone_proto::metadata::v1 as pb;
 use std::io::Write;
 

@@ -1,9 +1,9 @@
 //! `recover`: starts a new incarnation of a group from its one surviving member.
 
-use crate::metadata::args::RecoverArgs;
-use crate::metadata::error::CommandError;
-use crate::metadata::first_member::{ago, begin, describe, open_store};
-use crate::metadata::previous_owner::{PreviousOwner, print_fencing_deadline};
+use crate::args::RecoverArgs;
+use crate::error::CommandError;
+use crate::first_member::{ago, begin, describe, open_store};
+use crate::previous_owner::{PreviousOwner, print_fencing_deadline};
 use siltstone_core::{Clock, Incarnation, SystemClock};
 use siltstone_disk::{RealDisk, lock_dir_to_read};
 use siltstone_format::manifest::Manifest;
