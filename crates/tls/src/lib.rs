@@ -18,6 +18,7 @@ mod secure;
 #[cfg(not(feature = "rustls"))]
 #[path = "secure_disabled.rs"]
 mod secure;
+mod server;
 mod stream;
 
 pub use channel::connect;
@@ -26,4 +27,5 @@ pub use fault::TlsFault;
 pub use files::{Authorities, ClientFiles, Protocol, ServerFiles};
 pub use listener::listen;
 pub use secure::{ClientTls, ServerTls};
+pub use server::{Connection, serve};
 pub use stream::ServerStream;

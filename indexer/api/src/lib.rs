@@ -201,7 +201,7 @@ async fn serve_here(
         .add_service(reflection)
         .add_service(older)
         .add_service(health_service);
-    let router = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30))).add_routes(routes);
+    let server = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30)));
     let places = Arc::new(Semaphore::new(connections_max));
     let mut grpc_stop = stop.clone();
     let grpc = ConnectionLimiter::new(
@@ -213,10 +213,11 @@ async fn serve_here(
     let http = ConnectionLimiter::new(http, places, FirstBytesTimeout { bytes: 1, wait: HELLO_WAIT })
         .with_tls(tls.as_ref(), Protocol::Http1);
     let incoming = futures::stream::unfold(grpc, |mut limiter| async move {
-        let accepted = limiter.accept().await;
-        Some((Ok::<_, std::io::Error>(accepted), limiter))
+        let accepted: Box<dyn siltstone_tls::Connection> = Box::new(limiter.accept().await);
+        Some((Ok(accepted), limiter))
     });
-    let grpc = router.serve_with_incoming_shutdown(incoming, async move { stopped(&mut grpc_stop).await });
+    let grpc_stop = Box::pin(async move { stopped(&mut grpc_stop).await });
+    let grpc = siltstone_tls::serve(server, routes, Box::pin(incoming), Some(grpc_stop));
     let http = http1::serve(http, late_http.clone().http(), stop.clone());
     let served = async { tokio::join!(grpc, http).0.map_err(ServeError::from) };
     let opened = async {

@@ -12,6 +12,7 @@ use crate::named_index::Backfiller;
 use crate::purge::{PurgeConfig, PurgeError, Purger};
 use crate::seal::{SealConfig, SealError, Sealer};
 use crate::vector_index::{IndexConfig, IndexError, VectorIndexer};
+use futures::FutureExt;
 use siltstone_core::ErrorKind;
 use siltstone_metadata_client::ClientError;
 use siltstone_runtime::Runtime;
@@ -136,14 +137,18 @@ impl BuildJobs {
             vector_indexer.clone(),
             collector.clone(),
         ));
-        tasks.spawn(usage.background(WorkKind::Merge).scope(purger.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Seal).scope(sealer.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Merge).scope(merger.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Merge).scope(rebuilder.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Index).scope(backfiller.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Expire).scope(expirer.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Index).scope(vector_indexer.clone().run(problems.clone())));
-        tasks.spawn(usage.background(WorkKind::Gc).scope(collector.clone().run(problems.clone())));
+        for (kind, job) in [
+            (WorkKind::Merge, purger.clone().run(problems.clone()).boxed()),
+            (WorkKind::Seal, sealer.clone().run(problems.clone()).boxed()),
+            (WorkKind::Merge, merger.clone().run(problems.clone()).boxed()),
+            (WorkKind::Merge, rebuilder.clone().run(problems.clone()).boxed()),
+            (WorkKind::Index, backfiller.clone().run(problems.clone()).boxed()),
+            (WorkKind::Expire, expirer.clone().run(problems.clone()).boxed()),
+            (WorkKind::Index, vector_indexer.clone().run(problems.clone()).boxed()),
+            (WorkKind::Gc, collector.clone().run(problems.clone()).boxed()),
+        ] {
+            tasks.spawn(usage.background(kind).scope(job));
+        }
         Ok(Self { sealer, merger, rebuilder, backfiller, expirer, vector_indexer, purger, collector })
     }
 

@@ -6,10 +6,10 @@ use super::{ClusterMembership, PeerMethod, PeerPort};
 use async_trait::async_trait;
 use siltstone_proto::peer::peer_server::{self, PeerServer};
 use siltstone_proto::peer::{CallRequest, CallResponse};
-use siltstone_tls::{Protocol, ServerStream};
-use std::convert::Infallible;
+use siltstone_tls::{Connection, Protocol, ServerStream};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::{Request, Response, Status};
 
@@ -29,8 +29,8 @@ impl Drop for PeerListener {
 impl PeerListener {
     pub(super) async fn run(self, port: PeerPort) {
         let incoming = futures::stream::unfold(port, |port| async {
-            let stream = accept(&port).await;
-            Some((Ok::<_, Infallible>(stream), port))
+            let stream: Box<dyn Connection> = Box::new(accept(&port).await);
+            Some((Ok(stream), port))
         });
         let service = PeerServer::new(PeerService(Arc::downgrade(&self.0)))
             .max_decoding_message_size(MESSAGE_BYTES_MAX);
@@ -39,7 +39,8 @@ impl PeerListener {
         let server = Server::builder()
             .http2_keepalive_interval(Some(KEEPALIVE))
             .http2_max_pending_accept_reset_streams(Some(10_000));
-        if let Err(error) = server.serve_with_incoming(service, incoming).await {
+        if let Err(error) = siltstone_tls::serve(server, Routes::new(service), Box::pin(incoming), None).await
+        {
             tracing::error!(%error, "peer server failed");
         }
     }

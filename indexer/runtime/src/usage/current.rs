@@ -5,11 +5,13 @@
 
 use super::{LimitError, Resource, WorkContext};
 use cpu_time::ThreadTime;
+use futures::TryFutureExt;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;
+use std::any::Any;
 use std::cell::RefCell;
 use std::time::Duration;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinError, JoinHandle};
 
 thread_local! {
     /// The context, and the thread's CPU time when it became current.
@@ -84,7 +86,17 @@ pub fn spawn<F: Future<Output: Send> + Send + 'static>(future: F) -> JoinHandle<
 }
 
 /// Like [`tokio::task::spawn_blocking`], but in the current context.
-pub fn spawn_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+pub fn spawn_blocking<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(
+    work: F,
+) -> impl Future<Output = Result<T, JoinError>> + Send + Unpin + use<T, F> {
+    let task = spawn_erased(Box::new(move || Box::new(work())));
+    task.map_ok(|result| *result.downcast().expect("the task returns the result of `work`"))
+}
+
+type AnyResult = Box<dyn Any + Send>;
+
+/// Not generic, so that tokio's task code is not compiled again for every caller.
+fn spawn_erased(work: Box<dyn FnOnce() -> AnyResult + Send>) -> JoinHandle<AnyResult> {
     let context = WorkContext::current();
     tokio::task::spawn_blocking(move || context.enter(work))
 }

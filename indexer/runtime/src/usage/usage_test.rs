@@ -24,7 +24,7 @@ async fn a_dropped_query_stops_its_thread_and_keeps_its_turn_until_then() {
     let ((began, has_begun), (go_on, may_go_on)) = (oneshot::channel(), oneshot::channel());
     let query = usage.query().run(async move {
         WorkContext::current().wait_for_turn().await.unwrap();
-        began.send(spawn_blocking(move || may_go_on.blocking_recv().map(|()| spin()))).unwrap();
+        assert!(began.send(spawn_blocking(move || may_go_on.blocking_recv().map(|()| spin()))).is_ok());
         std::future::pending::<()>().await;
     });
     let thread = tokio::select! {

@@ -14,12 +14,13 @@ use siltstone_metadata_publish::PublishMonitor;
 use siltstone_proto::metadata::MESSAGE_BYTES_MAX;
 use siltstone_proto::metadata::v1::group_server::GroupServer;
 use siltstone_proto::metadata::v1::peers_server::PeersServer;
-use siltstone_tls::{Protocol, ServerStream};
+use siltstone_tls::{Connection, Protocol, ServerStream};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tonic::server::NamedService;
+use tonic::service::Routes;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 use tonic_health::ServingStatus;
@@ -88,13 +89,12 @@ async fn serve_here(
     let (reflection, reflection_old) =
         (reflection().build_v1().map_err(unreadable)?, reflection().build_v1alpha().map_err(unreadable)?);
     let tls = tls.map(|files| files.server()).transpose()?;
-    let mut builder = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30)));
+    let server = Server::builder().http2_keepalive_interval(Some(Duration::from_secs(30)));
     let peers = PeersServer::new(PeersService { node: node.clone(), node_id })
         .max_decoding_message_size(MESSAGE_BYTES_MAX);
     let group = GroupService { node: node.clone(), watchers: Watchers::new(node.clone()), publishing };
     let group = GroupServer::new(group).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let router = builder
-        .add_service(reflection)
+    let routes = Routes::new(reflection)
         .add_service(reflection_old)
         .add_service(health_service)
         .add_service(peers)
@@ -113,13 +113,14 @@ async fn serve_here(
     // A custom listener ignores the builder's TCP settings. Without `TCP_NODELAY`, responses wait 40 ms for a
     // delayed ACK.
     let incoming = TcpIncoming::from(listener).with_nodelay(Some(true)).map_ok(move |stream| match &tls {
-        Some(tls) => tls.accept(stream, Protocol::Http2),
-        None => ServerStream::plain(stream),
+        Some(tls) => Box::new(tls.accept(stream, Protocol::Http2)) as Box<dyn Connection>,
+        None => Box::new(ServerStream::plain(stream)),
     });
-    let served = router.serve_with_incoming_shutdown(incoming, async move {
+    let shutdown = Box::pin(async move {
         // An error means that the sender was dropped, which also stops the server.
         let _ = stop.wait_for(|stop| *stop).await;
     });
+    let served = siltstone_tls::serve(server, routes, Box::pin(incoming), Some(shutdown));
     let outcome = tokio::select! {
         outcome = served => outcome.map_err(Into::into),
         () = async {
