@@ -17,7 +17,9 @@ done
 $has_tests || exec rustdoc "${original[@]}"
 
 # Looking for examples expands the whole crate, so skip that if no documentation can contain a code block.
-if grep -rqE --include='*.rs' '//[/!](.*(```|~~~)| {4})|/\*[*!] *$|doc *= ' "$sources"; then
+status=0
+grep -rqP --include='*.rs' '//[/!](.*(```|~~~)|[ >]*( {4}|\t))|^\s*/\*[*!]|doc *= ' "$sources/.." || status=$?
+if ((status != 1)); then
   rustdoc "${original[@]}"
 fi
 rustdoc "${arguments[@]}" --document-private-items --deny warnings --out-dir "$(dirname "$0")/../../target/doc"

@@ -70,7 +70,7 @@ if [ ! -x "$prometheus/promtool" ]; then
     elif command -v apt-get >/dev/null && (
         cd "$prometheus.new"
         # The package lists may be missing or out of date.
-        apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }
+        apt-get download -qq prometheus || { flock /var/lib/apt/lists apt-get update -qq && apt-get download -qq prometheus; }
         dpkg-deb --extract prometheus_*.deb .
     ) >/dev/null 2>&1 && [ -x "$prometheus.new/usr/bin/promtool" ]; then
         ln -s usr/bin/prometheus usr/bin/promtool "$prometheus.new"
@@ -114,7 +114,7 @@ if [ ! -x "$rsyslog/usr/sbin/rsyslogd" ]; then
     if command -v apt-get >/dev/null && (
         cd "$rsyslog.new"
         set -- rsyslog rsyslog-elasticsearch libestr0 libfastjson4
-        apt-get download -qq "$@" || { apt-get update -qq && apt-get download -qq "$@"; } || exit 1
+        apt-get download -qq "$@" || { flock /var/lib/apt/lists apt-get update -qq && apt-get download -qq "$@"; } || exit 1
         for package in *.deb; do dpkg-deb --extract "$package" . && rm "$package" || exit 1; done
         mv usr/lib/*-linux-gnu* libraries
     ) >/dev/null 2>&1; then

@@ -48,7 +48,7 @@ pub(crate) fn lint_and_build(
     let tools = Background::start("test-tools", &command("sh", &["xtask/scripts/test-tools.sh"]))?;
     let built = steps.step("clippy and build", build::workspace);
     let messages = built.and_then(|messages| meanwhile(steps).map(|()| messages));
-    // Also after a failure, because killing the script would leave its installers running.
+    // Wait even after a failure, because killing the script would leave its installers running.
     let installed = steps.step("test tools", || tools.wait());
     messages.and_then(|messages| installed.map(|()| messages))
 }

@@ -139,7 +139,7 @@ fn command_of(program: &TestBinary) -> Command {
     let mut command = Command::new(&program.path);
     // Tests must not request credentials from the host's instance metadata service.
     command.env("AWS_EC2_METADATA_DISABLED", "true").env("CARGO_MANIFEST_DIR", &program.directory);
-    command.current_dir(&program.directory).stdin(Stdio::null());
+    command.env_remove("MALLOC_CONF").current_dir(&program.directory).stdin(Stdio::null());
     command
 }
 
@@ -256,8 +256,7 @@ fn tally_of(printed: &str) -> Option<Tally> {
 pub(crate) fn printed_by(programs: &[TestBinary], test: &str) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     for program in programs.iter().filter(|program| !program.is_integration) {
-        let output =
-            Command::new(&program.path).args([test, "--nocapture"]).current_dir(&program.directory).output();
+        let output = command_of(program).args([test, "--nocapture"]).output();
         let output = output.with_context(|| format!("failed to start {}", program.path.display()))?;
         let printed = String::from_utf8_lossy(&output.stdout).into_owned();
         let is_frame =

@@ -18,7 +18,7 @@ pub(crate) fn command(program: &str, arguments: &[&str]) -> Command {
     let mut command = Command::new(program);
     // Tests must not request credentials from the host's instance metadata service.
     command.args(arguments).current_dir(root()).env("AWS_EC2_METADATA_DISABLED", "true");
-    // Cargo sets it for rustc, and it would change the memory use of other programs, such as ClickHouse.
+    // Cargo sets it for rustc, and it would change the memory use of other binaries, such as ClickHouse.
     command.env_remove("MALLOC_CONF");
     command
 }
