@@ -1,4 +1,4 @@
-//! TLS with certificate rotation at runtime, and dual-stack listeners ([`listen`]).
+//! TLS with certificate rotation, dual-stack listeners ([`listen`]) and the gRPC server ([`serve`]).
 //!
 //! A server ([`ServerTls`]) and a client ([`ClientTls`]) check their PEM files for each new connection
 //! ([`crate::reread`]). Renewed files apply from then on, existing connections stay open, and an invalid new

@@ -1,4 +1,4 @@
-//! Serves gRPC on accepted connections. Nothing here is generic, so the HTTP/2 server is compiled only once.
+//! Serves gRPC on accepted connections. Nothing here is generic, so callers do not compile an HTTP/2 server.
 
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
