@@ -10,6 +10,7 @@ use siltstone_core::Value;
 use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::ops::Range;
 
 /// Represents a variable in a shape. It is unambiguous, because any run with a digit is a variable and so
@@ -132,23 +133,24 @@ impl FieldName {
         }
         // Bytes that the splitter could not have produced have no fields.
         let Some(shape) = shape_of(pattern) else { return PatternField::Absent };
+        let cutter = TemplateCutter { shape: &shape, last: Cell::default() };
         let mut found = collect(&shape, |keys, value, form| {
             let name = match self.is_named(&shape, keys, form) {
                 NameMatch::No => return None,
                 NameMatch::Always => None,
                 NameMatch::Perhaps => {
-                    let keys = keys.iter().map(|key| TextTemplate::of(&shape, key.clone())).collect();
+                    let keys = keys.iter().map(|key| cutter.template(key.clone())).collect();
                     Some(NameTemplate { form, keys, name: self.name.as_str().into() })
                 }
             };
-            let place = FieldPlace { form, text: TextTemplate::of(&shape, value) };
+            let place = FieldPlace { form, text: cutter.template(value) };
             // Null means no value, and is never a variable.
             (!place.text.is_constant() || form.value(&place.text.shape).is_some()).then_some((name, place))
         });
         if let Some(place) = access::place(&shape, &self.name) {
             found.insert(
                 0,
-                (None, FieldPlace { form: ValueSyntax::Positional, text: TextTemplate::of(&shape, place) }),
+                (None, FieldPlace { form: ValueSyntax::Positional, text: cutter.template(place) }),
             );
         }
         let always = found.iter().rposition(|(name, _)| name.is_none()).unwrap_or(0);
@@ -243,12 +245,30 @@ impl FieldTemplate {
     }
 }
 
-impl TextTemplate {
-    fn of(shape: &[u8], place: Range<usize>) -> Self {
-        let first_slot = shape[..place.start].iter().filter(|byte| **byte == SLOT).count() as u32;
-        Self { shape: shape[place].into(), first_slot }
-    }
+/// Cuts templates from a shape. Slots are counted from the previous cut, because a line can have thousands of
+/// candidate keys.
+struct TemplateCutter<'a> {
+    shape: &'a [u8],
+    /// The start of the previous template, and the number of slots before it.
+    last: Cell<(usize, u32)>,
+}
 
+impl TemplateCutter<'_> {
+    fn template(&self, place: Range<usize>) -> TextTemplate {
+        let slots =
+            |range: Range<usize>| self.shape[range].iter().filter(|byte| **byte == SLOT).count() as u32;
+        let (start, before) = self.last.get();
+        let first_slot = if start <= place.start {
+            before + slots(start..place.start)
+        } else {
+            before - slots(place.start..start)
+        };
+        self.last.set((place.start, first_slot));
+        TextTemplate { shape: self.shape[place].into(), first_slot }
+    }
+}
+
+impl TextTemplate {
     /// Whether a line can have exactly this text here. If so, its runs with digits are the variables, in
     /// order.
     #[must_use]
