@@ -77,3 +77,18 @@ async fn group_without_store_runs_and_reports_no_backups() {
     let (done, status) = group.cli(&["status"]);
     assert!(done && status.contains("failed to publish"), "{status}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopping_all_members_publishes_the_last_write() {
+    let objects = tempfile::tempdir().unwrap();
+    let mut group = Group::start(&[1, 2, 3], &["--store", objects.path().to_str().unwrap()]).await;
+    let leader = group.leader(None).await;
+    published(&group, leader, 1).await;
+    group.put_at_leader("last", b"v").await;
+    let store = DirectoryStore::open(Arc::new(RealDisk), objects.path()).await.unwrap();
+    for member in [1, 2, 3] {
+        group.signal(member, rustix::process::Signal::TERM);
+    }
+    assert_eq!([1, 2, 3].map(|member| group.ended(member)), [Some(0); 3]);
+    assert!(load_backup(&store, None).await.unwrap().settings.contains_key("last"));
+}

@@ -24,6 +24,9 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 
+/// How long a shutdown waits for the object store. Kubernetes kills a pod after 30 s by default.
+const LAST_PUBLISH_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(10);
+
 /// The exit code after a storage failure. Acknowledged writes are safe; others may not be.
 const EXIT_FATAL: i32 = 3;
 
@@ -102,9 +105,10 @@ async fn run_here(config: MemberConfig, out: &mut (dyn Write + Send)) -> Result<
     let node = MetadataNode::start(raft, parts).await?;
     let (stop, stopped) = watch::channel(false);
     let publishing = store.as_ref().map(|_| Arc::new(PublishMonitor::default()));
-    let publisher = store
-        .zip(publishing.clone())
-        .map(|(store, insight)| tokio::spawn(publish(node.clone(), store, publish_config, random, insight)));
+    let (stop_publishing, publishing_stopped) = tokio::sync::oneshot::channel();
+    let publisher = store.zip(publishing.clone()).map(|(store, insight)| {
+        tokio::spawn(publish(node.clone(), store, publish_config, random, insight, publishing_stopped))
+    });
     let serving = ServeConfig { listener, node_id: id, tls, transport, publishing: publishing.clone() };
     let served = tokio::spawn(serve_node(serving, node.clone(), stopped));
     let metrics = metrics_listener.map(|listener| {
@@ -131,7 +135,11 @@ async fn run_here(config: MemberConfig, out: &mut (dyn Write + Send)) -> Result<
         _ = terminate.recv() => None,
         outcome = &mut served => Some(outcome),
     };
-    if let Some(publisher) = &publisher {
+    drop(stop_publishing);
+    if let Some(mut publisher) = publisher {
+        if tokio::time::timeout(LAST_PUBLISH_TIMEOUT, &mut publisher).await.is_err() {
+            tracing::warn!("timed out publishing the manifest before shutting down");
+        }
         publisher.abort();
     }
     if let Some(outcome) = outcome {

@@ -1,12 +1,14 @@
 //! A member's publisher. It starts when the member first becomes leader, and retries while the object store
 //! is unavailable.
 
+use futures::FutureExt;
 use siltstone_core::{FailureLogLimiter, SystemClock};
 use siltstone_metadata_publish::{PublishConfig, PublishMonitor, Publisher, PublisherLeadership};
 use siltstone_raft::MetadataNode;
 use siltstone_store::{ObjectStore, ObjectStoreConfig, StoreOptions};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::sync::oneshot;
 
 /// How often a follower checks whether it has become leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -30,17 +32,24 @@ impl PublisherLeadership for NodeLead {
     }
 }
 
-/// Publishes until the task is dropped.
+/// Publishes until the sender of `stop` is dropped, and once more after that.
 pub(crate) async fn publish(
     node: MetadataNode,
     store: ObjectStoreConfig,
     config: PublishConfig,
     seed: u64,
     insight: Arc<PublishMonitor>,
+    mut stop: oneshot::Receiver<()>,
 ) {
-    let store = open(&node, &store, seed, &insight).await;
+    let store = tokio::select! {
+        store = open(&node, &store, seed, &insight) => store,
+        _ = &mut stop => return,
+    };
     let (client, lead) = (Arc::new(node.clone()), Arc::new(NodeLead(node)));
-    Publisher::new(config, store, client, Arc::new(SystemClock), lead).noting_in(insight).run().await;
+    Publisher::new(config, store, client, Arc::new(SystemClock), lead)
+        .noting_in(insight)
+        .run(stop.map(drop))
+        .await;
 }
 
 async fn open(

@@ -120,16 +120,34 @@ impl Publisher {
         self.insight.clone()
     }
 
-    /// Publishes until the task is dropped, and concurrently watches for a takeover of the store by another
-    /// incarnation.
-    pub async fn run(self) {
+    /// Publishes until `stop` completes, and once more after that. Concurrently watches for a takeover of the
+    /// store by another incarnation.
+    pub async fn run(mut self, stop: impl Future<Output = ()>) {
         let (store, client, lead) = (self.store.clone(), self.client.clone(), self.lead.clone());
         let watch = SuccessorWatch { store, client, lead, insight: self.insight.clone() };
-        futures::future::join(watch.run(), self.publish()).await;
+        tokio::select! {
+            _ = futures::future::join(watch.run(), self.publish()) => {}
+            () = stop => {}
+        }
+        if let Err(error) = self.publish_last().await {
+            tracing::warn!(%error, "failed to publish the manifest before shutting down");
+        }
+    }
+
+    /// Needs no quorum, because the other members may be stopping too.
+    async fn publish_last(&mut self) -> Result<(), PublishError> {
+        let manifest = self.client.manifest();
+        match &mut self.term {
+            Some(term) if self.lead.leads() && term.is_behind(&manifest) => {
+                check_owner(self.store.as_ref(), self.client.incarnation()).await?;
+                term.publish(manifest).await.map(drop)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Failures are recorded and retried with backoff. They never block the group.
-    async fn publish(mut self) {
+    async fn publish(&mut self) {
         let (mut wait, mut failure_log) = (self.config.tick, FailureLogLimiter::default());
         loop {
             tokio::time::sleep(wait).await;

@@ -13,7 +13,11 @@ use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataCli
 use siltstone_store::{ObjectKey, ObjectStore};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::Instant;
+
+/// The minimum interval between roots that are published for deletes, so that a series of them shares one.
+const DELETE_GAP: Duration = Duration::from_secs(5);
 
 /// The result of publishing a root.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -44,6 +48,18 @@ struct BaseRoot {
     published: Arc<PublishedRoot>,
     /// The root's manifest, or `None` if another epoch published it.
     manifest: Option<Manifest>,
+}
+
+impl BaseRoot {
+    /// Whether restoring this root would bring deleted entries back.
+    fn lacks_a_delete_of(&self, manifest: &Manifest) -> bool {
+        manifest.delete_requests.values().filter(|request| request.changed_at > self.key.version).any(
+            |request| {
+                let known = self.manifest.as_ref().and_then(|base| base.delete_requests.get(&request.id));
+                known.is_none_or(|known| known.rows != request.rows)
+            },
+        )
+    }
 }
 
 impl PublisherEpoch {
@@ -99,7 +115,13 @@ impl PublisherEpoch {
         let waited = |limit| self.published_at.is_none_or(|at| at.elapsed() >= limit);
         let by_size = passed >= self.config.positions_max && waited(self.config.gap);
         let by_time = passed > 0 && waited(self.config.every);
-        by_size || by_time || self.waits_for_root(manifest)
+        let by_delete = waited(self.config.gap.min(DELETE_GAP)) && base.lacks_a_delete_of(manifest);
+        by_size || by_time || by_delete || self.waits_for_root(manifest)
+    }
+
+    /// Whether the log has advanced since the newest root.
+    pub(super) fn is_behind(&self, manifest: &Manifest) -> bool {
+        self.base.as_ref().is_none_or(|base| manifest.version > base.key.version)
     }
 
     /// Returns whether a requested backup is not yet covered by the base.

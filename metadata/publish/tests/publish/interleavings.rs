@@ -342,7 +342,7 @@ async fn run(seed: u64) -> (u64, u64, u64) {
         tasks.spawn(async move { member.follow().await });
         insights.push(publisher.insight());
         leads.push(lead);
-        tasks.spawn(publisher.run());
+        tasks.spawn(publisher.run(std::future::pending()));
     }
     let (changing, backing_up) = (world.clone(), world.clone());
     tasks.spawn(async move { changing.change().await });

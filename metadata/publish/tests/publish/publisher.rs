@@ -2,6 +2,7 @@
 
 use crate::support::{Group, LIFE, TestLead, contents, eager};
 use siltstone_core::{ErrorKind, Incarnation};
+use siltstone_format::command::{COMMAND_VERSION, CommandBody, CommitDelete, DeleteTarget};
 use siltstone_format::snapshot::{PublishedRoot, ShardOrigin, ShardRef};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_metadata_publish::{
@@ -237,7 +238,7 @@ async fn unavailable_store_is_reported_and_retried() {
     store.inject(FaultRule::new(FaultEffect::Fail(outage())));
     let (publisher, lead) = group.publisher(eager());
     let insight = publisher.insight();
-    let running = tokio::spawn(publisher.run());
+    let running = tokio::spawn(publisher.run(std::future::pending()));
     tokio::time::sleep(Duration::from_secs(300)).await;
     let state = insight.state();
     assert!((5..30).contains(&state.failures), "{} failures in five minutes", state.failures);
@@ -284,7 +285,7 @@ async fn busy_leader_promptly_detects_being_superseded() {
     claim_first(store.as_ref(), LIFE, 0).await.expect("the founder");
     store.inject(FaultRule::new(FaultEffect::Delay(Duration::from_secs(600))).on(StoreOperation::Put));
     let (publisher, lead) = group.publisher(PublishConfig::default());
-    let running = tokio::spawn(publisher.run());
+    let running = tokio::spawn(publisher.run(std::future::pending()));
     tokio::time::sleep(Duration::from_secs(60)).await;
     assert_eq!(*lead.rejection.lock(), None);
     claim_next(store.as_ref(), 0, 9).await.expect("a restore elsewhere");
@@ -450,4 +451,25 @@ async fn a_damaged_newest_root_is_replaced_by_the_next_leader() {
         "a root that is kept and can't be read is not passed over in silence"
     );
     assert_eq!(load_backup(group.store.as_ref(), None).await.expect("a manifest"), group.manifest());
+}
+
+#[tokio::test(start_paused = true)]
+async fn delete_is_published_within_seconds_but_other_changes_wait() {
+    let group = Group::in_memory();
+    group.metadata.apply(CommandBody::RaiseVersion { version: COMMAND_VERSION }).await.unwrap();
+    let namespace = group.metadata.create_namespace("shop").await.unwrap();
+    let (mut publisher, _) = group.publisher(PublishConfig::default());
+    publisher.round().await.expect("a root");
+    let mut published_soon = async || {
+        tokio::time::advance(Duration::from_secs(5)).await;
+        publisher.round().await.expect("a round");
+        load_backup(group.store.as_ref(), None).await.expect("a manifest")
+    };
+    group.metadata.create_namespace("bank").await.unwrap();
+    assert!(published_soon().await.namespace_by_name("bank").is_none());
+    let delete = CommitDelete { id: 1, namespace, purge_within_ms: 60_000, target: DeleteTarget::Namespace };
+    group.metadata.apply(CommandBody::CommitDelete(delete)).await.unwrap();
+    assert!(published_soon().await.namespace_by_name("shop").is_none());
+    group.metadata.create_namespace("later").await.unwrap();
+    assert!(published_soon().await.namespace_by_name("later").is_none());
 }
