@@ -65,11 +65,13 @@ export const quoted = (text) => `"${text.replace(/["\\]/g, "\\$&")}"`;
 export const fieldName = (name) => (/^[a-z_@][\w./@-]*$/i.test(name) ? name : quoted(name));
 
 /**
- * Builds a field filter. An unquoted value also matches the number.
+ * Builds a field filter. Quotes match only the whole value, but no number or boolean.
  * @type {(name: string, value: string) => string}
  */
-export const condition = (name, value) =>
-  `${fieldName(name)}:${/^[\w.@+-]+$/.test(value) ? value : quoted(value)}`;
+export const condition = (name, value) => {
+  const unquoted = TAGS.includes(name) ? /^[\w.@+-]+$/ : /^([+-]?\d+(\.\d+)?(e[+-]?\d+)?|true|false)$/;
+  return `${fieldName(name)}:${unquoted.test(value) ? value : quoted(value)}`;
+};
 
 /** Like `condition`, but quotes the name of a line's field that would be mistaken for a reserved one. */
 export function fieldCondition(

@@ -287,7 +287,7 @@ def test_a_filter_narrows_every_alternative(page: Page, server: Server) -> None:
     visit(page, namespace="either", query="disk || link")
     page.locator("summary").filter(has_text="link down").click()
     page.get_by_role("button", name="Only this job").click()
-    assert settled(page)["query"] == "(disk || link) job:a"
+    assert settled(page)["query"] == '(disk || link) job:"a"'
     expect(page.locator("summary")).to_have_count(2)
 
 

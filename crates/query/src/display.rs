@@ -16,6 +16,23 @@ use siltstone_core::{Severity, analyze};
 use std::fmt::{self, Display as _, Write as _};
 use std::ops::Bound;
 
+impl Expr {
+    /// Returns a condition on a field that is printed without quotes if its value allows that.
+    #[must_use]
+    pub fn plainly_written(field: Field, predicate: Predicate) -> Self {
+        let is_unquoted = match &predicate {
+            Predicate::Equals(literal) => literal.is_bare() && is_plain(&literal.text),
+            Predicate::Prefix(prefix) => is_plain(prefix),
+            _ => true,
+        };
+        if is_unquoted && has_words(&field, &predicate) {
+            Self::FieldOrWords(field, predicate)
+        } else {
+            Self::Field(field, predicate)
+        }
+    }
+}
+
 impl fmt::Display for Expr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -23,10 +40,15 @@ impl fmt::Display for Expr {
             Self::Nothing => f.write_str("NOT *"),
             Self::And(parts) => joined(f, parts, " AND "),
             Self::Or(parts) => joined(f, parts, " OR "),
-            Self::Not(part) => {
-                f.write_str("NOT ")?;
-                operand(f, part)
-            }
+            Self::Not(part) => match &**part {
+                Self::Field(field, predicate) if needs_inequality(field, predicate) => {
+                    inequality(f, field, predicate)
+                }
+                _ => {
+                    f.write_str("NOT ")?;
+                    operand(f, part)
+                }
+            },
             Self::Text(text) => text.fmt(f),
             Self::Contains(Needle { text, ignores_case }) => {
                 f.write_str(if *ignores_case { "contains_any_case(" } else { "contains(" })?;
@@ -42,13 +64,82 @@ impl fmt::Display for Expr {
                 write!(f, "{part}^{}", boost.factor())
             }
             Self::Boost(part, boost) => write!(f, "({part})^{}", boost.factor()),
+            Self::Field(
+                field @ Field::Attribute(_),
+                Predicate::Equals(Literal { text, number: Some(_), .. }),
+            ) => {
+                write!(f, "{field}:[{text}]")
+            }
+            Self::Field(field, predicate) if needs_inequality(field, predicate) => {
+                f.write_str("NOT ")?;
+                inequality(f, field, predicate)
+            }
+            Self::Field(field @ Field::Attribute(_), Predicate::Equals(literal)) => {
+                write!(f, "{field}:")?;
+                quoted(f, &literal.text)
+            }
+            Self::Field(field @ Field::Attribute(_), Predicate::Prefix(prefix)) => {
+                write!(f, "{field}:")?;
+                quoted(f, prefix)?;
+                f.write_str("*")
+            }
             Self::Field(field, predicate) => predicate_of(f, &field.to_string(), predicate),
+            Self::FieldOrWords(field, predicate) => {
+                write!(f, "{field}:")?;
+                unquoted(f, predicate)
+            }
             Self::Severity(first, last) => severity(f, *first, *last),
             Self::Time(range) => range.fmt(f),
             Self::Patterns(hashes) => patterns(f, hashes),
             Self::Namespace(predicate) => predicate_of(f, "namespace", predicate),
         }
     }
+}
+
+/// Whether an unquoted `field:value` also matches words.
+pub(crate) fn has_words(field: &Field, predicate: &Predicate) -> bool {
+    matches!(field, Field::Attribute(_)) && predicate.words().is_some()
+}
+
+/// Whether the whole value is compared with `!=`, because quotes would change the predicate.
+fn needs_inequality(field: &Field, predicate: &Predicate) -> bool {
+    let is_text = matches!(
+        predicate,
+        Predicate::Equals(Literal { number: None, truth: None, .. }) | Predicate::Prefix(_)
+    );
+    !is_text && has_words(field, predicate)
+}
+
+fn inequality(f: &mut fmt::Formatter<'_>, field: &Field, predicate: &Predicate) -> fmt::Result {
+    match field {
+        Field::Attribute(name) if ["and", "or", "not"].iter().any(|word| word.eq_ignore_ascii_case(name)) => {
+            quoted(f, name)?
+        }
+        _ => field.fmt(f)?,
+    }
+    f.write_str("!=")?;
+    unquoted(f, predicate)
+}
+
+/// Writes the value of a predicate that has [words](Predicate::words), with escapes instead of quotes.
+fn unquoted(f: &mut fmt::Formatter<'_>, predicate: &Predicate) -> fmt::Result {
+    let (text, suffix) = match predicate {
+        Predicate::Equals(literal) => (literal.text.as_str(), ""),
+        Predicate::Prefix(prefix) => (prefix.as_str(), "*"),
+        Predicate::Network(network) => return f.write_str(network.as_str()),
+        Predicate::Matches(matcher) => return value_matcher(f, matcher),
+        _ => return Ok(()),
+    };
+    // These would start a regular expression, a URL or a path such as `std::io`.
+    let is_ambiguous = text.ends_with('/') || text.starts_with("//") || text.starts_with(':');
+    for (at, character) in text.char_indices() {
+        let is_separator = matches!(character, '/' | ':') && (at > 0 || !is_ambiguous);
+        if !is_separator && !is_plain_character(character) {
+            f.write_char('\\')?;
+        }
+        f.write_char(character)?;
+    }
+    f.write_str(suffix)
 }
 
 fn patterns(f: &mut fmt::Formatter<'_>, hashes: &[PatternHash]) -> fmt::Result {
@@ -255,9 +346,15 @@ impl fmt::Display for Literal {
 
 /// Writes a value, with quotes only if necessary.
 fn value(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
-    let is_plain =
-        |character: char| character.is_alphanumeric() || matches!(character, '.' | '_' | '-' | '+' | '@');
-    if !text.is_empty() && text.chars().all(is_plain) { f.write_str(text) } else { quoted(f, text) }
+    if is_plain(text) { f.write_str(text) } else { quoted(f, text) }
+}
+
+fn is_plain(text: &str) -> bool {
+    !text.is_empty() && text.chars().all(is_plain_character)
+}
+
+fn is_plain_character(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '.' | '_' | '-' | '+' | '@')
 }
 
 pub(crate) fn quoted(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {

@@ -42,6 +42,9 @@ pub enum Expr {
     Regex(LineRegex),
     /// The part holds, and the BM25 weights of its terms are multiplied.
     Boost(#[serde(deserialize_with = "crate::serial::nested")] Box<Expr>, Boost),
+    /// An unquoted `name:value`. Like [`Expr::Field`], but a prose attribute (see [`Text`]) also matches if
+    /// it contains the [words](Predicate::words): `stack_trace:ConnectException`.
+    FieldOrWords(Field, Predicate),
 }
 
 /// A factor of 0 or more, in thousandths.
@@ -70,7 +73,8 @@ impl Boost {
 /// They are matched against the body and every prose attribute
 /// (`siltstone_core::analyze::AttributeTextPolicy`): exception text and any value with a space or a line
 /// break, but not the names of services, pods and hosts. A phrase must occur within one of them. BM25 scores
-/// only the body, so a token that occurs only in an attribute matches but adds nothing to the score.
+/// only the body, so a token that occurs only in an attribute matches but adds nothing to the score. The same
+/// holds for a token that the body has only once it is `siltstone_core::analyze::unescaped`.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Text {
     /// The entry has this token.
@@ -100,9 +104,6 @@ pub enum Field {
 }
 
 /// A comparison with a field's value. An entry without the field matches none of them.
-///
-/// For a prose attribute (see [`Text`]), a value or prefix is also matched as words within the text:
-/// `stack_trace:ConnectException`.
 ///
 /// An attribute or body field whose text is a JSON array also matches if one of its elements does. The
 /// members of objects in the array `items` are values of fields such as `items.sku`.

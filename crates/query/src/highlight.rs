@@ -53,7 +53,8 @@ impl Highlighter<'_> {
             Expr::Not(_) if is_required => Some(true),
             Expr::Not(part) => self.collect(part, false, &mut Vec::new()).map(|holds| !holds),
             Expr::Boost(part, _) => self.collect(part, is_required, &mut found),
-            Expr::Field(Field::Attribute(name), predicate) => {
+            Expr::Field(Field::Attribute(name), predicate)
+            | Expr::FieldOrWords(Field::Attribute(name), predicate) => {
                 found.extend(self.of_field(name, predicate));
                 (!found.is_empty()).then_some(true)
             }

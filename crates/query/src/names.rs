@@ -100,7 +100,8 @@ impl Query {
         let spaced = self.names.iter().filter(|used| used.written == NameSyntax::Spaced);
         let spaced: Vec<_> =
             spaced.map(|used| (used.name.as_str(), &self.text[used.span.start..used.span.end])).collect();
-        read_as_text(&self.expr, &names, &spaced, matches!(missing, MissingFields::SoFar(_))).simplify()
+        let or_field = matches!(missing, MissingFields::SoFar(_));
+        self.expr.map_clauses(&|clause| read_as_text(clause, &names, &spaced, or_field)).simplify()
     }
 
     /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
@@ -182,13 +183,11 @@ impl Query {
 /// Rewrites `NAME:VALUE` for these names as text or, with `or_field`, as text or field. Comparisons are
 /// rewritten only if `spaced` has their text.
 fn read_as_text(expr: &Expr, names: &BTreeSet<&str>, spaced: &[(&str, &str)], or_field: bool) -> Expr {
-    let rewrite = |part: &Expr| read_as_text(part, names, spaced, or_field);
     match expr {
-        Expr::And(all) => Expr::And(all.iter().map(rewrite).collect()),
-        Expr::Or(all) => Expr::Or(all.iter().map(rewrite).collect()),
-        Expr::Not(part) => Expr::Not(Box::new(rewrite(part))),
-        Expr::Boost(part, boost) => Expr::Boost(Box::new(rewrite(part)), *boost),
-        Expr::Field(Field::Attribute(name), predicate) if names.contains(name.as_str()) => {
+        Expr::Field(Field::Attribute(name), predicate)
+        | Expr::FieldOrWords(Field::Attribute(name), predicate)
+            if names.contains(name.as_str()) =>
+        {
             let words = |written: &str| text_of(written).map(Expr::Text);
             let texts: Vec<Expr> = match predicate {
                 Predicate::Equals(literal) => Vec::from_iter(words(&format!("{name}:{}", literal.text))),

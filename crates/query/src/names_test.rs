@@ -126,7 +126,7 @@ fn finds(expr: &Expr, line: &[String]) -> bool {
         Expr::Text(Text::Span(query)) => !query.find(line).is_empty(),
         Expr::Boost(part, _) => finds(part, line),
         // No entry has a field.
-        Expr::Field(..) => false,
+        Expr::Field(..) | Expr::FieldOrWords(..) => false,
         other => panic!("{other} is no text"),
     }
 }

@@ -1,11 +1,26 @@
 //! Evaluates a predicate on one text. Not handled here: numbers, arrays and words within prose, which the
 //! indexer adds for attributes.
 
-use crate::expr::Predicate;
-use crate::words::tokens_of;
+use crate::expr::{Predicate, Text};
+use crate::words::{text_of, tokens_of};
 use std::ops::RangeBounds;
 
 impl Predicate {
+    /// Returns what [`Expr::FieldOrWords`](crate::Expr::FieldOrWords) searches for within a longer value.
+    #[must_use]
+    pub fn words(&self) -> Option<Text> {
+        match self {
+            Self::Equals(literal) => text_of(&literal.text),
+            Self::Network(network) => text_of(network.as_str()),
+            Self::Prefix(prefix) => match text_of(prefix)? {
+                Text::Term(word) => Some(Text::Prefix(word)),
+                _ => None,
+            },
+            Self::Matches(matcher) => Some(Text::Matching(matcher.clone())),
+            Self::Exists | Self::Range(..) | Self::Span(_) | Self::Quantity(_) | Self::TextRange(..) => None,
+        }
+    }
+
     /// Whether a tag or a namespace name matches. It is never treated as a number.
     #[must_use]
     pub fn matches_text(&self, text: &str) -> bool {

@@ -43,18 +43,40 @@ impl Expr {
     /// the result is simplified.
     #[must_use]
     pub fn fold_namespace(&self, name: &str) -> Self {
-        self.replace_namespaces(name).simplify()
-    }
-
-    fn replace_namespaces(&self, name: &str) -> Self {
-        match self {
-            Self::And(parts) => Self::And(parts.iter().map(|part| part.replace_namespaces(name)).collect()),
-            Self::Or(parts) => Self::Or(parts.iter().map(|part| part.replace_namespaces(name)).collect()),
-            Self::Not(part) => Self::Not(Box::new(part.replace_namespaces(name))),
-            Self::Boost(part, boost) => Self::Boost(Box::new(part.replace_namespaces(name)), *boost),
+        let fold = |clause: &Self| match clause {
             Self::Namespace(predicate) if predicate.matches_text(name) => Self::All,
             Self::Namespace(_) => Self::Nothing,
             other => other.clone(),
+        };
+        self.map_clauses(&fold).simplify()
+    }
+
+    /// Returns the expression as if all its values were quoted, except that numbers stay numbers.
+    #[must_use]
+    pub fn with_whole_values(&self) -> Self {
+        self.map_clauses(&|clause| match clause {
+            Self::FieldOrWords(field, predicate) => Self::Field(field.clone(), predicate.clone()),
+            other => other.clone(),
+        })
+    }
+
+    /// Replaces every part that has no parts of its own.
+    pub(crate) fn map_clauses(&self, map: &dyn Fn(&Self) -> Self) -> Self {
+        match self {
+            Self::And(parts) => Self::And(parts.iter().map(|part| part.map_clauses(map)).collect()),
+            Self::Or(parts) => Self::Or(parts.iter().map(|part| part.map_clauses(map)).collect()),
+            Self::Not(part) => Self::Not(Box::new(part.map_clauses(map))),
+            Self::Boost(part, boost) => Self::Boost(Box::new(part.map_clauses(map)), *boost),
+            clause => map(clause),
+        }
+    }
+
+    /// Returns the parts that have no parts of their own, in order.
+    #[must_use]
+    pub fn clauses(&self) -> Vec<&Self> {
+        match self.parts() {
+            [] => vec![self],
+            parts => parts.iter().flat_map(Self::clauses).collect(),
         }
     }
 

@@ -3,6 +3,19 @@
 use crate::expr::Text;
 use siltstone_core::analyze;
 
+impl Text {
+    /// Whether it may match a body only once that is [unescaped](analyze::unescaped). The fragments of a word
+    /// keep its ASCII prefix.
+    #[must_use]
+    pub fn may_span_escapes(&self) -> bool {
+        match self {
+            Self::Term(word) | Self::Prefix(word) => !word.is_ascii(),
+            Self::Phrase(words) => words.iter().any(|word| !word.is_ascii()),
+            Self::Matching(_) | Self::Span(_) => true,
+        }
+    }
+}
+
 /// The tokens of a text.
 pub(crate) fn tokens_of(text: &str) -> Vec<String> {
     let mut tokens = Vec::new();

@@ -171,6 +171,8 @@ fn leaf() -> impl Strategy<Value = Expr> {
         tag_predicate().prop_map(Expr::Namespace),
         (any_text(), prop_oneof![predicate(), bounds()])
             .prop_map(|(name, predicate)| Expr::Field(Field::Attribute(name), predicate)),
+        (any_text(), predicate())
+            .prop_map(|(name, predicate)| Expr::plainly_written(Field::Attribute(name), predicate)),
         Just(Expr::Severity(Severity::UNSPECIFIED, Severity::UNSPECIFIED)),
         (1..=24_u8, 1..=24_u8).prop_map(|(left, right)| Expr::Severity(
             Severity::from_number(left.min(right)),

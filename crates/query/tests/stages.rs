@@ -89,10 +89,10 @@ fn spellings_have_one_canonical_text() {
 fn where_on_entries_is_part_of_the_filter() {
     for (text, filter) in [
         ("a OR b | where status >= 500", "(a OR b) status>=500"),
-        ("| where pod = web and not \"x y\" < -5 or code != 7", "pod:web -\"x y\"<-5 OR -code:7"),
+        ("| where pod = web and not \"x y\" < -5 or code != 7", "pod:web -\"x y\"<-5 OR -code:[7]"),
         (
             "| where status:(>= 500 or 404) | where level == error timeout",
-            "status:(>=500 OR 404) level:error timeout",
+            "status:(>=500 OR 404) level:\"error\" timeout",
         ),
     ] {
         let parsed = query(text);

@@ -46,7 +46,7 @@ fn values_become_literals() {
         (
             "$n a:($n OR 1) b>$n c:{-9 TO $n] | where d < $n",
             vec![number(Number::Int(-5))],
-            "5 (a:-5 OR a:1) b>-5 c:{-9 TO -5] d<-5",
+            "5 (a:[-5] OR a:1) b>-5 c:{-9 TO -5] d<-5",
         ),
         (
             "| stats count() as c | where c > $n | limit $n",
@@ -59,7 +59,7 @@ fn values_become_literals() {
             vec![text("a, b")],
             "-\"a b\" span_near(\"a b\", b, 2) contains(\"a, b\") \"a b\"~1^2",
         ),
-        ("a > $n b!=$n", vec![number(Number::Float(-1e-7))], "a>-1e-7 -b:-1e-7"),
+        ("a > $n b!=$n", vec![number(Number::Float(-1e-7))], "a>-1e-7 -b:[-1e-7]"),
         ("severity>=$t", vec![text("warn")], "severity>=warn"),
     ] {
         let (actual, expected) = (bound(query, &values), parse(expected, &OPTIONS).unwrap());
@@ -208,4 +208,11 @@ proptest! {
             prop_assert!(error.render().contains('^'));
         }
     }
+}
+
+#[test]
+fn a_bound_number_matches_only_whole_values() {
+    let filter = bound("a:$n b:($n OR c) msg:$n pod:$n d>$n", &[number(Number::Int(-7))]).expr;
+    let expected = r"a:[-7] b:([-7] OR c) msg:-7 pod:-7 d>-7";
+    assert_eq!(filter, parse(expected, &OPTIONS).unwrap().expr);
 }

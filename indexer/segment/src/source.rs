@@ -32,6 +32,7 @@ pub(crate) enum Derived {
     ShortestRows,
     PatternsByHash,
     ContextPatterns,
+    EscapedRows,
     FieldNames,
     AttributeNames,
     /// The patterns that may have a field.

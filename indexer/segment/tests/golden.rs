@@ -193,7 +193,7 @@ fn storage_version_1_still_writes_the_golden_segment_of_version_2() {
 fn check_with_prose(source: &dyn Leaf) {
     check(source);
     let trace = |text: &str| {
-        Expr::Field(Field::Attribute("stack_trace".to_owned()), Predicate::Equals(Literal::bare(text)))
+        Expr::FieldOrWords(Field::Attribute("stack_trace".to_owned()), Predicate::Equals(Literal::bare(text)))
     };
     for expr in [
         term("error"),

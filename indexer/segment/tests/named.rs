@@ -132,7 +132,8 @@ impl Declared {
                 let is_optional = has_other_words && matches!(text, Text::Term(_)) && found.contains(&None);
                 found.into_iter().flatten().reduce(|any, one| any || one).filter(|_| !is_optional)
             }
-            Expr::Field(Field::Attribute(name), predicate) => {
+            Expr::Field(Field::Attribute(name), predicate)
+            | Expr::FieldOrWords(Field::Attribute(name), predicate) => {
                 let values = || referee::values_of(row, name).into_iter();
                 match (
                     self.texts.iter().find(|(field, _)| field == name),

@@ -32,11 +32,13 @@ mod context;
 mod cut;
 mod offsets;
 mod prose;
+mod unescape;
 
 pub use characters::{continues_word, is_whole_word};
 pub use context::{SlotContexts, VariableReader, has_context};
 pub use offsets::tokens_with_offsets;
 pub use prose::AttributeTextPolicy;
+pub use unescape::unescaped;
 
 use crate::pattern::{PatternPiece, Split, pieces, split};
 use context::{PatternElement, parts_in_context};

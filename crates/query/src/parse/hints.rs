@@ -52,10 +52,16 @@ pub(super) fn of_predicate(name: &FieldName, predicate: &Predicate, span: Span, 
         && prefix.chars().all(|character| character.is_ascii_digit() || character == '.')
         && Number::from_text(prefix).is_some()
     {
-        let text = format!(
-            "{}:{prefix}* only matches text: to compare numbers, use {}>={prefix}",
-            name.text, name.text
-        );
+        let name = &name.text;
+        let text = if prefix.contains('.') {
+            format!("{name}:{prefix}* only matches text: to compare numbers, use {name}>={prefix}")
+        } else {
+            // Most such numbers are HTTP statuses.
+            let digits = "?".repeat(3_usize.saturating_sub(prefix.len()).max(1));
+            format!(
+                "{name}:{prefix}* only matches text: for numbers, write one ? per digit: {name}:{prefix}{digits}"
+            )
+        };
         hints.push(Hint { span, text });
     }
 }

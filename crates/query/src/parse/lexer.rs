@@ -88,6 +88,7 @@ impl Lexer<'_> {
                     text: name,
                     is_quoted: true,
                     written: NameSyntax::Quoted,
+                    has_equals_sign: false,
                     span: self.cursor.span_from(start),
                 };
                 if !is_colon_of_text(self.cursor.rest())
@@ -176,7 +177,7 @@ impl Lexer<'_> {
             (false, false) if !is_negated => NameSyntax::Spaced,
             _ => NameSyntax::Quoted,
         };
-        let name = FieldName { text, is_quoted, written, span };
+        let name = FieldName { text, is_quoted, written, has_equals_sign: is_match, span };
         if is_negated {
             self.push(Token::Not("NOT"), start);
         }
@@ -321,7 +322,13 @@ impl Lexer<'_> {
         let span = self.cursor.span_from(start);
         match self.comparison_after_name() {
             Some(comparison) => Ok(Some((
-                FieldName { text: name.to_owned(), is_quoted: false, written: NameSyntax::Bare, span },
+                FieldName {
+                    text: name.to_owned(),
+                    is_quoted: false,
+                    written: NameSyntax::Bare,
+                    has_equals_sign: false,
+                    span,
+                },
                 comparison,
             ))),
             None => {
@@ -398,6 +405,14 @@ impl Lexer<'_> {
         let start = self.cursor.at;
         let is_lower_included = self.cursor.next() == Some('[');
         let lower = self.edge(is_lower_included)?;
+        if let Some(only) = &lower
+            && is_lower_included
+            && only.text.as_deref().and_then(crate::Number::from_text).is_some()
+            && self.cursor.peek() == Some(']')
+        {
+            self.cursor.next();
+            return Ok(RangeValue { lower: only.clone(), upper: only.clone() });
+        }
         self.cursor.skip_space();
         let has_separator = self.cursor.eat("TO") && self.cursor.peek().is_some_and(char::is_whitespace);
         let mut upper = if has_separator { self.edge(true)? } else { None };

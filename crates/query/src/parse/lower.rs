@@ -5,7 +5,8 @@ use super::error::{ParseProblem, Span};
 use super::terms::TermCompiler;
 use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word, WordForm};
 use super::{Hint, ParseOptions, hints, near, network_of, time_range};
-use crate::expr::{Expr, Field, Number, Predicate, Text};
+use crate::display::has_words;
+use crate::expr::{Expr, Field, Literal, Number, Predicate, Text};
 use crate::names::{NameUse, read_into};
 use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
@@ -125,7 +126,7 @@ impl Lowerer<'_> {
                     written,
                     span: Span { start: name.span.start, end: clause.span.end },
                 });
-                Ok(Expr::Field(Field::Attribute(name.text.clone()), predicate))
+                Ok(attribute_condition(clause, name, predicate))
             }
         }
     }
@@ -150,10 +151,9 @@ impl Lowerer<'_> {
             _ => None,
         };
         Ok(match read {
-            Some(read) if clause.comparison == Comparison::Match => Some(Expr::Or(vec![
-                Expr::Field(Field::Attribute(name.text.clone()), self.attribute(clause, name)?),
-                read,
-            ])),
+            Some(read) if clause.comparison == Comparison::Match => {
+                Some(Expr::Or(vec![attribute_condition(clause, name, self.attribute(clause, name)?), read]))
+            }
             // Attributes support ordering only for numbers.
             read => read,
         })
@@ -234,7 +234,10 @@ impl Lowerer<'_> {
                 return Ok(network_of(&written).map_or(equals, Predicate::Network));
             }
             (Some(predicate), ..) => return Ok(predicate),
-            (None, Value::Range(range), _) => (bound(&range.lower), bound(&range.upper)),
+            (None, Value::Range(range), _) => match range.only_number() {
+                Some(number) => return Ok(Predicate::Equals(Literal::bare(number))),
+                None => (bound(&range.lower), bound(&range.upper)),
+            },
             (None, _, Comparison::Above) => (Bound::Excluded(written.as_str()), Bound::Unbounded),
             (None, _, Comparison::Below) => (Bound::Unbounded, Bound::Excluded(written.as_str())),
             (None, _, Comparison::AtMost) => (Bound::Unbounded, Bound::Included(written.as_str())),
@@ -258,6 +261,17 @@ impl Lowerer<'_> {
                 check_order(lower, upper, Ord::cmp, clause.span).map(|()| Predicate::Quantity(range))
             }
         }
+    }
+}
+
+/// Only an unquoted value after a colon also matches words.
+fn attribute_condition(clause: &Clause, name: &FieldName, predicate: Predicate) -> Expr {
+    let field = Field::Attribute(name.text.clone());
+    let is_unquoted = matches!(clause.value, Value::Word(Word { is_quoted: false, .. }));
+    if is_unquoted && !name.has_equals_sign && has_words(&field, &predicate) {
+        Expr::FieldOrWords(field, predicate)
+    } else {
+        Expr::Field(field, predicate)
     }
 }
 

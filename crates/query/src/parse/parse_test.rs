@@ -47,7 +47,17 @@ fn prefix(token: &str) -> Expr {
     Expr::Text(Text::Prefix(token.to_owned()))
 }
 
+/// An unquoted `name:value`.
 fn attribute(name: &str, predicate: Predicate) -> Expr {
+    match predicate {
+        Predicate::Equals(_) | Predicate::Prefix(_) => {
+            Expr::FieldOrWords(Field::Attribute(name.to_owned()), predicate)
+        }
+        _ => whole(name, predicate),
+    }
+}
+
+fn whole(name: &str, predicate: Predicate) -> Expr {
     Expr::Field(Field::Attribute(name.to_owned()), predicate)
 }
 
@@ -139,10 +149,10 @@ fn tags_and_attributes_are_compared_as_a_whole() {
     assert_eq!(expr("k8s.node/name:n-1"), attribute("k8s.node/name", equals("n-1")));
     assert_eq!(expr("image:nginx:1.25"), attribute("image", equals("nginx:1.25")));
     assert_eq!(expr("status:500"), attribute("status", equals("500")));
-    assert_eq!(expr("status:\"500\""), attribute("status", Predicate::Equals(Literal::quoted("500"))));
+    assert_eq!(expr("status:\"500\""), whole("status", Predicate::Equals(Literal::quoted("500"))));
     assert_eq!(expr("\"weird name\":x"), attribute("weird name", equals("x")));
     assert_eq!(expr("\"severity\":x"), attribute("severity", equals("x")), "names in quotes are attributes");
-    assert_eq!(expr("route:\"/a b\"*"), attribute("route", Predicate::Prefix("/a b".to_owned())));
+    assert_eq!(expr("route:\"/a b\"*"), whole("route", Predicate::Prefix("/a b".to_owned())));
     assert_eq!(expr(r"user:a\ b\*"), attribute("user", equals("a b*")));
     assert_eq!(expr("delta:-5"), attribute("delta", equals("-5")));
     assert_eq!(expr("-pod:*"), not(Expr::Field(Field::Pod, Predicate::Exists)));
@@ -256,7 +266,7 @@ fn level_and_message_aliases_match_in_any_location() {
     let predicate = Predicate::Equals(Literal::quoted("not found"));
     assert_eq!(
         expr("message:\"not found\""),
-        Expr::Or(vec![attribute("message", predicate), phrase(&["not", "found"])])
+        Expr::Or(vec![whole("message", predicate), phrase(&["not", "found"])])
     );
     assert_eq!(
         expr("msg:conn*"),
@@ -357,7 +367,10 @@ fn hints_flag_likely_mistakes() {
         hint("timeout | refused | declined"),
         "| is ignored as punctuation: use OR to match either term"
     );
-    assert_eq!(hint("status:5*"), "status:5* only matches text: to compare numbers, use status>=5");
+    assert_eq!(
+        hint("status:5*"),
+        "status:5* only matches text: for numbers, write one ? per digit: status:5??"
+    );
     assert_eq!(
         hint("ERROR"),
         "ERROR is read as a search term: severity:error finds every entry of that level"
@@ -473,4 +486,35 @@ fn object_end_scan_takes_linear_time() {
     let begun = cpu_time::ThreadTime::now();
     assert!(parse(&text, &ParseOptions { now_ns: 0 }).is_err());
     assert!(begun.elapsed() < std::time::Duration::from_secs(1));
+}
+
+#[test]
+fn only_an_unquoted_value_after_a_colon_matches_words() {
+    let ann = || whole("user", equals("Ann"));
+    for text in [r#"user:"Ann""#, r#"user:("Ann")"#, "| where user = Ann", "| where user == (Ann)"] {
+        assert_eq!(expr(text), ann(), "{text}");
+    }
+    assert_eq!(expr("user!=Ann"), not(ann()));
+    assert_eq!(expr("user:[7]"), whole("user", equals("7")));
+    assert_eq!(expr("| where user:Ann"), attribute("user", equals("Ann")));
+    assert_eq!(expr("a (user:Ann OR -n:7)").with_whole_values(), expr(r#"a (user:"Ann" OR n!=7)"#));
+}
+
+#[test]
+fn canonical_text_distinguishes_whole_values_from_words() {
+    for text in [
+        "user:Ann",
+        r#"user:"Ann""#,
+        r#"user:"An"*"#,
+        r"user:Ann\ Lee",
+        "path:/api/v1",
+        r"path:\/a.b/",
+        "n!=7",
+        "n:[7]",
+        "NOT n!=true",
+        "user!=A*n",
+        r#""not"!=7"#,
+    ] {
+        assert_eq!(expr(text).to_string(), text);
+    }
 }

@@ -35,6 +35,8 @@ pub(crate) struct FieldName {
     /// A quoted name always refers to an attribute.
     pub(crate) is_quoted: bool,
     pub(crate) written: NameSyntax,
+    /// Whether `=` or `!=` follows, which compare the whole value.
+    pub(crate) has_equals_sign: bool,
     pub(crate) span: Span,
 }
 
@@ -114,11 +116,18 @@ pub(crate) enum WordForm {
     Slop(u32),
 }
 
-/// `[1 TO 5]`, `{1 TO 5}`, or a mix of both brackets.
+/// `[1 TO 5]`, `{1 TO 5}`, a mix of both brackets, or `[5]`.
 #[derive(Clone, Debug)]
 pub(crate) struct RangeValue {
     pub(crate) lower: Edge,
     pub(crate) upper: Edge,
+}
+
+impl RangeValue {
+    /// Returns the number in `[5]`.
+    pub(crate) fn only_number(&self) -> Option<&str> {
+        self.lower.text.as_deref().filter(|_| self.lower.span == self.upper.span)
+    }
 }
 
 /// One end of a range.

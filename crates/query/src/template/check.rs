@@ -1,6 +1,7 @@
 //! Checks the syntax of a template by parsing it with sample values.
 
 use super::{ParameterType, Template, TemplateError};
+use crate::expr::Expr;
 use crate::parse::{ParseError, ParseOptions, ParseProblem, Span, parse};
 use crate::question::question_words;
 
@@ -13,13 +14,22 @@ const SAMPLE_PATTERN: &str = "\"00000000000000000000000000000000\"";
 const SAMPLE_BOUND: &str = "*";
 
 impl Template {
-    /// Reports syntax errors, and marks the placeholders that are full-text terms.
+    /// Reports syntax errors, and marks the placeholders that are full-text terms or could match words.
     pub(super) fn check(&mut self) -> Result<(), TemplateError> {
         if self.text.trim().is_empty() || question_words(&self.text).is_some() {
             return Ok(());
         }
         let mut samples = self.valid_samples()?;
         for index in 0..samples.len() {
+            if self.kind_at(index) == ParameterType::Number {
+                let with_number = self.word_matches(&samples);
+                let sample = std::mem::replace(&mut samples[index], "[9]");
+                self.placeholders[index].needs_brackets = matches!(
+                    (with_number, self.word_matches(&samples)),
+                    (Some((before, all)), Some((after, remaining))) if after < before && remaining == all
+                );
+                samples[index] = sample;
+            }
             if self.kind_at(index) != ParameterType::Text {
                 continue;
             }
@@ -36,6 +46,17 @@ impl Template {
             samples[index] = sample;
         }
         Ok(())
+    }
+
+    /// Returns the numbers of clauses that match words within a value, and of all clauses.
+    fn word_matches(&self, samples: &[&str]) -> Option<(usize, usize)> {
+        let query =
+            parse(&self.substitute(samples).0, &ParseOptions { now_ns: REFERENCE_TIMES_NS[0] }).ok()?;
+        let clauses = query.expr.clauses();
+        Some((
+            clauses.iter().filter(|clause| matches!(clause, Expr::FieldOrWords(..))).count(),
+            clauses.len(),
+        ))
     }
 
     fn kind_at(&self, placeholder: usize) -> ParameterType {

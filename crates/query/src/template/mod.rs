@@ -193,6 +193,7 @@ fn literal(value: &ParameterValue, placeholder: &Placeholder) -> Result<String, 
         ParameterValue::Number(Number::Float(number)) if !number.is_finite() => {
             Err("the number is not finite")
         }
+        ParameterValue::Number(number) if placeholder.needs_brackets => Ok(format!("[{number}]")),
         ParameterValue::Number(number) => {
             let text = number.to_string();
             Ok(if placeholder.escapes_minus && text.starts_with('-') { format!("\\{text}") } else { text })

@@ -15,6 +15,8 @@ pub(super) struct Placeholder {
     /// Whether the value is a full-text term. The parser ignores a term without words, which would widen the
     /// query.
     pub(super) needs_words: bool,
+    /// Whether a number needs brackets, without which it would also match a word within a value.
+    pub(super) needs_brackets: bool,
 }
 
 /// The syntax that applies at a position.
@@ -71,6 +73,7 @@ pub(super) fn find(
             parameter,
             escapes_minus,
             needs_words: false,
+            needs_brackets: false,
         });
     }
     Ok(placeholders)

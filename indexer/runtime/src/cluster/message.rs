@@ -65,7 +65,7 @@ impl PeerMethod {
             Self::DropIndex => siltstone_proto::peer::DROP_INDEX_METHOD,
             Self::Rejections => siltstone_proto::peer::REJECTIONS_METHOD,
             Self::EmbedProgress => "embed_progress",
-            Self::Plan => "plan",
+            Self::Plan => "plan_with_whole_values",
             Self::Scan => "scan_with_bounds",
             Self::VectorSearch => "vector_search",
             Self::WaitForCommit => "wait_for_commit",

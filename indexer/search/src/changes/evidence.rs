@@ -48,7 +48,7 @@ impl fmt::Display for Workload {
 /// Matches rows with this value of a field, or without the field if `value` is `None`.
 pub(crate) fn having(field: Field, value: Option<&str>) -> Expr {
     match value {
-        Some(value) => Expr::Field(field, Predicate::Equals(Literal::bare(value.to_owned()))),
+        Some(value) => Expr::plainly_written(field, Predicate::Equals(Literal::bare(value.to_owned()))),
         None => Expr::Not(Box::new(Expr::Field(field, Predicate::Exists))),
     }
 }

@@ -151,7 +151,7 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
 
 /// Whether a filter may read the values of every row, instead of looking up keys.
 fn reads_values(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(_), _) | Expr::Regex(_))
+    matches!(expr, Expr::Field(Field::Attribute(_), _) | Expr::FieldOrWords(..) | Expr::Regex(_))
         || expr.parts().iter().any(reads_values)
 }
 

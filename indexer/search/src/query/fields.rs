@@ -6,7 +6,7 @@ use crate::plan::Plan;
 use crate::plan::count::Probe;
 use crate::plan::schema::Names;
 use crate::view::{LeafRef, NamespaceView};
-use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
+use siltstone_query::{Expr, Field, Literal, Predicate, SpanQuery, Text, TimeRange};
 use std::collections::BTreeSet;
 
 /// The maximum number of fields probed for a word.
@@ -85,8 +85,18 @@ pub(crate) fn hint_range(views: &[NamespaceView], range: TimeRange) -> TimeRange
     }
 }
 
+/// Returns `field:"value"~0`, which matches the value's words within a longer one.
+fn words_within(field: &Field, predicate: &Predicate) -> Option<Expr> {
+    let words = match (field, predicate.words()?) {
+        (Field::Attribute(_), Text::Term(word)) => vec![word],
+        (Field::Attribute(_), Text::Phrase(words)) => words,
+        _ => return None,
+    };
+    Some(Expr::Field(field.clone(), Predicate::Span(SpanQuery::Sloppy(words, 0))))
+}
+
 /// Suggests a replacement for a part that matches nothing: a field whose value is the `written` word, or a
-/// value with that prefix or in another case.
+/// value with that prefix, with those words or in another case.
 pub(crate) fn suggest_replacement(
     views: &[NamespaceView],
     range: TimeRange,
@@ -95,19 +105,26 @@ pub(crate) fn suggest_replacement(
 ) -> Result<Option<Expr>, QueryError> {
     let equals = |text: String| Predicate::Equals(Literal::bare(text));
     let mut candidates: Vec<Expr> = match (part, written) {
-        (Expr::Field(field, Predicate::Equals(Literal { text, .. })), _) if !text.is_empty() => {
+        (
+            Expr::Field(field, predicate @ Predicate::Equals(Literal { text, .. }))
+            | Expr::FieldOrWords(field, predicate @ Predicate::Equals(Literal { text, .. })),
+            _,
+        ) if !text.is_empty() => {
             let values =
                 [Predicate::Prefix(text.clone()), equals(text.to_uppercase()), equals(text.to_lowercase())];
             // Testing a prefix reads the field's values, and a long value is more likely an id that does not
             // exist than an incomplete one.
             let is_id =
                 range != TimeRange::ALL && text.len() >= ID_BYTES_MIN && matches!(field, Field::Attribute(_));
-            values
-                .into_iter()
-                .skip(usize::from(is_id))
-                .map(|value| Expr::Field(field.clone(), value))
-                .filter(|candidate| candidate != part)
-                .collect()
+            let values = values.into_iter().skip(usize::from(is_id)).filter(|value| value != predicate);
+            let mut candidates: Vec<Expr> =
+                values.map(|value| Expr::plainly_written(field.clone(), value)).collect();
+            if let Some(within) = words_within(field, predicate).filter(|_| !is_id) {
+                // Without quotes, the other suggestions match words too, but not as exactly.
+                let is_quoted = matches!(part, Expr::Field(..));
+                candidates.insert(if is_quoted { 0 } else { candidates.len() }, within);
+            }
+            candidates
         }
         (Expr::Text(_), Some(word)) => {
             // A field of the body cannot have the value, because the word would then have matched.
@@ -116,7 +133,7 @@ pub(crate) fn suggest_replacement(
                 .into_iter()
                 .chain(attributes)
                 .take(PROBED_FIELDS_MAX);
-            fields.map(|field| Expr::Field(field, equals(word.to_owned()))).collect()
+            fields.map(|field| Expr::plainly_written(field, equals(word.to_owned()))).collect()
         }
         _ => Vec::new(),
     };

@@ -89,7 +89,11 @@ fn is_wordless(expr: &Expr) -> bool {
     match expr {
         Expr::And(parts) | Expr::Or(parts) => parts.iter().all(is_wordless),
         Expr::Not(part) | Expr::Boost(part, _) => is_wordless(part),
-        Expr::Text(_) | Expr::Regex(_) | Expr::Contains(_) | Expr::Field(Field::Attribute(_), _) => false,
+        Expr::Text(_)
+        | Expr::Regex(_)
+        | Expr::Contains(_)
+        | Expr::Field(Field::Attribute(_), _)
+        | Expr::FieldOrWords(..) => false,
         _ => true,
     }
 }

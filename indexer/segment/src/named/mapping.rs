@@ -6,7 +6,6 @@ use super::project::column_names;
 use super::words::{MatcherCache, WordTranslator};
 use crate::error::SegmentError;
 use crate::leaf::ScoringTerms;
-use crate::scan::prose::text_within;
 use serde::{Deserialize, Serialize};
 use siltstone_core::analyze::tokens;
 use siltstone_format::manifest::{BODY_FIELD, FieldKind, IndexRecord, KeyPrefix};
@@ -176,11 +175,15 @@ impl IndexMapping {
             Expr::Text(text) if !self.searched_fields().is_empty() => {
                 self.words(self.searched_fields(), text, context)?
             }
-            Expr::Field(Field::Attribute(name), predicate) if name != BODY_FIELD => {
+            // A declared text field is searched by its words, even with quotes.
+            Expr::Field(Field::Attribute(name), predicate)
+            | Expr::FieldOrWords(Field::Attribute(name), predicate)
+                if name != BODY_FIELD =>
+            {
                 let text = if let Predicate::Span(span) = predicate {
                     Some(Text::Span(span.clone()))
                 } else {
-                    text_within(predicate)
+                    predicate.words()
                 };
                 match (self.searched_fields().iter().find(|field| field.name == *name), text) {
                     (Some(field), Some(text)) => self.words(std::slice::from_ref(field), &text, context)?,

@@ -15,7 +15,7 @@ use memchr::memmem;
 
 use siltstone_core::analyze::SlotContexts;
 use siltstone_core::bitmap::{RowSet, RowSetBuilder};
-use siltstone_query::{Expr, LineRegex, Needle, SpanWord};
+use siltstone_query::{Expr, Needle, SpanWord};
 use std::sync::Arc;
 
 /// The rows that contain a needle.
@@ -62,7 +62,7 @@ impl Evaluator<'_> {
         }
     }
 
-    fn filter_patterns(
+    pub(super) fn filter_patterns(
         &self,
         patterns: &PatternSet,
         mut accepts: impl FnMut(&[u8]) -> bool,
@@ -175,9 +175,9 @@ impl Evaluator<'_> {
     }
 
     /// Returns the candidates whose bodies have a match. Rows outside `limits` may be omitted.
-    pub(super) fn eval_regex(
+    pub(super) fn eval_bodies(
         &self,
-        regex: &LineRegex,
+        is_match: &dyn Fn(&[u8]) -> bool,
         candidates: &MatchSet,
         limits: RowRestriction<'_>,
     ) -> Result<RowSet, SegmentError> {
@@ -190,7 +190,7 @@ impl Evaluator<'_> {
                 .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
         self.filter_rows(&rows.finish(), limits, |ordinal, ranks| {
-            Ok(self.bodies(ordinal, ranks)?.iter().map(|body| regex.is_match(body)).collect())
+            Ok(self.bodies(ordinal, ranks)?.iter().map(|body| is_match(body)).collect())
         })
     }
 }

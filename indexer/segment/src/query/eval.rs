@@ -116,7 +116,11 @@ impl Evaluator<'_> {
             NodeKind::Ids(ids) => Ok(MatchSet::of_rows(self.eval_ids(ids, limits)?, self.reader)),
             NodeKind::Span(span) => self.eval_span(span, limits),
             NodeKind::Regex(regex, candidates) => Ok(MatchSet::of_rows(
-                self.eval_regex(regex, &self.eval(candidates, limits)?, limits)?,
+                self.eval_bodies(&|body| regex.is_match(body), &self.eval(candidates, limits)?, limits)?,
+                self.reader,
+            )),
+            NodeKind::Unescaped(text, candidates) => Ok(MatchSet::of_rows(
+                self.eval_bodies(&|body| crate::scan::unescaped::is_match(body, text), candidates, limits)?,
                 self.reader,
             )),
             NodeKind::Shared(shared) => {

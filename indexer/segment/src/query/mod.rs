@@ -23,6 +23,7 @@ mod restriction;
 mod scan;
 mod span;
 mod time;
+mod unescaped;
 
 pub(crate) use deleted::SegmentDeletions;
 pub(crate) use match_set::MatchSet;

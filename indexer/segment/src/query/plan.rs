@@ -10,7 +10,6 @@ use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 
 use crate::leaf::LeafPlan;
-use crate::scan::prose::text_within;
 use rustc_hash::FxHashMap;
 use siltstone_query::{Expr, Field, LineRegex, SpanWord, Text, TimeRange};
 use std::cell::RefCell;
@@ -50,6 +49,8 @@ pub(crate) enum NodeKind<'e> {
     Span(SpanMatch<'e>),
     /// A regular expression, and the rows that have a substring that it requires.
     Regex(&'e LineRegex, Box<Node<'e>>),
+    /// Words, and the rows that may have them with escapes.
+    Unescaped(&'e Text, Arc<MatchSet>),
     And(Vec<Node<'e>>),
     Or(Vec<Node<'e>>),
     Not(Box<Node<'e>>),
@@ -102,7 +103,8 @@ impl<'e> Evaluator<'_> {
             Expr::Nothing => nothing(),
             Expr::Namespace(_) => return Err(SegmentError::Unfolded { part: "a namespace predicate" }),
             Expr::Text(text) => {
-                self.or(expr, self.plan_bodies(expr, text)?, self.plan_prose(expr, text, None)?)
+                let bodies = self.or(expr, self.plan_bodies(expr, text)?, self.plan_unescaped(expr, text)?);
+                self.or(expr, bodies, self.plan_prose(expr, text, None)?)
             }
             Expr::Contains(needle) => self.plan_substring(expr, needle)?,
             Expr::Regex(regex) => {
@@ -121,15 +123,17 @@ impl<'e> Evaluator<'_> {
                 }
             }
             Expr::Boost(part, _) => self.plan_part(part, shared)?,
-            Expr::Field(name, predicate) => {
+            Expr::Field(name, predicate) | Expr::FieldOrWords(name, predicate) => {
                 let entries = field::entries(&self.reader.dictionary, name, predicate)?;
                 let whole = if let Field::Attribute(_) = name {
                     self.keys(expr, entries)?
                 } else {
                     self.disjoint_keys(expr, entries)?
                 };
-                let within = match (name, text_within(predicate)) {
-                    (Field::Attribute(name), Some(text)) => self.plan_prose(expr, &text, Some(name))?,
+                let within = match (expr, predicate.words()) {
+                    (Expr::FieldOrWords(Field::Attribute(name), _), Some(text)) => {
+                        self.plan_prose(expr, &text, Some(name))?
+                    }
                     _ => None,
                 };
                 let found = self.or(expr, whole, within);
@@ -293,7 +297,7 @@ impl Node<'_> {
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_values(),
-            NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) => true,
+            NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) | NodeKind::Unescaped(..) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
             _ => false,
@@ -342,6 +346,7 @@ impl Node<'_> {
                 format!("match {}: pattern by pattern, then rows with its words in variables", self.expr)
             }
             NodeKind::Regex(..) => format!("match {}: read the lines that have its substrings", self.expr),
+            NodeKind::Unescaped(..) => format!("match {}: decode the lines with escaped letters", self.expr),
             NodeKind::And(_) => "intersect, fewest rows first".to_owned(),
             NodeKind::Or(_) => "unite".to_owned(),
             NodeKind::Not(_) => "all rows except".to_owned(),

@@ -93,13 +93,16 @@ impl SegmentFooter {
             Expr::Text(Text::Phrase(words)) => words,
             Expr::Severity(first, _) => return requests.extend(page_of(&key::severity(first.number()))),
             Expr::Field(field @ Field::Attribute(_), Predicate::Equals(literal))
+            | Expr::FieldOrWords(field, Predicate::Equals(literal))
                 if literal.number.is_none() && literal.truth.is_none() =>
             {
                 let mut key = key::field(field);
                 key::push_str(&mut key, &literal.text);
                 return requests.extend(page_of(&key));
             }
-            Expr::Field(field, _) => return requests.extend(page_of(&key::field(field))),
+            Expr::Field(field, _) | Expr::FieldOrWords(field, _) => {
+                return requests.extend(page_of(&key::field(field)));
+            }
             _ => return expr.parts().iter().for_each(|part| self.first_requests(part, requests)),
         };
         for word in words {
@@ -173,10 +176,18 @@ impl Segment {
             };
             Ok(is_in_body || self.has_prose(&self.dictionary(), word)?)
         };
+        let may_have_escapes = || -> Result<bool, SegmentError> {
+            Ok(!self.footer.is_paged() || self.dictionary().get(key::CONTEXT_PATTERNS)?.is_some())
+        };
         match expr {
             Expr::And(parts) => parts.iter().try_fold(true, |may, part| Ok(may && self.may_match(part)?)),
             Expr::Or(parts) => parts.iter().try_fold(false, |may, part| Ok(may || self.may_match(part)?)),
             Expr::Boost(part, _) => self.may_match(part),
+            Expr::Text(text @ (Text::Term(_) | Text::Phrase(_)))
+                if text.may_span_escapes() && may_have_escapes()? =>
+            {
+                Ok(true)
+            }
             Expr::Text(Text::Term(word)) => has_word(word),
             Expr::Text(Text::Phrase(words)) => {
                 words.iter().try_fold(true, |may, word| Ok(may && has_word(word)?))

@@ -10,12 +10,13 @@ mod field;
 mod names;
 pub(crate) mod prose;
 mod text;
+pub(crate) mod unescaped;
 
 pub(crate) use columns::column_of_rows;
 pub(crate) use names::{NAMES_MAX, add_field_names};
 pub(crate) use text::{RowText, count_tokens};
 
-use crate::column::{difference, first_rows, intersection};
+use crate::column::{difference, first_rows, intersection, union};
 use crate::error::SegmentError;
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
@@ -98,14 +99,16 @@ impl<'a> Scanner<'a> {
             Expr::Not(part) => difference(among, &self.eval(part, among)?),
             Expr::Text(text) => {
                 let found = self.text.matching(self.rows, text, among);
+                let found = union(&found, &unescaped::matching(self.rows, text, &difference(among, &found)));
                 self.or_within(found, text, None, among)
             }
             Expr::Contains(needle) => contained::matching(self.rows, needle, among),
             Expr::Regex(regex) => contained::matching_regex(self.rows, regex, among),
             Expr::Boost(part, _) => self.eval(part, among)?,
-            Expr::Field(name, predicate) => {
+            Expr::Field(name, predicate) => field::matching(self.rows, name, predicate, among),
+            Expr::FieldOrWords(name, predicate) => {
                 let found = field::matching(self.rows, name, predicate, among);
-                match (name, prose::text_within(predicate)) {
+                match (name, predicate.words()) {
                     (Field::Attribute(name), Some(text)) => self.or_within(found, &text, Some(name), among),
                     _ => found,
                 }
@@ -139,7 +142,11 @@ impl<'a> Scanner<'a> {
 /// Returns whether an expression reads variables.
 fn is_costly(expr: &Expr) -> bool {
     match expr {
-        Expr::Text(_) | Expr::Contains(_) | Expr::Regex(_) | Expr::Field(Field::Attribute(_), _) => true,
+        Expr::Text(_)
+        | Expr::Contains(_)
+        | Expr::Regex(_)
+        | Expr::Field(Field::Attribute(_), _)
+        | Expr::FieldOrWords(..) => true,
         Expr::And(parts) | Expr::Or(parts) => parts.iter().any(is_costly),
         Expr::Not(part) | Expr::Boost(part, _) => is_costly(part),
         _ => false,

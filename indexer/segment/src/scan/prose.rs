@@ -5,30 +5,7 @@ use super::text::{is_phrase, number};
 use siltstone_core::analyze::{AttributeTextPolicy, tokens};
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeValues, Rows};
-use siltstone_query::{Predicate, Text};
-
-/// Returns the text search implied by a predicate, which also matches within longer attribute values.
-pub(crate) fn text_within(predicate: &Predicate) -> Option<Text> {
-    let (text, is_prefix) = match predicate {
-        Predicate::Equals(literal) => (literal.text.as_str(), false),
-        Predicate::Network(network) => (network.as_str(), false),
-        Predicate::Prefix(prefix) => (prefix.as_str(), true),
-        Predicate::Matches(matcher) => return Some(Text::Matching(matcher.clone())),
-        Predicate::Exists
-        | Predicate::Range(..)
-        | Predicate::Span(_)
-        | Predicate::Quantity(_)
-        | Predicate::TextRange(..) => return None,
-    };
-    let mut words = Vec::new();
-    tokens(text.as_bytes(), &mut String::new(), |word, _| words.push(word.to_owned()));
-    match (words.len(), is_prefix) {
-        (0, _) | (2.., true) => None,
-        (1, true) => words.pop().map(Text::Prefix),
-        (1, false) => words.pop().map(Text::Term),
-        (_, false) => Some(Text::Phrase(words)),
-    }
-}
+use siltstone_query::Text;
 
 /// Returns the rows of `among` that contain the text in any attribute, or in the named one.
 pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Block) -> Block {
@@ -44,7 +21,7 @@ pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Blo
             let value = &tags.values[id];
             if among.contains(row)
                 && *is_matching[id].get_or_insert_with(|| {
-                    prose.has(value) && has_text(value, text, &mut scratch, &mut numbers)
+                    prose.has(value) && has_text(value.as_bytes(), text, &mut scratch, &mut numbers)
                 })
             {
                 found.insert(row);
@@ -54,9 +31,8 @@ pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Blo
     found
 }
 
-fn has_text(value: &str, text: &Text, scratch: &mut String, numbers: &mut Vec<u32>) -> bool {
+pub(super) fn has_text(value: &[u8], text: &Text, scratch: &mut String, numbers: &mut Vec<u32>) -> bool {
     let mut is_found = false;
-    let value = value.as_bytes();
     match text {
         Text::Term(term) => tokens(value, scratch, |word, _| is_found |= word == term),
         Text::Prefix(prefix) => {

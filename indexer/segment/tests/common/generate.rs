@@ -103,7 +103,7 @@ impl Case {
     }
 }
 
-const WORDS: [&str; 40] = [
+const WORDS: [&str; 42] = [
     "error",
     "Failed",
     "retry",
@@ -138,6 +138,8 @@ const WORDS: [&str; 40] = [
     "\\t7",
     "\\u001b[31mretry",
     "\\u65e5",
+    "Caf\\u00e9",
+    "café",
     "#012to",
     "\"",
     "C:\\new\\to",
@@ -398,7 +400,10 @@ fn field() -> impl Strategy<Value = Expr> {
         Just(Predicate::Exists),
         (bound(), bound()).prop_map(|(low, high)| Predicate::Range(low, high)),
     ];
-    (field, predicate).prop_map(|(field, predicate)| Expr::Field(field, predicate))
+    (field, predicate, any::<bool>()).prop_map(|(field, predicate, is_whole)| match field {
+        Field::Attribute(_) if !is_whole => Expr::FieldOrWords(field, predicate),
+        _ => Expr::Field(field, predicate),
+    })
 }
 
 /// The patterns of some bodies.

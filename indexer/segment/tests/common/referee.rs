@@ -2,7 +2,7 @@
 //! chunks.
 
 use super::generate::{Case, Row};
-use siltstone_core::analyze::AttributeTextPolicy;
+use siltstone_core::analyze::{AttributeTextPolicy, unescaped};
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, RowAddress, Value};
 use siltstone_query::{Expr, Field, Needle, Number, Predicate, Text};
@@ -58,7 +58,7 @@ fn has_text_within(row: &Row, name: &str, wanted: &Text) -> bool {
         && has_text(text.as_bytes(), wanted))
 }
 
-/// Returns the text search that an attribute comparison implies for longer values.
+/// Returns the text search that an unquoted value implies for longer values.
 pub(crate) fn text_of(predicate: &Predicate) -> Option<Text> {
     let (mut words, is_prefix) = match predicate {
         Predicate::Equals(literal) => (words(literal.text.as_bytes()), false),
@@ -92,7 +92,9 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
         Expr::Boost(part, _) => is_match(part, row),
         Expr::Regex(regex) => regex.is_match(&row.body),
         Expr::Text(text) => {
+            let unescaped = unescaped(&row.body).filter(|_| text.may_span_escapes());
             has_text(&row.body, text)
+                || unescaped.is_some_and(|body| has_text(&body, text))
                 || row.attributes.iter().any(|(name, _)| has_text_within(row, name, text))
         }
         Expr::Contains(Needle { text, ignores_case }) => {
@@ -121,9 +123,13 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
                 Field::Container => is_tag_match(2),
                 Field::Attribute(name) => {
                     values_of(row, name).iter().any(|value| is_value_match(value, predicate))
-                        || text_of(predicate).is_some_and(|text| has_text_within(row, name, &text))
                 }
             }
+        }
+        Expr::FieldOrWords(field, predicate) => {
+            is_match(&Expr::Field(field.clone(), predicate.clone()), row)
+                || matches!((field, text_of(predicate)), (Field::Attribute(name), Some(text))
+                    if has_text_within(row, name, &text))
         }
         Expr::Patterns(hashes) => hashes.contains(&pattern_of(&row.body)),
         Expr::Namespace(_) => unreachable!("folded away before"),

@@ -32,13 +32,18 @@ pub(super) fn take_range(condition: &mut Lowered) -> Result<DistanceRange, Failu
 
 fn range_of(part: &Expr) -> Option<DistanceRange> {
     let (lower, upper) = match part {
-        Expr::Field(Field::Attribute(name), predicate) if name == DISTANCE_COLUMN => match predicate {
-            Predicate::Range(lower, upper) => (*lower, *upper),
-            Predicate::Equals(Literal { number: Some(number), .. }) => {
-                (Bound::Included(*number), Bound::Included(*number))
+        Expr::Field(Field::Attribute(name), predicate)
+        | Expr::FieldOrWords(Field::Attribute(name), predicate)
+            if name == DISTANCE_COLUMN =>
+        {
+            match predicate {
+                Predicate::Range(lower, upper) => (*lower, *upper),
+                Predicate::Equals(Literal { number: Some(number), .. }) => {
+                    (Bound::Included(*number), Bound::Included(*number))
+                }
+                _ => return None,
             }
-            _ => return None,
-        },
+        }
         _ => return None,
     };
     // Distances have 32 bits, so a printed distance compares equal to itself.
@@ -55,7 +60,7 @@ fn range_of(part: &Expr) -> Option<DistanceRange> {
 }
 
 fn mentions_distance(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(name), _) if name == DISTANCE_COLUMN)
+    matches!(expr, Expr::Field(Field::Attribute(name), _) | Expr::FieldOrWords(Field::Attribute(name), _) if name == DISTANCE_COLUMN)
         || expr.parts().iter().any(mentions_distance)
 }
 

@@ -88,8 +88,11 @@ impl RankedFilter {
             .map(|part| TermFilter::of(part, &mut terms))
             .collect::<Option<Vec<_>>>();
         for term in &terms {
-            // A term in an attribute matches without being counted.
-            if by_terms.is_some() && evaluator.reader.segment.has_prose(&evaluator.reader.dictionary, term)? {
+            // A term in an attribute or with escapes matches without being counted.
+            if by_terms.is_some()
+                && (evaluator.reader.segment.has_prose(&evaluator.reader.dictionary, term)?
+                    || (!term.is_ascii() && evaluator.escaped_rows()?.rows > 0))
+            {
                 by_terms = None;
             }
         }
