@@ -21,6 +21,9 @@ crds:
 # Add permissions for Siltstone resources to the built-in view, edit and admin roles (aggregated ClusterRoles).
 peopleRoles: true
 
+# Let the edit and admin roles, and any other that can update lognamespaces, delete log entries. If false, bind the ClusterRole siltstone-delete instead.
+editMayDelete: true
+
 # Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces.
 admissionPolicy: true
 

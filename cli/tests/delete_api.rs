@@ -2,12 +2,18 @@
 
 use crate::support::{Server, cli_on_terminal, cli_with, dev, send, text};
 use serde_json::{Value, json};
+use siltstone_proto::v1::SettleRequest;
+use siltstone_proto::v1::admin_client::AdminClient;
 
 const ROOT: &str = "root-root-root-root";
 /// Administers shop, without permission to read it.
 const ANN: &str = "ann-ann-ann-ann-ann";
 /// Reads and writes everything.
 const BOB: &str = "bob-bob-bob-bob-bob";
+/// Administers everything, but may not delete.
+const EDITOR: &str = "editor-editor-editor";
+/// May only delete, in shop.
+const ERASER: &str = "eraser-eraser-eraser";
 
 /// 2026-01-09T21:00:00Z
 const START_S: usize = 1_767_992_400;
@@ -33,6 +39,8 @@ fn filled(lines: &[(&str, &str)]) -> (tempfile::TempDir, Server) {
         {"token": ROOT, "principal": "root", "read": ["*"], "write": ["*"], "administer": ["*"]},
         {"token": ANN, "principal": "ann", "administer": ["shop"]},
         {"token": BOB, "principal": "bob", "read": ["*"], "write": ["*"]},
+        {"token": EDITOR, "principal": "editor", "write": ["*"], "administer": ["*"], "delete": []},
+        {"token": ERASER, "principal": "eraser", "delete": ["shop"]},
     ]);
     std::fs::write(data.path().join("tokens"), tokens.to_string()).unwrap();
     let mut command =
@@ -190,7 +198,7 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
         ("cart", "key=90"),
     ];
     let (data, server) = filled(&lines);
-    let (all, start) = (r#"{namespace="shop"}"#, "start=1");
+    let (all, start) = (r#"{namespace="shop"}"#, "start=0000000001");
     for (method, token, tenant, query, more, status, reason) in [
         ("POST", "unknown-unknown-unknown", "shop", all, start, 401, "token"),
         ("POST", BOB, "shop", all, start, 403, "permission denied"),
@@ -198,7 +206,10 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
         ("POST", ROOT, "shop\r\norigin: https://example.com", all, start, 403, "web page"),
         ("GET", ANN, "shop|bank", "", "", 403, "permission denied"),
         ("POST", ROOT, "", all, "", 400, "missing parameter start"),
-        ("POST", ROOT, "", all, "start=2&end=1", 400, "time range"),
+        ("POST", ROOT, "", all, "start=0000000002&end=0000000001", 400, "time range"),
+        ("POST", ROOT, "", all, "start=1767992403000", 400, "exactly 10 digits"),
+        ("POST", ROOT, "", all, "start=20260109", 400, "exactly 10 digits"),
+        ("POST", ROOT, "", all, "start=1767992400&end=1.8e12", 400, "exactly 10 digits"),
         ("POST", ROOT, "shop|bank", r#"{pod="cart"}"#, start, 400, "exactly one namespace"),
         ("POST", ROOT, "", r#"{namespace=~"s.+"}"#, start, 400, "exactly one namespace"),
         ("POST", ROOT, "shop", r#"{pod="cart"} | logfmt | key > 5"#, start, 400, "line filters"),
@@ -237,4 +248,90 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
     assert_eq!(summary, [("processed", 1), ("processed", 3)]);
     assert_eq!(loki(&server, "GET", BOB, "", "", "").1, "[]");
     assert!(!(listed + &std::fs::read_to_string(data.path().join("log")).unwrap()).contains("t.st"));
+}
+
+#[test]
+fn deleting_is_a_separate_permission() {
+    let (_data, server) = filled(&LINES);
+    assert_fails(&server, EDITOR, &["-n", "shop", "*", "--yes"], 1, "cannot delete in namespace");
+    assert_fails(&server, EDITOR, &["namespace", "shop", "--dry-run"], 1, "cannot delete in namespace");
+    assert_eq!(loki(&server, "POST", EDITOR, "", r#"{namespace="shop"}"#, "start=0000000001").0, 403);
+    assert_fails(&server, ERASER, &["-n", "bank", "*", "--yes"], 1, "permission denied");
+    assert_eq!(delete(&server, ERASER, &["-n", "shop", "hunter2", "--yes"])[0]["count"], 2);
+    assert_eq!([EDITOR, ERASER].map(|token| delete(&server, token, &["status", "-n", "shop"]).len()), [1, 1]);
+}
+
+#[test]
+fn equality_matches_and_deletes_only_whole_values() {
+    let (_data, server) = filled(&LINES);
+    let login = |user| format!("{}\n", json!({"message": format!("login of {user}"), "user": user}));
+    let lines = ["Ann", "Ann Lee", "Mary Ann Smith", "Bob"].map(login).concat();
+    let args = ["import", "-", "-n", "shop", "--token", ROOT];
+    assert!(cli_with(&args, Some(server.grpc), Some(lines.as_bytes())).status.success());
+    let search = |query| server.cli(&["search", "-n", "shop", query, "-o", "json", "--token", ROOT]);
+    for (query, count) in [
+        (r#"user:"Ann""#, 1),
+        ("| where user = Ann", 1),
+        ("login user:* user!=Ann", 3),
+        ("user:Ann", 3),
+        (r#"user:"ann"~0"#, 3),
+    ] {
+        assert_eq!(text(&search(query).stdout).lines().count(), count, "{query}");
+    }
+    let hint = text(&server.cli(&["search", "-n", "shop", r#"user:"Ann Smith""#, "--token", ROOT]).stderr);
+    assert!(hint.contains(r#"did you mean user:"ann smith"~0?"#), "{hint}");
+
+    let preview = |token, query| {
+        text(&server.cli(&["delete", "-n", "shop", query, "--dry-run", "--token", token]).stderr)
+    };
+    let shown = preview(ROOT, "user:Ann*");
+    for part in ["login of Ann Lee", "user has 2 values", "  Ann (1 entry)", r#"write user:"WORDS"~0"#] {
+        assert!(shown.contains(part) && !shown.contains("Mary"), "{part}: {shown}");
+    }
+    assert!(!preview(ANN, "user:Ann*").contains("Lee"), "the preview requires permission to read");
+    assert_fails(&server, ANN, &["-n", "shop", "login -user:Ann", "--yes"], 2, "only as words");
+    assert_eq!(delete(&server, ANN, &["-n", "shop", "user:* -user:Bob", "--dry-run"])[0]["count"], 3);
+    assert_eq!(delete(&server, ANN, &["-n", "shop", "user:Ann", "--yes"])[0]["count"], 1);
+    assert_eq!(text(&search("user:*").stdout).lines().count(), 3);
+}
+
+#[tokio::test]
+async fn escaped_words_are_found_and_deleted_by_their_decoded_spelling() {
+    let lines = [
+        ("cart", r#"{"msg": "order for J\u00fcrgen M\u00fcller"}"#),
+        ("cart", r#"{"msg": "\u041e\u0448\u0438\u0431\u043a\u0430 7"}"#),
+        ("cart", r#"{"msg": "\u041e\u0448\u0438\u0431\u043a\u0430\u043c\u0438"}"#),
+        ("cart", "size M üller"),
+    ];
+    let (_data, server) = filled(&lines);
+    for is_sealed in [false, true] {
+        for query in ["Müller", r#""Jürgen Müller""#, "m*ller", "muller~0", "mül*", "ошибка"] {
+            let found = delete(&server, ANN, &["-n", "shop", query, "--dry-run"]);
+            assert_eq!(found[0]["count"], 1, "{query}, sealed: {is_sealed}");
+        }
+        let mut request = tonic::Request::new(SettleRequest {});
+        request.metadata_mut().insert("authorization", format!("Bearer {ROOT}").parse().unwrap());
+        AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap().settle(request).await.unwrap();
+    }
+    assert_eq!(delete(&server, ANN, &["-n", "shop", "Müller OR Ошибка", "--yes"])[0]["count"], 2);
+    assert_eq!(bodies(&server, "shop"), [lines[2].1, lines[3].1]);
+}
+
+#[test]
+fn deletes_are_audited_without_an_audit_log() {
+    let (_data, mut server) = filled(&LINES);
+    assert_fails(&server, BOB, &["namespace", "shop", "--yes"], 1, "permission denied");
+    assert_eq!(bodies(&server, "shop").len(), 3);
+    delete(&server, ANN, &["-n", "shop", "hunter2", "--yes"]);
+    loki(&server, "POST", ROOT, "", r#"{namespace="bank"}"#, "start=0000000001");
+    for (user, action, outcome, entries) in [
+        ("bob", "remove_namespace", "denied", None),
+        ("ann", "delete_entries", "ok", Some(2)),
+        ("root", "delete_entries", "ok", Some(3)),
+    ] {
+        let line = server.process.line();
+        let event: Value = serde_json::from_str(&line).unwrap();
+        assert_eq!([&event["user"], &event["action"], &event["outcome"]], [user, action, outcome], "{line}");
+        assert!(event["details"]["entries"].as_u64() == entries && !line.contains("hunter2"), "{line}");
+    }
 }

@@ -234,7 +234,7 @@ fn invalid_queries_are_rejected_in_plain_text() {
         ("query", r#"{namespace="shop"}"#, ("time", "1"), 400, "query_range"),
         ("tail", r#"{namespace="shop"}"#, ("limit", "1"), 405, ""),
         ("rules", "", ("step", "15"), 404, "page not found"),
-        ("delete", r#"{namespace="shop"}"#, ("start", "1"), 404, "no namespace"),
+        ("delete", r#"{namespace="shop"}"#, ("start", "0000000001"), 404, "no namespace"),
         ("index/shards", r#"{namespace="shop"}"#, ("start", "1"), 404, "/loki/api/v1/index/shards"),
     ] {
         let (found, response) = loki_request(&server, endpoint, "", &[("query", query), extra]);

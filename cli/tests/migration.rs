@@ -164,7 +164,7 @@ async fn a_tail_and_a_delete_apply_only_to_the_entries_of_the_tenant() {
         send(
             server.http,
             "POST",
-            &format!("/loki/api/v1/delete?start=1&query={}", encoded(query)),
+            &format!("/loki/api/v1/delete?start=0000000001&query={}", encoded(query)),
             &head(token, "east"),
             b"",
         )

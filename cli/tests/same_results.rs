@@ -3,9 +3,9 @@
 use crate::support::vectors::{npy, numbers, write_import};
 use crate::support::{cli_with, text};
 use serde_json::Value;
-use siltstone_access::{AccessTarget as About, Authenticator, Credentials, Permission, StaticTokens};
+use siltstone_access::{AccessTarget as About, Authenticator, Credentials, StaticTokens};
 use siltstone_api::{OtlpMapping, ServeConfig, ServeError, Startup};
-use siltstone_core::{CallerScope, Clock, ErrorKind, RowAddress, SystemClock};
+use siltstone_core::{Clock, ErrorKind, ReadScope, RowAddress, SystemClock};
 use siltstone_disk::RealDisk;
 use siltstone_node::{Node, NodeConfig, NodeParts};
 use siltstone_proto::v1::search_client::SearchClient;
@@ -146,15 +146,9 @@ impl Fixture {
         Self { node, engine, tokens, channel, grpc, stop, served }
     }
 
-    async fn scope(&self, token: &str) -> CallerScope {
+    async fn scope(&self, token: &str) -> ReadScope {
         let credentials = Credentials { bearer: Some(token.to_owned()), narrow: None };
-        self.tokens
-            .identify(&credentials)
-            .await
-            .unwrap()
-            .scope(Permission::Read, About::Everything)
-            .await
-            .unwrap()
+        self.tokens.identify(&credentials).await.unwrap().scope(About::Everything).await.unwrap()
     }
 
     fn client(&self) -> SearchClient<Channel> {

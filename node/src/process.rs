@@ -44,7 +44,7 @@ pub struct ProcessConfig {
     pub namespaces: NamespacePolicy,
     /// Additional HTTP handlers, such as the web UI.
     pub gateway: Option<Gateway>,
-    /// The audit log. Default: none.
+    /// The audit log. Default: only deletes, on standard output.
     pub audit: Option<AuditConfig>,
 }
 
@@ -249,7 +249,7 @@ impl Process {
         };
         let tls = tls.map(ServerTls::open).transpose()?;
         let lock = lock(&node.data)?;
-        let audit = audit.as_ref().map(AuditLog::open).transpose()?;
+        let audit = Some(AuditLog::open(&audit.unwrap_or(AuditConfig::DELETES_ONLY))?);
         // Bind before opening the data, so that an address in use is reported immediately.
         let (grpc, http) = (siltstone_api::bind(listen)?, siltstone_api::bind(listen_http)?);
         let addr = |listener: &TcpListener| listener.local_addr().map_err(ProcessError::Listen);

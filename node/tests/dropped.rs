@@ -99,7 +99,7 @@ async fn write(indexer: &Indexer, namespaces: &[&str], body: &str) {
         vectors: vec![EntryVector { field: "text".into(), values: vec![0.5, 1.0] }],
         ..line(namespace)
     });
-    indexer.ingest().unwrap().write(&admin(), None, entries.map(IncomingEntry::from)).await.unwrap();
+    indexer.ingest().unwrap().write(&admin().into(), None, entries.map(IncomingEntry::from)).await.unwrap();
 }
 
 /// Checks the sealed chunks of a namespace, and that each structure covers them exactly once.

@@ -1,15 +1,15 @@
 //! Exports and tables over gRPC, with a client that accepts the default 4 MiB per message.
 
 use async_trait::async_trait;
-use siltstone_access::{AuthError, Authenticator, Caller, Credentials};
-use siltstone_core::{Entry, Value};
+use siltstone_access::{AuthError, Authenticator, Caller, Credentials, StaticCaller};
+use siltstone_core::{Entry, NamespaceSet, Principal, Value};
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{
     ExplainRequest, ExportFormat, ExportRequest, Order, QuerySpec, SearchRequest, SearchResponse,
 };
 use siltstone_render::table::row_line;
 use siltstone_render::{row_json, time_text};
-use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestIndexer, TestServer, scope_of};
+use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestIndexer, TestServer};
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::transport::Channel;
@@ -25,7 +25,8 @@ struct NamespaceTokens;
 impl Authenticator for NamespaceTokens {
     async fn identify(&self, credentials: &Credentials) -> Result<Arc<dyn Caller>, AuthError> {
         let token = credentials.bearer.as_deref().ok_or(AuthError::NoToken)?;
-        Ok(Arc::new(scope_of(&[token])))
+        let read = NamespaceSet::Only([token.to_owned()].into());
+        Ok(Arc::new(StaticCaller { read, ..StaticCaller::unrestricted(Principal("test".to_owned())) }))
     }
 }
 

@@ -71,7 +71,7 @@ async fn many_small_chunks_are_sealed_in_several_objects() {
 async fn request_exceeding_namespaces_per_commit_is_rejected() {
     let cluster = cluster();
     let indexer = cluster.start().await;
-    let scope = admin();
+    let scope = admin().into();
     let entries = |numbers: std::ops::Range<u32>| {
         numbers.map(|number| IncomingEntry::from(line(&format!("n{number}"))))
     };

@@ -9,7 +9,7 @@ use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs, ScopeLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use prost::Message;
 use siltstone_access::{AuthError, Authenticator, Caller, Credentials};
-use siltstone_core::{CallerScope, NamespaceSet, Principal};
+use siltstone_core::{NamespaceSet, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{NamespaceOwner, RETENTION_BOUND_KEYS, Retention, owner_key};
 use siltstone_metadata_client::MetadataClient;
@@ -57,7 +57,13 @@ impl Authenticator for Names {
             "admin" => [NamespaceSet::All, NamespaceSet::All, NamespaceSet::All],
             _ => return Err(AuthError::UnknownToken),
         };
-        Ok(Arc::new(CallerScope::from_authenticator(Principal(name), read, write, administer)))
+        Ok(Arc::new(siltstone_access::StaticCaller {
+            principal: Principal(name),
+            read,
+            write,
+            delete: administer.clone(),
+            administer,
+        }))
     }
 }
 

@@ -130,7 +130,7 @@ async fn purged(indexer: &TestIndexer) -> DeleteStatus {
         () = collect => {}
     }
     assert_eq!(indexer.problems().latest(), Vec::<String>::new());
-    indexer.engine.delete_status(&admin(), None).unwrap().pop().unwrap()
+    indexer.engine.delete_status(&admin(), &admin(), None).unwrap().pop().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -271,8 +271,8 @@ async fn peers_and_later_pages_exclude_deleted_rows_before_the_purge() {
     let members = [cluster.join("search").await, cluster.join("metadata").await];
     until("the members know each other", || members[1].cluster().members(Role::Search).len() == 1).await;
     let engine = engine(&members[1], 1_000 * HOUR_MS);
-    let scope = admin();
     let rows = RowsRequest { limit: 150, ..query_in(&["shop"], "*").into() };
+    let scope = admin();
     let page = |after| {
         engine.search_page(
             &scope,
@@ -283,7 +283,7 @@ async fn peers_and_later_pages_exclude_deleted_rows_before_the_purge() {
     let next = page(None).await.unwrap().found.next;
 
     assert_eq!(delete(&engine, SECRET).await, 30);
-    let counted = engine.count(&scope, query_in(&["shop"], "password OR order")).await.unwrap();
+    let counted = engine.count(&admin(), query_in(&["shop"], "password OR order")).await.unwrap();
     assert_eq!(
         (
             counted.found.total(),
@@ -293,7 +293,7 @@ async fn peers_and_later_pages_exclude_deleted_rows_before_the_purge() {
         (270, 2, 270)
     );
     assert_eq!(page(next).await.unwrap().found.rows.len(), 135);
-    let status = engine.delete_status(&scope, Some("shop")).unwrap().pop().unwrap();
+    let status = engine.delete_status(&admin(), &admin(), Some("shop")).unwrap().pop().unwrap();
     assert_eq!((status.state, status.remaining.len()), (DeleteState::Waiting, 6));
 }
 

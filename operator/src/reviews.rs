@@ -115,6 +115,7 @@ fn attributes(right: Permission, namespace: &str) -> ResourceAttributes {
         Permission::Read => ("get", "", "pods", Some("log")),
         Permission::Write => ("create", "siltstone.dev", "lognamespaces", Some("entries")),
         Permission::Administer => ("update", "siltstone.dev", "lognamespaces", None),
+        Permission::Delete => ("delete", "siltstone.dev", "lognamespaces", Some("entries")),
     };
     ResourceAttributes {
         verb: Some(verb.to_owned()),

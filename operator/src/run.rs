@@ -49,6 +49,9 @@ pub struct OperatorArgs {
     /// Omit user and group IDs from pods, because the platform assigns them (OpenShift).
     #[arg(long, env = "SILTSTONE_ASSIGNED_USER_IDS")]
     pub assigned_user_ids: bool,
+    /// Require `delete lognamespaces/entries` for deletes. Default: `update lognamespaces` is sufficient.
+    #[arg(long, env = "SILTSTONE_SEPARATE_DELETE_PERMISSION")]
+    pub separate_delete_permission: bool,
     #[command(subcommand)]
     pub command: Option<OperatorCommand>,
 }
@@ -170,6 +173,7 @@ async fn run_here(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<()
             platform: Platform {
                 operator_namespace: namespace.clone(),
                 assigns_user_ids: args.assigned_user_ids,
+                separates_deletes: args.separate_delete_permission,
             },
             clock: Arc::new(SystemClock),
             namespace: args.watch_namespace.clone(),

@@ -9,6 +9,7 @@ mod chaos;
 mod chart;
 mod connection;
 mod costs;
+mod deletes;
 mod evidence;
 mod failure;
 mod faults;

@@ -151,7 +151,7 @@ pub(crate) async fn begin<'n>(
 
     let quickstart = Quickstart { nodes, name: CLUSTER };
     let install = Instant::now();
-    quickstart.helm("install", OLD, &["--create-namespace"])?;
+    quickstart.helm("install", OLD, &["--create-namespace", "--set", "editMayDelete=false"])?;
     // Newly created CRDs may not be served yet.
     until("the quickstart is applied", LONG, async || {
         nodes.kubectl(&["apply", "-f", "deploy/samples/quickstart.yaml"]).map(Some)
@@ -180,6 +180,8 @@ pub(crate) async fn begin<'n>(
         ensure!(is_rejected.await?, "somebody without rights has searched {namespace}");
     }
     reporter.report("people without rights are refused");
+    crate::deletes::check(nodes, &server).await?;
+    reporter.report("deleting and replacing shards require their own permission");
     crate::web::check(nodes, &reader).await?;
     reporter.report("the web page shows what its user may read");
     chart::check_samples(nodes)?;

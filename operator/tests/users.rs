@@ -16,8 +16,11 @@ pub(crate) const READ: (&str, &str, &str) = ("get", "", "pods/log");
 /// The permission to write a namespace's logs.
 pub(crate) const WRITE: (&str, &str, &str) = ("create", "siltstone.dev", "lognamespaces/entries");
 
-/// The permission to change a namespace's settings, and to replace and delete its entries.
+/// The permission to change a namespace's settings.
 pub(crate) const ADMINISTER: (&str, &str, &str) = ("update", "siltstone.dev", "lognamespaces");
+
+/// The permission to delete a namespace's entries, and to replace its shards.
+pub(crate) const DELETE: (&str, &str, &str) = ("delete", "siltstone.dev", "lognamespaces/entries");
 
 /// Creates a ServiceAccount with permissions (verb, group, resource) in a namespace, and returns its token
 /// for Siltstone.

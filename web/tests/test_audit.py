@@ -33,7 +33,7 @@ def test_each_call_logs_one_line_without_tokens_or_deleted_text(tmp_path: Path) 
         server.status("/api/v1/histogram?namespace=shop", ADMIN)
         skipped = len(audit_lines(log, last_action="histogram"))
 
-        delete = "/loki/api/v1/delete?start=1&query=" + quote('{namespace="bank"} |= "hunter2"')
+        delete = "/loki/api/v1/delete?start=0000000001&query=" + quote('{namespace="bank"} |= "hunter2"')
         server.status("/ready", None)
         server.status(
             "/api/v1/search?namespace=*&query=a%0Ab&since=2026-01-01T00:00:00Z",

@@ -46,6 +46,10 @@ spec:
             {{- if include "siltstone.assignedUserIds" . }}
             - {name: SILTSTONE_ASSIGNED_USER_IDS, value: "true"}
             {{- end }}
+            {{- /* After an upgrade with --reuse-values, the value is unset. */}}
+            {{- if eq (toString .Values.editMayDelete) "false" }}
+            - {name: SILTSTONE_SEPARATE_DELETE_PERMISSION, value: "true"}
+            {{- end }}
             - {name: RUST_LOG, value: {{ .Values.log | quote }}}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}

@@ -31,6 +31,15 @@ rules:
     verbs: [get, list, watch, create, update, patch, delete, deletecollection]
 {{- end }}
 ---
+# Lets a user delete the log entries of the namespaces in which it is bound.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: siltstone-delete
+  labels: {{- include "siltstone.labels" . | nindent 4 }}
+rules:
+  - {apiGroups: [siltstone.dev], resources: [lognamespaces/entries], verbs: [delete]}
+---
 # Lets a user of kubectl siltstone find and connect to the indexers. Bind it in the search cluster's namespace. It grants no access to logs.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

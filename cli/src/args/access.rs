@@ -78,7 +78,8 @@ fn claim(text: &str) -> Result<(String, String), &'static str> {
 /// The audit log.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct AuditArgs {
-    /// File to which one JSON line per call is appended, or - for standard output. Default: no audit log.
+    /// File to which one JSON line per call is appended, or - for standard output. Default: only
+    /// deletes are recorded, on standard output.
     #[arg(long, env = "SILTSTONE_AUDIT_LOG", value_name = "FILE")]
     audit_log: Option<PathBuf>,
     /// Calls to record in addition to denied ones: changes (deletes, settings and sign-ins), reads (also

@@ -154,7 +154,7 @@ async fn every_query_api_searches_the_named_index() {
         assert!(loki(&server, query).to_string().contains(message), "{query}: {}", loki(&server, query));
     }
     let delete = format!(
-        "/loki/api/v1/delete?start=1&query={}",
+        "/loki/api/v1/delete?start=0000000001&query={}",
         percent_encoded(r#"{namespace="shop", __index__="prose"}"#)
     );
     assert!(post_locally(&server, &delete, "", "").contains("cannot delete with __index__"));

@@ -35,5 +35,8 @@ pub use ids::{
 };
 pub use ip::IpRange;
 pub use model::{ModelId, ModelIdError};
-pub use scope::{CallerScope, NamespaceSet, Principal, ScopeError};
+pub use scope::{
+    AdministerScope, CallerScope, DeleteScope, NamespaceSet, Permission, Principal, ReadScope, ScopeError,
+    ScopeKind, WriteScope,
+};
 pub use severity::Severity;

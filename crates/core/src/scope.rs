@@ -1,10 +1,11 @@
-//! Caller identity and permissions to read, write and administer namespaces.
+//! Caller identity and permissions on namespaces.
 //!
 //! Only an `Authenticator` creates a [`CallerScope`] (see the serving crate). A request may narrow it but
 //! never widen it.
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::marker::PhantomData;
 
 /// The caller's name. It is part of the deduplication key that makes delivery exactly-once.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -40,36 +41,77 @@ impl NamespaceSet {
     }
 }
 
-/// A caller's permissions. Every ingest, query, listing and peer call carries a scope.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct CallerScope {
-    principal: Principal,
-    read: NamespaceSet,
-    write: NamespaceSet,
-    administer: NamespaceSet,
+/// A permission on namespaces.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub enum Permission {
+    /// Search, count, tail.
+    Read,
+    /// Send entries.
+    Write,
+    /// Change a namespace's settings.
+    Administer,
+    /// Remove entries, or a whole namespace.
+    Delete,
 }
 
-impl CallerScope {
+/// A [`Permission`] as a type.
+pub trait ScopeKind: Send + Sync + 'static {
+    /// The permission.
+    const PERMISSION: Permission;
+}
+
+macro_rules! scope_kinds {
+    ($($kind:ident, $scope:ident, $may:ident;)*) => {$(
+        #[doc = concat!("The type of [`Permission::", stringify!($kind), "`].")]
+        #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+        pub enum $kind {}
+
+        impl ScopeKind for $kind {
+            const PERMISSION: Permission = Permission::$kind;
+        }
+
+        #[doc = concat!("The namespaces in which a caller has [`Permission::", stringify!($kind), "`].")]
+        pub type $scope = CallerScope<$kind>;
+
+        impl $scope {
+            /// Whether the caller has the permission in a namespace.
+            #[must_use]
+            pub fn $may(&self, name: &str) -> bool {
+                self.namespaces.contains(name)
+            }
+        }
+    )*};
+}
+
+scope_kinds! {
+    Read, ReadScope, may_read;
+    Write, WriteScope, may_write;
+    Administer, AdministerScope, may_administer;
+    Delete, DeleteScope, may_delete;
+}
+
+/// The namespaces in which a caller has one permission. Every ingest, query and listing carries a scope.
+///
+/// Providers check only the permission that a request needs. It is part of the type, so that code cannot test
+/// one that was never checked.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct CallerScope<P> {
+    principal: Principal,
+    namespaces: NamespaceSet,
+    permission: PhantomData<P>,
+}
+
+impl<P> CallerScope<P> {
     /// Creates a scope. Only authenticators may call this; any other use breaks tenant isolation.
     #[must_use]
-    pub const fn from_authenticator(
-        principal: Principal,
-        read: NamespaceSet,
-        write: NamespaceSet,
-        administer: NamespaceSet,
-    ) -> Self {
-        Self { principal, read, write, administer }
+    pub const fn from_authenticator(principal: Principal, namespaces: NamespaceSet) -> Self {
+        Self { principal, namespaces, permission: PhantomData }
     }
 
     /// Restricts the scope to `names`. This is all that a request header may do to a scope.
     #[must_use]
     pub fn narrow(self, names: &BTreeSet<String>) -> Self {
-        Self {
-            read: self.read.intersect(names),
-            write: self.write.intersect(names),
-            administer: self.administer.intersect(names),
-            principal: self.principal,
-        }
+        Self { namespaces: self.namespaces.intersect(names), ..self }
     }
 
     /// The caller's identity.
@@ -77,7 +119,10 @@ impl CallerScope {
     pub const fn principal(&self) -> &Principal {
         &self.principal
     }
+}
 
+/// [`may_read`](Self::may_read) is the last check before rows leave the process (NS-2).
+impl ReadScope {
     /// Checks that every one of these namespaces may be read.
     ///
     /// # Errors
@@ -87,7 +132,7 @@ impl CallerScope {
         let mut any = false;
         for name in names {
             any = true;
-            if !self.read.contains(name) {
+            if !self.may_read(name) {
                 return Err(ScopeError::Read {
                     principal: self.principal.clone(),
                     namespace: name.to_owned(),
@@ -96,35 +141,19 @@ impl CallerScope {
         }
         if any { Ok(()) } else { Err(ScopeError::NoNamespace) }
     }
+}
 
-    /// Whether a namespace may be read: the last check before rows leave the process (NS-2).
-    #[must_use]
-    pub fn may_read(&self, name: &str) -> bool {
-        self.read.contains(name)
-    }
-
-    /// Whether a namespace may be written.
-    #[must_use]
-    pub fn may_write(&self, name: &str) -> bool {
-        self.write.contains(name)
-    }
-
-    /// Whether a namespace may be administered.
-    #[must_use]
-    pub fn may_administer(&self, name: &str) -> bool {
-        self.administer.contains(name)
-    }
-
+impl AdministerScope {
     /// Whether all namespaces may be administered, including those that do not exist yet.
     #[must_use]
     pub const fn administers_all(&self) -> bool {
-        matches!(self.administer, NamespaceSet::All)
+        matches!(self.namespaces, NamespaceSet::All)
     }
 
     /// Whether any namespace may be administered.
     #[must_use]
     pub fn is_administrator(&self) -> bool {
-        match &self.administer {
+        match &self.namespaces {
             NamespaceSet::All => true,
             NamespaceSet::Only(names) => !names.is_empty(),
         }
@@ -157,37 +186,28 @@ pub enum ScopeError {
 mod tests {
     use super::*;
 
-    fn scope(names: &[&str]) -> CallerScope {
+    fn scope<P>(names: &[&str]) -> CallerScope<P> {
         let set = NamespaceSet::Only(names.iter().map(|name| (*name).to_owned()).collect());
-        CallerScope::from_authenticator(Principal("test".into()), set.clone(), set.clone(), set)
+        CallerScope::from_authenticator(Principal("test".into()), set)
     }
 
     #[test]
     fn scope_permits_only_its_namespaces() {
         let scope = scope(&["shop"]);
-        assert_eq!(scope.check_read(["shop"]), Ok(()));
+        assert_eq!(ReadScope::check_read(&scope, ["shop"]), Ok(()));
         assert!(matches!(scope.check_read(["shop", "bank"]), Err(ScopeError::Read { .. })));
-        assert!(!scope.may_write("bank") && !scope.may_administer("bank") && !scope.may_read("bank"));
     }
 
     #[test]
     fn narrowing_never_widens() {
-        let narrowed = scope(&["shop", "bank"]).narrow(&["bank".to_owned(), "secret".to_owned()].into());
-        assert!(narrowed.may_read("bank") && !narrowed.may_read("shop"));
-        assert!(
-            !narrowed.may_read("secret") && !narrowed.may_write("secret"),
-            "a header may only narrow the scope"
-        );
+        let narrowed: WriteScope =
+            scope(&["shop", "bank"]).narrow(&["bank".to_owned(), "secret".to_owned()].into());
+        assert_eq!(["bank", "shop", "secret"].map(|name| narrowed.may_write(name)), [true, false, false]);
     }
 
     #[test]
     fn all_namespaces_scope_exceeds_any_list() {
-        let all = CallerScope::from_authenticator(
-            Principal("test".into()),
-            NamespaceSet::All,
-            NamespaceSet::All,
-            NamespaceSet::All,
-        );
+        let all = AdministerScope::from_authenticator(Principal("test".into()), NamespaceSet::All);
         assert!(all.administers_all() && !scope(&["shop"]).administers_all());
         assert!(!all.narrow(&["shop".to_owned()].into()).administers_all());
     }

@@ -3345,7 +3345,7 @@ pub struct DeleteEntriesRequest {
     #[prost(string, tag = "6")]
     pub min_commit: ::prost::alloc::string::String,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteEntriesResponse {
     #[prost(message, optional, tag = "1")]
     pub result: ::core::option::Option<DeleteResult>,
@@ -3358,12 +3358,12 @@ pub struct RemoveNamespaceRequest {
     #[prost(bool, tag = "2")]
     pub dry_run: bool,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RemoveNamespaceResponse {
     #[prost(message, optional, tag = "1")]
     pub result: ::core::option::Option<DeleteResult>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteResult {
     /// The number of entries that were deleted or, with `dry_run`, would be.
     #[prost(uint64, tag = "1")]
@@ -3380,10 +3380,34 @@ pub struct DeleteResult {
     /// Notes on how the query was interpreted, and on indexers that did not confirm the delete.
     #[prost(string, repeated, tag = "5")]
     pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The bodies of up to 5 of the newest matches, truncated. Only for DeleteEntries with `dry_run`, if the caller may read the namespace.
+    #[prost(string, repeated, tag = "6")]
+    pub samples: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The values that the matches have in the first 3 fields of the query. Set together with `samples`.
+    #[prost(message, repeated, tag = "7")]
+    pub fields: ::prost::alloc::vec::Vec<MatchedField>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MatchedField {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Up to 10, most frequent first.
+    #[prost(message, repeated, tag = "2")]
+    pub values: ::prost::alloc::vec::Vec<MatchedValue>,
+    /// The number of distinct values, including those that are not listed.
+    #[prost(uint64, tag = "3")]
+    pub values_total: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MatchedValue {
+    #[prost(string, tag = "1")]
+    pub value: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub count: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetDeleteStatusRequest {
-    /// Default: all namespaces that the caller may administer.
+    /// Default: all namespaces that the caller may administer or delete in.
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
 }
@@ -4004,7 +4028,7 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "ListIndexes"));
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
+        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to delete in the namespace.
         pub async fn delete_entries(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteEntriesRequest>,
@@ -4029,7 +4053,7 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "DeleteEntries"));
             self.inner.unary(req, path, codec).await
         }
-        /// Removes a namespace with all its entries. Requires permission to administer it.
+        /// Removes a namespace with all its entries. Requires permission to delete in it.
         pub async fn remove_namespace(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveNamespaceRequest>,
@@ -4054,7 +4078,7 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("siltstone.v1.Admin", "RemoveNamespace"));
             self.inner.unary(req, path, codec).await
         }
-        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer.
+        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer or delete in.
         pub async fn get_delete_status(
             &mut self,
             request: impl tonic::IntoRequest<super::GetDeleteStatusRequest>,
@@ -4200,7 +4224,7 @@ pub mod admin_server {
             tonic::Response<super::ListIndexesResponse>,
             tonic::Status,
         >;
-        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to administer the namespace.
+        /// Deletes the entries that match a query. No query returns them after the response. Requires permission to delete in the namespace.
         async fn delete_entries(
             &self,
             request: tonic::Request<super::DeleteEntriesRequest>,
@@ -4208,7 +4232,7 @@ pub mod admin_server {
             tonic::Response<super::DeleteEntriesResponse>,
             tonic::Status,
         >;
-        /// Removes a namespace with all its entries. Requires permission to administer it.
+        /// Removes a namespace with all its entries. Requires permission to delete in it.
         async fn remove_namespace(
             &self,
             request: tonic::Request<super::RemoveNamespaceRequest>,
@@ -4216,7 +4240,7 @@ pub mod admin_server {
             tonic::Response<super::RemoveNamespaceResponse>,
             tonic::Status,
         >;
-        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer.
+        /// Reports whether the bytes of deleted entries are still stored, for the namespaces that the caller may administer or delete in.
         async fn get_delete_status(
             &self,
             request: tonic::Request<super::GetDeleteStatusRequest>,

@@ -2,7 +2,7 @@
 //! scopes are created.
 //!
 //! A request is authenticated first ([`Authenticator::identify`]), before the rest of it is read. Its
-//! permissions are checked once its namespaces are known ([`Caller::scope`]), so an external provider is
+//! permissions are checked once its namespaces are known ([`Caller::namespaces`]), so an external provider is
 //! queried only for those namespaces.
 //!
 //! Not handled here: what a scope allows (the core crate), transports (the services), and the
@@ -18,10 +18,11 @@ mod tokens;
 
 pub use error::AuthError;
 pub use sign_in::{AuthorizationResponse, Session, SignIn, SignInAttempt, SignInRequest};
+pub use siltstone_core::Permission;
 pub use tokens::StaticTokens;
 
 use async_trait::async_trait;
-use siltstone_core::{CallerScope, NamespaceSet, Principal};
+use siltstone_core::{CallerScope, NamespaceSet, Principal, ScopeKind};
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -75,17 +76,6 @@ pub struct ExternalUser {
     pub groups: Vec<String>,
 }
 
-/// A permission on namespaces.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Permission {
-    /// Search, count, tail.
-    Read,
-    /// Send entries.
-    Write,
-    /// Change a namespace as a whole.
-    Administer,
-}
-
 /// The namespaces that a request concerns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AccessTarget<'a> {
@@ -125,13 +115,18 @@ pub trait Authorizer: Authenticator {
 }
 
 /// Identifies the Kubernetes namespace that owns logs, for providers whose permissions follow reusable names
-/// (NS-3).
+/// (NS-3), and reports the cluster's policy for deletes.
 pub trait NamespaceOwners: Send + Sync {
     /// Whether owners are recorded. Otherwise permissions follow names alone.
     fn are_tracked(&self) -> bool;
 
     /// Whether the logs in `namespace` belong to the Kubernetes namespace with this UID and creation time.
     fn is_owned_by(&self, namespace: &str, uid: &str, created_at_ms: i64) -> bool;
+
+    /// Whether deleting requires its own permission. Otherwise administering a namespace includes it.
+    fn is_delete_separate(&self) -> bool {
+        false
+    }
 }
 
 /// An authenticated caller.
@@ -140,23 +135,68 @@ pub trait Caller: Send + Sync {
     /// Returns the caller's name.
     fn identity(&self) -> Identity<'_>;
 
-    /// Returns the caller's permissions for the requested namespaces. The scope may deny other namespaces
-    /// without having checked them.
+    /// Returns the requested namespaces in which the caller has a permission. Others may be missing without
+    /// having been checked.
     ///
     /// # Errors
     /// [`AuthError::Unavailable`] if the permissions cannot be determined at the moment.
-    async fn scope(&self, right: Permission, target: AccessTarget<'_>) -> Result<CallerScope, AuthError>;
+    async fn namespaces(
+        &self,
+        permission: Permission,
+        target: AccessTarget<'_>,
+    ) -> Result<NamespaceSet, AuthError>;
 }
 
-/// A scope that is fully known in advance.
+impl dyn Caller {
+    /// Returns the caller's scope for the requested namespaces.
+    pub async fn scope<P: ScopeKind>(&self, target: AccessTarget<'_>) -> Result<CallerScope<P>, AuthError> {
+        let namespaces = self.namespaces(P::PERMISSION, target).await?;
+        Ok(CallerScope::from_authenticator(self.identity().user.clone(), namespaces))
+    }
+}
+
+/// A caller whose permissions are known in advance.
+#[derive(Clone, Debug)]
+pub struct StaticCaller {
+    /// Its name.
+    pub principal: Principal,
+    /// The namespaces that it may read.
+    pub read: NamespaceSet,
+    /// The namespaces that it may write to.
+    pub write: NamespaceSet,
+    /// The namespaces that it administers.
+    pub administer: NamespaceSet,
+    /// The namespaces that it may delete from.
+    pub delete: NamespaceSet,
+}
+
+impl StaticCaller {
+    /// Returns a caller with every permission.
+    #[must_use]
+    pub const fn unrestricted(principal: Principal) -> Self {
+        use NamespaceSet::All;
+        Self { principal, read: All, write: All, administer: All, delete: All }
+    }
+}
+
 #[async_trait]
-impl Caller for CallerScope {
+impl Caller for StaticCaller {
     fn identity(&self) -> Identity<'_> {
-        Identity { user: self.principal(), provider: "static" }
+        Identity { user: &self.principal, provider: "static" }
     }
 
-    async fn scope(&self, _: Permission, _: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
-        Ok(self.clone())
+    async fn namespaces(
+        &self,
+        permission: Permission,
+        _: AccessTarget<'_>,
+    ) -> Result<NamespaceSet, AuthError> {
+        let namespaces = match permission {
+            Permission::Read => &self.read,
+            Permission::Write => &self.write,
+            Permission::Administer => &self.administer,
+            Permission::Delete => &self.delete,
+        };
+        Ok(namespaces.clone())
     }
 }
 
@@ -180,13 +220,7 @@ impl AllowAllOnLoopback {
 #[async_trait]
 impl Authenticator for AllowAllOnLoopback {
     async fn identify(&self, _: &Credentials) -> Result<Arc<dyn Caller>, AuthError> {
-        let all = NamespaceSet::All;
-        Ok(Arc::new(CallerScope::from_authenticator(
-            Principal("local".to_owned()),
-            all.clone(),
-            all.clone(),
-            all,
-        )))
+        Ok(Arc::new(StaticCaller::unrestricted(Principal("local".to_owned()))))
     }
 }
 

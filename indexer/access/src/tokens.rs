@@ -1,9 +1,9 @@
 //! Static tokens and their permissions, loaded from a file.
 
-use crate::{AuthError, Authenticator, Caller, Credentials};
+use crate::{AuthError, Authenticator, Caller, Credentials, StaticCaller};
 use async_trait::async_trait;
 use serde::Deserialize;
-use siltstone_core::{CallerScope, NamespaceSet, Principal};
+use siltstone_core::{NamespaceSet, Principal};
 use siltstone_tls::reread::{POLL_INTERVAL, Reread};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -14,7 +14,7 @@ use std::time::Duration;
 pub struct StaticTokens(Reread<Scopes>);
 
 /// Keyed by the token's hash, so that lookup timing reveals nothing about the token.
-type Scopes = HashMap<blake3::Hash, CallerScope>;
+type Scopes = HashMap<blake3::Hash, Arc<StaticCaller>>;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -27,6 +27,8 @@ struct TokenRecord {
     write: BTreeSet<String>,
     #[serde(default)]
     administer: BTreeSet<String>,
+    /// Default: the same as `administer`.
+    delete: Option<BTreeSet<String>>,
 }
 
 /// A shorter token could be guessed by brute force.
@@ -53,16 +55,17 @@ fn scopes_of(json: &[u8]) -> Result<Scopes, String> {
         serde_json::from_slice(json).map_err(|error| without_values(error.to_string()))?;
     let mut scopes = HashMap::new();
     for record in records {
-        let TokenRecord { token, principal, read, write, administer } = record;
+        let TokenRecord { token, principal, read, write, administer, delete } = record;
         if token.len() < TOKEN_BYTES_MIN {
             return Err(format!("the token of {principal:?} has fewer than {TOKEN_BYTES_MIN} characters"));
         }
-        let scope = CallerScope::from_authenticator(
-            Principal(principal.clone()),
-            set_of(read),
-            set_of(write),
-            set_of(administer),
-        );
+        let scope = Arc::new(StaticCaller {
+            principal: Principal(principal.clone()),
+            read: set_of(read),
+            write: set_of(write),
+            delete: set_of(delete.unwrap_or_else(|| administer.clone())),
+            administer: set_of(administer),
+        });
         if scopes.insert(blake3::hash(token.as_bytes()), scope).is_some() {
             return Err(format!("the token of {principal:?} appears more than once"));
         }
@@ -89,7 +92,7 @@ impl Authenticator for StaticTokens {
         let token = credentials.bearer.as_deref().ok_or(AuthError::NoToken)?;
         let scope =
             self.0.current().get(&blake3::hash(token.as_bytes())).cloned().ok_or(AuthError::UnknownToken)?;
-        Ok(Arc::new(scope))
+        Ok(scope)
     }
 
     fn problem(&self) -> Option<String> {
@@ -127,18 +130,18 @@ mod tests {
             .identify(&bearer("aaaaaaaaaaaaaaaaaaaa"))
             .await
             .expect("alice")
-            .scope(Permission::Read, AccessTarget::Everything)
+            .namespaces(Permission::Read, AccessTarget::Everything)
             .await
             .expect("a scope");
-        assert!(alice.may_read("shop") && !alice.may_read("bank"));
+        assert!(alice.contains("shop") && !alice.contains("bank"));
         let agent = tokens
             .identify(&bearer("bbbbbbbbbbbbbbbbbbbb"))
             .await
             .expect("agent")
-            .scope(Permission::Write, AccessTarget::Everything)
+            .namespaces(Permission::Write, AccessTarget::Everything)
             .await
             .expect("a scope");
-        assert!(agent.may_write("bank") && !agent.may_read("bank"));
+        assert!(agent.contains("bank"));
         assert!(matches!(
             tokens.identify(&bearer("cccccccccccccccccccc")).await.map(|_| ()),
             Err(AuthError::UnknownToken)

@@ -11,8 +11,8 @@ use super::write_limits::WriteLimitCall;
 use super::{cluster_rejections, models, retention};
 use crate::Backend;
 use serde_json::json;
-use siltstone_access::{AccessTarget, Authenticator, Permission};
-use siltstone_core::CallerScope;
+use siltstone_access::{AccessTarget, Authenticator};
+use siltstone_core::ReadScope;
 use siltstone_format::manifest::Retention;
 use siltstone_metadata_client::MetadataClientExt;
 use siltstone_proto::v1::{self, IndexerStatus, admin_server};
@@ -43,8 +43,7 @@ impl AdminService {
     /// Cluster-wide operations require permission to administer all namespaces.
     async fn check_administers(&self, metadata: &MetadataMap, what: &str) -> Result<(), Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
-        let scope =
-            caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
+        let scope = caller.administer_scope(AccessTarget::Everything).await.map_err(status_of_auth)?;
         models::check_administers_all(&scope, &self.backend.views.metadata().manifest(), what)
     }
 
@@ -92,7 +91,7 @@ impl AdminService {
         &self,
         caller: &AuthenticatedCaller,
         rejections: &[v1::RefusedEntries],
-    ) -> Result<CallerScope, Status> {
+    ) -> Result<ReadScope, Status> {
         let manifest = self.backend.views.metadata().manifest();
         // Include namespaces that only have a retention setting or only appear in rejected entries.
         let rejections =
@@ -100,7 +99,7 @@ impl AdminService {
         let coming = manifest.retentions().filter_map(|setting| setting.namespace).chain(rejections);
         let names: BTreeSet<String> =
             manifest.names.keys().map(AsRef::as_ref).chain(coming).map(str::to_owned).collect();
-        caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)
+        caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)
     }
 }
 
@@ -110,8 +109,7 @@ impl admin_server::Admin for AdminService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let rejections = cluster_rejections::collect(&self.backend.cluster, &self.rejections).await;
         let reads = self.readable(&caller, &rejections).await?;
-        let administers =
-            caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
+        let administers = caller.administer_scope(AccessTarget::Everything).await.map_err(status_of_auth)?;
         let StoreStatus { view, namespaces, volume, problems } =
             self.engine.status(&reads, &administers, self.problems());
         let sees_all = not_administered(&administers, &self.backend.views.metadata().manifest()).is_none();
@@ -201,7 +199,7 @@ impl admin_server::Admin for AdminService {
         let name = &request.get_ref().namespace;
         let (one, all) = (BTreeSet::from([name.clone()]), name.is_empty());
         let target = if all { AccessTarget::Everything } else { AccessTarget::Namespaces(&one) };
-        let scope = caller.scope(Permission::Administer, target).await.map_err(status_of_auth)?;
+        let scope = caller.administer_scope(target).await.map_err(status_of_auth)?;
         Ok(Response::new(
             retention::set(self.backend.views.metadata().as_ref(), &scope, request.get_ref()).await?,
         ))

@@ -3,10 +3,9 @@
 use crate::audit;
 use axum::http::HeaderMap;
 use base64::prelude::{BASE64_STANDARD, Engine};
-use siltstone_access::{
-    AccessTarget, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER, Permission,
-};
-use siltstone_core::CallerScope;
+use siltstone_access::{AccessTarget, AuthError, Authenticator, Caller, Credentials, NARROW_HEADER};
+use siltstone_core::{AdministerScope, CallerScope, DeleteScope, ReadScope, ScopeKind, WriteScope};
+use siltstone_ingest::{IncomingEntry, WritePermissions};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tonic::Status;
@@ -34,31 +33,53 @@ impl AuthenticatedCaller {
         self.narrowed_to.is_some()
     }
 
-    /// Returns the caller's scope for the requested namespaces, limited by the call's own restriction.
-    pub(super) async fn scope(
-        &self,
-        right: Permission,
-        target: AccessTarget<'_>,
-    ) -> Result<CallerScope, AuthError> {
-        let scope = self.narrowed_scope(right, target).await?;
-        if let (Permission::Write, AccessTarget::Namespaces(names)) = (right, target) {
+    pub(super) async fn read_scope(&self, target: AccessTarget<'_>) -> Result<ReadScope, AuthError> {
+        self.scope(target).await
+    }
+
+    pub(super) async fn write_scope(&self, target: AccessTarget<'_>) -> Result<WriteScope, AuthError> {
+        let scope = self.scope(target).await?;
+        if let AccessTarget::Namespaces(names) = target {
             audit::note_write(names, &scope);
         }
         Ok(scope)
     }
 
-    async fn narrowed_scope(
+    pub(super) async fn administer_scope(
         &self,
-        right: Permission,
         target: AccessTarget<'_>,
-    ) -> Result<CallerScope, AuthError> {
-        let Some(names) = &self.narrowed_to else { return self.caller.scope(right, target).await };
-        let scope = match target {
+    ) -> Result<AdministerScope, AuthError> {
+        self.scope(target).await
+    }
+
+    pub(super) async fn delete_scope(&self, target: AccessTarget<'_>) -> Result<DeleteScope, AuthError> {
+        self.scope(target).await
+    }
+
+    /// Adds the permission to delete, if some of the entries replace shards.
+    pub(super) async fn write_permissions(
+        &self,
+        writes: WriteScope,
+        entries: &[IncomingEntry],
+    ) -> Result<WritePermissions, AuthError> {
+        let replacing = entries.iter().filter(|incoming| incoming.replaces_shard());
+        let names: BTreeSet<String> = replacing.map(|incoming| incoming.entry.namespace.clone()).collect();
+        let deletes = match names.is_empty() {
+            true => None,
+            false => Some(self.delete_scope(AccessTarget::Namespaces(&names)).await?),
+        };
+        Ok(WritePermissions { writes, deletes })
+    }
+
+    /// Returns the caller's scope for the requested namespaces, limited by the call's own restriction.
+    async fn scope<P: ScopeKind>(&self, target: AccessTarget<'_>) -> Result<CallerScope<P>, AuthError> {
+        let Some(names) = &self.narrowed_to else { return self.caller.scope(target).await };
+        let scope: CallerScope<P> = match target {
             // Skip the permission checks for excluded namespaces.
             AccessTarget::Namespaces(requested) => {
-                self.caller.scope(right, AccessTarget::Namespaces(&(requested & names))).await?
+                self.caller.scope(AccessTarget::Namespaces(&(requested & names))).await?
             }
-            AccessTarget::Everything => self.caller.scope(right, AccessTarget::Everything).await?,
+            AccessTarget::Everything => self.caller.scope(AccessTarget::Everything).await?,
         };
         Ok(scope.narrow(names))
     }
@@ -112,7 +133,7 @@ mod tests {
     use super::*;
     use parking_lot::Mutex;
     use siltstone_access::AllowAllOnLoopback;
-    use siltstone_core::{NamespaceSet, Principal};
+    use siltstone_core::{NamespaceSet, Permission, Principal};
 
     /// Authenticates everyone and records the namespaces it is queried for. It allows only those.
     #[derive(Clone, Default)]
@@ -132,13 +153,16 @@ mod tests {
             siltstone_access::Identity { user: &NAMELESS, provider: "test" }
         }
 
-        async fn scope(&self, _: Permission, target: AccessTarget<'_>) -> Result<CallerScope, AuthError> {
+        async fn namespaces(
+            &self,
+            _: Permission,
+            target: AccessTarget<'_>,
+        ) -> Result<NamespaceSet, AuthError> {
             let AccessTarget::Namespaces(names) = target else {
                 return Err(AuthError::Unavailable { reason: "it is away".to_owned() });
             };
             self.0.lock().push(names.clone());
-            let set = || NamespaceSet::Only(names.clone());
-            Ok(CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set()))
+            Ok(NamespaceSet::Only(names.clone()))
         }
     }
 
@@ -163,17 +187,15 @@ mod tests {
         let directory = Directory::default();
         let narrowed = Credentials { narrow: Some("bank, shop".to_owned()), ..Credentials::default() };
         let caller = AuthenticatedCaller::new(&directory, &narrowed).await.expect("everybody is known");
-        let scope = caller
-            .scope(Permission::Read, AccessTarget::Namespaces(&names(&["shop", "secret"])))
-            .await
-            .expect("a scope");
+        let scope =
+            caller.read_scope(AccessTarget::Namespaces(&names(&["shop", "secret"]))).await.expect("a scope");
         assert!(scope.may_read("shop") && !scope.may_read("bank") && !scope.may_read("secret"));
         assert_eq!(*directory.0.lock(), [names(&["shop"])]);
         let all = AllowAllOnLoopback::for_binds(&[]).expect("no address is open");
         let scope = AuthenticatedCaller::new(&all, &narrowed)
             .await
             .expect("everybody")
-            .scope(Permission::Write, AccessTarget::Everything)
+            .write_scope(AccessTarget::Everything)
             .await
             .expect("a scope");
         assert!(
@@ -192,7 +214,7 @@ mod tests {
         );
         let all = AllowAllOnLoopback::for_binds(&[]).expect("no address is open");
         let caller = identify(&all, &metadata).await.expect("everybody is known");
-        let scope = caller.scope(Permission::Read, AccessTarget::Everything).await.expect("a scope");
+        let scope = caller.read_scope(AccessTarget::Everything).await.expect("a scope");
         assert!(scope.may_read("shop") && !scope.may_read("bank"));
     }
 
@@ -201,8 +223,7 @@ mod tests {
         let everybody = AuthenticatedCaller::new(&Directory::default(), &Credentials::default())
             .await
             .expect("everybody is known");
-        let error =
-            everybody.scope(Permission::Read, AccessTarget::Everything).await.expect_err("it is away");
+        let error = everybody.read_scope(AccessTarget::Everything).await.expect_err("it is away");
         assert_eq!(status_of_auth(error).code(), tonic::Code::Unavailable);
         assert_eq!(status_of_auth(AuthError::UnknownToken).code(), tonic::Code::Unauthenticated);
     }

@@ -5,7 +5,7 @@ use super::audit;
 use super::caller::{identify, status_of_auth};
 use super::status::{status_of, status_of_search};
 use serde_json::json;
-use siltstone_access::{AccessTarget, Authenticator, Permission};
+use siltstone_access::{AccessTarget, Authenticator};
 use siltstone_cost::{CostSettings, DAY_MS, Period, Report, RowKey};
 use siltstone_format::manifest::{SETTING_KEY_LEN_MAX, SETTING_VALUE_LEN_MAX, is_namespace_name};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
@@ -54,12 +54,9 @@ impl costs_server::Costs for CostsService {
         if requested.is_empty() {
             let names =
                 report.rows.keys().map(|key| key.namespace.clone()).filter(|name| !name.is_empty()).collect();
-            let reads = caller
-                .scope(Permission::Read, AccessTarget::Namespaces(&names))
-                .await
-                .map_err(status_of_auth)?;
+            let reads = caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
             let sees_total = caller
-                .scope(Permission::Administer, AccessTarget::Everything)
+                .administer_scope(AccessTarget::Everything)
                 .await
                 .map_err(status_of_auth)?
                 .administers_all();
@@ -68,10 +65,8 @@ impl costs_server::Costs for CostsService {
                 false => sees_total.then(|| RowKey { namespace: String::new(), index: String::new(), ..key }),
             });
         } else {
-            let reads = caller
-                .scope(Permission::Read, AccessTarget::Namespaces(&requested))
-                .await
-                .map_err(status_of_auth)?;
+            let reads =
+                caller.read_scope(AccessTarget::Namespaces(&requested)).await.map_err(status_of_auth)?;
             reads
                 .check_read(requested.iter().map(String::as_str))
                 .map_err(|denied| status_of_search(denied.into()))?;
@@ -86,8 +81,7 @@ impl costs_server::Costs for CostsService {
     ) -> Result<Response<ConfigureCostsResponse>, Status> {
         audit::note_details(|| json!({"settings": request.get_ref().settings_json}));
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let scope =
-            caller.scope(Permission::Administer, AccessTarget::Everything).await.map_err(status_of_auth)?;
+        let scope = caller.administer_scope(AccessTarget::Everything).await.map_err(status_of_auth)?;
         if !scope.administers_all() {
             return Err(Status::permission_denied(format!(
                 "permission denied: cannot configure costs: {} does not administer all namespaces",

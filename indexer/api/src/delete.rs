@@ -8,26 +8,27 @@ use super::audit;
 use super::caller::{AuthenticatedCaller, status_of_auth};
 use super::status::status_of_search;
 use serde_json::json;
-use siltstone_access::{AccessTarget, AuthError, Permission};
-use siltstone_core::CallerScope;
+use siltstone_access::{AccessTarget, AuthError};
+use siltstone_core::{AdministerScope, DeleteScope};
 use siltstone_format::manifest::Manifest;
 use siltstone_proto::v1;
 use siltstone_search::native::{DeleteOutcome, DeleteParams, DeleteStatus, SearchEngine, commit_token_of};
 use std::collections::BTreeSet;
 use tonic::Status;
 
-/// Returns the caller's permission to administer a namespace or, by default, each namespace that has had a
-/// delete. The engine enforces it.
-pub(super) async fn administer_scope(
+/// Returns the scopes that reveal the deletes of a namespace or, by default, of each namespace that has had
+/// one. The engine enforces them.
+pub(super) async fn status_scopes(
     caller: &AuthenticatedCaller,
     namespace: Option<&str>,
     manifest: &Manifest,
-) -> Result<CallerScope, AuthError> {
+) -> Result<(AdministerScope, DeleteScope), AuthError> {
     let names: BTreeSet<String> = match namespace {
         Some(name) => [name.to_owned()].into(),
         None => manifest.delete_requests.values().map(|request| request.name.clone()).collect(),
     };
-    caller.scope(Permission::Administer, AccessTarget::Namespaces(&names)).await
+    let target = AccessTarget::Namespaces(&names);
+    Ok((caller.administer_scope(target).await?, caller.delete_scope(target).await?))
 }
 
 /// A call of one of the delete methods.
@@ -45,11 +46,18 @@ impl DeleteCall<'_> {
         let v1::DeleteEntriesRequest { namespace, query, start_ns, end_ns, dry_run, min_commit } = request;
         audit::note_change(&namespace, || json!({"dry_run": dry_run}));
         audit::note_range(start_ns, end_ns);
-        let scope = self.scope(Some(&namespace)).await?;
+        let scope = self.scope(&namespace).await?;
+        let names = [namespace.clone()].into();
+        let reads = match dry_run {
+            true => {
+                Some(self.caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?)
+            }
+            false => None,
+        };
         let min_commit = commit_token_of(&min_commit).map_err(status_of_search)?;
         let outcome = self
             .engine
-            .delete(&scope, DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run })
+            .delete(&scope, DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run, reads })
             .await;
         Ok(v1::DeleteEntriesResponse { result: Some(wire_outcome(outcome.map_err(status_of_search)?)) })
     }
@@ -59,7 +67,7 @@ impl DeleteCall<'_> {
         request: v1::RemoveNamespaceRequest,
     ) -> Result<v1::RemoveNamespaceResponse, Status> {
         audit::note_change(&request.namespace, || json!({"dry_run": request.dry_run}));
-        let scope = self.scope(Some(&request.namespace)).await?;
+        let scope = self.scope(&request.namespace).await?;
         let outcome = self.engine.delete_namespace(&scope, &request.namespace, request.dry_run).await;
         Ok(v1::RemoveNamespaceResponse { result: Some(wire_outcome(outcome.map_err(status_of_search)?)) })
     }
@@ -69,20 +77,40 @@ impl DeleteCall<'_> {
         request: v1::GetDeleteStatusRequest,
     ) -> Result<v1::GetDeleteStatusResponse, Status> {
         let namespace = Some(request.namespace.as_str()).filter(|name| !name.is_empty());
+        let (administers, deletes) =
+            status_scopes(&self.caller, namespace, &self.manifest).await.map_err(status_of_auth)?;
         let deletes =
-            self.engine.delete_status(&self.scope(namespace).await?, namespace).map_err(status_of_search)?;
+            self.engine.delete_status(&administers, &deletes, namespace).map_err(status_of_search)?;
         Ok(v1::GetDeleteStatusResponse { deletes: deletes.into_iter().map(wire_status).collect() })
     }
 
-    async fn scope(&self, namespace: Option<&str>) -> Result<CallerScope, Status> {
-        administer_scope(&self.caller, namespace, &self.manifest).await.map_err(status_of_auth)
+    async fn scope(&self, namespace: &str) -> Result<DeleteScope, Status> {
+        let names = [namespace.to_owned()].into();
+        self.caller.delete_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)
     }
 }
 
 fn wire_outcome(outcome: DeleteOutcome) -> v1::DeleteResult {
-    let DeleteOutcome { rows, id, commit, deadline_ms, hints } = outcome;
+    let DeleteOutcome { rows, id, commit, deadline_ms, hints, preview } = outcome;
     audit::note_details(|| json!({"entries": rows, "delete_id": id}));
-    v1::DeleteResult { count: rows, id, commit_token: commit.to_string(), deadline_ms, hints }
+    let fields = preview.fields.into_iter().map(|(name, counts)| v1::MatchedField {
+        name,
+        values_total: counts.values_total,
+        values: counts
+            .values
+            .iter()
+            .map(|counted| v1::MatchedValue { value: counted.value.to_string(), count: counted.count })
+            .collect(),
+    });
+    v1::DeleteResult {
+        count: rows,
+        id,
+        commit_token: commit.to_string(),
+        deadline_ms,
+        hints,
+        samples: preview.samples,
+        fields: fields.collect(),
+    }
 }
 
 fn wire_status(status: DeleteStatus) -> v1::DeleteStatus {

@@ -7,7 +7,7 @@ use super::read_positions;
 use super::rejection_log::{RejectionLog, agent_of};
 use super::status::{status_of, with_code};
 use super::tenant::remove_claimed_tenant;
-use siltstone_access::{AccessTarget, Authenticator, Permission};
+use siltstone_access::{AccessTarget, Authenticator};
 use siltstone_core::Principal;
 use siltstone_ingest::{
     AcceptedPart, IncomingEntry, Ingest, IngestError, LimitError, RequestKey, WriteReceipt,
@@ -43,10 +43,8 @@ impl IngestService {
     /// own state.
     async fn principal(&self, metadata: &MetadataMap) -> Result<Principal, Status> {
         let caller = identify(self.authenticator.as_ref(), metadata).await?;
-        let scope = caller
-            .scope(Permission::Write, AccessTarget::Namespaces(&BTreeSet::new()))
-            .await
-            .map_err(status_of_auth)?;
+        let scope =
+            caller.write_scope(AccessTarget::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
         Ok(scope.principal().clone())
     }
 }
@@ -60,20 +58,19 @@ impl ingest_server::Ingest for IngestService {
         let names: BTreeSet<&str> =
             entries.iter().map(|entry| entry.namespace.as_str()).filter(|name| !name.is_empty()).collect();
         let names = names.into_iter().map(str::to_owned).collect();
-        let scope = caller
-            .scope(Permission::Write, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
+        let scope = caller.write_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         let key = (!producer.is_empty()).then_some(RequestKey { producer, sequence, is_in_order: in_order });
         let arrivals = entries.into_iter().map(|mut entry| {
             let mut arrival = IncomingEntry { id: std::mem::take(&mut entry.id), ..entry_of(entry).into() };
             remove_claimed_tenant(&mut arrival.entry);
             arrival
         });
+        let arrivals: Vec<IncomingEntry> = arrivals.collect();
+        let permissions = caller.write_permissions(scope, &arrivals).await.map_err(status_of_auth)?;
         let written = if flush {
-            self.ingest.write_and_flush(&scope, key, arrivals).await
+            self.ingest.write_and_flush(&permissions, key, arrivals).await
         } else {
-            self.ingest.write(&scope, key, arrivals).await
+            self.ingest.write(&permissions, key, arrivals).await
         };
         let receipt = written.map_err(|error| match error {
             // Unlike for other conflicts, a retry would not help.
@@ -81,7 +78,7 @@ impl ingest_server::Ingest for IngestService {
             IngestError::Limited(error) => status_of_limit(&error),
             error => status_of(error.kind(), &error),
         })?;
-        self.rejections.note(scope.principal(), &agent, &receipt.rejections);
+        self.rejections.note(permissions.writes.principal(), &agent, &receipt.rejections);
         Ok(Response::new(response_of(&receipt)))
     }
 
@@ -100,10 +97,7 @@ impl ingest_server::Ingest for IngestService {
         let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
         let request = request.into_inner();
         let names = request.namespaces.iter().cloned().collect();
-        let scope = caller
-            .scope(Permission::Write, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
+        let scope = caller.write_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         if !names.iter().any(|name| scope.may_write(name)) {
             return Err(Status::permission_denied(format!(
                 "permission denied: cannot save a read position: {} cannot write to any of its namespaces",

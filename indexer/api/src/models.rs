@@ -2,7 +2,7 @@
 
 use super::status::status_of;
 use crate::Backend;
-use siltstone_core::{CallerScope, ErrorKind, ModelId};
+use siltstone_core::{AdministerScope, ErrorKind, ModelId, ReadScope};
 use siltstone_embedder::{Embedder, StaticModel};
 use siltstone_format::manifest::{Manifest, ModelRecord, ModelState, StorageVersion};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -16,7 +16,7 @@ use tonic::Status;
 /// Checks that the caller administers all namespaces. Models affect the results and costs of every tenant.
 #[allow(clippy::result_large_err, reason = "tonic's services return statuses by value")]
 pub(super) fn check_administers_all(
-    scope: &CallerScope,
+    scope: &AdministerScope,
     manifest: &Manifest,
     what: &str,
 ) -> Result<(), Status> {
@@ -27,11 +27,7 @@ pub(super) fn check_administers_all(
             scope.principal()
         ))),
         None => Ok(()),
-        Some(name) if scope.may_read(name) => Err(Status::permission_denied(format!(
-            "permission denied: cannot {what}: {} does not administer namespace {name:?}",
-            scope.principal()
-        ))),
-        // Do not reveal the name of a namespace that the caller cannot read.
+        // The caller may not be allowed to know the namespace's name.
         Some(_) => Err(Status::permission_denied(format!(
             "permission denied: cannot {what}: {} does not administer all namespaces",
             scope.principal()
@@ -39,7 +35,7 @@ pub(super) fn check_administers_all(
     }
 }
 
-pub(super) async fn list(backend: &Backend, scope: &CallerScope) -> Vec<ModelStatus> {
+pub(super) async fn list(backend: &Backend, scope: &ReadScope) -> Vec<ModelStatus> {
     let manifest = backend.views.metadata().manifest();
     let mut statuses = Vec::new();
     for model in manifest.models.values() {

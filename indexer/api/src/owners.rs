@@ -1,7 +1,7 @@
 //! Keeps the logs of a recreated Kubernetes namespace apart from its predecessor's (NS-3).
 
 use siltstone_access::NamespaceOwners;
-use siltstone_core::CallerScope;
+use siltstone_core::WriteScope;
 use siltstone_format::manifest::Manifest;
 use siltstone_ingest::IncomingEntry;
 use siltstone_metadata_client::MetadataClient;
@@ -19,6 +19,10 @@ impl NamespaceOwners for ManifestOwners {
     fn is_owned_by(&self, namespace: &str, uid: &str, created_at_ms: i64) -> bool {
         self.0.manifest().is_owned_by(namespace, uid, created_at_ms)
     }
+
+    fn is_delete_separate(&self) -> bool {
+        self.0.manifest().is_delete_permission_separate()
+    }
 }
 
 /// Moves entries that are older than their recreated namespace to the previous owner's logs, because a
@@ -26,7 +30,7 @@ impl NamespaceOwners for ManifestOwners {
 /// entries.
 pub(super) fn assign_to_previous_owners(
     manifest: &Manifest,
-    scope: &CallerScope,
+    scope: &WriteScope,
     names: &BTreeSet<String>,
     arrivals: &mut [IncomingEntry],
 ) {

@@ -7,7 +7,7 @@
 
 use axum::http::{HeaderMap, header};
 use parking_lot::Mutex;
-use siltstone_core::{CallerScope, Clock, Principal};
+use siltstone_core::{AdministerScope, Clock, Principal, ReadScope};
 use siltstone_format::manifest::is_namespace_name;
 use siltstone_ingest::RejectedEntry;
 use siltstone_proto::v1::RefusedEntries;
@@ -56,8 +56,8 @@ struct RejectionRecord {
 
 /// The permissions of a caller that lists rejections.
 pub(super) struct RejectionViewer<'a> {
-    pub(super) reads: &'a CallerScope,
-    pub(super) administers: &'a CallerScope,
+    pub(super) reads: &'a ReadScope,
+    pub(super) administers: &'a AdministerScope,
     /// The call restricts itself to some namespaces, so it may be made on behalf of another user.
     pub(super) is_narrowed: bool,
 }
@@ -306,13 +306,9 @@ mod tests {
             is_narrowed: bool,
         ) -> Vec<(String, u64)> {
             let reads = NamespaceSet::Only(reads.iter().map(|name| (*name).to_owned()).collect());
-            let scope = CallerScope::from_authenticator(
-                Principal(principal.to_owned()),
-                reads,
-                NamespaceSet::All,
-                administers,
-            );
-            let viewer = RejectionViewer { reads: &scope, administers: &scope, is_narrowed };
+            let reads = ReadScope::from_authenticator(Principal(principal.to_owned()), reads);
+            let administers = AdministerScope::from_authenticator(reads.principal().clone(), administers);
+            let viewer = RejectionViewer { reads: &reads, administers: &administers, is_narrowed };
             self.rejections
                 .recent()
                 .into_iter()

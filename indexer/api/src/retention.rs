@@ -1,7 +1,7 @@
 //! Retention settings. Changing one requires administering the namespaces that it applies to.
 
 use super::status::status_of;
-use siltstone_core::CallerScope;
+use siltstone_core::{AdministerScope, ReadScope};
 use siltstone_format::manifest::{Manifest, Retention, is_namespace_name, retention_key};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_proto::v1::{
@@ -12,7 +12,7 @@ use tonic::Status;
 
 /// Lists the retentions of the namespaces that the caller may read, including those that have a retention but
 /// no entries yet.
-pub(super) fn list(manifest: &Manifest, scope: &CallerScope) -> GetRetentionResponse {
+pub(super) fn list(manifest: &Manifest, scope: &ReadScope) -> GetRetentionResponse {
     let own: BTreeSet<&str> = manifest.retentions().filter_map(|setting| setting.namespace).collect();
     let names: BTreeSet<&str> = manifest
         .names
@@ -39,7 +39,7 @@ fn common(manifest: &Manifest) -> Retention {
 
 pub(super) async fn set(
     metadata: &dyn MetadataClient,
-    scope: &CallerScope,
+    scope: &AdministerScope,
     request: &SetRetentionRequest,
 ) -> Result<SetRetentionResponse, Status> {
     let namespace = Some(request.namespace.as_str()).filter(|name| !name.is_empty());

@@ -15,8 +15,8 @@ use super::stopped;
 use super::table::{table_response, table_stream};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use siltstone_access::{AccessTarget, Authenticator, Permission};
-use siltstone_core::CallerScope;
+use siltstone_access::{AccessTarget, Authenticator};
+use siltstone_core::ReadScope;
 use siltstone_proto::v1::{self, search_server};
 use siltstone_proto::v1::{
     Bucket, CountRequest, CountResponse, ExplainRequest, ExplainResponse, HistogramRequest,
@@ -50,7 +50,7 @@ impl SearchService {
         &self,
         request: Request<T>,
         spec_of: F,
-    ) -> Result<(CallerScope, QueryRequest, T), Status>
+    ) -> Result<(ReadScope, QueryRequest, T), Status>
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
@@ -67,7 +67,7 @@ impl SearchService {
         &self,
         request: Request<T>,
         spec_of: F,
-    ) -> Result<(CallerScope, QuerySpec, T), Status>
+    ) -> Result<(ReadScope, QuerySpec, T), Status>
     where
         F: FnOnce(&mut T) -> Option<QuerySpec>,
     {
@@ -80,8 +80,7 @@ impl SearchService {
         };
         audit::note_spec(&spec);
         let names = self.engine.candidates(&spec.namespaces);
-        let scope =
-            caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         spec.namespaces = expand_globs(spec.namespaces, &names, &scope).map_err(status_of_search)?;
         audit::note_namespaces(&spec.namespaces);
         Ok((scope, spec, message))
@@ -90,7 +89,7 @@ impl SearchService {
     /// Runs a search whose result is one message: entries, a page of entries, or a table.
     async fn search_once(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
         message: &SearchRequest,
     ) -> Result<SearchResponse, Status> {
@@ -135,8 +134,7 @@ impl SearchService {
     /// Whether a caller may still read all of these.
     async fn check_reads(&self, metadata: MetadataMap, names: BTreeSet<String>) -> Result<(), Status> {
         let caller = identify(self.authenticator.as_ref(), &metadata).await?;
-        let scope =
-            caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let scope = caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         scope.check_read(names.iter().map(String::as_str)).map_err(|denied| status_of_search(denied.into()))
     }
 }
@@ -339,6 +337,6 @@ impl search_server::Search for SearchService {
 }
 
 /// Reports a permission error before any other validation. The engine checks the scope again.
-fn check_read(scope: &CallerScope, namespaces: &[String]) -> Result<(), Status> {
+fn check_read(scope: &ReadScope, namespaces: &[String]) -> Result<(), Status> {
     scope.check_read(namespaces.iter().map(String::as_str)).map_err(|denied| status_of_search(denied.into()))
 }

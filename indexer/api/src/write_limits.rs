@@ -2,7 +2,7 @@
 
 use super::caller::{AuthenticatedCaller, status_of_auth};
 use super::status::status_of;
-use siltstone_access::{AccessTarget, Permission};
+use siltstone_access::AccessTarget;
 use siltstone_format::manifest::{
     DEFAULT_INDEX, IndexName, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, Manifest, OWNED_INDEXES_MAX,
     WriteLimit,
@@ -33,16 +33,9 @@ impl WriteLimitCall<'_> {
             .map(|(target, _)| target.namespace.clone())
             .filter(|name| !name.is_empty())
             .collect();
-        let reads = self
-            .caller
-            .scope(Permission::Read, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
-        let administers = self
-            .caller
-            .scope(Permission::Administer, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
+        let reads = self.caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let administers =
+            self.caller.administer_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         let administers_all = self.administers_all().await?;
         limits.retain(|(LimitTarget { level, namespace, .. }, _)| match namespace.is_empty() {
             // The name of an index can reveal a namespace.
@@ -110,7 +103,7 @@ impl WriteLimitCall<'_> {
     async fn administers_all(&self) -> Result<bool, Status> {
         Ok(self
             .caller
-            .scope(Permission::Administer, AccessTarget::Everything)
+            .administer_scope(AccessTarget::Everything)
             .await
             .map_err(status_of_auth)?
             .administers_all())
@@ -142,11 +135,8 @@ impl WriteLimitCall<'_> {
             return Err(denied(&target));
         }
         let names = BTreeSet::from([target.namespace.clone()]);
-        let scope = self
-            .caller
-            .scope(Permission::Administer, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
+        let scope =
+            self.caller.administer_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         if !scope.may_administer(&target.namespace) {
             let (who, name) = (scope.principal(), &target.namespace);
             return Err(Status::permission_denied(format!(

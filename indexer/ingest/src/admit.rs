@@ -6,7 +6,7 @@ use super::rejection::{RejectReason, RejectedEntry, shown};
 use super::truncate::fit;
 use rustc_hash::FxHashSet;
 use siltstone_core::entry::{ID_ATTRIBUTE, SHARD_URI_ATTRIBUTE};
-use siltstone_core::{CallerScope, Entry, EntryFlags, EntryVector, Value, VectorFault};
+use siltstone_core::{DeleteScope, Entry, EntryFlags, EntryVector, Value, VectorFault, WriteScope};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 
 /// A timestamp more than this far ahead of arrival is flagged and stored in separate chunks (DESIGN section
@@ -44,10 +44,11 @@ impl AdmittedEntry {
 }
 
 fn is_shard_uri(entry: &Entry, id: &str) -> bool {
-    entry
-        .attributes
-        .iter()
-        .any(|(name, value)| name == SHARD_URI_ATTRIBUTE && matches!(value, Value::Str(uri) if uri == id))
+    !id.is_empty()
+        && entry
+            .attributes
+            .iter()
+            .any(|(name, value)| name == SHARD_URI_ATTRIBUTE && matches!(value, Value::Str(uri) if uri == id))
 }
 
 /// An incoming entry before validation.
@@ -61,6 +62,29 @@ pub struct IncomingEntry {
     pub id: String,
 }
 
+impl IncomingEntry {
+    /// Whether its id is its shard's URI, which requires permission to delete.
+    #[must_use]
+    pub fn replaces_shard(&self) -> bool {
+        is_shard_uri(&self.entry, &self.id)
+    }
+}
+
+/// The permissions of a sender.
+#[derive(Clone, Debug)]
+pub struct WritePermissions {
+    /// The namespaces that it may write to.
+    pub writes: WriteScope,
+    /// Needed only if an entry [replaces a shard](IncomingEntry::replaces_shard).
+    pub deletes: Option<DeleteScope>,
+}
+
+impl From<WriteScope> for WritePermissions {
+    fn from(writes: WriteScope) -> Self {
+        Self { writes, deletes: None }
+    }
+}
+
 impl From<Entry> for IncomingEntry {
     fn from(entry: Entry) -> Self {
         Self { entry, observed_ns: None, id: String::new() }
@@ -71,7 +95,7 @@ impl From<Entry> for IncomingEntry {
 /// order.
 #[must_use]
 pub(crate) fn admit<I>(
-    scope: &CallerScope,
+    permissions: &WritePermissions,
     arrivals: I,
     arrived_ns: i64,
 ) -> (Vec<(usize, AdmittedEntry)>, Vec<RejectedEntry>)
@@ -81,7 +105,7 @@ where
     let mut admitted = Vec::new();
     let mut rejections = Vec::new();
     for (index, IncomingEntry { mut entry, observed_ns, id }) in arrivals.into_iter().enumerate() {
-        if let Some(reason) = rejection_reason(scope, &entry, &id) {
+        if let Some(reason) = rejection_reason(permissions, &entry, &id) {
             rejections.push(RejectedEntry::new(index, &entry, reason));
             continue;
         }
@@ -99,15 +123,16 @@ where
     (admitted, rejections)
 }
 
-fn rejection_reason(scope: &CallerScope, entry: &Entry, id: &str) -> Option<RejectReason> {
+fn rejection_reason(permissions: &WritePermissions, entry: &Entry, id: &str) -> Option<RejectReason> {
     if entry.namespace.is_empty() {
         return Some(RejectReason::MissingNamespace);
     }
-    if !scope.may_write(&entry.namespace) {
+    if !permissions.writes.may_write(&entry.namespace) {
         return Some(RejectReason::NotAllowed(shown(&entry.namespace)));
     }
     // This also removes entries that were written without an id, and so without consent to be replaced.
-    if !id.is_empty() && is_shard_uri(entry, id) && !scope.may_administer(&entry.namespace) {
+    let may_delete = || permissions.deletes.as_ref().is_some_and(|scope| scope.may_delete(&entry.namespace));
+    if is_shard_uri(entry, id) && !may_delete() {
         return Some(RejectReason::ReplaceNotAllowed(shown(&entry.namespace)));
     }
     if id.len() > ID_BYTES_MAX {
@@ -167,13 +192,17 @@ mod tests {
     use super::*;
     use siltstone_core::{NamespaceSet, Principal};
 
-    fn scope() -> CallerScope {
-        let shop = NamespaceSet::Only(["shop".to_owned()].into());
-        CallerScope::from_authenticator(Principal("test".to_owned()), shop.clone(), shop.clone(), shop)
+    fn scope() -> WritePermissions {
+        let (principal, shop) =
+            (Principal("test".to_owned()), NamespaceSet::Only(["shop".to_owned()].into()));
+        WritePermissions {
+            writes: WriteScope::from_authenticator(principal.clone(), shop.clone()),
+            deletes: Some(DeleteScope::from_authenticator(principal, shop)),
+        }
     }
 
     fn admit(
-        scope: &CallerScope,
+        scope: &WritePermissions,
         entries: Vec<Entry>,
         arrived_ns: i64,
     ) -> (Vec<AdmittedEntry>, Vec<RejectedEntry>) {
@@ -212,18 +241,13 @@ mod tests {
     }
 
     #[test]
-    fn only_an_administrator_replaces_a_shard_by_its_uri() {
-        let writer = CallerScope::from_authenticator(
-            Principal("test".to_owned()),
-            NamespaceSet::All,
-            NamespaceSet::All,
-            NamespaceSet::Only([].into()),
-        );
+    fn replacing_a_shard_by_its_uri_requires_permission_to_delete() {
+        let writer = WritePermissions::from(scope().writes);
         let shard = Entry {
             attributes: vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str("s3://logs/a".to_owned()))],
             ..entry("shop")
         };
-        let rejected = |scope: &CallerScope, id: &str| {
+        let rejected = |scope: &WritePermissions, id: &str| {
             super::admit(scope, [IncomingEntry { id: id.to_owned(), ..shard.clone().into() }], 9).1.len()
         };
         assert_eq!(

@@ -28,7 +28,7 @@ mod truncate;
 mod updates;
 mod writer;
 
-pub use admit::{AdmittedEntry, FUTURE_NS_MAX, IncomingEntry};
+pub use admit::{AdmittedEntry, FUTURE_NS_MAX, IncomingEntry, WritePermissions};
 pub use error::IngestError;
 pub use limits::{LimitError, RateUnit};
 pub use metrics::IngestMetrics;

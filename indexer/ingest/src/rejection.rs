@@ -63,7 +63,7 @@ pub enum RejectReason {
     IdTooLong(usize),
     /// The entry has an id, but the storage version cannot record replaced rows.
     IdUnsupported,
-    /// The id is a shard's URI, and the caller does not administer the namespace.
+    /// The id is a shard's URI, and the caller may not delete in the namespace.
     ReplaceNotAllowed(String),
 }
 
@@ -101,7 +101,7 @@ impl fmt::Display for RejectReason {
             }
             Self::ReplaceNotAllowed(name) => write!(
                 f,
-                "permission denied: replacing shards by URI requires administering namespace {name:?}"
+                "permission denied: replacing shards by URI requires permission to delete in namespace {name:?}"
             ),
             Self::InvalidNamespace(name, why) => write!(f, "invalid namespace name {name:?}: {why}"),
             Self::UnknownNamespace(name) => {

@@ -1,6 +1,6 @@
 //! The entry point of the write path: takes the entries of a request and returns a receipt.
 
-use super::admit::{AdmittedEntry, IncomingEntry, admit};
+use super::admit::{AdmittedEntry, IncomingEntry, WritePermissions, admit};
 use super::append::{ClientBatch, command_bytes, with_digest};
 use super::error::IngestError;
 use super::flush::Flusher;
@@ -17,7 +17,7 @@ use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
 use crate::metrics::IngestMetrics;
 use rustc_hash::{FxHashMap, FxHashSet};
-use siltstone_core::{BatchId, CallerScope, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
+use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
 use siltstone_format::manifest::{
     Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name,
@@ -227,44 +227,44 @@ impl Ingest {
     /// [`IngestError`]. No entry was acknowledged, and the whole request can be retried.
     pub async fn write<I>(
         &self,
-        scope: &CallerScope,
+        permissions: &WritePermissions,
         key: Option<RequestKey>,
         arrivals: I,
     ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        self.write_with(scope, key, None, arrivals, false).await
+        self.write_with(permissions, key, None, arrivals, false).await
     }
 
     /// Like [`write`](Self::write) without a key, but stores nothing if a request with this digest was stored
     /// recently. Before storage version 2, the digest is ignored.
     pub async fn write_once(
         &self,
-        scope: &CallerScope,
+        permissions: &WritePermissions,
         digest: u128,
         arrivals: Vec<IncomingEntry>,
     ) -> Result<WriteReceipt, IngestError> {
         let is_supported = self.inner.metadata.manifest().storage_version() >= StorageVersion::V2;
-        self.write_with(scope, None, is_supported.then_some(digest), arrivals, false).await
+        self.write_with(permissions, None, is_supported.then_some(digest), arrivals, false).await
     }
 
     /// Like [`write`](Self::write), but flushes immediately. Use it for the last request of a source.
     pub async fn write_and_flush<I>(
         &self,
-        scope: &CallerScope,
+        permissions: &WritePermissions,
         key: Option<RequestKey>,
         arrivals: I,
     ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        self.write_with(scope, key, None, arrivals, true).await
+        self.write_with(permissions, key, None, arrivals, true).await
     }
 
     async fn write_with<I>(
         &self,
-        scope: &CallerScope,
+        permissions: &WritePermissions,
         key: Option<RequestKey>,
         digest: Option<u128>,
         arrivals: I,
@@ -274,7 +274,7 @@ impl Ingest {
         I: IntoIterator<Item = IncomingEntry>,
     {
         let context = self.inner.usage.begin(WorkKind::Ingest);
-        let outcome = context.scope(self.take(scope, key, digest, arrivals, is_last)).await;
+        let outcome = context.scope(self.take(permissions, key, digest, arrivals, is_last)).await;
         context.share_among(
             outcome.iter().flat_map(|receipt| &receipt.parts).map(|part| (&part.namespace, part.body_bytes)),
         );
@@ -284,7 +284,7 @@ impl Ingest {
 
     async fn take<I>(
         &self,
-        scope: &CallerScope,
+        permissions: &WritePermissions,
         key: Option<RequestKey>,
         digest: Option<u128>,
         arrivals: I,
@@ -298,10 +298,10 @@ impl Ingest {
         }
         self.inner.inbox.check(key.is_some())?;
         let until = key.is_none().then(|| Instant::now() + self.inner.inbox.response_timeout);
-        let (admitted, mut rejections) = admit(scope, arrivals, self.inner.clock.now_ns());
+        let (admitted, mut rejections) = admit(permissions, arrivals, self.inner.clock.now_ns());
         let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
         let key = key.map(|key| ClientKey {
-            principal: scope.principal().0.clone(),
+            principal: permissions.writes.principal().0.clone(),
             producer: key.producer,
             sequence: key.sequence,
         });

@@ -20,7 +20,7 @@ use kube::api::{Patch, PatchParams};
 use kube::runtime::reflector::Store;
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
-use siltstone_format::manifest::{RetentionError, StorageVersion};
+use siltstone_format::manifest::{RetentionError, SEPARATE_DELETE_KEY, StorageVersion};
 use std::sync::Arc;
 
 /// How long applied settings are assumed to be current. The CLI can change them.
@@ -81,6 +81,7 @@ fn desired(
         settings: wanted(cluster, &log_namespaces)?
             .into_iter()
             .chain(index_limits.unwrap_or_default())
+            .chain(context.platform.separates_deletes.then(|| (SEPARATE_DELETE_KEY.to_owned(), vec![1])))
             .collect(),
         namespaces: namespaces
             .iter()

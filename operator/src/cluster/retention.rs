@@ -15,7 +15,7 @@ use kube::{Client, ResourceExt};
 use siltstone_access::kubernetes::KubernetesNamespace;
 use siltstone_format::manifest::{
     LimitLevel, LimitTarget, RETENTION_BOUND_KEYS, RETENTION_KEY_PREFIX, Retention, RetentionBounds,
-    RetentionError, WRITE_LIMIT_KEY_PREFIX, retention_key,
+    RetentionError, SEPARATE_DELETE_KEY, WRITE_LIMIT_KEY_PREFIX, retention_key,
 };
 use siltstone_metadata_client::admin::{AdminError, GroupAdmin, Setting};
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,8 +185,9 @@ pub(super) async fn apply(
     now: Timestamp,
 ) -> Result<(), SettingsError> {
     let mut known = Vec::new();
-    for prefix in
-        [RETENTION_KEY_PREFIX, WRITE_LIMIT_KEY_PREFIX, NOTED].into_iter().chain(RETENTION_BOUND_KEYS)
+    for prefix in [RETENTION_KEY_PREFIX, WRITE_LIMIT_KEY_PREFIX, SEPARATE_DELETE_KEY, NOTED]
+        .into_iter()
+        .chain(RETENTION_BOUND_KEYS)
     {
         known.extend(group.settings(prefix).await?);
     }

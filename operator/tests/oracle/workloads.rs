@@ -8,7 +8,7 @@ use super::{Load, Violations};
 use crate::connection::{Connection, Server};
 use crate::failure::{Context, Result, ensure};
 use crate::nodes::Nodes;
-use crate::users::{ADMINISTER, READ, WRITE, somebody};
+use crate::users::{ADMINISTER, DELETE, READ, WRITE, somebody};
 use crate::wait::{LONG, until};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -45,7 +45,7 @@ impl Workloads {
     ) -> Result<Self> {
         let client = nodes.client().await?;
         let connect = async |namespace: &str| {
-            somebody(nodes, &client, "oracle", namespace, &[READ, WRITE, ADMINISTER])
+            somebody(nodes, &client, "oracle", namespace, &[READ, WRITE, ADMINISTER, DELETE])
                 .await
                 .map(|token| Connection::new(server, token))
         };

@@ -52,7 +52,7 @@ impl TestIndexer {
             sequence.map(|sequence| RequestKey { producer: "till".to_owned(), sequence, is_in_order: true });
         // Collected, so that the write path is compiled for one iterator type only.
         let entries: Vec<IncomingEntry> = entries.into_iter().map(Into::into).collect();
-        self.ingest().expect("the ingest role").write(&admin(), key, entries).await
+        self.ingest().expect("the ingest role").write(&admin().into(), key, entries).await
     }
 
     /// Flushes, seals, merges, indexes and embeds everything that was written.
@@ -73,19 +73,19 @@ impl TestIndexer {
 
 /// A caller with all permissions.
 #[must_use]
-pub fn admin() -> CallerScope {
+pub fn admin<P>() -> CallerScope<P> {
     scope(NamespaceSet::All)
 }
 
 /// A caller with all permissions in these namespaces only.
 #[must_use]
-pub fn scope_of(namespaces: &[&str]) -> CallerScope {
+pub fn scope_of<P>(namespaces: &[&str]) -> CallerScope<P> {
     scope(NamespaceSet::Only(namespaces.iter().map(|name| (*name).to_owned()).collect()))
 }
 
-fn scope(namespaces: NamespaceSet) -> CallerScope {
+fn scope<P>(namespaces: NamespaceSet) -> CallerScope<P> {
     let principal = Principal("test".to_owned());
-    CallerScope::from_authenticator(principal, namespaces.clone(), namespaces.clone(), namespaces)
+    CallerScope::from_authenticator(principal, namespaces)
 }
 
 /// An entry with the body `a line`, for tests in which the content is irrelevant.

@@ -46,7 +46,7 @@ pub(crate) struct DeleteOptions {
     /// Delete without asking. Required if standard input is not a terminal.
     #[arg(long, short)]
     pub yes: bool,
-    /// Show the number of entries that would be deleted, and delete nothing.
+    /// Show the number of matches and examples of them, and delete nothing.
     #[arg(long)]
     pub dry_run: bool,
     /// Output format.
@@ -67,7 +67,8 @@ pub(crate) struct NamespaceArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Show this namespace only. Default: all namespaces that you have permission to administer.
+    /// Show this namespace only. Default: all namespaces that you have permission to administer or
+    /// delete in.
     #[arg(long, short, value_name = "NS")]
     pub namespace: Option<String>,
     /// Wait until the deletes that exist now are purged. Fails if one misses its deadline.

@@ -1,4 +1,4 @@
-//! `siltstone delete`: deletes entries or a namespace, after showing how many entries that affects.
+//! `siltstone delete`: deletes entries or a namespace, after showing which entries that affects.
 
 mod args;
 mod status;
@@ -13,7 +13,7 @@ use crate::output::{Screen, counted, printable, time_text};
 use args::{DeleteCommand, DeleteOptions};
 use serde_json::json;
 use siltstone_core::Clock;
-use siltstone_proto::v1::{DeleteEntriesRequest, DeleteResult, RemoveNamespaceRequest};
+use siltstone_proto::v1::{DeleteEntriesRequest, DeleteResult, MatchedValue, RemoveNamespaceRequest};
 use std::io::{self, IsTerminal, Write};
 use tonic::Code;
 
@@ -66,6 +66,9 @@ async fn run(target: &DeleteTarget<'_>, options: &DeleteOptions, screen: &mut Sc
     if must_confirm || options.dry_run {
         let preview = target.send(&client, true).await?;
         print_hints(screen, &preview, &mut hints_shown);
+        if must_confirm || options.output != Output::Json {
+            print_matches(screen, &preview);
+        }
         if options.dry_run || (preview.count == 0 && matches!(target, DeleteTarget::Matches(_))) {
             target.report(screen, options.output, &preview)?;
             if !options.dry_run {
@@ -90,6 +93,26 @@ fn print_hints(screen: &mut Screen, result: &DeleteResult, shown: &mut Vec<Strin
         .filter(|hint| !shown.contains(hint))
         .for_each(|hint| screen.note(&format!("hint: {}", printable(hint.as_bytes()))));
     shown.clone_from(&result.hints);
+}
+
+fn print_matches(screen: &mut Screen, preview: &DeleteResult) {
+    if !preview.samples.is_empty() {
+        screen.note("newest matches:");
+    }
+    for sample in &preview.samples {
+        screen.note(&format!("  {}", printable(sample.as_bytes())));
+    }
+    for field in preview.fields.iter().filter(|field| field.values_total > 0) {
+        let values = counted(field.values_total, "value", "values");
+        screen.note(&format!("{} has {values}:", printable(field.name.as_bytes())));
+        for MatchedValue { value, count } in &field.values {
+            screen.note(&format!(
+                "  {} ({})",
+                printable(value.as_bytes()),
+                counted(*count, "entry", "entries")
+            ));
+        }
+    }
 }
 
 async fn confirm(question: &str) -> Result<(), Failure> {

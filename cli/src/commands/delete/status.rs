@@ -57,7 +57,7 @@ fn json_of(delete: &DeleteStatus) -> Value {
 
 fn print_table(screen: &mut Screen, deletes: &[DeleteStatus]) -> Result<(), Failure> {
     if deletes.is_empty() {
-        screen.note("there are no deletes in the namespaces that you administer");
+        screen.note("there are no deletes in the namespaces that you administer or may delete in");
         return Ok(());
     }
     let width = deletes.iter().map(|delete| delete.namespace.len()).fold("NAMESPACE".len(), usize::max);

@@ -48,7 +48,7 @@ pub use index::{
 };
 pub use namespace::{ManifestTotals, NAMESPACE_NAME_LEN_MAX, NamespaceManifest, is_namespace_name};
 pub use namespace_owner::{
-    NamespaceOwner, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, original_namespace, owner_key,
+    NamespaceOwner, OWNER_KEY_PREFIX, PREVIOUS_LOGS_INFIX, SEPARATE_DELETE_KEY, original_namespace, owner_key,
 };
 pub use pack::{PackChunk, PackChunks, PackChunksError, PackRecord};
 pub use pin::ManifestPin;

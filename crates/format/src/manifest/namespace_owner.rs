@@ -12,6 +12,10 @@ use serde::{Deserialize, Serialize};
 /// namespaces have an owner, and enables the checks.
 pub const OWNER_KEY_PREFIX: &str = "owner/";
 
+/// If this setting exists, administering a namespace through RBAC does not include deleting in it. Its value
+/// is ignored.
+pub const SEPARATE_DELETE_KEY: &str = "separate-delete-permission";
+
 /// Follows the name in that of a previous owner's logs. No Kubernetes namespace has a dot, so only
 /// cluster-wide permissions match such a name.
 pub const PREVIOUS_LOGS_INFIX: &str = ".before-";
@@ -64,6 +68,12 @@ impl Manifest {
     #[must_use]
     pub fn tracks_owners(&self) -> bool {
         self.settings.contains_key(OWNER_KEY_PREFIX)
+    }
+
+    /// Whether [`SEPARATE_DELETE_KEY`] is set.
+    #[must_use]
+    pub fn is_delete_permission_separate(&self) -> bool {
+        self.settings.contains_key(SEPARATE_DELETE_KEY)
     }
 
     /// Returns the recorded owner of a namespace.

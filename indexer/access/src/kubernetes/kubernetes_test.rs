@@ -57,6 +57,8 @@ impl Reviews for Fake {
         self.note(format!("may {name} {right:?} {namespace:?}")).await?;
         Ok(match name {
             "admin" => true,
+            "editor" => right == Permission::Administer && namespace == "shop",
+            "eraser" => right == Permission::Delete && namespace == "shop",
             "system:serviceaccount:logging:shipper" => right == Permission::Write,
             _ => right == Permission::Read && namespace == "shop",
         })
@@ -81,8 +83,12 @@ async fn scope(
     token: &str,
     right: Permission,
     requested: &[&str],
-) -> Result<CallerScope, AuthError> {
-    access.identify(&bearer(token)).await?.scope(right, AccessTarget::Namespaces(&names(requested))).await
+) -> Result<NamespaceSet, AuthError> {
+    access
+        .identify(&bearer(token))
+        .await?
+        .namespaces(right, AccessTarget::Namespaces(&names(requested)))
+        .await
 }
 
 const ALICE: &str = "made-for-siltstone:alice";
@@ -91,16 +97,18 @@ const ALICE: &str = "made-for-siltstone:alice";
 async fn user_reads_namespaces_with_pod_log_permission() {
     let (_, access) = access(true);
     let alice = scope(&access, ALICE, Permission::Read, &["shop", "bank"]).await.unwrap();
-    assert!(alice.may_read("shop") && !alice.may_read("bank"));
-    assert!(!alice.may_write("shop") && !alice.may_administer("shop"), "one right is no other");
+    assert!(alice.contains("shop") && !alice.contains("bank"));
+    for other in [Permission::Write, Permission::Administer, Permission::Delete] {
+        assert!(!scope(&access, ALICE, other, &["shop"]).await.unwrap().contains("shop"), "{other:?}");
+    }
     let alice = access
         .identify(&bearer(ALICE))
         .await
         .unwrap()
-        .scope(Permission::Read, AccessTarget::Everything)
+        .namespaces(Permission::Read, AccessTarget::Everything)
         .await
         .unwrap();
-    assert!(!alice.may_read("shop"), "she has no right for everything");
+    assert!(!alice.contains("shop"), "she has no right for everything");
 }
 
 #[tokio::test(start_paused = true)]
@@ -109,7 +117,7 @@ async fn cluster_wide_permission_needs_one_review() {
     let token = "made-for-siltstone:system:serviceaccount:logging:shipper";
     let shipper =
         scope(&access, token, Permission::Write, &["shop", "bank", "Not Kubernetes"]).await.unwrap();
-    assert!(shipper.may_write("shop") && shipper.may_write("Not Kubernetes") && !shipper.may_read("shop"));
+    assert!(shipper.contains("shop") && shipper.contains("Not Kubernetes"));
     let user = "system:serviceaccount:logging:shipper";
     assert_eq!(
         fake.requests(),
@@ -117,22 +125,22 @@ async fn cluster_wide_permission_needs_one_review() {
     );
     // After a token renewal the principal stays the same, because exactly-once keys depend on it.
     let renewed = scope(&access, &format!("{token}#2"), Permission::Write, &["shop"]).await.unwrap();
-    assert_eq!(renewed.principal(), shipper.principal());
-    assert_eq!(renewed.principal().0, user);
+    assert_eq!(renewed, shipper);
+    assert_eq!(access.identify(&bearer(&format!("{token}#2"))).await.unwrap().identity().user.0, user);
 }
 
 #[tokio::test(start_paused = true)]
 async fn invalid_kubernetes_names_are_not_reviewed() {
     let (fake, access) = access(true);
     let alice = scope(&access, ALICE, Permission::Read, &["", "*", "shop/../bank", "Shop"]).await.unwrap();
-    assert!(!["", "*", "shop/../bank", "Shop"].iter().any(|name| alice.may_read(name)));
+    assert!(!["", "*", "shop/../bank", "Shop"].iter().any(|name| alice.contains(name)));
     assert_eq!(fake.requests()[1..], ["may alice Read \"\""]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn api_server_tokens_are_accepted_only_if_configured() {
     let (_, lenient) = access(true);
-    assert!(scope(&lenient, "kubectl:alice", Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&lenient, "kubectl:alice", Permission::Read, &["shop"]).await.unwrap().contains("shop"));
     let (fake, strict) = access(false);
     assert!(matches!(
         scope(&strict, "kubectl:alice", Permission::Read, &["shop"]).await,
@@ -160,7 +168,7 @@ async fn concurrent_identical_reviews_share_one_request() {
     let (fake, access) = access(true);
     let many =
         futures::future::join_all((0..100).map(|_| scope(&access, ALICE, Permission::Read, &["shop"]))).await;
-    assert!(many.into_iter().all(|scope| scope.unwrap().may_read("shop")));
+    assert!(many.into_iter().all(|scope| scope.unwrap().contains("shop")));
     assert_eq!(fake.requests().len(), 3, "whose the token is, all namespaces, this namespace");
 }
 
@@ -173,7 +181,7 @@ async fn cached_reviews_last_ten_minutes_during_api_outage() {
         advance(Duration::from_secs(500)).await;
         let begun = tokio::time::Instant::now();
         for _ in 0..100 {
-            assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+            assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
         }
         assert!(
             begun.elapsed() <= Duration::from_secs(1),
@@ -197,7 +205,7 @@ async fn cached_reviews_last_ten_minutes_during_api_outage() {
         );
         *fake.fault.lock() = None;
         advance(Duration::from_secs(6)).await;
-        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
     }
 }
 
@@ -215,11 +223,11 @@ async fn revoked_permission_expires_after_a_minute() {
     }
     let moody = Arc::new(Moody(Mutex::new(true)));
     let access = KubernetesAccess::new(Arc::clone(&moody) as Arc<dyn Reviews>, true);
-    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
     *moody.0.lock() = false;
-    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
     advance(Duration::from_secs(60)).await;
-    assert!(!scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+    assert!(!scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -231,7 +239,7 @@ async fn active_caller_never_waits_for_hanging_api_server() {
         *fake.fault.lock() = (second % 400 < 200).then_some(Fault::Hangs);
         sleep(Duration::from_secs(1)).await;
         let begun = tokio::time::Instant::now();
-        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop"));
+        assert!(scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop"));
         assert_eq!(begun.elapsed(), Duration::ZERO, "in second {second}");
     }
 }
@@ -292,7 +300,7 @@ async fn a_permission_applies_only_to_the_logs_that_its_namespace_owns() {
         (*shop.uid.lock(), *shop.owners.lock()) = (uid, owners);
         let scope = scope(&access, user, Permission::Read, &["shop", PREVIOUS]).await.unwrap();
         assert_eq!(
-            ["shop", PREVIOUS].map(|name| scope.may_read(name)),
+            ["shop", PREVIOUS].map(|name| scope.contains(name)),
             expected,
             "{user} in {uid} with {owners:?}"
         );
@@ -304,10 +312,10 @@ async fn a_denial_with_an_error_is_reported_and_cached_only_for_seconds() {
     let (fake, access) = access(true);
     let bob = access.identify(&bearer("kubectl:bob")).await.unwrap();
     let may_bob_read = async || {
-        bob.scope(Permission::Read, AccessTarget::Namespaces(&names(&["shop"])))
+        bob.namespaces(Permission::Read, AccessTarget::Namespaces(&names(&["shop"])))
             .await
             .unwrap()
-            .may_read("shop")
+            .contains("shop")
     };
     fake.requests();
     *fake.fault.lock() = Some(Fault::WebhookFails);
@@ -327,7 +335,32 @@ async fn a_denial_with_an_error_is_reported_and_cached_only_for_seconds() {
     );
     advance(Duration::from_secs(5)).await;
     assert!(
-        scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().may_read("shop")
+        scope(&access, ALICE, Permission::Read, &["shop"]).await.unwrap().contains("shop")
             && may_bob_read().await
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn administering_includes_deleting_unless_the_cluster_separates_them() {
+    struct Policy(bool);
+    impl NamespaceOwners for Policy {
+        fn are_tracked(&self) -> bool {
+            false
+        }
+        fn is_owned_by(&self, _: &str, _: &str, _: i64) -> bool {
+            false
+        }
+        fn is_delete_separate(&self) -> bool {
+            self.0
+        }
+    }
+    for (is_separate, user, may_delete) in
+        [(false, "editor", true), (false, "eraser", true), (true, "editor", false), (true, "eraser", true)]
+    {
+        let (_, access) = access(true);
+        access.use_owners(&(Arc::new(Policy(is_separate)) as Arc<dyn NamespaceOwners>));
+        let token = format!("made-for-siltstone:{user}");
+        let deletes = scope(&access, &token, Permission::Delete, &["shop", "bank"]).await.unwrap();
+        assert_eq!([deletes.contains("shop"), deletes.contains("bank")], [may_delete, false], "{user}");
+    }
 }

@@ -6,6 +6,7 @@
 //! | read | `get pods/log` in the Kubernetes namespace with the same name |
 //! | write | `create lognamespaces/entries` (group `siltstone.dev`) in that namespace |
 //! | administer | `update lognamespaces` in that namespace |
+//! | delete | `delete lognamespaces/entries` there or, unless the cluster separates them, administer |
 //!
 //! A cluster-wide RBAC permission applies to all log namespaces, including those that do not exist in
 //! Kubernetes. A permission in one Kubernetes namespace applies only to the logs that it owns, once the
@@ -28,7 +29,7 @@ use crate::{
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use review_cache::{ApiServer, ReviewCache};
-use siltstone_core::{CallerScope, NamespaceSet, Principal};
+use siltstone_core::{NamespaceSet, Principal};
 use siltstone_format::manifest::original_namespace;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
@@ -161,6 +162,18 @@ impl Directory {
         permission: Permission,
         namespace: &str,
     ) -> Result<bool, AuthError> {
+        let is_implied = permission == Permission::Delete
+            && !self.owners.get().is_some_and(|owners| owners.is_delete_separate())
+            && self.is_granted(user, Permission::Administer, namespace).await?;
+        Ok(is_implied || self.is_granted(user, permission, namespace).await?)
+    }
+
+    async fn is_granted(
+        &self,
+        user: &Arc<KnownUser>,
+        permission: Permission,
+        namespace: &str,
+    ) -> Result<bool, AuthError> {
         let owners = self.owners.get().filter(|owners| !namespace.is_empty() && owners.are_tracked());
         let (name, is_tracked) = (original_namespace(namespace).to_owned(), owners.is_some());
         if !is_tracked && name != namespace {
@@ -214,27 +227,18 @@ impl Caller for KubernetesCaller {
         Identity { user: &self.user.principal, provider: self.provider }
     }
 
-    async fn scope(
+    async fn namespaces(
         &self,
         permission: Permission,
         requested: AccessTarget<'_>,
-    ) -> Result<CallerScope, AuthError> {
-        let allowed = if self.directory.may(&self.user, permission, "").await? {
+    ) -> Result<NamespaceSet, AuthError> {
+        Ok(if self.directory.may(&self.user, permission, "").await? {
             NamespaceSet::All
         } else {
             NamespaceSet::Only(match requested {
                 AccessTarget::Everything => BTreeSet::new(),
                 AccessTarget::Namespaces(names) => self.allowed(permission, names).await?,
             })
-        };
-        let nothing = || NamespaceSet::Only(BTreeSet::new());
-        let principal = self.user.principal.clone();
-        Ok(match permission {
-            Permission::Read => CallerScope::from_authenticator(principal, allowed, nothing(), nothing()),
-            Permission::Write => CallerScope::from_authenticator(principal, nothing(), allowed, nothing()),
-            Permission::Administer => {
-                CallerScope::from_authenticator(principal, nothing(), nothing(), allowed)
-            }
         })
     }
 }

@@ -1,7 +1,7 @@
 use super::discovery::{RELOAD_EVERY, STALE_MAX};
 use super::http::JsonResponse;
 use super::*;
-use crate::{AccessTarget, AuthorizationResponse, ExternalUser, Permission, SignInRequest};
+use crate::{AuthorizationResponse, ExternalUser, SignInRequest};
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use parking_lot::Mutex;
 use proptest::prelude::*;
@@ -9,7 +9,7 @@ use reqwest::Url;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair};
 use serde_json::{Value, json};
-use siltstone_core::{CallerScope, ManualClock, NamespaceSet, Principal};
+use siltstone_core::{ManualClock, Principal};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -102,12 +102,7 @@ impl ProviderClient for FakeProvider {
 struct FakeKubernetes(Mutex<Vec<String>>);
 
 fn named(name: String) -> Arc<dyn Caller> {
-    Arc::new(CallerScope::from_authenticator(
-        Principal(name),
-        NamespaceSet::All,
-        NamespaceSet::All,
-        NamespaceSet::All,
-    ))
+    Arc::new(crate::StaticCaller::unrestricted(Principal(name)))
 }
 
 #[async_trait]
@@ -164,9 +159,7 @@ impl Fixture {
     /// Returns the caller's name, or the error message.
     async fn outcome(&self, token: &str) -> String {
         match self.oidc.identify(&Credentials { bearer: Some(token.to_owned()), narrow: None }).await {
-            Ok(caller) => {
-                caller.scope(Permission::Read, AccessTarget::Everything).await.unwrap().principal().0.clone()
-            }
+            Ok(caller) => caller.identity().user.0.clone(),
             Err(error) => error.to_string(),
         }
     }

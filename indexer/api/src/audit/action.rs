@@ -4,6 +4,14 @@ use super::AuditLevel;
 use crate::meter::LOKI_PUSH;
 use axum::http::Method;
 
+const GRPC_DELETES: [&str; 2] = ["/siltstone.v1.Admin/DeleteEntries", "/siltstone.v1.Admin/RemoveNamespace"];
+
+/// Whether a call deletes entries. Unlike [`Action::of`], it does not allocate.
+pub(super) fn is_delete(method: &Method, path: &str) -> bool {
+    GRPC_DELETES.contains(&path)
+        || (path == "/loki/api/v1/delete" && matches!(*method, Method::POST | Method::PUT))
+}
+
 /// What a call does.
 pub(super) struct Action {
     pub(super) api: &'static str,
@@ -19,6 +27,7 @@ impl Action {
             path.strip_prefix("/siltstone.v1.").and_then(|rest| rest.split_once('/'))
         {
             let level = match service {
+                _ if GRPC_DELETES.contains(&path) => AuditLevel::Deletes,
                 "Ingest" => AuditLevel::All,
                 "Search" => AuditLevel::Reads,
                 _ if ["Get", "List", "Status"].iter().any(|verb| method.starts_with(verb)) => {
@@ -37,7 +46,7 @@ impl Action {
             Some("delete") if method == Method::DELETE => {
                 action("loki", "cancel_delete", AuditLevel::Changes)
             }
-            Some("delete") => action("loki", "delete_entries", AuditLevel::Changes),
+            Some("delete") => action("loki", "delete_entries", AuditLevel::Deletes),
             Some(rest) => match rest.split_once('/') {
                 Some((kind, name)) if name.ends_with("/values") => {
                     action("loki", &format!("{kind}_values"), AuditLevel::Reads)

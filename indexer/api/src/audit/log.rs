@@ -1,8 +1,10 @@
 //! Selects the events to log, and queues their lines for a writer thread. Calls never wait for the disk or a
 //! pipe: lines that do not fit into the queue are dropped and counted.
 
+use super::action::is_delete;
 use super::event::AuditEvent;
 use super::sink::AuditSink;
+use axum::http::Method;
 use parking_lot::Mutex;
 use siltstone_runtime::log_throttle::LogThrottle;
 use std::io;
@@ -23,10 +25,13 @@ pub(super) const UNAUTHENTICATED_PER_S_MAX: u32 = 20;
 /// How long a shutdown waits for the queue.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The permitted calls that are logged. Each level includes the previous one. Denied calls are always logged.
+/// The permitted calls that are logged. Each level includes the previous one. Denied calls are logged
+/// from [`Self::Changes`] on.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub enum AuditLevel {
-    /// Deletes, changes of settings, and sign-ins.
+    /// Only deletes, permitted or not. It applies if no audit log is configured.
+    Deletes,
+    /// Also changes of settings, and sign-ins.
     Changes,
     /// Also searches, exports, tails and all other reads.
     #[default]
@@ -59,6 +64,12 @@ pub struct AuditConfig {
     pub level: AuditLevel,
     /// Whether lines include the text of queries.
     pub has_queries: bool,
+}
+
+impl AuditConfig {
+    /// The settings of a server without an audit log. A delete cannot be undone, so it is always recorded.
+    pub const DELETES_ONLY: Self =
+        Self { file: None, file_bytes_max: 0, level: AuditLevel::Deletes, has_queries: false };
 }
 
 /// A failure to set up the audit log.
@@ -192,6 +203,11 @@ impl AuditLog {
         if self.queue.send(Message::Flush(done)).is_ok() {
             let _ = flushed.await;
         }
+    }
+
+    /// Whether a call can be skipped before its outcome is known.
+    pub(super) fn ignores(&self, method: &Method, path: &str) -> bool {
+        self.level == AuditLevel::Deletes && !is_delete(method, path)
     }
 
     pub(super) fn record(&self, event: &AuditEvent, code: Code) {

@@ -26,7 +26,7 @@ use event::AuditEvent;
 use parking_lot::Mutex;
 use serde_json::Value;
 use siltstone_access::{AuthError, Identity};
-use siltstone_core::{CallerScope, Clock};
+use siltstone_core::{Clock, ReadScope, WriteScope};
 use siltstone_proto::v1::QuerySpec;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -55,6 +55,7 @@ impl Drop for PendingEvent {
 
 /// The middleware function.
 pub(super) async fn record(State(auditor): State<Auditor>, request: Request, next: Next) -> Response {
+    let auditor = auditor.filter(|(log, _)| !log.ignores(request.method(), request.uri().path()));
     let Some((log, clock)) = auditor else { return next.run(request).await };
     let event = Arc::new(Mutex::new(AuditEvent::of(&request, clock.now_ms())));
     let mut pending = PendingEvent { log, event: event.clone(), code: Code::Cancelled };
@@ -96,7 +97,7 @@ pub(super) fn note_namespaces<'a>(names: impl IntoIterator<Item = &'a String>) {
 pub(super) fn note_selected(
     matched: &BTreeSet<String>,
     named: impl FnOnce() -> BTreeSet<String>,
-    scope: &CallerScope,
+    scope: &ReadScope,
 ) {
     note(|event| {
         let (readable, mut denied): (BTreeSet<_>, BTreeSet<_>) =
@@ -109,7 +110,7 @@ pub(super) fn note_selected(
 }
 
 /// Notes the namespaces of a write. Its status does not show a denial, because a write can succeed in part.
-pub(super) fn note_write(names: &BTreeSet<String>, scope: &CallerScope) {
+pub(super) fn note_write(names: &BTreeSet<String>, scope: &WriteScope) {
     note(|event| {
         event.namespaces.extend(names.iter().cloned());
         event.denied_namespaces.extend(names.iter().filter(|name| !scope.may_write(name)).cloned());

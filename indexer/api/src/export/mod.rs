@@ -15,7 +15,7 @@ use super::request::STREAM_PART;
 use super::status::{invalid_argument, status_of_search};
 use encoder::ExportEncoder;
 use futures::stream::{self, BoxStream, StreamExt};
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_proto::v1::{self, ExportResponse};
 use siltstone_query::{EntryStages, LIMIT_MAX, NamedField, Pipeline};
 use siltstone_search::native::{
@@ -38,7 +38,7 @@ type PartStream = BoxStream<'static, Result<ExportPart, SearchError>>;
 /// Starts an export. The last message of a complete stream has `info`.
 pub(super) async fn export(
     engine: &SearchEngine,
-    scope: &CallerScope,
+    scope: &ReadScope,
     request: QueryRequest,
     options: &v1::ExportRequest,
 ) -> Result<BoxStream<'static, Result<ExportResponse, Status>>, Status> {
@@ -91,7 +91,7 @@ fn encoder_of(format: i32, is_table: bool) -> Result<ExportEncoder, Status> {
 
 async fn in_time_order(
     engine: &SearchEngine,
-    scope: &CallerScope,
+    scope: &ReadScope,
     request: ExportRequest,
     encoder: ExportEncoder,
     fields: Vec<NamedField>,
@@ -107,7 +107,7 @@ async fn in_time_order(
 
 async fn sorted(
     engine: &SearchEngine,
-    scope: &CallerScope,
+    scope: &ReadScope,
     request: RowsRequest,
     encoder: ExportEncoder,
 ) -> Result<PartStream, SearchError> {
@@ -127,7 +127,7 @@ async fn sorted(
 
 async fn table(
     engine: &SearchEngine,
-    scope: &CallerScope,
+    scope: &ReadScope,
     request: RowsRequest,
     encoder: ExportEncoder,
 ) -> Result<PartStream, SearchError> {

@@ -4,7 +4,7 @@
 use super::wire::wire_index;
 use crate::caller::{AuthenticatedCaller, status_of_auth};
 use crate::status::status_of_search;
-use siltstone_access::{AccessTarget, Permission};
+use siltstone_access::AccessTarget;
 use siltstone_format::manifest::{IndexRecord, KeyPrefix, Manifest};
 use siltstone_proto::v1;
 use siltstone_search::native::SearchError;
@@ -24,19 +24,13 @@ pub(crate) async fn list(
         .chain(prefixes.filter_map(KeyPrefix::namespace))
         .map(str::to_owned)
         .collect();
-    let administers_all = caller
-        .scope(Permission::Administer, AccessTarget::Everything)
-        .await
-        .map_err(status_of_auth)?
-        .administers_all();
+    let administers_all =
+        caller.administer_scope(AccessTarget::Everything).await.map_err(status_of_auth)?.administers_all();
     let mut visible = names.clone();
     if !administers_all {
-        let reads =
-            caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
-        let administers = caller
-            .scope(Permission::Administer, AccessTarget::Namespaces(&names))
-            .await
-            .map_err(status_of_auth)?;
+        let reads = caller.read_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
+        let administers =
+            caller.administer_scope(AccessTarget::Namespaces(&names)).await.map_err(status_of_auth)?;
         visible.retain(|name| reads.may_read(name) || administers.may_administer(name));
     }
     // The status of an index visits all segments of its namespaces.

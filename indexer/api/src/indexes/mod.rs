@@ -11,7 +11,7 @@ use crate::caller::AuthenticatedCaller;
 use crate::status::status_of;
 use bytes::Bytes;
 use prost::Message;
-use siltstone_access::{AccessTarget, AuthError, Permission};
+use siltstone_access::{AccessTarget, AuthError};
 use siltstone_core::{ErrorKind, IndexId, Principal};
 use siltstone_format::command::CommandBody;
 use siltstone_format::manifest::{
@@ -180,7 +180,7 @@ impl IndexCall {
                 )
                 .await;
         };
-        let scope = caller.scope(Permission::Administer, AccessTarget::Namespaces(&names)).await?;
+        let scope = caller.administer_scope(AccessTarget::Namespaces(&names)).await?;
         let denied = names.into_iter().find(|name| !scope.may_administer(name));
         denied.map_or(Ok(()), |namespace| {
             Err(IndexError::Namespace { principal: scope.principal().clone(), namespace })
@@ -189,7 +189,7 @@ impl IndexCall {
 
     async fn check_administers_all(&self, what: &'static str) -> Result<(), IndexError> {
         let Some(caller) = &self.caller else { return Ok(()) };
-        let scope = caller.scope(Permission::Administer, AccessTarget::Everything).await?;
+        let scope = caller.administer_scope(AccessTarget::Everything).await?;
         if scope.administers_all() {
             Ok(())
         } else {

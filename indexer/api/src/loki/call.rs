@@ -10,8 +10,8 @@ use crate::tenant::tenants_of;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::{HeaderMap, Method};
-use siltstone_access::{AccessTarget, Permission};
-use siltstone_core::CallerScope;
+use siltstone_access::AccessTarget;
+use siltstone_core::ReadScope;
 use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse_at, parse_selector};
 use siltstone_search::logql::{LogQlEngine, LogQlOptions};
 use std::collections::BTreeSet;
@@ -101,11 +101,11 @@ impl LokiRequest {
     }
 
     /// Returns the caller's read scope over the namespaces that these selectors match.
-    pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<CallerScope, LokiError> {
+    pub(super) async fn scope(&self, loki: &Loki, selectors: &[&Selector]) -> Result<ReadScope, LokiError> {
         let (mut names, named) = (loki.namespaces(selectors), || selected(std::iter::empty(), selectors));
         if let Some(tenants) = self.tenants() {
             names.extend(tenants.iter().cloned());
-            let scope = self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+            let scope = self.caller.read_scope(AccessTarget::Namespaces(&names)).await?;
             if tenants.iter().all(|tenant| scope.may_read(tenant)) {
                 audit::note_selected(&names, named, &scope);
                 return Ok(scope);
@@ -114,7 +114,7 @@ impl LokiRequest {
             // selectors exclude.
             names.extend(loki.namespaces(&[&Selector::default()]));
         }
-        let scope = self.caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+        let scope = self.caller.read_scope(AccessTarget::Namespaces(&names)).await?;
         audit::note_selected(&names, named, &scope);
         Ok(scope)
     }

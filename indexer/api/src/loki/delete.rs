@@ -4,13 +4,13 @@ use super::call::{LokiRequest, NAMESPACE, may_mean};
 use super::error::LokiError;
 use super::{Loki, LokiResult};
 use crate::audit;
-use crate::delete::administer_scope;
+use crate::delete::status_scopes;
 use axum::Json;
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
-use siltstone_access::{AccessTarget, Permission};
+use siltstone_access::AccessTarget;
 use siltstone_core::ErrorKind;
 use siltstone_logql::{Selector, TextTest};
 use siltstone_search::native::DeleteStatus;
@@ -27,9 +27,9 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
     // A default range would delete lines that the caller did not specify.
     let start_ns = call
         .params
-        .time_ns("start")?
+        .delete_time_ns("start")?
         .ok_or(LokiError::Missing { name: "start", expected: "the time of the first line to delete" })?;
-    let last_ns = call.params.time_ns("end")?.unwrap_or_else(|| loki.clock.now_ns());
+    let last_ns = call.params.delete_time_ns("end")?.unwrap_or_else(|| loki.clock.now_ns());
     if last_ns < start_ns {
         return Err(LokiError::Time);
     }
@@ -37,11 +37,11 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
     let end_ns = last_ns.saturating_add(1);
     let namespaces = namespaces_of(&loki, &call, &query.selector, start_ns, end_ns).await?;
     audit::note_namespaces(&namespaces);
-    let scope = call.caller.scope(Permission::Administer, AccessTarget::Namespaces(&namespaces)).await?;
-    // Start with the namespaces that the caller may not administer, so that the request fails before it
+    let scope = call.caller.delete_scope(AccessTarget::Namespaces(&namespaces)).await?;
+    // Start with the namespaces that the caller may not delete in, so that the request fails before it
     // deletes anything.
     let mut namespaces = Vec::from_iter(namespaces);
-    namespaces.sort_by_key(|name| scope.may_administer(name));
+    namespaces.sort_by_key(|name| scope.may_delete(name));
     let (mut ids, mut entries) = (Vec::new(), 0);
     for namespace in &namespaces {
         let outcome = loki
@@ -56,7 +56,7 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
 }
 
 /// `GET`: lists the deletes of the namespaces that the tenant header names, or of all namespaces that the
-/// caller may administer.
+/// caller may administer or delete in.
 pub(super) async fn list(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Vec<Value>> {
     let (manifest, mut deletes) = (loki.metadata.manifest(), Vec::new());
     let mut tenants =
@@ -64,8 +64,8 @@ pub(super) async fn list(State(loki): State<Loki>, call: LokiRequest) -> LokiRes
     tenants.sort_unstable();
     tenants.dedup();
     for tenant in tenants {
-        let scope = administer_scope(&call.caller, tenant.as_deref(), &manifest).await?;
-        deletes.extend(loki.engine.delete_status(&scope, tenant.as_deref())?);
+        let (administers, may_delete) = status_scopes(&call.caller, tenant.as_deref(), &manifest).await?;
+        deletes.extend(loki.engine.delete_status(&administers, &may_delete, tenant.as_deref())?);
     }
     deletes.sort_by_key(|delete| delete.requested_at_ms);
     Ok(Json(deletes.iter().map(json_of).collect()))
@@ -103,7 +103,7 @@ async fn namespaces_of(
                 .await
             {
                 Ok(found) if !found.is_empty() => return Ok(found),
-                // A caller may administer a namespace without reading it.
+                // A caller may delete in a namespace without reading it.
                 Err(error) if error.kind() != ErrorKind::PermissionDenied => return Err(error.into()),
                 _ => tenant,
             }

@@ -61,6 +61,17 @@ impl LokiParams {
         self.read(name, expected, time_ns)
     }
 
+    /// A time in one of the two formats of Loki's delete API. Other numbers, such as milliseconds or
+    /// 20260302, would be read as times in 1970, and the delete would start there.
+    pub(super) fn delete_time_ns(&self, name: &'static str) -> Result<Option<i64>, LokiError> {
+        let expected =
+            "seconds since 1970 with exactly 10 digits, or a timestamp such as 2026-03-02T04:00:00Z";
+        self.read(name, expected, |text| {
+            let is_seconds = text.len() == SECONDS_LEN_MAX && text.bytes().all(|byte| byte.is_ascii_digit());
+            time_ns(text).filter(|_| is_seconds || text.contains(':'))
+        })
+    }
+
     /// Returns the start and end of the range. The default is the last hour.
     pub(super) fn range_ns(&self, now_ns: i64) -> Result<(i64, i64), LokiError> {
         let end_ns = self.time_ns("end")?.unwrap_or(now_ns);

@@ -23,8 +23,8 @@ use futures::stream::{BoxStream, SelectAll};
 use futures::{SinkExt, StreamExt};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
-use siltstone_access::{AccessTarget, Permission};
-use siltstone_core::CallerScope;
+use siltstone_access::AccessTarget;
+use siltstone_core::ReadScope;
 use siltstone_format::manifest::is_namespace_name;
 use siltstone_logql::{Direction, LogLine, LogQuery, Query, Stage, StreamForm};
 use siltstone_search::logql::{LogQlResult, OtlpAliases, entry_of, is_of_tenants};
@@ -153,7 +153,7 @@ impl TailSession {
     /// Starts a native tail, which ends when the caller may no longer read its namespaces.
     fn follow(
         &mut self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         namespaces: Vec<String>,
         mut is_initial: bool,
     ) -> Result<(), LokiError> {
@@ -192,7 +192,7 @@ impl TailSession {
         let caller =
             AuthenticatedCaller::new(self.loki.authenticator.as_ref(), &credentials_of(&self.call.headers))
                 .await?;
-        let scope = caller.scope(Permission::Read, AccessTarget::Namespaces(&names)).await?;
+        let scope = caller.read_scope(AccessTarget::Namespaces(&names)).await?;
         let readable: Vec<String> = names.iter().filter(|name| scope.may_read(name)).cloned().collect();
         self.known.extend(names);
         if readable.is_empty() { Ok(()) } else { self.follow(&scope, readable, false) }

@@ -29,7 +29,7 @@ use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{
     ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse,
 };
-use siltstone_access::{AccessTarget, AuthError, Authenticator, Permission};
+use siltstone_access::{AccessTarget, AuthError, Authenticator};
 use siltstone_ingest::{IncomingEntry, Ingest, RejectReason, RejectedEntry};
 use siltstone_metadata_client::MetadataClient;
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,17 +86,18 @@ impl OtlpReceiver {
             .filter(|name| !name.is_empty())
             .collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();
-        let scope = caller.scope(Permission::Write, AccessTarget::Namespaces(&names)).await?;
+        let scope = caller.write_scope(AccessTarget::Namespaces(&names)).await?;
         assign_to_previous_owners(&self.metadata.manifest(), &scope, &names, &mut arrivals);
+        let permissions = caller.write_permissions(scope, &arrivals).await?;
         let count = arrivals.len();
         // Without timestamps, equal requests can be different events.
         let has_times =
             arrivals.iter().all(|arrival| arrival.entry.timestamp_ns.or(arrival.observed_ns).is_some());
         let receipt = match origin.digest.filter(|_| has_times) {
-            Some(digest) => self.ingest.write_once(&scope, digest, arrivals).await?,
-            None => self.ingest.write(&scope, None, arrivals).await?,
+            Some(digest) => self.ingest.write_once(&permissions, digest, arrivals).await?,
+            None => self.ingest.write(&permissions, None, arrivals).await?,
         };
-        self.rejections.note(scope.principal(), agent_of(headers), &receipt.rejections);
+        self.rejections.note(permissions.writes.principal(), agent_of(headers), &receipt.rejections);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
         if receipt.rejections.len() == count
@@ -118,9 +119,7 @@ impl OtlpReceiver {
         let Some(reason) = failure.reason() else { return };
         // An unauthenticated caller has no principal.
         let scope = match self.identify(headers).await {
-            Ok(caller) => {
-                caller.scope(Permission::Write, AccessTarget::Namespaces(&BTreeSet::new())).await.ok()
-            }
+            Ok(caller) => caller.write_scope(AccessTarget::Namespaces(&BTreeSet::new())).await.ok(),
             Err(_) => None,
         };
         self.rejections.note_request(

@@ -51,6 +51,12 @@ pub enum QueryError {
         /// The field.
         name: String,
     },
+    /// Comparing whole values would delete entries that a search for the same query excludes.
+    #[error(
+        "failed to delete: the query excludes an unquoted value, which some entries have only as words; write \
+         -FIELD:\"WORDS\"~0 to keep them, or FIELD!=VALUE to delete them"
+    )]
+    NegatedWords,
     /// A result refers to a namespace that is not in the view. This is a bug.
     #[error(
         "NS-2: a row from another namespace was blocked from the result; this is a bug, please report it"
@@ -77,6 +83,7 @@ impl QueryError {
             Self::OtherNamespace => ErrorKind::Internal,
             Self::EntryVectors { .. }
             | Self::NegatedMissingField { .. }
+            | Self::NegatedWords
             | Self::TooManyGroups { .. }
             | Self::NoMemory { .. } => ErrorKind::InvalidInput,
         }

@@ -10,7 +10,7 @@ use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::query::{self, QueryError, RowFilter};
 use crate::view::{LastChunk, NamespaceView};
 use siltstone_core::bitmap::Block;
-use siltstone_core::{CallerScope, Entry, RowAddress};
+use siltstone_core::{DeleteScope, Entry, RowAddress};
 use siltstone_format::manifest::DeletedRows;
 use siltstone_logql::{LogQuery, Stage};
 use siltstone_query::{Expr, TimeRange};
@@ -19,7 +19,7 @@ impl LogQlEngine {
     /// Deletes the entries of one namespace that match a stream selector and line filters.
     pub async fn delete(
         &self,
-        scope: &CallerScope,
+        scope: &DeleteScope,
         namespace: &str,
         tenants: Option<&[String]>,
         query: LogQuery,

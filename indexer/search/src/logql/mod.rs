@@ -36,7 +36,7 @@ use crate::query;
 use context::{LogQlContext, may_mean, range_of};
 use parking_lot::Mutex;
 use shard_filters::with_shard_lookback;
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
 use siltstone_query::TimeRange;
 use siltstone_runtime::usage::{self, Resource, WorkContext};
@@ -149,7 +149,7 @@ impl LogQlEngine {
     #[allow(clippy::too_many_arguments, reason = "they mirror Loki's API")]
     pub async fn query_range(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         query: &Query,
         start_ns: i64,
@@ -188,7 +188,7 @@ impl LogQlEngine {
     /// [`LogQlError`], including for a log query.
     pub async fn query_at(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         query: &Query,
         time_ns: i64,
@@ -201,7 +201,7 @@ impl LogQlEngine {
 
     async fn metric(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         metric: &Metric,
         steps: Steps,
@@ -225,7 +225,7 @@ impl LogQlEngine {
     /// Explains how a query would be executed.
     pub async fn explain(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         query: &Query,
     ) -> Result<Vec<LogQlPlan>, LogQlError> {
@@ -243,7 +243,7 @@ impl LogQlEngine {
     /// Returns the label names.
     pub async fn labels(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selector: Option<&Selector>,
         start_ns: i64,
@@ -268,7 +268,7 @@ impl LogQlEngine {
     /// Returns the values of a label.
     pub async fn label_values(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         name: &str,
         selector: Option<&Selector>,
@@ -286,7 +286,7 @@ impl LogQlEngine {
     /// Returns the labels of all streams that match any of the selectors.
     pub async fn series(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selectors: &[Selector],
         start_ns: i64,
@@ -304,7 +304,7 @@ impl LogQlEngine {
     /// Returns statistics of the data that a selector matches.
     pub async fn stats(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selector: &Selector,
         start_ns: i64,
@@ -319,7 +319,7 @@ impl LogQlEngine {
     /// largest first.
     pub async fn volume(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selector: &Selector,
         by: Option<Vec<String>>,
@@ -334,7 +334,7 @@ impl LogQlEngine {
     /// Returns the most frequent patterns with their counts over time.
     pub async fn patterns(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selector: &Selector,
         start_ns: i64,
@@ -349,7 +349,7 @@ impl LogQlEngine {
     /// Detects fields in the newest `lines_max` lines of a query.
     pub async fn fields(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         query: &LogQuery,
         start_ns: i64,
@@ -364,7 +364,7 @@ impl LogQlEngine {
     /// Opens the namespaces that the selectors can match, and resolves the patterns of each `near` stage.
     async fn open(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: Option<Vec<String>>,
         selectors: &[&Selector],
         near: Vec<String>,

@@ -8,7 +8,7 @@ use crate::native::{AuthorizedView, NAMESPACES_MAX, SearchError};
 use crate::plan::rank::ByTime;
 use crate::query::{self, RowFilter};
 use siltstone_core::entry::TENANT_ATTRIBUTE;
-use siltstone_core::{CallerScope, Entry, Value};
+use siltstone_core::{Entry, ReadScope, Value};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::TimeOrder;
@@ -51,7 +51,7 @@ impl LogQlEngine {
     /// them.
     pub async fn tenant_namespaces(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         tenants: &[String],
         names: Vec<String>,
     ) -> Result<Vec<String>, LogQlError> {
@@ -86,7 +86,7 @@ impl LogQlEngine {
         Ok(kept)
     }
 
-    async fn has_readable_entries(&self, scope: &CallerScope, tenant: &str) -> Result<bool, LogQlError> {
+    async fn has_readable_entries(&self, scope: &ReadScope, tenant: &str) -> Result<bool, LogQlError> {
         for part in self.engine.readable_namespaces(scope).chunks(NAMESPACES_MAX) {
             let filter = RowFilter { expr: stored_with(tenant), range: TimeRange::ALL };
             let newest = ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None };
@@ -98,7 +98,7 @@ impl LogQlEngine {
     }
 
     /// Runs a function on a view of some namespaces, on a query thread.
-    async fn inspect<T, F>(&self, scope: &CallerScope, names: &[String], work: F) -> Result<T, LogQlError>
+    async fn inspect<T, F>(&self, scope: &ReadScope, names: &[String], work: F) -> Result<T, LogQlError>
     where
         T: Send + 'static,
         F: FnOnce(&AuthorizedView) -> Result<T, LogQlError> + Send + 'static,

@@ -10,21 +10,21 @@ use super::{SearchEngine, SearchError};
 use crate::plan::rank::ByTime;
 use crate::query::{self, FoundRow, Hit, QueryError, RowFilter};
 use crate::view::{NamespaceView, View};
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_core::pattern::PatternHash;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A view of namespaces that the caller may read.
 pub(crate) struct AuthorizedView {
-    scope: CallerScope,
+    scope: ReadScope,
     names: BTreeSet<String>,
     view: View,
 }
 
 impl SearchEngine {
     /// Returns the existing namespaces that a caller may read.
-    pub(crate) fn readable_namespaces(&self, scope: &CallerScope) -> Vec<String> {
+    pub(crate) fn readable_namespaces(&self, scope: &ReadScope) -> Vec<String> {
         let manifest = self.views.metadata().manifest();
         let names = manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name));
         names.filter(|name| scope.may_read(name)).map(str::to_owned).collect()
@@ -34,7 +34,7 @@ impl SearchEngine {
     /// The list may be empty.
     pub(crate) async fn open(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         names: Vec<String>,
         index: &str,
     ) -> Result<AuthorizedView, SearchError> {

@@ -5,7 +5,7 @@ use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::changes::{ComparisonPeriods, Diagnosis, PARTS};
 use crate::query::{self, Changes, Rollouts, RowFilter};
 use crate::view::NamespaceView;
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_query::Expr;
 use siltstone_runtime::usage::{self, WorkContext};
 
@@ -40,7 +40,7 @@ impl SearchEngine {
     /// the suspects.
     pub async fn changes(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: ChangesParams,
     ) -> Result<QueryResponse<Comparison>, SearchError> {
         self.as_query(async {

@@ -3,6 +3,7 @@
 //!
 //! Not handled here: removing the bytes (`siltstone-jobs`, `purge`).
 
+use super::delete_preview::DeletePreview;
 use super::resolve::ParsedQuery;
 use super::service::on_query_thread;
 use super::{SearchEngine, SearchError};
@@ -13,7 +14,7 @@ use crate::view::NamespaceView;
 use futures::future::join_all;
 use parking_lot::Mutex;
 use siltstone_core::bitmap::Block;
-use siltstone_core::{CallerScope, CommitToken, ErrorKind, NamespaceId, Principal};
+use siltstone_core::{CommitToken, DeleteScope, ErrorKind, NamespaceId, Principal, ReadScope};
 use siltstone_format::command::{CommandBody, CommitDelete, DELETE_CHUNKS_MAX, DeleteTarget, Rejection};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, StorageVersion};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -37,6 +38,8 @@ pub struct DeleteParams {
     pub min_commit: Option<CommitToken>,
     /// Whether to only count the entries.
     pub dry_run: bool,
+    /// With this scope, a dry run also has a preview, if the caller may read the namespace.
+    pub reads: Option<ReadScope>,
 }
 
 /// The result of a delete.
@@ -52,15 +55,15 @@ pub struct DeleteOutcome {
     pub deadline_ms: Option<i64>,
     /// Hints about the query, and the indexers that did not confirm the delete.
     pub hints: Vec<String>,
+    /// Examples of the matches of a dry run.
+    pub preview: DeletePreview,
 }
 
 /// A failed delete.
 #[derive(Debug, thiserror::Error)]
 pub enum DeleteError {
-    /// The caller does not administer the namespace.
-    #[error(
-        "permission denied: {principal} cannot administer namespace {namespace:?}, which deletes require"
-    )]
+    /// The caller may not delete in the namespace.
+    #[error("permission denied: {principal} cannot delete in namespace {namespace:?}")]
     Permission { principal: Principal, namespace: String },
     /// The query does not select an exact set of entries.
     #[error("cannot delete with {what}")]
@@ -100,10 +103,10 @@ pub(crate) fn matching_rows(views: &[NamespaceView], filter: RowFilter) -> Resul
     Ok(rows)
 }
 
-pub(super) fn check_administers(scope: &CallerScope, namespace: &str) -> Result<(), DeleteError> {
+fn check_may_delete(scope: &DeleteScope, namespace: &str) -> Result<(), DeleteError> {
     let denied =
         || DeleteError::Permission { principal: scope.principal().clone(), namespace: namespace.to_owned() };
-    scope.may_administer(namespace).then_some(()).ok_or_else(denied)
+    scope.may_delete(namespace).then_some(()).ok_or_else(denied)
 }
 
 impl SearchEngine {
@@ -118,11 +121,11 @@ impl SearchEngine {
     /// returns stay.
     pub async fn delete(
         &self,
-        scope: &CallerScope,
+        scope: &DeleteScope,
         params: DeleteParams,
     ) -> Result<DeleteOutcome, SearchError> {
-        let DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run } = params;
-        check_administers(scope, &namespace)?;
+        let DeleteParams { namespace, query, start_ns, end_ns, min_commit, dry_run, reads } = params;
+        check_may_delete(scope, &namespace)?;
         let reject = |what| Err(DeleteError::Query { what }.into());
         if query.trim().is_empty() {
             return reject("an empty query; use * to delete all entries");
@@ -140,26 +143,27 @@ impl SearchEngine {
         if range.start_ns >= range.end_ns {
             return Err(SearchError::Time);
         }
-        let (parsed, plans, hints) = (
-            ParsedQuery { query: Arc::new(query), range },
-            self.plans.clone(),
-            Arc::new(Mutex::new(Vec::new())),
-        );
-        let query_hints = hints.clone();
+        let parsed = ParsedQuery { query: Arc::new(query), range };
+        let plans = self.plans.clone();
+        let has_preview = dry_run && reads.is_some_and(|reads| reads.may_read(&namespace));
+        let notes = Arc::new(Mutex::new((Vec::new(), DeletePreview::default())));
+        let noted = notes.clone();
         let find = move |views: &[NamespaceView]| {
             let resolved = parsed.read_strictly(views, &plans)?;
-            *query_hints.lock() = resolved.hints;
+            let preview = has_preview.then(|| DeletePreview::of(views, &resolved.filter)).transpose()?;
+            *noted.lock() = (resolved.hints, preview.unwrap_or_default());
             matching_rows(views, resolved.filter)
         };
         let mut outcome = self.delete_rows(scope, &namespace, min_commit, dry_run, find).await?;
-        outcome.hints.append(&mut hints.lock());
-        Ok(outcome)
+        let (hints, preview) = std::mem::take(&mut *notes.lock());
+        outcome.hints.extend(hints);
+        Ok(DeleteOutcome { preview, ..outcome })
     }
 
     /// Removes a namespace and all its entries. A later write creates it again, empty.
     pub async fn delete_namespace(
         &self,
-        scope: &CallerScope,
+        scope: &DeleteScope,
         namespace: &str,
         dry_run: bool,
     ) -> Result<DeleteOutcome, SearchError> {
@@ -171,6 +175,7 @@ impl SearchEngine {
                 commit: manifest.token(),
                 deadline_ms: None,
                 hints: Vec::new(),
+                preview: DeletePreview::default(),
             });
         }
         self.commit_delete(found.id, vec![DeleteTarget::Namespace]).await
@@ -179,7 +184,7 @@ impl SearchEngine {
     /// Deletes the rows that `find` selects in a view of the namespace. It runs on a query thread.
     pub(crate) async fn delete_rows<F>(
         &self,
-        scope: &CallerScope,
+        scope: &DeleteScope,
         namespace: &str,
         min_commit: Option<CommitToken>,
         dry_run: bool,
@@ -203,6 +208,7 @@ impl SearchEngine {
                 commit: manifest.token(),
                 deadline_ms: None,
                 hints: Vec::new(),
+                preview: DeletePreview::default(),
             });
         }
         let chunks: Vec<_> = rows.iter().map(|(chunk, _)| chunk).collect();
@@ -240,11 +246,11 @@ impl SearchEngine {
     /// Returns a manifest with every acknowledged commit, and the namespace in it.
     async fn target(
         &self,
-        scope: &CallerScope,
+        scope: &DeleteScope,
         name: &str,
         min_commit: Option<CommitToken>,
     ) -> Result<(Manifest, Arc<NamespaceManifest>), SearchError> {
-        check_administers(scope, name)?;
+        check_may_delete(scope, name)?;
         self.views.manifest(min_commit).await?;
         let manifest = self.views.metadata().linearizable_manifest().await.map_err(DeleteError::from)?;
         if manifest.storage_version() < StorageVersion::V2 {
@@ -285,6 +291,7 @@ impl SearchEngine {
             commit,
             deadline_ms,
             hints: self.wait_for_peers(commit).await,
+            preview: DeletePreview::default(),
         })
     }
 

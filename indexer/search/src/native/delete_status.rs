@@ -1,8 +1,8 @@
 //! Reports the progress of delete requests, from the manifest alone.
 
-use super::delete::check_administers;
+use super::delete::DeleteError;
 use super::{SearchEngine, SearchError};
-use siltstone_core::CallerScope;
+use siltstone_core::{AdministerScope, DeleteScope};
 use siltstone_format::manifest::{DeleteRequest, DeleteState, Manifest};
 
 /// A restored group never deletes the objects of its predecessors, so they are listed like a backup. No
@@ -33,17 +33,22 @@ pub struct DeleteStatus {
 }
 
 impl SearchEngine {
-    /// Returns the requests of a namespace, or of all that the caller administers, oldest first.
+    /// Returns the requests of a namespace, or of all that the scopes cover, oldest first.
     pub fn delete_status(
         &self,
-        scope: &CallerScope,
+        administers: &AdministerScope,
+        deletes: &DeleteScope,
         namespace: Option<&str>,
     ) -> Result<Vec<DeleteStatus>, SearchError> {
-        namespace.map(|namespace| check_administers(scope, namespace)).transpose()?;
+        let is_visible = |name: &str| administers.may_administer(name) || deletes.may_delete(name);
+        if let Some(name) = namespace.filter(|name| !is_visible(name)) {
+            let principal = deletes.principal().clone();
+            return Err(DeleteError::Permission { principal, namespace: name.to_owned() }.into());
+        }
         let (manifest, now_ms) = (self.views.metadata().manifest(), self.clock.now_ms());
         let oldest_retired = OldestRetired::of(&manifest);
         let is_listed = |request: &DeleteRequest| {
-            namespace.is_none_or(|name| name == request.name) && scope.may_administer(&request.name)
+            namespace.is_none_or(|name| name == request.name) && is_visible(&request.name)
         };
         let status = |request: &DeleteRequest| {
             let is_purged = request.state == DeleteState::Purged;

@@ -14,7 +14,7 @@ use crate::plan::rank::ByTime;
 use crate::query::{self, FoundRow, Hit, QueryError};
 use crate::view::{LastChunk, View};
 use futures::stream::{self, StreamExt};
-use siltstone_core::{CallerScope, RowAddress};
+use siltstone_core::{ReadScope, RowAddress};
 use siltstone_query::{EntryField, Pipeline};
 use siltstone_runtime::usage;
 use siltstone_segment::{RowPosition, TimeOrder};
@@ -84,7 +84,7 @@ impl SearchEngine {
     /// [`SearchError`] if the export fails to start. Later errors are sent through the stream.
     pub async fn export(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: ExportRequest,
         encode: RowEncoder,
     ) -> Result<ExportStream, SearchError> {

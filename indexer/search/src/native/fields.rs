@@ -3,7 +3,7 @@
 use super::request::limit_of;
 use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::query::{self, ValueCounts};
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_query::{TimeRange, similar_name};
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ impl SearchEngine {
     /// total count (CT-1).
     pub async fn count_by(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: CountByParams,
     ) -> Result<QueryResponse<ValueCounts>, SearchError> {
         self.as_query(async {
@@ -60,7 +60,7 @@ impl SearchEngine {
     /// Returns the names of tags, attributes and fields parsed from bodies.
     pub async fn fields(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         query: QueryRequest,
     ) -> Result<QueryResponse<BTreeSet<String>>, SearchError> {
         self.as_query(async {

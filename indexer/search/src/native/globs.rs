@@ -2,7 +2,7 @@
 //! nothing about others (NS-2).
 
 use super::{NAMESPACES_MAX, SearchEngine, SearchError};
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use std::collections::BTreeSet;
 
 /// `*` matches any text. Namespace names cannot contain it.
@@ -41,7 +41,7 @@ impl SearchEngine {
 pub fn expand_globs(
     requested: Vec<String>,
     candidates: &BTreeSet<String>,
-    scope: &CallerScope,
+    scope: &ReadScope,
 ) -> Result<Vec<String>, SearchError> {
     if requested.len() > NAMESPACES_MAX {
         return Ok(requested);

@@ -5,9 +5,9 @@
 //! (`siltstone_query::names`).
 
 use super::plan_cache::PlanCache;
-use crate::query::{self, QueryError, RowFilter};
+use crate::query::{self, Order, QueryError, RowFilter};
 use crate::view::NamespaceView;
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_format::manifest::Manifest;
 use siltstone_query::{
     Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query, Text,
@@ -57,7 +57,8 @@ impl ParsedQuery {
     }
 
     /// Resolves the query of a delete. A missing field is never text: a delete may remove the last entries
-    /// that have it, and may be repeated.
+    /// that have it, and may be repeated. An unquoted value matches only whole values, because shells remove
+    /// quotes.
     pub(super) fn read_strictly(
         &self,
         views: &[NamespaceView],
@@ -65,15 +66,53 @@ impl ParsedQuery {
     ) -> Result<ResolvedQuery, QueryError> {
         let mut missing = self.missing(views, plans)?;
         missing.retain(|name| self.query.names.iter().any(|used| used.name == *name && !used.is_read()));
-        if let Some(name) = missing.iter().find(|name| negates(&self.query.expr, name, false)) {
+        let is_negated = |name: &&String| {
+            let is_named = |clause: &Expr| {
+                matches!(clause, Expr::Field(Field::Attribute(other), _)
+                    | Expr::FieldOrWords(Field::Attribute(other), _) if other == *name)
+            };
+            negates(&self.query.expr, &is_named, false)
+        };
+        if let Some(name) = missing.iter().find(is_negated) {
             return Err(QueryError::NegatedMissingField { name: name.clone() });
         }
         let of_missing = missing.iter().map(|name| {
             format!("no entry has a field {name}; to delete by text, put the term in double quotes")
         });
-        let hints =
-            self.query.hints.iter().map(|hint| hint.text.clone()).chain(of_missing).take(HINTS_MAX).collect();
-        Ok(ResolvedQuery { filter: RowFilter { expr: self.query.expr.clone(), range: self.range }, hints })
+        let of_query = self.query.hints.iter().map(|hint| hint.text.clone());
+        let hints = of_query.chain(of_missing).chain(self.hint_about_words(views)?).take(HINTS_MAX).collect();
+        let expr = self.query.expr.with_whole_values();
+        if negates(&self.query.expr, &|clause| matches!(clause, Expr::FieldOrWords(..)), false) {
+            let added =
+                Expr::And(vec![expr.clone(), Expr::Not(Box::new(self.query.expr.clone()))]).simplify();
+            let filter = RowFilter { expr: added, range: self.range };
+            if !query::find(views, &filter, Order::Newest, 1, None)?.is_empty() {
+                return Err(QueryError::NegatedWords);
+            }
+        }
+        Ok(ResolvedQuery { filter: RowFilter { expr, range: self.range }, hints })
+    }
+
+    /// Explains why a delete matches other entries than a search for the same query.
+    fn hint_about_words(&self, views: &[NamespaceView]) -> Result<Option<String>, QueryError> {
+        let unquoted = self.query.expr.clauses().into_iter().filter_map(|clause| match clause {
+            Expr::FieldOrWords(field, _) => {
+                let only_words = vec![clause.clone(), Expr::Not(Box::new(clause.with_whole_values()))];
+                Some((field, Expr::And(only_words)))
+            }
+            _ => None,
+        });
+        let (fields, probes): (Vec<_>, Vec<_>) = unquoted.take(HINTS_MAX).unzip();
+        if probes.is_empty() {
+            return Ok(None);
+        }
+        let found = query::probe(views, query::hint_range(views, self.range), probes, &|_| true)?;
+        Ok(found.first().map(|index| {
+            let field = fields[*index];
+            format!(
+                "a delete compares the whole value of {field}; for words within it, write {field}:\"WORDS\"~0"
+            )
+        }))
     }
 
     /// Resolves the query for future entries, which may add fields.
@@ -141,7 +180,14 @@ impl ParsedQuery {
         }
         let required: Vec<Expr> = parts
             .iter()
-            .filter(|part| matches!(part, Expr::Text(_) | Expr::Field(_, Predicate::Equals(_))))
+            .filter(|part| {
+                matches!(
+                    part,
+                    Expr::Text(_)
+                        | Expr::Field(_, Predicate::Equals(_))
+                        | Expr::FieldOrWords(_, Predicate::Equals(_))
+                )
+            })
             .cloned()
             .collect();
         // For a single part in a large view, the empty result is already the proof.
@@ -211,12 +257,10 @@ fn formatted_numbers(part: &Expr) -> Option<(Expr, String)> {
     Some((Expr::And(vec![Expr::Field(field.clone(), digit_first), Expr::Not(Box::new(numbers))]), hint))
 }
 
-/// Whether an expression negates a condition on a field.
-fn negates(expr: &Expr, name: &str, is_negated: bool) -> bool {
-    match expr {
-        Expr::Field(Field::Attribute(other), _) => is_negated && other == name,
-        _ => expr.parts().iter().any(|part| negates(part, name, is_negated != matches!(expr, Expr::Not(_)))),
-    }
+/// Whether an expression negates one of the clauses that `selects` accepts.
+fn negates(expr: &Expr, selects: &dyn Fn(&Expr) -> bool, is_negated: bool) -> bool {
+    (is_negated && selects(expr))
+        || expr.parts().iter().any(|part| negates(part, selects, is_negated != matches!(expr, Expr::Not(_))))
 }
 
 /// Returns the number in `-5`, which is common in pasted lines but means NOT in a query.
@@ -234,7 +278,7 @@ fn negated_number(expr: &Expr) -> Option<&str> {
 }
 
 /// Suggests similar namespaces, among those that the caller may read (NS-2).
-pub(super) fn hints_of_unknown(scope: &CallerScope, manifest: &Manifest, unknown: &[String]) -> Vec<String> {
+pub(super) fn hints_of_unknown(scope: &ReadScope, manifest: &Manifest, unknown: &[String]) -> Vec<String> {
     let known = || {
         manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name)).filter(|name| scope.may_read(name))
     };

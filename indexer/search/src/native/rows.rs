@@ -10,7 +10,7 @@ use crate::query::{
     self, Collapse, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows,
 };
 use crate::view::View;
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_query::{EntryField, EntryStages, Expr, Pipeline, SortKey};
 use siltstone_runtime::usage::StageTimer;
 use siltstone_segment::RowPosition;
@@ -45,7 +45,7 @@ impl SearchEngine {
     /// Returns the top rows by semantic similarity, vector distance, word score or time.
     pub async fn search(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
     ) -> Result<QueryResponse<Vec<FoundRow>>, SearchError> {
         self.as_query(async {
@@ -62,7 +62,7 @@ impl SearchEngine {
     /// search in time order still continues after the last row.
     pub async fn search_page(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
         page: PageParams,
     ) -> Result<QueryResponse<Page>, SearchError> {
@@ -110,7 +110,7 @@ impl SearchEngine {
     /// [`SearchError`] if the search fails to start. Later errors are sent through the stream.
     pub async fn search_stream(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
         size: PartSize,
     ) -> Result<RowStream, SearchError> {
@@ -151,7 +151,7 @@ impl SearchEngine {
 
     pub(super) fn validate_rows_request(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
         page: Option<PageToken>,
     ) -> Result<ValidatedRowsRequest, SearchError> {
@@ -165,7 +165,7 @@ impl SearchEngine {
     /// Validates a request whose result may also be a table.
     pub(super) fn validate_any_request(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
         page: Option<PageToken>,
     ) -> Result<ValidatedRowsRequest, SearchError> {

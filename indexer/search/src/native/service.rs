@@ -9,7 +9,7 @@ use super::{Explanation, HistogramParams, PatternsParams, QueryRequest, QueryRes
 use crate::gpu::GpuPool;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
 use crate::view::{NamespaceView, View, Views};
-use siltstone_core::{CallerScope, Clock, CommitToken};
+use siltstone_core::{Clock, CommitToken, ReadScope};
 use siltstone_cost::PodGroup;
 use siltstone_runtime::costs::CostEstimate;
 use siltstone_runtime::models::ModelCache;
@@ -82,7 +82,7 @@ impl SearchEngine {
     /// Counts matching rows. The count equals the number of rows that an unlimited search returns (CT-1).
     pub async fn count(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
     ) -> Result<QueryResponse<Counts>, SearchError> {
         self.as_query(async {
@@ -101,7 +101,7 @@ impl SearchEngine {
     /// Counts matching rows per time step.
     pub async fn histogram(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: HistogramParams,
     ) -> Result<QueryResponse<Histogram>, SearchError> {
         self.as_query(async {
@@ -126,7 +126,7 @@ impl SearchEngine {
     /// semantic search.
     pub async fn patterns(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: PatternsParams,
     ) -> Result<QueryResponse<Patterns>, SearchError> {
         self.as_query(async {
@@ -168,7 +168,7 @@ impl SearchEngine {
     /// Explains how a query is interpreted and would be executed.
     pub async fn explain(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
     ) -> Result<QueryResponse<Explanation>, SearchError> {
         self.as_query(async {
@@ -226,7 +226,7 @@ impl SearchEngine {
 
     pub(super) fn validated(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
         may_be_question: bool,
     ) -> Result<ValidatedRequest, SearchError> {

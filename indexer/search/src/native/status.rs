@@ -2,7 +2,7 @@
 
 use super::SearchEngine;
 use rustc_hash::FxHashSet;
-use siltstone_core::{CHUNK_ROWS_MAX, CallerScope, CommitToken, NamespaceId};
+use siltstone_core::{AdministerScope, CHUNK_ROWS_MAX, CommitToken, NamespaceId, ReadScope};
 use siltstone_format::manifest::{IndexStatus, Manifest, NamespaceManifest, Retention};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -66,7 +66,7 @@ pub struct NamespaceStatus {
 
 /// Returns the first namespace that a caller does not administer. Cluster-wide operations require that there
 /// is none.
-pub fn not_administered<'a>(scope: &CallerScope, manifest: &'a Manifest) -> Option<&'a str> {
+pub fn not_administered<'a>(scope: &AdministerScope, manifest: &'a Manifest) -> Option<&'a str> {
     manifest.names.iter().map(|(name, _)| AsRef::<str>::as_ref(name)).find(|name| !scope.may_administer(name))
 }
 
@@ -76,8 +76,8 @@ impl SearchEngine {
     #[must_use]
     pub fn status(
         &self,
-        reads: &CallerScope,
-        administers: &CallerScope,
+        reads: &ReadScope,
+        administers: &AdministerScope,
         mut problems: Vec<String>,
     ) -> StoreStatus {
         let manifest = self.views.metadata().manifest();

@@ -5,7 +5,7 @@ use super::request::{LIMIT_MAX, limit_of};
 use super::service::on_query_thread;
 use super::{Explanation, QueryRequest, QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
 use crate::query::{self, Table};
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_query::{ParseOptions, Pipeline, parse};
 use siltstone_runtime::usage::WorkContext;
 use std::time::Instant;
@@ -14,7 +14,7 @@ impl SearchEngine {
     /// Runs a query with `stats` or `fields`.
     pub async fn table(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
     ) -> Result<QueryResponse<Table>, SearchError> {
         self.as_query(self.find_table(scope, request)).await
@@ -38,7 +38,7 @@ impl SearchEngine {
     /// Runs a query, discards its result, and returns its plan with the work of each stage.
     pub async fn analyze(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
     ) -> Result<QueryResponse<Explanation>, SearchError> {
         // The query runs first, because explaining it would warm the caches.
@@ -63,7 +63,7 @@ impl SearchEngine {
 
     async fn find_table(
         &self,
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: RowsRequest,
     ) -> Result<QueryResponse<Table>, SearchError> {
         let limit = if request.limit == 0 { LIMIT_MAX as usize } else { limit_of(request.limit)? };

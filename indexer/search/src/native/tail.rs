@@ -7,7 +7,7 @@ use super::{SearchEngine, SearchError, TailFrame, TailParams};
 use crate::query::{self, FoundRow, Order, RowFilter};
 use crate::view::{NamespaceView, TailCursor, View};
 use rustc_hash::FxHashMap;
-use siltstone_core::CallerScope;
+use siltstone_core::ReadScope;
 use siltstone_format::manifest::{DEFAULT_INDEX, Manifest};
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ impl SearchEngine {
     ///
     /// # Errors
     /// [`SearchError`] if the request is invalid. Later errors are sent through the stream.
-    pub fn tail(&self, scope: &CallerScope, request: TailParams) -> Result<TailStream, SearchError> {
+    pub fn tail(&self, scope: &ReadScope, request: TailParams) -> Result<TailStream, SearchError> {
         let TailParams { request, backlog } = request;
         let validated = self.validated(scope, request, false)?;
         validated.reject_near("tail logs")?;

@@ -7,7 +7,7 @@ use super::{QueryRequest, ResponseInfo, SearchError, backfill_warning};
 use crate::query::{EntryVectorQuery, FoundRow};
 use crate::view::View;
 use rustc_hash::FxHashSet;
-use siltstone_core::{CallerScope, CommitToken, ModelId};
+use siltstone_core::{CommitToken, ModelId, ReadScope};
 use siltstone_cost::Micros;
 use siltstone_query::{
     Expr, Hint, ParseOptions, Pipeline, Query, Span, TimeRange, parse, parse_vector_query, question_words,
@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 /// A valid request for namespaces that the caller may read.
 pub(super) struct ValidatedRequest {
-    scope: CallerScope,
+    scope: ReadScope,
     pub(super) names: Vec<String>,
     pub(super) parsed: ParsedQuery,
     pub(super) min_commit: Option<CommitToken>,
@@ -42,7 +42,7 @@ pub(super) struct ValidatedRequest {
 impl ValidatedRequest {
     /// Validates a request. A text is treated as a question only if the result can be ranked.
     pub(super) fn new(
-        scope: &CallerScope,
+        scope: &ReadScope,
         request: QueryRequest,
         may_be_question: bool,
         now_ns: i64,
@@ -190,7 +190,7 @@ impl ValidatedRequest {
 
 /// Like [`ValidatedRequest::authorize_rows`], given whether the row's namespace was requested.
 pub(super) fn authorize_row(
-    scope: &CallerScope,
+    scope: &ReadScope,
     is_requested: bool,
     row: &mut FoundRow,
     with_entry_vectors: bool,
@@ -227,12 +227,12 @@ mod tests {
     use super::*;
     use siltstone_core::{Entry, EntryFlags, EntryVector, ErrorKind, NamespaceSet, Principal, RowAddress};
 
-    fn reader(names: &[&str]) -> CallerScope {
+    fn reader(names: &[&str]) -> ReadScope {
         let set = || NamespaceSet::Only(names.iter().map(|name| (*name).to_owned()).collect());
-        CallerScope::from_authenticator(Principal("test".to_owned()), set(), set(), set())
+        ReadScope::from_authenticator(Principal("test".to_owned()), set())
     }
 
-    fn validated(scope: &CallerScope, query: &str) -> Result<ValidatedRequest, SearchError> {
+    fn validated(scope: &ReadScope, query: &str) -> Result<ValidatedRequest, SearchError> {
         ValidatedRequest::new(
             scope,
             QueryRequest {

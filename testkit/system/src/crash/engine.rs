@@ -5,8 +5,8 @@ use crate::crash::observation::{NamespaceObservation, ObservationRequest, QueryO
 use crate::crash::question::Question;
 use crate::crash::target::{Target, TargetStats};
 use async_trait::async_trait;
-use siltstone_core::{CallerScope, CommitToken, NamespaceSet, Principal};
-use siltstone_ingest::{IncomingEntry, RequestKey};
+use siltstone_core::{CommitToken, NamespaceSet, Principal, WriteScope};
+use siltstone_ingest::{IncomingEntry, RequestKey, WritePermissions};
 use siltstone_node::Indexer;
 use siltstone_query::{ParseOptions, TimeRange};
 use siltstone_search::query::{self, Order};
@@ -18,17 +18,16 @@ const ROWS_FETCHED_MAX: u64 = 64;
 /// The engine of a running node.
 pub(crate) struct Engine {
     indexer: Indexer,
-    scope: CallerScope,
+    scope: WritePermissions,
 }
 
 impl Engine {
     /// The engine of an indexer.
     #[must_use]
     pub(crate) fn new(indexer: Indexer) -> Self {
-        let all = || NamespaceSet::All;
         Self {
             indexer,
-            scope: CallerScope::from_authenticator(Principal("crash".to_owned()), all(), all(), all()),
+            scope: WriteScope::from_authenticator(Principal("crash".to_owned()), NamespaceSet::All).into(),
         }
     }
 
