@@ -159,7 +159,7 @@ mod tests {
             target: AccessTarget<'_>,
         ) -> Result<NamespaceSet, AuthError> {
             let AccessTarget::Namespaces(names) = target else {
-                return Err(AuthError::Unavailable { reason: "it is away".to_owned() });
+                return Err(AuthError::Unavailable { reason: "an outage".to_owned() });
             };
             self.0.lock().push(names.clone());
             Ok(NamespaceSet::Only(names.clone()))
@@ -223,7 +223,7 @@ mod tests {
         let everybody = AuthenticatedCaller::new(&Directory::default(), &Credentials::default())
             .await
             .expect("everybody is known");
-        let error = everybody.read_scope(AccessTarget::Everything).await.expect_err("it is away");
+        let error = everybody.read_scope(AccessTarget::Everything).await.expect_err("an outage");
         assert_eq!(status_of_auth(error).code(), tonic::Code::Unavailable);
         assert_eq!(status_of_auth(AuthError::UnknownToken).code(), tonic::Code::Unauthenticated);
     }
