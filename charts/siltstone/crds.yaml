@@ -249,6 +249,10 @@ spec:
                     - thousandPuts
                     - volumeGibMonth
                     type: object
+                  teamFromNamespace:
+                    description: "Read the team label from the Kubernetes Namespace, which its tenants cannot edit, instead of from the\nLogNamespace. Default: false."
+                    nullable: true
+                    type: boolean
                   teamLabel:
                     description: "Label on a LogNamespace that names its team. Default: team."
                     maxLength: 317

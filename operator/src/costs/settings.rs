@@ -6,8 +6,8 @@
 use super::{component_of, is_ready};
 use crate::cluster::names::{Component, ResourceNames};
 use crate::cluster::{Context, bytes_of};
-use crate::crd::{LogNamespace, SearchCluster};
-use crate::watched::of_cluster;
+use crate::crd::SearchCluster;
+use crate::watched::{WatchCaches, of_cluster};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use kube::ResourceExt;
@@ -57,7 +57,7 @@ async fn apply_settings(
     {
         return None;
     }
-    let wanted = wanted(cluster, &pods, &context.watched.namespaces.state());
+    let wanted = wanted(cluster, &pods, &team_sources(cluster, &context.watched));
     if before.as_ref().is_some_and(|(settings, at)| *settings == wanted && at.elapsed() < KEPT) {
         return before;
     }
@@ -87,21 +87,38 @@ async fn apply(group: &GroupAdmin, wanted: &CostSettings) -> Result<(), AdminErr
     Ok(())
 }
 
-/// Returns the desired settings. The team of a deleted LogNamespace is retained for reports on past periods.
-fn wanted(cluster: &SearchCluster, pods: &[Arc<Pod>], namespaces: &[Arc<LogNamespace>]) -> CostSettings {
+/// The labels from which teams are read, by namespace.
+fn team_sources(cluster: &SearchCluster, watched: &WatchCaches) -> Vec<(String, BTreeMap<String, String>)> {
+    if cluster.spec.costs.as_ref().is_some_and(|costs| costs.team_from_namespace == Some(true)) {
+        let namespaces = watched.kubernetes_namespaces.state();
+        return namespaces
+            .iter()
+            .map(|namespace| (namespace.name_any(), namespace.labels().clone()))
+            .collect();
+    }
+    let namespaces = watched.namespaces.state();
+    namespaces
+        .iter()
+        .filter_map(|namespace| Some((namespace.namespace()?, namespace.labels().clone())))
+        .collect()
+}
+
+/// Returns the desired settings. The team of a deleted namespace is retained for reports on past periods.
+fn wanted(
+    cluster: &SearchCluster,
+    pods: &[Arc<Pod>],
+    namespaces: &[(String, BTreeMap<String, String>)],
+) -> CostSettings {
     let costs = cluster.spec.costs.clone().unwrap_or_default();
     let label = costs.team_label.as_deref().unwrap_or("team");
-    let team_of = |namespace: &Arc<LogNamespace>| {
-        Some((namespace.namespace()?, namespace.labels().get(label).cloned().unwrap_or_default()))
-    };
     CostSettings {
         // The schema guarantees that this parses.
         prices: costs.prices.as_ref().and_then(|prices| serde_json::from_value(json!(prices)).ok()),
         pods: Some(pod_groups(cluster, pods)),
         teams: namespaces
             .iter()
-            .filter(|namespace| cluster.serves(namespace.metadata.namespace.as_deref()))
-            .filter_map(team_of)
+            .filter(|(name, _)| cluster.serves(Some(name)))
+            .map(|(name, labels)| (name.clone(), labels.get(label).cloned().unwrap_or_default()))
             .collect(),
     }
 }
@@ -179,8 +196,7 @@ mod tests {
             json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": kind,
             "metadata": {"name": "default", "namespace": namespace}, "spec": spec})
         };
-        let namespaces = ["bank", "shop"]
-            .map(|name| Arc::new(serde_json::from_value(resource("LogNamespace", name, json!({}))).unwrap()));
+        let namespaces = ["bank", "shop"].map(|name| (name.to_owned(), BTreeMap::new()));
         let teams = ["All", "Own"].map(|scope| {
             let cluster = resource(
                 "SearchCluster",

@@ -112,6 +112,10 @@ pub struct Costs {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 317))]
     pub team_label: Option<String>,
+    /// Read the team label from the Kubernetes Namespace, which its tenants cannot edit, instead of from the
+    /// LogNamespace. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub team_from_namespace: Option<bool>,
 }
 
 /// A price list in US dollars. Each price is a string, such as "0.023".
