@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
+use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use siltstone_query::Number;
 use std::cmp::Ordering;
 
@@ -100,21 +101,51 @@ impl<'a> SortValue<'a> {
         if let Self::Text(text) = self { Some(text) } else { None }
     }
 
-    /// Orders numbers before other text. Missing values come last in both directions.
+    /// Returns the rank of its kind, and its value unless it is plain text or missing.
+    fn quantity(self) -> (u8, Option<Number>) {
+        let (number, text) = (self.number(), self.text());
+        if number.is_some() {
+            return (0, number);
+        }
+        let measured = text
+            .filter(|text| text.trim_start_matches('-').starts_with(|first: char| first.is_ascii_digit()));
+        if let Some(ns) = measured.and_then(parse_duration_ns) {
+            return (1, Some(Number::Int(ns)));
+        }
+        // Without the B, many hexadecimal ids would be sizes.
+        match measured.filter(|text| text.ends_with('B')).and_then(parse_bytes) {
+            Some(bytes) => (2, Some(Number::Float(bytes as f64))),
+            None => (if text.is_some() { 3 } else { 4 }, None),
+        }
+    }
+
+    /// In both directions, numbers come first, then durations, sizes, other text and missing values.
     #[inline]
     pub(crate) fn compare(self, other: Self, is_descending: bool) -> Ordering {
         let ascending = match (self, other) {
             (Self::Number(left), Self::Number(right)) => left.compare(right),
-            (Self::Null, _) | (_, Self::Null) => {
-                return matches!(self, Self::Null).cmp(&matches!(other, Self::Null));
-            }
-            _ => match (self.number(), other.number()) {
-                (Some(left), Some(right)) => left.compare(right),
-                (left, right) => {
-                    left.is_none().cmp(&right.is_none()).then_with(|| self.text().cmp(&other.text()))
-                }
+            _ => match (self.quantity(), other.quantity()) {
+                ((left, _), (right, _)) if left != right => return left.cmp(&right),
+                ((_, Some(left)), (_, Some(right))) => left.compare(right),
+                _ => self.text().cmp(&other.text()),
             },
         };
         if is_descending { ascending.reverse() } else { ascending }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantities_sort_by_value_and_before_text_in_both_directions() {
+        let sorted = |is_descending| {
+            let mut texts = ["-", "900ms", "5", "2MB", "1m30s", "9000", "500KiB", "slow"];
+            texts.sort_by(|left, right| SortValue::Text(left).compare(SortValue::Text(right), is_descending));
+            texts.join(" ")
+        };
+        assert_eq!(sorted(false), "5 9000 900ms 1m30s 500KiB 2MB - slow");
+        assert_eq!(sorted(true), "9000 5 1m30s 900ms 2MB 500KiB slow -");
     }
 }
