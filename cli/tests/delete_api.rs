@@ -204,7 +204,6 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
         ("POST", BOB, "shop", all, start, 403, "permission denied"),
         ("POST", ANN, "", r#"{namespace="bank"}"#, start, 403, "permission denied"),
         ("POST", ROOT, "shop\r\norigin: https://example.com", all, start, 403, "web page"),
-        ("GET", ANN, "shop|bank", "", "", 403, "permission denied"),
         ("POST", ROOT, "", all, "", 400, "missing parameter start"),
         ("POST", ROOT, "", all, "start=0000000002&end=0000000001", 400, "time range"),
         ("POST", ROOT, "", all, "start=1767992403000", 400, "exactly 10 digits"),
@@ -247,6 +246,7 @@ fn lokis_delete_api_removes_exactly_the_lines_of_the_log_query() {
         .collect();
     assert_eq!(summary, [("processed", 1), ("processed", 3)]);
     assert_eq!(loki(&server, "GET", BOB, "", "", "").1, "[]");
+    assert_eq!(loki(&server, "GET", ANN, "eu", "", "").1, listed, "a tenant need not be a namespace");
     assert!(!(listed + &std::fs::read_to_string(data.path().join("log")).unwrap()).contains("t.st"));
 }
 

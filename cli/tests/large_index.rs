@@ -1,7 +1,7 @@
 //! A server answers exactly, and stays within its memory limit, on a namespace that is several times larger
 //! than the memory it has for data.
 
-use crate::small::peak_bytes;
+use crate::support::cgroup::peak_bytes;
 use crate::support::{Server, count, get, settle};
 use siltstone_testkit::Rng;
 use std::io::{BufWriter, Write};

@@ -2,6 +2,7 @@
 //! OOM-killed.
 
 use crate::changes::import_day;
+use crate::support::cgroup::{MemoryGroup, peak_bytes, status_number};
 use crate::support::{SILTSTONE, Server, WAIT_TIMEOUT, command, dev, get, settle, spec};
 use siltstone_loggen::{AttributeValue, Config, Generator, LogEntry as Line};
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -10,7 +11,7 @@ use siltstone_proto::v1::{
     Attribute, CountRequest, LogEntry, Order, PatternsRequest, SearchRequest, Value, WriteRequest,
 };
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -24,30 +25,6 @@ const SECONDS: u64 = 6;
 
 /// Entries per request, about 300 KB.
 const BATCH: usize = 1_000;
-
-/// A child memory cgroup, like a container's. Only cgroup v1 allows one under a cgroup that has processes,
-/// and only if its files are writable.
-struct MemoryGroup(PathBuf);
-
-impl MemoryGroup {
-    fn new(limit_bytes: u64) -> Option<Self> {
-        let groups = std::fs::read_to_string("/proc/self/cgroup").ok()?;
-        let own = groups.lines().find_map(|line| line.split_once(":memory:"))?.1;
-        let path = Path::new("/sys/fs/cgroup/memory")
-            .join(own.trim_start_matches('/'))
-            .join(format!("siltstone-test-{}", std::process::id()));
-        std::fs::create_dir(&path).ok()?;
-        let group = Self(path);
-        std::fs::write(group.0.join("memory.limit_in_bytes"), limit_bytes.to_string()).ok()?;
-        Some(group)
-    }
-}
-
-impl Drop for MemoryGroup {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir(&self.0);
-    }
-}
 
 /// Starts a server with the memory limit, which it reads from the cgroup if there is one and otherwise gets
 /// as a setting.
@@ -179,18 +156,6 @@ async fn run_queries(server: Arc<Server>, until: Instant, seen: Arc<Seen>) {
     }
 }
 
-fn status_number(process: u32, name: &str) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("the server lives");
-    let line = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
-    line.trim_matches(|char: char| !char.is_ascii_digit()).parse().unwrap()
-}
-
-/// Excludes the binary's file-backed pages, which can be reclaimed at any time and are charged to the cgroup
-/// that first read them.
-pub(crate) fn peak_bytes(server: &Server) -> u64 {
-    (status_number(server.process.id(), "VmHWM:") - status_number(server.process.id(), "RssFile:")) << 10
-}
-
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn a_dozen_counting_clients_stay_within_384_mib() {
@@ -256,19 +221,11 @@ async fn server_with_384_mib_ingests_and_searches_without_oom() {
         "huge pages would take much of so little memory"
     );
     let mut search = server.search().await;
-    let mut counted = 0;
     for (namespace, lines) in sent {
-        let count = search
-            .count(CountRequest { spec: Some(spec(&[namespace.to_owned()], "*")) })
-            .await
-            .map(|count| count.into_inner().count);
-        match count {
-            Ok(count) => {
-                assert_eq!(count, lines, "{namespace}");
-                counted += 1;
-            }
-            Err(status) => println!("{namespace}: {status}"),
-        }
+        assert_eq!(
+            crate::support::count(&mut search, &[namespace.to_owned()], "*").await,
+            lines,
+            "{namespace}"
+        );
     }
-    assert!(counted > 0, "every count was refused");
 }

@@ -158,13 +158,17 @@ data:
         timeout: 30s
         # Abandons the connection to an indexer on a lost node.
         keepalive: {time: 10s, timeout: 5s}
+        # All namespaces share this queue. With the header, an indexer has at most 100 of its batches wait for rate limits, so the
+        # other consumers keep sending.
+        headers: {siltstone-queue: "${env:NODE_NAME}"}
         # The queue is stored on the node's disk and retried indefinitely. When it is full, reading pauses.
         retry_on_failure: {initial_interval: 1s, max_interval: 5s, max_elapsed_time: 0}
         sending_queue:
           storage: file_storage
           block_on_overflow: true
-          queue_size: 1000
-          batch: {flush_timeout: 1s, min_size: 2000, max_size: 10000, sizer: items}
+          num_consumers: 110
+          queue_size: 10000
+          batch: {flush_timeout: 1s, min_size: 2000, max_size: 2000, sizer: items}
     extensions:
       bearertokenauth: {filename: /token/siltstone}
       file_storage: {directory: /state}
@@ -193,9 +197,9 @@ spec:
           args: [--config=/config/collector.yaml]
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-            - {name: GOMEMLIMIT, value: 300MiB}
+            - {name: GOMEMLIMIT, value: 600MiB}
           readinessProbe: {httpGet: {path: /, port: 13133}}
-          resources: {requests: {cpu: 50m, memory: 100Mi}, limits: {memory: 400Mi}}
+          resources: {requests: {cpu: 50m, memory: 100Mi}, limits: {memory: 800Mi}}
           # Pod log files are only readable by root.
           securityContext: {runAsUser: 0, allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:

@@ -33,13 +33,15 @@ async fn errors_after(
     let live = Arc::new(LiveRows::new(1 << 20));
     let cold = Views::new(ViewConfig::default(), cluster.group.clone(), cluster.store.clone(), live);
     // Load the bank's valid data into memory.
-    indexer.views().open_at(&sound, &["shop".to_owned(), "bank".to_owned()]).await.unwrap();
+    let view = indexer.views().open_at(&sound, &["shop".to_owned(), "bank".to_owned()]);
+    let warm = move || search(&view.namespaces, &Expr::All.into(), Order::Newest, 2).map(drop);
+    tokio::task::spawn_blocking(warm).await.unwrap().unwrap();
     [error_of(indexer.views(), &manifest).await, error_of(&cold, &manifest).await]
 }
 
 async fn error_of(views: &Views, manifest: &Manifest) -> String {
     let read = async {
-        let view = views.open_at(manifest, &["shop".to_owned()]).await?;
+        let view = views.open_at(manifest, &["shop".to_owned()]);
         // Segments are opened when they are searched.
         tokio::task::spawn_blocking(move || search(&view.namespaces, &Expr::All.into(), Order::Newest, 1))
             .await

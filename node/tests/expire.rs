@@ -26,7 +26,7 @@ fn cluster() -> TestCluster {
     TestCluster::at(NOW_NS).with_fast_retries().with_config(|config| {
         // Merge the days, so that packs and segments have both expired and unexpired chunks.
         config.merge.fan_in = 2;
-        config.expire.unit_chunks_max = 1;
+        config.rewrite.segment_chunks_max = 1;
         config.gc.round_ms = 1_000_000_000;
     })
 }

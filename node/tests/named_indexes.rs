@@ -64,7 +64,7 @@ async fn results(indexer: &TestIndexer, index: &str) -> ([u64; 3], Option<f32>) 
     (counts, best.first().map(|row| row.score))
 }
 
-const fn reject_backfill(command: &CommandBody) -> ProposalFault {
+pub(crate) const fn reject_backfill(command: &CommandBody) -> ProposalFault {
     match command {
         CommandBody::CommitCoverage(CommitCoverage { base: None, .. }) => ProposalFault::Rejected,
         _ => ProposalFault::None,

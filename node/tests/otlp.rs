@@ -430,7 +430,7 @@ async fn oversized_entries_are_not_lost() {
     assert_eq!(written.unwrap().into_inner().accepted, 1);
     let rows = otlp.rows().await;
     let cut = |row: &Row| texts(row).get("siltstone.cut").map(|names| (*names).to_owned());
-    assert_eq!(cut(&rows[0]).as_deref(), Some("exception.stacktrace"));
+    assert_eq!(cut(&rows[0]).as_deref(), Some("exception.stacktrace, attributes"));
     assert!(
         trace.starts_with(texts(&rows[0])["exception.stacktrace"])
             && texts(&rows[0])["siltstone.overflow"].contains("\"http.header.h299\": \"x\"")

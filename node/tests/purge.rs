@@ -13,7 +13,7 @@ use siltstone_node::{CacheDirectory, Role};
 use siltstone_search::native::{
     DeleteParams, DeleteStatus, ExportRequest, PageParams, PartSize, QueryRequest, RowsRequest, SearchEngine,
 };
-use siltstone_search::query::{EntryVectorQuery, VectorSource};
+use siltstone_search::query::{EntryVectorQuery, Order, VectorSource};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{ObjectStore, list_all};
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, query_in, until};
@@ -334,4 +334,69 @@ async fn without_a_due_request_a_segment_is_purged_only_when_much_of_it_is_delet
         until("the share decides", || shop().totals.rows == stored).await;
         assert_eq!(indexer.count(query_in(&["shop"], "password OR order")).await, 300 - 3 * u64::from(end));
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn purge_keeps_the_named_index_of_another_namespace() {
+    let indexer = cluster().start().await;
+    named_indexes::create(&indexer.group, "prose", "shop/").await;
+    // The index is of shop, and shares its objects with bank.
+    indexer.group.set_faults(named_indexes::reject_backfill);
+    write(&indexer, 0..100).await;
+    indexer.compact().await;
+    let segments = || indexer.group.manifest().namespace_by_name("shop").unwrap().segments.clone();
+    let before = segments();
+    let params =
+        DeleteParams { namespace: "bank".to_owned(), query: "*".to_owned(), ..DeleteParams::default() };
+    assert_eq!(engine(&indexer, HOUR_MS).delete(&admin(), params).await.unwrap().rows, 100);
+    purged(&indexer).await;
+    assert!(segments().keys().all(|segment| !before.contains_key(segment)), "the segment was moved");
+    let status = named_indexes::status(&indexer.group, "prose");
+    assert_eq!((status.queued_entries, status.entries), (0, 100));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deletes_continue_beyond_the_limit_of_unpurged_requests() {
+    let indexer = cluster().start().await;
+    write(&indexer, 0..20).await;
+    let (engine, bank) = (engine(&indexer, 1_000 * HOUR_MS), || query_in(&["bank"], "*"));
+    for _ in 0..1_000 {
+        delete(&engine, "password").await;
+    }
+    assert_eq!(indexer.group.manifest().delete_requests.size(), 1_000);
+    let params =
+        DeleteParams { namespace: "shop".to_owned(), query: "order".to_owned(), ..DeleteParams::default() };
+    let outcome = engine.delete(&admin(), params).await.unwrap();
+    assert!(outcome.rows == 18 && outcome.hints[0].contains("restarts its purge"), "{outcome:?}");
+    assert_eq!((indexer.count(query_in(&["shop"], "*")).await, indexer.count(bank()).await), (0, 20));
+    engine.delete_namespace(&admin(), "shop", false).await.unwrap();
+    assert!(indexer.group.manifest().namespace_by_name("shop").is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn ranked_pages_skip_nothing_after_a_delete() {
+    let indexer = cluster().start().await;
+    let entry = |row: usize| Entry {
+        namespace: "shop".to_owned(),
+        body: format!("paid {} {}", ["odd", "even"][row % 2], "filler ".repeat(row)).into_bytes(),
+        ..Entry::default()
+    };
+    indexer.write((0..30).map(entry)).await;
+    let (engine, scope) = (engine(&indexer, 1_000 * HOUR_MS), admin());
+    let page = async |limit, after| {
+        let rows = RowsRequest { limit, order: Order::Best, ..query_in(&["shop"], "paid").into() };
+        engine
+            .search_page(&scope, rows, PageParams { after, size: PartSize::ALL, is_limit_per_page: true })
+            .await
+            .unwrap()
+            .found
+    };
+    let mut found = page(10, None).await;
+    assert_eq!(delete(&engine, "odd").await, 15);
+    let mut remaining = 0;
+    while found.next.is_some() {
+        found = page(10, found.next).await;
+        remaining += found.rows.len();
+    }
+    assert_eq!(remaining, 10);
 }

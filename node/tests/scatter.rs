@@ -227,7 +227,7 @@ async fn segments_exceeding_memory_are_searched_sequentially() {
     let bytes_max = cluster.group.manifest().totals.segment_bytes / 3;
     let cluster = cluster.with_config(|config| {
         config.view.cache_bytes_max = bytes_max;
-        config.view.query_bytes_max = bytes_max;
+        config.memory[siltstone_runtime::memory::MemoryUse::Leaves] = bytes_max;
     });
     let small = cluster.join_searchers(1).await;
     assert_eq!(count(&small[0]).await.entries, ENTRIES as u64);

@@ -10,7 +10,9 @@ use siltstone_store::{
     CountingStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, ObjectStore, StoreMetrics,
     StoreOperation,
 };
-use siltstone_testkit_system::{SECOND_NS, TIMEOUT, TestCluster, TestIndexer, line, until, until_async};
+use siltstone_testkit_system::{
+    SECOND_NS, TIMEOUT, TestCluster, TestIndexer, line, query_in, until, until_async,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout};
@@ -133,9 +135,8 @@ async fn concurrent_queries_after_startup_read_each_batch_once() {
     }
     let next = cluster.start_as("search").await;
     store.inject(FaultRule::new(FaultEffect::Delay(PROBE_TIMEOUT / 5)).on(StoreOperation::GetRange));
-    let shop = ["shop".to_owned()];
-    let views = futures::future::join_all((0..10).map(|_| next.views().open(&shop, None))).await;
-    assert!(views.iter().all(|view| view.as_ref().unwrap().searched().live_entries == BATCHES));
+    let counts = futures::future::join_all((0..10).map(|_| next.count(query_in(&["shop"], "-absent")))).await;
+    assert_eq!(counts, [BATCHES; 10]);
     assert_eq!(metrics.of(StoreOperation::GetRange).requests, BATCHES);
 }
 

@@ -10,7 +10,7 @@ use siltstone_metadata_client::local::ProposalFault;
 use siltstone_runtime::usage;
 use siltstone_search::query::{RowFilter, count};
 use siltstone_store::{FaultEffect, FaultRule, FaultyStore, StoreOperation};
-use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer};
+use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -194,4 +194,23 @@ async fn a_failed_lookup_fails_only_its_own_request() {
     store.heal();
     indexer.write([entry("a", "new")]).await;
     assert_eq!(counts(&first, &["old", "new"]).await, [0, 1, 2]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entry_with_the_id_of_a_shard_does_not_remove_it() {
+    let indexer = start(&cluster(StorageVersion::V2), "ingest,build,search", 1).await;
+    let write_shard = async |body| {
+        let mut shard = entry("s3://b/2", body);
+        shard.entry.attributes = vec![("shard.uri".to_owned(), Value::Str("s3://b/2".to_owned()))];
+        let permissions = siltstone_ingest::WritePermissions { writes: admin(), deletes: Some(admin()) };
+        assert_eq!(
+            indexer.ingest().unwrap().write(&permissions, None, vec![shard]).await.unwrap().accepted,
+            1
+        );
+    };
+    write_shard("old").await;
+    indexer.write([entry("s3://b/2", "intruder")]).await;
+    assert_eq!(counts(&indexer, &["old", "intruder"]).await, [1, 1, 2]);
+    write_shard("new").await;
+    assert_eq!(counts(&indexer, &["old", "new"]).await, [0, 1, 1]);
 }

@@ -106,7 +106,8 @@ pub(super) fn tuned(mut config: NodeConfig, tuning: &TuningArgs) -> NodeConfig {
     set(&mut indexer.seal.body_bytes_min, tuning.seal_body_bytes_min);
     set(&mut indexer.seal.wait_ms_max, tuning.seal_wait_ms_max);
     set(&mut indexer.merge.fan_in, tuning.merge_fan_in);
-    set(&mut indexer.merge.rebuild_chunks_max, tuning.rebuild_chunks_max);
+    set(&mut indexer.rewrite.segment_chunks_max, tuning.rebuild_chunks_max.filter(|chunks| *chunks > 0));
+    indexer.merge.rebuilds = tuning.rebuild_chunks_max != Some(0);
     set(&mut indexer.storage.probe_timeout_ms, tuning.store_answer_ms_max);
     set(&mut indexer.view.small_view_bytes_max, tuning.small_view_bytes_max);
     set(&mut indexer.gc.keep_ms, tuning.gc_keep_ms);

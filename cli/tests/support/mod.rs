@@ -1,5 +1,6 @@
 //! Runs the `siltstone` binary as a server or as a command, and sends requests to it.
 
+pub(crate) mod cgroup;
 pub(crate) mod group;
 pub(crate) mod indexers;
 mod proxy;
@@ -186,7 +187,7 @@ pub(crate) fn send(addr: SocketAddr, method: &str, path: &str, head: &str, body:
     let mut stream = TcpStream::connect(addr).unwrap();
     write!(
         stream,
-        "{method} {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: {}\r\n{head}\r\n",
+        "{method} {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-length: {}\r\n{head}\r\n",
         body.len()
     )
     .unwrap();

@@ -79,7 +79,7 @@ fn rejections(server: &Server, level: &str, target: &str) -> f64 {
 }
 
 #[test]
-fn limit_rejects_whole_requests_retryably_without_affecting_others() {
+fn limit_rejects_its_namespace_retryably_without_affecting_others() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &FLAGS);
     let run = |line: &str| server.ok(&words(line));
@@ -94,9 +94,9 @@ fn limit_rejects_whole_requests_retryably_without_affecting_others() {
         json!({"create": {}}),
         json!({"message": "paid", "kubernetes": {"namespace": "shop"}})
     );
-    let mixed = send(&server, &[("bank", "web"), ("shop", "web")], 1);
+    let otlp = send(&server, &[("shop", "web")], 1);
     for response in
-        [mixed, post(&server, "/loki/api/v1/push", &push.to_string()), post(&server, "/logs/_bulk", &bulk)]
+        [otlp, post(&server, "/loki/api/v1/push", &push.to_string()), post(&server, "/logs/_bulk", &bulk)]
     {
         let parts = [
             "HTTP/1.1 429",
@@ -161,6 +161,48 @@ fn limit_rejects_whole_requests_retryably_without_affecting_others() {
     ] {
         assert_eq!(server.cli(&words(&format!("write-limit set {wrong}"))).status.code(), Some(2), "{wrong}");
     }
+}
+
+#[test]
+fn mixed_request_stores_other_namespaces_and_counts_the_limited_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path(), &FLAGS);
+    server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
+    server.ok(&words("write-limit set storage -n full --bytes 1"));
+    assert!(passes(&server, ("slow", "web"), "") && passes(&server, ("full", "web"), ""));
+
+    let otlp = send(&server, &[("slow", "web"), ("shop", "web"), ("full", "web")], 2);
+    assert!(otlp.starts_with("HTTP/1.1 200") && otlp.contains(r#""rejectedLogRecords":4"#), "{otlp}");
+    let stream =
+        |namespace| json!({"stream": {"namespace": namespace}, "values": [["1766574000000000000", "paid"]]});
+    let loki =
+        post(&server, "/loki/api/v1/push", &json!({"streams": [stream("slow"), stream("shop")]}).to_string());
+    assert!(loki.starts_with("HTTP/1.1 400") && loki.contains("namespace limit"), "{loki}");
+    let document = |namespace| {
+        format!(
+            "{}\n{}\n",
+            json!({"create": {}}),
+            json!({"message": "paid", "kubernetes": {"namespace": namespace}})
+        )
+    };
+    let bulk = post(&server, "/logs/_bulk", &["slow", "shop"].map(document).concat());
+    assert!(
+        bulk.starts_with("HTTP/1.1 200")
+            && bulk.contains(r#""status":429"#)
+            && bulk.contains(r#""status":201"#),
+        "{bulk}"
+    );
+    assert_eq!(["shop", "slow", "full"].map(|namespace| count(&server, namespace)), [4, MANY, MANY]);
+
+    let status: Value = serde_json::from_str(&server.ok(&words("status -o json"))).unwrap();
+    let dropped = |reason: &str, namespace: &str| -> u64 {
+        let listed = status["refused"].as_array().unwrap().iter();
+        listed
+            .filter(|listed| listed["reason"] == reason && listed["namespace"] == namespace)
+            .map(|listed| listed["entries"].as_u64().unwrap())
+            .sum()
+    };
+    assert_eq!((dropped("write_limit", "slow"), dropped("storage_quota", "full")), (3, 2), "{status}");
 }
 
 #[test]

@@ -97,3 +97,51 @@ fn the_collector_loses_nothing_over_grpc_and_http() {
         assert_eq!((bodies.len(), count(&server, name)), (written, written), "{name}");
     }
 }
+
+#[test]
+#[ignore = "needs tools/otelcol"]
+fn quickstart_exporter_delays_only_the_limited_namespace_and_loses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(&dir.path().join("data"), &FLAGS);
+    server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
+    assert!(passes(&server, ("slow", "web"), ""));
+
+    let sample = include_str!("../../../deploy/samples/quickstart.yaml").split("\n---\n");
+    let config_map: Value = sample
+        .filter(|document| document.contains("collector.yaml: |"))
+        .find_map(|document| serde_saphyr::from_str(document).ok())
+        .unwrap();
+    let quickstart: Value =
+        serde_saphyr::from_str(config_map["data"]["collector.yaml"].as_str().unwrap()).unwrap();
+    let mut exporter = quickstart["exporters"]["otlp_grpc"].clone();
+    exporter.as_object_mut().unwrap().remove("auth");
+    (exporter["endpoint"], exporter["tls"]) = (json!(server.grpc.to_string()), json!({"insecure": true}));
+    exporter["sending_queue"]["batch"]["flush_timeout"] = json!("50ms");
+    let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
+    let receiver = |name| json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "resource": {"k8s.namespace.name": name}});
+    let settings = json!({
+        "receivers": {"file_log/slow": receiver("slow"), "file_log/shop": receiver("shop")},
+        "exporters": {"otlp_grpc": exporter},
+        "extensions": {"file_storage": {"directory": dir.path()}},
+        "service": {"extensions": ["file_storage"], "telemetry": {"metrics": {"level": "none"}, "logs": {"level": "error"}},
+            "pipelines": {"logs": {"receivers": ["file_log/slow", "file_log/shop"], "exporters": ["otlp_grpc"]}}},
+    });
+    std::fs::write(&config, settings.to_string()).unwrap();
+    let mut file = File::create(&log).unwrap();
+    let mut collector =
+        Process::spawn(command(tool("otelcol")).arg("--config").arg(&config).env("NODE_NAME", "node"));
+    // More batches than the collector's default number of consumers.
+    let (batches, batch_lines) = (12, 50);
+    for batch in 0..batches {
+        file.write_all(lines(batch * batch_lines..(batch + 1) * batch_lines).as_bytes()).unwrap();
+        wait_until("the neighbour's lines arrive", || {
+            assert_eq!(collector.status(), None, "the collector has ended");
+            count(&server, "shop") >= (batch + 1) * batch_lines
+        });
+    }
+    assert_eq!(count(&server, "slow"), super::MANY);
+    server.ok(&words("write-limit unset namespace -n slow"));
+    let written = batches * batch_lines;
+    wait_until("the limited lines arrive", || count(&server, "slow") >= super::MANY + written);
+    assert_eq!((count(&server, "shop"), count(&server, "slow")), (written, super::MANY + written));
+}

@@ -40,6 +40,19 @@ pub struct Entry {
     pub vectors: Vec<EntryVector>,
 }
 
+impl Entry {
+    /// The approximate memory usage in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
+        let attributes = self.attributes.iter().map(|pair| size_of_val(pair) + pair.0.len() + text(&pair.1));
+        let vectors =
+            self.vectors.iter().map(|vector| size_of_val(vector) + size_of_val(vector.values.as_slice()));
+        let tags = self.namespace.len() + self.deployment.len() + self.pod.len() + self.container.len();
+        size_of::<Self>() + tags + self.body.len() + attributes.chain(vectors).sum::<usize>()
+    }
+}
+
 /// A typed attribute value. The original type is preserved.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Value {

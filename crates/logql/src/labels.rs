@@ -9,6 +9,14 @@ use std::fmt;
 pub struct Labels(Vec<(CompactString, CompactString)>);
 
 impl Labels {
+    /// The approximate memory usage in bytes.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        const OVERHEAD_BYTES: usize = 128;
+        self.iter()
+            .fold(OVERHEAD_BYTES, |bytes, (name, value)| bytes + OVERHEAD_BYTES + name.len() + value.len())
+    }
+
     /// Creates an empty set.
     #[must_use]
     pub const fn new() -> Self {

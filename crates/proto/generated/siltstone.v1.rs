@@ -3119,7 +3119,7 @@ pub struct RefusedEntries {
     /// request_unsupported or request_unauthenticated.
     #[prost(string, tag = "1")]
     pub reason: ::prost::alloc::string::String,
-    /// The number of entries, or 0 if whole requests were rejected.
+    /// The number of entries, or 0 if whole requests were rejected or the sender retries them.
     #[prost(uint64, tag = "2")]
     pub entries: u64,
     /// The number of requests.

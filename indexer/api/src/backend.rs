@@ -47,12 +47,9 @@ pub trait BackgroundJobs: Send + Sync {
     fn current_problems(&self) -> Vec<String>;
 }
 
-/// Memory limits for requests in flight.
+/// Limits on requests.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestConfig {
-    /// Total bytes of all requests and their decoded forms. At the limit senders wait, and are then rejected
-    /// with a retryable error.
-    pub bytes_max: usize,
     /// Bytes of one decompressed message. The default is many times a 1 MiB client batch or an OTLP export of
     /// the collector's default size.
     pub message_bytes_max: usize,
@@ -60,6 +57,6 @@ pub struct RequestConfig {
 
 impl Default for RequestConfig {
     fn default() -> Self {
-        Self { bytes_max: 1 << 30, message_bytes_max: 64 << 20 }
+        Self { message_bytes_max: 64 << 20 }
     }
 }

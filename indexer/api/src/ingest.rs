@@ -1,27 +1,41 @@
 //! `siltstone.v1.Ingest`.
 
-use super::caller::{identify, status_of_auth};
+use super::caller::{AuthenticatedCaller, identify, status_of_auth};
 use super::convert::entry_of;
+use super::decoded_size::WRITE_REQUEST;
+use super::meter::{BodyMemory, reserve_decoded};
 use super::otlp::RequestFailure;
+use super::raw_call::{RawResponse, serve_raw};
 use super::read_positions;
 use super::rejection_log::{RejectionLog, agent_of};
 use super::status::{status_of, with_code};
 use super::tenant::remove_claimed_tenant;
+use axum::http;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use prost::Message;
 use siltstone_access::{AccessTarget, Authenticator};
 use siltstone_core::Principal;
 use siltstone_ingest::{
-    AcceptedPart, IncomingEntry, Ingest, IngestError, LimitError, RequestKey, WriteReceipt,
+    AcceptedPart, IncomingEntry, Ingest, IngestError, LimitError, RequestKey, WriteMemory, WriteOptions,
+    WriteReceipt,
 };
 use siltstone_metadata_client::MetadataClient;
-use siltstone_proto::v1::ingest_server;
+use siltstone_proto::v1::ingest_server::{self, IngestServer};
 use siltstone_proto::v1::{self, Refusal, WriteRequest, WriteResponse};
 use siltstone_proto::v1::{
     GetProducerRequest, GetProducerResponse, GetReadPositionsRequest, GetReadPositionsResponse,
     PutReadPositionRequest, PutReadPositionResponse,
 };
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
+use std::task::{Context, Poll};
+use tonic::body::Body;
+use tonic::codec::CompressionEncoding;
+use tonic::codegen::Service;
 use tonic::metadata::MetadataMap;
+use tonic::server::NamedService;
 use tonic::{Request, Response, Status, async_trait};
 
 /// The maximum number of rejections listed in a response. The others are only counted.
@@ -29,6 +43,74 @@ const REJECTIONS_MAX: usize = 100;
 
 /// The trailer that repeats the delay of `RetryInfo`, for clients that do not decode status details.
 const RETRY_AFTER_TRAILER: &str = "siltstone-retry-after-ms";
+
+const WRITE_PATH: &str = "/siltstone.v1.Ingest/Write";
+
+/// Serves `Write` itself, because the generated server would decode the request before its memory is
+/// reserved.
+#[derive(Clone)]
+pub(super) struct IngestRoutes {
+    service: Arc<IngestService>,
+    generated: IngestServer<IngestService>,
+    bytes_max: usize,
+}
+
+impl IngestRoutes {
+    pub(super) fn new(service: IngestService, bytes_max: usize) -> Self {
+        let service = Arc::new(service);
+        let generated =
+            IngestServer::from_arc(Arc::clone(&service)).accept_compressed(CompressionEncoding::Gzip);
+        Self { service, generated, bytes_max }
+    }
+}
+
+impl NamedService for IngestRoutes {
+    const NAME: &'static str = ingest_server::SERVICE_NAME;
+}
+
+impl Service<http::Request<Body>> for IngestRoutes {
+    type Response = http::Response<Body>;
+    type Error = Infallible;
+    type Future = BoxFuture<'static, Result<http::Response<Body>, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+        if request.uri().path() != WRITE_PATH {
+            return self.generated.call(request);
+        }
+        let (service, bytes_max) = (Arc::clone(&self.service), self.bytes_max);
+        Box::pin(async move {
+            // Before the body is read, which would otherwise wait in memory.
+            let metadata = MetadataMap::from_headers(request.headers().clone());
+            Ok(match identify(service.authenticator.as_ref(), &metadata).await.map(Arc::new) {
+                Ok(caller) => {
+                    serve_raw(request, bytes_max, &|request| write(service.clone(), caller.clone(), request))
+                        .await
+                }
+                Err(status) => status.into_http(),
+            })
+        })
+    }
+}
+
+fn write(
+    service: Arc<IngestService>,
+    caller: Arc<AuthenticatedCaller>,
+    request: Request<Bytes>,
+) -> RawResponse {
+    Box::pin(async move {
+        let (metadata, extensions, body) = request.into_parts();
+        let memory =
+            reserve_decoded(&service.ingest, BodyMemory::of(&extensions), &body, WRITE_REQUEST.of(&body), 0);
+        let memory = memory.await.map_err(status_of_ingest)?;
+        let request = WriteRequest::decode(body).map_err(|error| Status::internal(error.to_string()))?;
+        let response = service.write_decoded(&caller, agent_of(metadata.as_ref()), request, memory).await?;
+        Ok(Response::new(response.encode_to_vec().into()))
+    })
+}
 
 /// The service.
 pub(super) struct IngestService {
@@ -47,14 +129,15 @@ impl IngestService {
             caller.write_scope(AccessTarget::Namespaces(&BTreeSet::new())).await.map_err(status_of_auth)?;
         Ok(scope.principal().clone())
     }
-}
 
-#[async_trait]
-impl ingest_server::Ingest for IngestService {
-    async fn write(&self, request: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
-        let caller = identify(self.authenticator.as_ref(), request.metadata()).await?;
-        let agent = agent_of(request.metadata().as_ref()).to_owned();
-        let WriteRequest { producer, sequence, entries, flush, in_order } = request.into_inner();
+    async fn write_decoded(
+        &self,
+        caller: &AuthenticatedCaller,
+        agent: &str,
+        request: WriteRequest,
+        memory: WriteMemory,
+    ) -> Result<WriteResponse, Status> {
+        let WriteRequest { producer, sequence, entries, flush, in_order } = request;
         let names: BTreeSet<&str> =
             entries.iter().map(|entry| entry.namespace.as_str()).filter(|name| !name.is_empty()).collect();
         let names = names.into_iter().map(str::to_owned).collect();
@@ -67,19 +150,29 @@ impl ingest_server::Ingest for IngestService {
         });
         let arrivals: Vec<IncomingEntry> = arrivals.collect();
         let permissions = caller.write_permissions(scope, &arrivals).await.map_err(status_of_auth)?;
-        let written = if flush {
-            self.ingest.write_and_flush(&permissions, key, arrivals).await
-        } else {
-            self.ingest.write(&permissions, key, arrivals).await
-        };
-        let receipt = written.map_err(|error| match error {
-            // Unlike for other conflicts, a retry would not help.
-            IngestError::TooFarBehind { .. } => Status::failed_precondition(error.to_string()),
-            IngestError::Limited(error) => status_of_limit(&error),
-            error => status_of(error.kind(), &error),
-        })?;
-        self.rejections.note(permissions.writes.principal(), &agent, &receipt.rejections);
-        Ok(Response::new(response_of(&receipt)))
+        let (has_key, principal) = (key.is_some(), permissions.writes.principal());
+        let options = WriteOptions { key, digest: None, flush, memory };
+        let mut receipt =
+            self.ingest.write_with(&permissions, options, arrivals).await.map_err(status_of_ingest)?;
+        // With a key, a retry does not duplicate the namespaces that were stored.
+        if has_key || receipt.accepted == 0 {
+            let limited: Vec<_> =
+                receipt.rejections.extract_if(.., |rejected| rejected.reason.limit().is_some()).collect();
+            if let Some(error) = limited.first().and_then(|rejected| rejected.reason.limit()) {
+                self.rejections.note_retried(principal, agent, &limited);
+                return Err(status_of_limit(error));
+            }
+        }
+        self.ingest.count_limited_as_dropped(&receipt.rejections);
+        self.rejections.note(principal, agent, &receipt.rejections);
+        Ok(response_of(&receipt))
+    }
+}
+
+#[async_trait]
+impl ingest_server::Ingest for IngestService {
+    async fn write(&self, _: Request<WriteRequest>) -> Result<Response<WriteResponse>, Status> {
+        Err(Status::internal("Write must be served by IngestRoutes; this is a bug, please report it"))
     }
 
     async fn get_read_positions(
@@ -117,6 +210,15 @@ impl ingest_server::Ingest for IngestService {
             &principal,
             &request.get_ref().producer,
         )))
+    }
+}
+
+fn status_of_ingest(error: IngestError) -> Status {
+    match error {
+        // Unlike for other conflicts, a retry would not help.
+        IngestError::TooFarBehind { .. } => Status::failed_precondition(error.to_string()),
+        IngestError::Limited(error) => status_of_limit(&error),
+        error => status_of(error.kind(), &error),
     }
 }
 

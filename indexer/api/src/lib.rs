@@ -14,6 +14,7 @@ mod cluster_rejections;
 mod connection_limiter;
 mod convert;
 mod costs;
+mod decoded_size;
 mod delete;
 mod elasticsearch;
 mod export;
@@ -29,6 +30,7 @@ mod models;
 mod otlp;
 mod owners;
 mod prepared;
+mod raw_call;
 mod read_positions;
 mod rejection_log;
 mod request;
@@ -60,7 +62,7 @@ use axum::middleware::from_fn_with_state;
 use connection_limiter::{ConnectionLimiter, FirstBytesTimeout};
 use costs::CostsService;
 use futures::future::BoxFuture;
-use ingest::IngestService;
+use ingest::{IngestRoutes, IngestService};
 use loki::Loki;
 use meter::{RequestMeter, measure};
 use missing_role::MissingRoleService;
@@ -82,7 +84,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
-use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic::transport::Server;
 
@@ -223,7 +224,8 @@ async fn serve_here(
     let opened = async {
         let backend = startup.backend().await;
         let (grpc, http) = services(&backend, &authenticator, tls, mapping, namespaces, clock, stopping);
-        let meter = RequestMeter::new(backend.call_metrics.clone(), backend.requests.bytes_max);
+        let meter =
+            RequestMeter { counters: backend.call_metrics.clone(), memory: backend.views.memory().clone() };
         let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
         let grpc = grpc.layer(from_fn_with_state(auditor.clone(), audit::record));
         let gateway = gateway.map(|gateway| gateway(grpc.clone())).unwrap_or_default();
@@ -304,9 +306,7 @@ fn services(
                 authenticator: authenticator.clone(),
                 rejections: rejections.clone(),
             };
-            let service = IngestServer::new(service)
-                .max_decoding_message_size(bytes_max)
-                .accept_compressed(CompressionEncoding::Gzip);
+            let service = IngestRoutes::new(service, bytes_max);
             let otlp = OtlpReceiver {
                 ingest,
                 metadata,
@@ -315,6 +315,7 @@ fn services(
                 namespaces,
                 clock,
                 rejections,
+                deferred: Arc::default(),
                 bytes_max,
             };
             let http = otlp::routes(otlp.clone())

@@ -3,66 +3,47 @@
 //! Bytes are counted as they arrive, so a slow or idle sender reserves nothing in advance. At the limit,
 //! reading pauses, which applies backpressure. After a few seconds the call fails with a retryable error,
 //! because partly read bodies could otherwise deadlock. Not handled here: the size limit of a single message,
-//! which each service sets.
+//! which each service sets, and the memory of decoded requests (`decoded_size`).
 
 use crate::CallMetrics;
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{Extensions, HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use futures::FutureExt;
 use hyper::body::{Frame, SizeHint};
 use parking_lot::Mutex;
+use siltstone_ingest::{Ingest, IngestError, MEMORY_WAIT, WriteMemory};
+use siltstone_runtime::memory::{MemoryPool, MemoryUse, Reservation};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use std::time::Instant;
 use tonic::{Code, Status};
 
 /// Loki's current and former push routes. Their bodies are usually compressed without a header that says so.
 pub(super) const LOKI_PUSH: [&str; 2] = ["/loki/api/v1/push", "/api/prom/push"];
 
-/// The memory used per body byte until its entries become rows: the byte itself, the decoded message, and the
-/// entry.
-const MEMORY_PER_BYTE: usize = 3;
-
 /// The typical compression ratio of log lines.
 const UNPACKED: usize = 10;
 
-/// Shorter than sender timeouts. The OpenTelemetry collector retries after 5 s, while the first copy would
-/// still be here.
-const MEMORY_WAIT: Duration = Duration::from_secs(3);
-
-/// The state of the middleware. Clones share the memory limit and the metrics.
+/// The state of the middleware.
 #[derive(Clone)]
 pub(super) struct RequestMeter {
-    counters: Arc<CallMetrics>,
-    room: Arc<Semaphore>,
-    room_bytes: usize,
-}
-
-impl RequestMeter {
-    /// Limits in-flight bodies to `room_bytes` in total.
-    pub(super) fn new(counters: Arc<CallMetrics>, room_bytes: usize) -> Self {
-        Self { counters, room: Arc::new(Semaphore::new(room_bytes)), room_bytes }
-    }
+    pub(super) counters: Arc<CallMetrics>,
+    pub(super) memory: Arc<MemoryPool>,
 }
 
 /// The middleware function.
-pub(super) async fn measure(State(meter): State<RequestMeter>, request: Request, next: Next) -> Response {
+pub(super) async fn measure(State(meter): State<RequestMeter>, mut request: Request, next: Next) -> Response {
     let (begun, path) = (Instant::now(), request.uri().path().to_owned());
     // Loki clients compress without setting a header.
-    let a_byte = if is_packed(request.headers()) || LOKI_PUSH.contains(&path.as_str()) {
-        MEMORY_PER_BYTE * UNPACKED
-    } else {
-        MEMORY_PER_BYTE
-    };
-    // Held until the response, because the entries stay in memory until then.
-    let held = BodyReservation::default();
-    let request = request.map(|body| {
-        Body::new(CountedBody { body, meter: meter.clone(), held: held.clone(), a_byte, waiting: None })
-    });
+    let is_packed = is_packed(request.headers()) || LOKI_PUSH.contains(&path.as_str());
+    let held = BodyMemory::new(&meter.memory);
+    request.extensions_mut().insert(held.clone());
+    let bytes_per_byte = if is_packed { UNPACKED } else { 1 };
+    let request = request.map(|body| Body::new(CountedBody { body, held, bytes_per_byte, waiting: None }));
     let response = next.run(request).await;
     meter.counters.learn(&path, code_of(&response), begun.elapsed());
     response
@@ -93,51 +74,70 @@ pub(super) fn code_of(response: &Response) -> Code {
     }
 }
 
-/// The memory reserved by a body.
-#[derive(Clone, Default)]
-struct BodyReservation(Arc<Mutex<Option<OwnedSemaphorePermit>>>);
+/// The memory of a request's body. The middleware adds it to the request's extensions.
+#[derive(Clone)]
+pub(super) struct BodyMemory {
+    pool: Arc<MemoryPool>,
+    held: Arc<Mutex<Reservation>>,
+}
 
-impl BodyReservation {
-    fn bytes(&self) -> usize {
-        self.0.lock().as_ref().map_or(0, OwnedSemaphorePermit::num_permits)
+impl BodyMemory {
+    fn new(pool: &Arc<MemoryPool>) -> Self {
+        Self { pool: Arc::clone(pool), held: Arc::new(Mutex::new(pool.reservation(MemoryUse::Bodies))) }
     }
 
-    fn add(&self, more: OwnedSemaphorePermit) {
-        let mut held = self.0.lock();
-        match held.as_mut() {
-            Some(held) => held.merge(more),
-            None => *held = Some(more),
+    pub(super) fn of(extensions: &Extensions) -> Option<Self> {
+        extensions.get().cloned()
+    }
+
+    /// Returns a future that waits for more memory, unless it is available now.
+    fn grow(&self, bytes: u64) -> Option<PendingMemory> {
+        if self.held.lock().try_grow(bytes) {
+            return None;
         }
+        let memory = self.clone();
+        Some(Box::pin(async move {
+            let empty = memory.pool.reservation(MemoryUse::Bodies);
+            let mut held = std::mem::replace(&mut *memory.held.lock(), empty);
+            let has_grown = tokio::time::timeout(MEMORY_WAIT, held.grow(bytes)).await.is_ok();
+            *memory.held.lock() = held;
+            has_grown
+        }))
     }
 }
 
-type PendingPermit = Pin<Box<dyn Future<Output = Option<OwnedSemaphorePermit>> + Send>>;
+/// Exchanges the memory of a decompressed body for that of the decoded request, which needs `bytes` and
+/// probably `spare_bytes` more.
+pub(super) async fn reserve_decoded(
+    ingest: &Ingest,
+    memory: Option<BodyMemory>,
+    body: &[u8],
+    bytes: u64,
+    spare_bytes: u64,
+) -> Result<WriteMemory, IngestError> {
+    // The body may have been compressed better than expected, and must be counted while it waits.
+    let is_counted = memory.as_ref().is_none_or(|memory| {
+        let mut held = memory.held.lock();
+        let missing = (body.len() as u64).saturating_sub(held.bytes());
+        missing == 0 || held.try_grow(missing)
+    });
+    let reserving = ingest.reserve(bytes, spare_bytes);
+    let reserved =
+        if is_counted { reserving.await } else { reserving.now_or_never().unwrap_or(Err(IngestError::Busy)) };
+    memory.inspect(|memory| memory.held.lock().resize(0));
+    reserved
+}
+
+/// Returns whether the memory became available in time.
+type PendingMemory = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 /// A body that is read only as memory becomes available.
 struct CountedBody {
     body: Body,
-    meter: RequestMeter,
-    held: BodyReservation,
-    a_byte: usize,
+    held: BodyMemory,
+    bytes_per_byte: usize,
     /// A received frame that is waiting for memory.
-    waiting: Option<(Frame<Bytes>, PendingPermit)>,
-}
-
-impl CountedBody {
-    /// Reserves memory for more bytes, or returns a future that waits for it. A body larger than the limit
-    /// ends up holding all of it.
-    fn room_for(&self, bytes: usize) -> Option<PendingPermit> {
-        let wanted = (bytes * self.a_byte).min(self.meter.room_bytes - self.held.bytes());
-        let wanted = u32::try_from(wanted).unwrap_or(u32::MAX);
-        if let Ok(permit) = self.meter.room.clone().try_acquire_many_owned(wanted) {
-            self.held.add(permit);
-            return None;
-        }
-        let room = self.meter.room.clone();
-        Some(Box::pin(async move {
-            tokio::time::timeout(MEMORY_WAIT, room.acquire_many_owned(wanted)).await.ok()?.ok()
-        }))
-    }
+    waiting: Option<(Frame<Bytes>, PendingMemory)>,
 }
 
 impl HttpBody for CountedBody {
@@ -153,22 +153,22 @@ impl HttpBody for CountedBody {
                 Some(Ok(frame)) => frame,
                 end => return Poll::Ready(end.map(|end| end.map_err(Into::into))),
             };
-            match frame.data_ref().and_then(|bytes| self.room_for(bytes.len())) {
+            match frame
+                .data_ref()
+                .and_then(|bytes| self.held.grow((bytes.len() * self.bytes_per_byte) as u64))
+            {
                 None => return Poll::Ready(Some(Ok(frame))),
                 Some(room) => self.waiting = Some((frame, room)),
             }
         }
         let Some((_, room)) = &mut self.waiting else { return Poll::Ready(None) };
-        let room = ready!(room.as_mut().poll(context));
+        let has_grown = ready!(room.as_mut().poll(context));
         let frame = self.waiting.take().map(|(frame, _)| frame);
-        match room {
-            Some(room) => {
-                self.held.add(room);
-                Poll::Ready(frame.map(Ok))
-            }
+        match has_grown {
+            true => Poll::Ready(frame.map(Ok)),
             // Not RESOURCE_EXHAUSTED, which makes the OpenTelemetry collector drop the data unless it has a
             // retry delay.
-            None => Poll::Ready(Some(Err(Box::new(Status::unavailable(OUT_OF_REQUEST_MEMORY))))),
+            false => Poll::Ready(Some(Err(Box::new(Status::unavailable(IngestError::Busy.to_string()))))),
         }
     }
 
@@ -180,11 +180,6 @@ impl HttpBody for CountedBody {
         self.body.size_hint()
     }
 }
-
-/// The error message for a request that timed out waiting for memory.
-pub(super) const OUT_OF_REQUEST_MEMORY: &str = "request rejected: other requests are using all the request \
-                                                memory; retry in a moment, or give the server more memory \
-                                                (--memory)";
 
 /// Whether reading a body failed because of the memory limit.
 pub(super) fn is_out_of_request_memory(error: &(dyn std::error::Error + 'static)) -> bool {
@@ -201,17 +196,25 @@ pub(super) fn is_out_of_request_memory(error: &(dyn std::error::Error + 'static)
 #[cfg(test)]
 mod tests {
     use super::*;
+    use siltstone_runtime::memory::MemoryShares;
+    use siltstone_runtime::read::MemoryCache;
 
     const FRAME: usize = 100;
 
-    fn body(meter: &RequestMeter, held: &BodyReservation, frames: usize) -> Body {
+    /// With borrowing, three frames fit.
+    fn pool() -> Arc<MemoryPool> {
+        let mut shares = MemoryShares::default();
+        shares[MemoryUse::Bodies] = 3 * FRAME as u64 / 2;
+        MemoryPool::new(shares, Arc::new(MemoryCache::new(0)))
+    }
+
+    fn body(held: &BodyMemory, frames: usize) -> Body {
         let frames =
             futures::stream::iter((0..frames).map(|_| Ok::<_, Status>(Bytes::from(vec![b'x'; FRAME]))));
         Body::new(CountedBody {
             body: Body::from_stream(frames),
-            meter: meter.clone(),
             held: held.clone(),
-            a_byte: 1,
+            bytes_per_byte: 1,
             waiting: None,
         })
     }
@@ -222,26 +225,22 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn body_waits_for_memory_or_is_rejected() {
-        let meter = RequestMeter::new(Arc::default(), 3 * FRAME);
-        let (first, second) = (BodyReservation::default(), BodyReservation::default());
-        assert_eq!(read(body(&meter, &first, 2)).await.expect("there is room"), 2 * FRAME);
-        let error =
-            read(body(&meter, &second, 2)).await.expect_err("the first keeps its room until it is answered");
+        let pool = pool();
+        let (first, second) = (BodyMemory::new(&pool), BodyMemory::new(&pool));
+        assert_eq!(read(body(&first, 2)).await.expect("there is room"), 2 * FRAME);
+        let error = read(body(&second, 2)).await.expect_err("the first keeps its room until it is answered");
         assert!(is_out_of_request_memory(&error), "{error}");
         drop(second);
-        let waits = tokio::spawn(read(body(&meter, &BodyReservation::default(), 2)));
+        let waits = tokio::spawn(read(body(&BodyMemory::new(&pool), 2)));
         tokio::task::yield_now().await;
         drop(first);
         assert_eq!(waits.await.expect("it ends").expect("room was made"), 2 * FRAME);
-        assert_eq!(meter.room.available_permits(), 3 * FRAME, "all is given back");
+        assert_eq!(pool.held(MemoryUse::Bodies).bytes, 0);
     }
 
     #[tokio::test]
     async fn body_larger_than_budget_is_read_alone() {
-        let meter = RequestMeter::new(Arc::default(), 3 * FRAME);
-        assert_eq!(
-            read(body(&meter, &BodyReservation::default(), 10)).await.expect("nobody else is here"),
-            10 * FRAME
-        );
+        let pool = pool();
+        assert_eq!(read(body(&BodyMemory::new(&pool), 10)).await.expect("nobody else is here"), 10 * FRAME);
     }
 }

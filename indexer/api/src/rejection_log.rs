@@ -108,6 +108,24 @@ impl RejectionLog {
         }
     }
 
+    /// Records the namespaces whose entries a limit rejected and whose sender will retry them. The entries
+    /// are not counted, because they are not lost.
+    pub(super) fn note_retried(&self, principal: &Principal, agent: &str, rejections: &[RejectedEntry]) {
+        let mut examples = BTreeMap::new();
+        rejections.iter().for_each(|rejection| _ = examples.insert(&rejection.namespace, &rejection.reason));
+        for (namespace, reason) in examples.into_iter().take(KEPT_OF_REQUEST) {
+            let new = RefusedEntries {
+                reason: reason.code().to_owned(),
+                namespace: namespace.clone(),
+                principal: principal.0.clone(),
+                user_agent: plain(agent),
+                message: plain(&reason.to_string()),
+                ..RefusedEntries::default()
+            };
+            self.add(self.clock.now_ms(), new);
+        }
+    }
+
     /// Records a request that was rejected as a whole.
     pub(super) fn note_request(
         &self,

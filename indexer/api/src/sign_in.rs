@@ -84,7 +84,7 @@ fn provider(authenticator: &dyn Authenticator) -> Result<&dyn SignIn, SignInErro
 }
 
 async fn parse<T: DeserializeOwned>(request: Request) -> Result<T, SignInError> {
-    serde_json::from_slice(&read_body(request).await.map_err(|_| SignInError::Body)?)
+    serde_json::from_slice(&read_body(request, BODY_BYTES_MAX).await.map_err(|_| SignInError::Body)?)
         .map_err(|_| SignInError::Body)
 }
 

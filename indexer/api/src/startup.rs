@@ -8,6 +8,7 @@ use super::otlp;
 use crate::Backend;
 use axum::Router;
 use axum::extract::Request;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use siltstone_core::ErrorKind;
 use std::convert::Infallible;
@@ -109,6 +110,12 @@ impl LateRoutes {
     pub(super) fn http(self) -> Router {
         self.or_else(|request, reason| match request.uri().path() {
             "/ready" => otlp::not_ready(&reason),
+            path if path.starts_with("/api/v1/") => {
+                let body =
+                    serde_json::json!({"error": not_ready_message(&reason), "code": "service_unavailable"});
+                (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], axum::Json(body))
+                    .into_response()
+            }
             _ => otlp::rejection(request.headers(), ErrorKind::Unavailable, not_ready_message(&reason)),
         })
     }

@@ -1,6 +1,6 @@
 //! Loki's tenant header, and the rules that assign a shipper's entries to namespaces.
 
-use crate::otlp::RequestFailure;
+use crate::otlp::{QueuedRequest, RequestFailure};
 use axum::http::HeaderMap;
 use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::{Entry, Value};
@@ -8,6 +8,9 @@ use siltstone_format::manifest::{NAMESPACE_NAME_LEN_MAX, is_namespace_name};
 
 /// Loki's tenant header.
 pub(crate) const TENANT_HEADER: &str = "x-scope-orgid";
+
+/// Names the queue that a sender shares between namespaces.
+const QUEUE_HEADER: &str = "siltstone-queue";
 
 /// The attribute that retains a namespace which is not a valid name, such as `AWS/EC2`.
 const REPLACED_NAMESPACE: &str = "namespace_extracted";
@@ -86,22 +89,36 @@ pub(crate) struct WriteOrigin {
     pub(crate) tenant: String,
     /// Identifies the request if a repeat of it is to be stored once.
     pub(crate) digest: Option<u128>,
+    /// Set if the request may be deferred.
+    pub(crate) queued: Option<QueuedRequest>,
+    /// Whether the sender retries single entries that a limit rejects.
+    pub(crate) retries_entries: bool,
 }
 
 impl WriteOrigin {
     /// The origin of a request to one of Loki's routes. As in Loki, repeating it does not duplicate its
     /// lines.
     pub(crate) fn of_loki(tenant: String, body: &[u8]) -> Self {
-        let mut digest = [0; 16];
         // A header cannot contain the separator.
-        blake3::Hasher::new()
-            .update(tenant.as_bytes())
-            .update(b"\n")
-            .update(body)
-            .finalize_xof()
-            .fill(&mut digest);
-        Self { tenant, digest: Some(u128::from_be_bytes(digest)) }
+        let digest = Some(digest_of(&[tenant.as_bytes(), b"\n", body]));
+        Self { tenant, digest, ..Self::default() }
     }
+
+    /// The origin of a request that may name its sender's queue.
+    pub(crate) fn of_queue(headers: &HeaderMap, body: &[u8]) -> Self {
+        let queue = headers.get(QUEUE_HEADER).map(|name| digest_of(&[name.as_bytes()]));
+        Self {
+            queued: queue.map(|queue| QueuedRequest { queue, digest: digest_of(&[body]) }),
+            ..Self::default()
+        }
+    }
+}
+
+fn digest_of(parts: &[&[u8]]) -> u128 {
+    let (mut hasher, mut digest) = (blake3::Hasher::new(), [0; 16]);
+    parts.iter().for_each(|part| _ = hasher.update(part));
+    hasher.finalize_xof().fill(&mut digest);
+    u128::from_be_bytes(digest)
 }
 
 #[cfg(test)]

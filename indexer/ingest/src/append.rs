@@ -17,6 +17,22 @@ use std::collections::VecDeque;
 const CHUNK_BYTES_MAX: usize = 64 << 20;
 const _: () = assert!(CHUNK_BYTES_MAX <= ROWS_BYTES_MAX);
 
+/// Limits on the bytes of open chunks, as a row block counts them.
+#[derive(Clone, Copy, Debug)]
+pub struct ChunkLimits {
+    /// Of one chunk, unless it has only one row.
+    pub bytes_max: usize,
+    /// Of all together. Beyond this, the largest are closed, so that the live rows of many quiet namespaces
+    /// stay within the live tier.
+    pub open_bytes_max: usize,
+}
+
+impl Default for ChunkLimits {
+    fn default() -> Self {
+        Self { bytes_max: CHUNK_BYTES_MAX, open_bytes_max: 512 << 20 }
+    }
+}
+
 /// Within a flush, a chunk has one slice per key. Entries without a key share a slice.
 type SliceKey = Option<ClientKey>;
 
@@ -121,6 +137,7 @@ const BULK_DISCOUNT: usize = 8;
 /// The open chunks of one writer.
 #[derive(Default)]
 pub(crate) struct Appender {
+    limits: ChunkLimits,
     open: FxHashMap<ChunkKey, OpenChunk>,
     ids: VecDeque<ChunkId>,
     pending: Vec<PendingSlice>,
@@ -140,6 +157,11 @@ pub(super) fn command_bytes(key: &SliceKey) -> usize {
 }
 
 impl Appender {
+    pub(crate) fn new(limits: ChunkLimits) -> Self {
+        let bytes_max = limits.bytes_max.clamp(1, CHUNK_BYTES_MAX);
+        Self { limits: ChunkLimits { bytes_max, ..limits }, ..Self::default() }
+    }
+
     /// Adds chunk ids that the metadata group allocated to this writer's epoch.
     pub(crate) fn add_chunk_ids(&mut self, first: ChunkId, count: u32) {
         self.ids.extend((first.0..first.0 + u64::from(count)).map(ChunkId));
@@ -153,11 +175,11 @@ impl Appender {
 
     /// The maximum number of chunk ids that appending a batch can use.
     #[must_use]
-    pub(crate) fn chunk_ids_needed(batch: &ClientBatch) -> usize {
+    pub(crate) fn chunk_ids_needed(&self, batch: &ClientBatch) -> usize {
         // One for each kind of chunk that is not open, and one for each time that a chunk fills by rows or by
         // bytes.
         let bytes: usize = batch.entries.iter().map(|admitted| row_of(admitted).block_bytes()).sum();
-        2 + 2 * (batch.entries.len() / CHUNK_ROWS_MAX) + 4 * (bytes / CHUNK_BYTES_MAX) + 2
+        2 + 2 * (batch.entries.len() / CHUNK_ROWS_MAX) + 4 * (bytes / self.limits.bytes_max) + 2
     }
 
     /// Bytes of bodies and vectors that wait for the next flush.
@@ -203,7 +225,11 @@ impl Appender {
             let row = row_of(admitted);
             let is_future = admitted.timestamp_ns > now_ns.saturating_add(FUTURE_NS_MAX);
             let key = ChunkKey { namespace: batch.namespace, is_future, is_bulk };
-            if self.open.get(&key).is_some_and(|chunk| chunk.is_full_for(row.block_bytes())) {
+            if self
+                .open
+                .get(&key)
+                .is_some_and(|chunk| chunk.is_full_for(row.block_bytes(), self.limits.bytes_max))
+            {
                 self.close(key);
             }
             let (ids, builders, pending) = (&mut self.ids, &mut self.idle_builders, &mut self.pending);
@@ -248,11 +274,29 @@ impl Appender {
         old.into_iter().for_each(|key| self.close(key));
     }
 
+    fn close_largest_if_over_limit(&mut self) {
+        let mut bytes: usize = self.open.values().map(|chunk| chunk.bytes).sum();
+        if bytes <= self.limits.open_bytes_max {
+            return;
+        }
+        let mut by_size: Vec<_> =
+            self.open.iter().map(|(key, chunk)| (chunk.bytes, chunk.id, *key)).collect();
+        by_size.sort_unstable_by_key(|(bytes, id, _)| (*bytes, *id));
+        // Down to half, so that the closed chunks are sealed together and not one per flush.
+        while bytes > self.limits.open_bytes_max / 2
+            && let Some((chunk_bytes, _, key)) = by_size.pop()
+        {
+            self.close(key);
+            bytes -= chunk_bytes;
+        }
+    }
+
     /// Takes the contents of the next flush, which may be empty.
     #[must_use]
     pub(crate) fn take_flush(&mut self) -> Flush {
         let bulk: Vec<_> = self.open.keys().filter(|key| key.is_bulk).copied().collect();
         bulk.into_iter().for_each(|key| self.close(key));
+        self.close_largest_if_over_limit();
         for chunk in self.open.values_mut() {
             self.pending.extend(chunk.cut(&mut self.idle_builders));
         }
@@ -275,9 +319,9 @@ impl OpenChunk {
         Self { id, next_offset: 0, bytes: 0, opened_ns, growing: None }
     }
 
-    fn is_full_for(&self, bytes: usize) -> bool {
+    fn is_full_for(&self, bytes: usize, bytes_max: usize) -> bool {
         usize::from(self.next_offset) >= CHUNK_ROWS_MAX
-            || (self.next_offset > 0 && self.bytes + bytes > CHUNK_BYTES_MAX)
+            || (self.next_offset > 0 && self.bytes + bytes > bytes_max)
     }
 
     fn push(

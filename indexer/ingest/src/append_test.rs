@@ -88,7 +88,7 @@ fn chunks_are_closed_by_age_and_by_bytes() {
 
     let mut large = batch(2, None, 40);
     large.entries.iter_mut().for_each(|admitted| admitted.entry.body = vec![b'x'; 1 << 20]);
-    assert!(Appender::chunk_ids_needed(&large) <= appender.chunk_ids_left());
+    assert!(appender.chunk_ids_needed(&large) <= appender.chunk_ids_left());
     appender.append(&large, 0, false);
     let flush = appender.take_flush();
     assert!(flush.slices.len() > 1, "40 MiB of bodies, which count twice, do not lie in one chunk");
@@ -105,7 +105,7 @@ fn attributes_count_against_the_bytes_of_a_chunk() {
         .map(|number| (format!("a{number}"), siltstone_core::Value::Str("x".repeat(32 << 10))))
         .collect();
     large.entries.iter_mut().for_each(|admitted| admitted.entry.attributes.clone_from(&attributes));
-    assert!(Appender::chunk_ids_needed(&large) <= appender.chunk_ids_left());
+    assert!(appender.chunk_ids_needed(&large) <= appender.chunk_ids_left());
     appender.append(&large, 0, false);
     let flush = appender.take_flush();
     assert!(flush.slices.len() >= 4, "200 MiB of attributes in {} slices", flush.slices.len());
@@ -113,11 +113,23 @@ fn attributes_count_against_the_bytes_of_a_chunk() {
 }
 
 #[test]
+fn largest_chunks_are_closed_when_the_open_ones_exceed_their_limit() {
+    let row_bytes = row_of(&batch(1, None, 1).entries[0]).block_bytes();
+    let mut appender =
+        Appender::new(ChunkLimits { open_bytes_max: 200 * row_bytes, ..ChunkLimits::default() });
+    appender.add_chunk_ids(ChunkId(100), 50);
+    for (namespace, rows, closed) in [(1, 5, vec![]), (2, 120, vec![]), (3, 80, vec![ChunkId(101)])] {
+        appender.append(&batch(namespace, None, rows), 0, false);
+        assert_eq!(appender.take_flush().close, closed);
+    }
+}
+
+#[test]
 fn chunk_id_estimate_is_an_upper_bound() {
     for bodies in [1, 2047, 2048, 2049, 10_000] {
         let mut appender = Appender::default();
         let batch = batch(1, key(1), bodies);
-        let needed = Appender::chunk_ids_needed(&batch);
+        let needed = appender.chunk_ids_needed(&batch);
         appender.add_chunk_ids(ChunkId(0), needed as u32);
         appender.append(&batch, 0, false);
         assert!(appender.open_chunks() == 1);

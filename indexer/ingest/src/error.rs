@@ -76,7 +76,7 @@ pub enum IngestError {
     /// A flush task panicked or was cancelled.
     #[error(transparent)]
     Task(#[from] TaskError),
-    /// A write limit or a storage quota rejected the request.
+    /// A write limit that several namespaces share rejected the request.
     #[error(transparent)]
     Limited(#[from] LimitError),
     /// The client key is invalid.
@@ -97,7 +97,7 @@ pub enum IngestError {
         /// The producer's newest sequence.
         newest: u64,
     },
-    /// The request exceeds the memory limit for writes.
+    /// The request exceeds the size limit.
     #[error("write failed: the request has {bytes} bytes, the limit is {bytes_max}; send smaller requests")]
     TooLarge {
         /// Bytes of bodies and attributes.
@@ -105,6 +105,25 @@ pub enum IngestError {
         /// The limit.
         bytes_max: usize,
     },
+    /// The decoded request would not fit into the memory for writes.
+    #[error(
+        "write failed: the decoded request needs about {} MiB of memory, the limit is {} MiB; send smaller \
+         requests, or give the server more memory (--memory)",
+        bytes.div_ceil(1 << 20),
+        bytes_max >> 20
+    )]
+    TooMuchMemory {
+        /// The estimated memory.
+        bytes: u64,
+        /// The limit.
+        bytes_max: u64,
+    },
+    /// Other requests hold the memory that this one needs.
+    #[error(
+        "request rejected: other requests are using all the request memory; retry in a moment, or give the \
+         server more memory (--memory)"
+    )]
+    Busy,
     /// The request has entries for more namespaces than fit in one commit.
     #[error(
         "write failed: the request has entries for {namespaces} namespaces, more than fit in one commit; \
@@ -170,11 +189,12 @@ impl IngestError {
             Self::Restarted { kind, .. } | Self::Lookup { kind, .. } => *kind,
             Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Task(error) => error.kind(),
-            Self::WriterFailed | Self::Slow => ErrorKind::Unavailable,
+            Self::WriterFailed | Self::Slow | Self::Busy => ErrorKind::Unavailable,
             Self::Limited(_) => ErrorKind::Throttled,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
             Self::Key { .. }
             | Self::TooLarge { .. }
+            | Self::TooMuchMemory { .. }
             | Self::TooManyNamespaces { .. }
             | Self::TooManyReplaced { .. } => ErrorKind::InvalidInput,
         }

@@ -1,5 +1,5 @@
-//! The queue to this process's writer, for local and forwarded entries. It is bounded in memory and in
-//! waiting time.
+//! The queue to this process's writer, for local and forwarded entries. Its waiting time is bounded,
+//! and its requests hold their memory reservations.
 
 use super::append::{ClientBatch, row_of};
 use super::deadline::passed;
@@ -9,10 +9,11 @@ use super::pending_writes::PendingWrites;
 use super::updates::IdResolver;
 use super::writer::{ForwardTracking, WriteJob, WriteOutcome, WriterMessage};
 use siltstone_core::CommitToken;
+use siltstone_runtime::memory::{MemoryPool, Reservation};
 use siltstone_runtime::storage::{StorageHealth, StorageOutage};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 /// The approximate memory overhead of an entry.
@@ -27,6 +28,8 @@ pub(super) struct AdmittedRequest {
     pub(super) is_urgent: bool,
     /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
+    /// Shared by the parts of the request, and held until they are committed even if the sender has left.
+    pub(super) memory: Option<Arc<Reservation>>,
 }
 
 impl AdmittedRequest {
@@ -47,8 +50,7 @@ impl AdmittedRequest {
 /// The sending side of the writer's queue. The writer stops when this is dropped.
 pub(super) struct WriterInbox {
     pub(super) messages: mpsc::Sender<WriterMessage>,
-    pub(super) memory: Arc<Semaphore>,
-    pub(super) memory_bytes_max: usize,
+    pub(super) memory: Arc<MemoryPool>,
     pub(super) storage: StorageHealth,
     pub(super) group: GroupHealth,
     pub(super) pace: PendingWrites,
@@ -88,24 +90,16 @@ impl WriterInbox {
         delivery: AdmittedRequest,
         tracking: Option<ForwardTracking>,
     ) -> Result<WriteOutcome, IngestError> {
-        // A request larger than the limit takes all permits and runs alone.
-        let permits = u32::try_from(delivery.bytes().min(self.memory_bytes_max)).unwrap_or(u32::MAX);
-        let AdmittedRequest { batches, is_urgent, until } = delivery;
+        let AdmittedRequest { batches, is_urgent, until, memory } = delivery;
         let (reply, receiver) = oneshot::channel();
         let handed_over = async {
-            let permit = self
-                .memory
-                .clone()
-                .acquire_many_owned(permits)
-                .await
-                .map_err(|_| IngestError::WriterFailed)?;
             let replaced_chunks = self.ids.prepare(&batches).await?;
             let wait = self.pace.begin();
             self.messages
                 .send(WriterMessage::Write(WriteJob {
                     batches,
                     reply,
-                    permit,
+                    memory,
                     until,
                     tracking,
                     replaced_chunks,

@@ -3,6 +3,7 @@
 use crate::error::IngestError;
 use crate::limits::LimitMetrics;
 use crate::receipt::WriteReceipt;
+use crate::rejection::RejectedEntry;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
 use siltstone_format::manifest::Manifest;
@@ -45,7 +46,9 @@ impl Default for IngestMetrics {
         forwards.with_label_values(&["written"]);
         let rejections = counters("refused_entries_total", "Rejected entries, by reason.", "reason");
         // An alert on its rate would miss the first increase of a new series.
-        rejections.with_label_values(&["not_allowed"]);
+        for reason in ["not_allowed", "write_limit", "storage_quota"] {
+            rejections.with_label_values(&[reason]);
+        }
         Self {
             forwards,
             limits: LimitMetrics::default(),
@@ -79,11 +82,14 @@ impl IngestMetrics {
         self.accepted.inc_by(receipt.accepted);
         self.duplicates.inc_by(receipt.duplicates);
         self.body_bytes.inc_by(receipt.parts.iter().map(|part| part.body_bytes).sum());
-        for rejection in &receipt.rejections {
+        self.count_dropped(receipt.rejections.iter().filter(|rejection| rejection.reason.limit().is_none()));
+    }
+
+    /// Counts entries that are not stored and will not be retried.
+    pub(crate) fn count_dropped<'a>(&self, rejections: impl Iterator<Item = &'a RejectedEntry>) {
+        for rejection in rejections {
             self.rejections.with_label_values(&[rejection.reason.code()]).inc();
-        }
-        if !receipt.rejections.is_empty() {
-            self.results.with_label_values(&["refused"]).inc_by(receipt.rejections.len() as u64);
+            self.results.with_label_values(&["refused"]).inc();
         }
     }
 

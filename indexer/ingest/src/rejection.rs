@@ -3,9 +3,11 @@
 //! Size is not a reason for rejection: oversized entries are truncated (`truncate`).
 
 use crate::admit::ID_BYTES_MAX;
+use crate::limits::LimitError;
 use siltstone_core::{Entry, VectorFault};
 use siltstone_format::manifest::{Retention, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 use std::fmt;
+use std::sync::Arc;
 
 /// The maximum number of characters of a namespace name echoed to the sender. Every valid name fits.
 const NAME_SHOWN: usize = 512;
@@ -65,12 +67,14 @@ pub enum RejectReason {
     IdUnsupported,
     /// The id is a shard's URI, and the caller may not delete in the namespace.
     ReplaceNotAllowed(String),
+    /// A write limit or the storage quota of its namespace. Unlike the others, this passes by itself.
+    Limited(Arc<LimitError>),
 }
 
 impl RejectReason {
     /// A stable code for metrics and scripts.
     #[must_use]
-    pub const fn code(&self) -> &'static str {
+    pub fn code(&self) -> &'static str {
         match self {
             Self::MissingNamespace => "missing_namespace",
             Self::NotAllowed(_) | Self::ReplaceNotAllowed(_) => "not_allowed",
@@ -85,7 +89,14 @@ impl RejectReason {
             Self::OlderThanRetention(..) => "older_than_retention",
             Self::IdTooLong(_) => "id_too_long",
             Self::IdUnsupported => "id_unsupported",
+            Self::Limited(error) => error.code(),
         }
+    }
+
+    /// The limit, if one rejected the entry.
+    #[must_use]
+    pub fn limit(&self) -> Option<&LimitError> {
+        if let Self::Limited(error) = self { Some(error) } else { None }
     }
 }
 
@@ -134,6 +145,7 @@ impl fmt::Display for RejectReason {
                     "cannot add vector field {field:?}: a namespace can have at most {VECTOR_FIELDS_MAX}"
                 )
             }
+            Self::Limited(error) => error.fmt(f),
             Self::IdTooLong(bytes) => write!(f, "the id has {bytes} bytes, the limit is {ID_BYTES_MAX}"),
             Self::IdUnsupported => f.write_str(
                 "an entry with an id requires storage version 2: upgrade all servers, then raise the \

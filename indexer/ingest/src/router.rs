@@ -10,25 +10,23 @@ use super::forward::{FORWARD_BYTES_MAX, ForwardError, Forwarder};
 use super::inbox::{AdmittedRequest, WriterInbox};
 use super::placement::{WriterCounts, choose};
 use super::writer::WriteOutcome;
-use crate::limits::WriteLimiter;
+use crate::limits::{Admission, Hold, LimitError, WriteLimiter};
 use crate::metrics::IngestMetrics;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use siltstone_core::{Epoch, ErrorKind};
+use siltstone_core::{Epoch, ErrorKind, NamespaceId};
 use siltstone_format::manifest::{LimitLevel, LimitTarget};
 use siltstone_runtime::assignment::candidates;
 use siltstone_runtime::cluster::Member;
 use siltstone_runtime::roles::Role;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// After this many members have failed, the rest of the request is written locally.
 const FAILED_MEMBERS_MAX: usize = 2;
-
-/// Held requests may use this fraction of the memory for writes.
-const HELD_MEMORY_DIVISOR: usize = 8;
 
 /// Routes entries to writers.
 pub(super) struct WriteRouter {
@@ -51,43 +49,61 @@ enum Attempt {
 
 impl WriteRouter {
     pub(super) fn new(inbox: Arc<WriterInbox>, forwarder: Forwarder, counters: Arc<IngestMetrics>) -> Self {
-        let limiter = WriteLimiter::start(
-            forwarder.cluster.clone(),
-            inbox.memory_bytes_max / HELD_MEMORY_DIVISOR,
-            counters.clone(),
-        );
+        let limiter = WriteLimiter::start(forwarder.cluster.clone(), inbox.memory.clone(), counters.clone());
         Self { inbox, forwarder, limiter, counters, writers: Mutex::default() }
     }
 
-    pub(super) async fn write(&self, delivery: AdmittedRequest) -> Result<WriteOutcome, IngestError> {
-        let Some(me) = self.forwarder.cluster.id() else {
-            self.limiter
-                .admit(
-                    self.forwarder.metadata.manifest(),
-                    delivery.batches.iter().map(|batch| (None, &**batch)).collect(),
-                    |_| {},
-                )
-                .await?;
-            return self.inbox.write(delivery, None).await;
-        };
-        let (until, parts) = (delivery.until, self.split(me, delivery, &[]));
+    /// Also returns the namespaces that their own limits rejected.
+    pub(super) async fn write(
+        &self,
+        delivery: AdmittedRequest,
+    ) -> Result<(WriteOutcome, Vec<(NamespaceId, LimitError)>), IngestError> {
+        let (until, bytes) = (delivery.until, delivery.memory.as_ref().map_or(0, |memory| memory.bytes()));
+        let mut parts = self.split(delivery, &[]);
         let mut batches = Vec::new();
         for (to, part) in &parts {
             batches.extend(part.batches.iter().map(|batch| (to.as_ref(), &**batch)));
         }
-        self.limiter
-            .admit(self.forwarder.metadata.manifest(), batches, |target| self.add_shard_if_full(target))
-            .await?;
+        let manifest = self.forwarder.metadata.manifest();
+        let Admission { rejected, hold } =
+            self.limiter.admit(manifest, batches, bytes, |target| self.add_shard_if_full(target)).await?;
+        let is_held = |batch: &mut Arc<ClientBatch>| {
+            hold.as_ref().is_some_and(|hold| hold.namespaces.contains(&batch.namespace))
+        };
+        let mut held = Vec::new();
+        for (to, part) in &mut parts {
+            part.batches.retain(|batch| rejected.iter().all(|(namespace, _)| *namespace != batch.namespace));
+            let batches: Vec<_> = part.batches.extract_if(.., is_held).collect();
+            held.push((to.clone(), AdmittedRequest { batches, ..part.clone() }, hold.as_ref()));
+        }
+        let parts = parts.into_iter().map(|(to, part)| (to, part, None)).chain(held);
+        let parts = parts.filter(|(_, part, _)| !part.batches.is_empty()).collect();
+        Ok((self.write_parts(parts, until).await?, rejected))
+    }
+
+    async fn write_parts(
+        &self,
+        mut parts: Vec<(Option<Member>, AdmittedRequest, Option<&Hold>)>,
+        until: Option<Instant>,
+    ) -> Result<WriteOutcome, IngestError> {
+        // Without a copy for a retry, the writer frees the entries when it has appended them.
+        if let [(None, _, None)] = parts.as_slice() {
+            return self.inbox.write(parts.remove(0).1, None).await;
+        }
         let mut written = WriteOutcome::nothing(self.forwarder.metadata.manifest().token());
         let (mut failed_members, mut rejected, mut failure) = (Vec::new(), Vec::new(), None::<IngestError>);
-        let attempt = |(to, part)| self.attempt(to, part);
-        let mut attempts: FuturesUnordered<_> = parts.into_iter().map(attempt).collect();
+        let mut attempts = FuturesUnordered::new();
+        for (to, part, hold) in parts {
+            attempts.push(self.attempt(to, part, hold.map(|hold| hold.wait)));
+        }
         while let Some(outcome) = attempts.next().await {
             match outcome {
                 Attempt::Written(part) => written.add(part),
                 Attempt::Resend(member, part) => {
                     failed_members.push(member);
-                    attempts.extend(self.split(me, part, &failed_members).into_iter().map(attempt));
+                    for (to, part) in self.split(part, &failed_members) {
+                        attempts.push(self.attempt(to, part, None));
+                    }
                 }
                 Attempt::Rejected(error, part) => rejected.push((error, part)),
                 // If the outcome of one part is unknown, so is that of the request.
@@ -104,7 +120,7 @@ impl WriteRouter {
         let rest = match failure {
             Some(error) => Err(error),
             None if parts.is_empty() => return Ok(written),
-            None => self.write_rest(parts.into_iter().flat_map(|part| part.batches).collect(), until).await,
+            None => self.write_rest(parts, until).await,
         };
         let accepted = written.accepted;
         written.add(rest.map_err(|error| IngestError::MaybeWritten {
@@ -130,19 +146,15 @@ impl WriteRouter {
     /// timeout.
     async fn write_rest(
         &self,
-        batches: Vec<Arc<ClientBatch>>,
+        parts: Vec<AdmittedRequest>,
         until: Instant,
     ) -> Result<WriteOutcome, IngestError> {
         let until = until + self.inbox.response_timeout;
+        let memory = parts.first().and_then(|part| part.memory.clone());
+        let batches = parts.into_iter().flat_map(|part| part.batches).collect();
+        let rest = AdmittedRequest { batches, is_urgent: false, until: Some(until), memory };
         loop {
-            match self
-                .inbox
-                .write(
-                    AdmittedRequest { batches: batches.clone(), is_urgent: false, until: Some(until) },
-                    None,
-                )
-                .await
-            {
+            match self.inbox.write(rest.clone(), None).await {
                 Err(error) if is_passing(&error) && Instant::now() < until => {
                     tokio::time::sleep(self.forwarder.retry_policy.retry()).await
                 }
@@ -152,17 +164,12 @@ impl WriteRouter {
     }
 
     /// Splits a delivery by target member. `None` is the local writer.
-    fn split(
-        &self,
-        me: Epoch,
-        delivery: AdmittedRequest,
-        failed: &[Epoch],
-    ) -> Vec<(Option<Member>, AdmittedRequest)> {
-        if failed.len() >= FAILED_MEMBERS_MAX {
+    fn split(&self, delivery: AdmittedRequest, failed: &[Epoch]) -> Vec<(Option<Member>, AdmittedRequest)> {
+        let Some(me) = self.forwarder.cluster.id().filter(|_| failed.len() < FAILED_MEMBERS_MAX) else {
             return vec![(None, delivery)];
-        }
+        };
         let (manifest, now) = (self.forwarder.metadata.manifest(), Instant::now());
-        let AdmittedRequest { batches, is_urgent, until } = delivery;
+        let AdmittedRequest { batches, is_urgent, until, memory } = delivery;
         let mut parts = BTreeMap::new();
         for batch in batches {
             let members = candidates(&self.forwarder.cluster, Role::Ingest, batch.namespace);
@@ -180,7 +187,9 @@ impl WriteRouter {
             let to = members.into_iter().find(|member| member.id == chosen && chosen != me);
             parts
                 .entry(chosen)
-                .or_insert_with(|| (to, AdmittedRequest { batches: Vec::new(), is_urgent, until }))
+                .or_insert_with(|| {
+                    (to, AdmittedRequest { batches: Vec::new(), is_urgent, until, memory: memory.clone() })
+                })
                 .1
                 .batches
                 .push(batch);
@@ -191,7 +200,10 @@ impl WriteRouter {
             .collect()
     }
 
-    async fn attempt(&self, to: Option<Member>, part: AdmittedRequest) -> Attempt {
+    async fn attempt(&self, to: Option<Member>, part: AdmittedRequest, wait: Option<Duration>) -> Attempt {
+        if let Some(wait) = wait {
+            tokio::time::sleep(wait).await;
+        }
         let Some(to) = to else {
             return match self.inbox.write(part.clone(), None).await {
                 Ok(written) => Attempt::Written(written),

@@ -15,6 +15,8 @@ use super::rejection::{RejectReason, RejectedEntry};
 use super::router::WriteRouter;
 use super::updates::{IdResolver, RowFinder};
 use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterParts};
+use crate::limits::LimitError;
+use crate::memory::WriteMemory;
 use crate::metrics::IngestMetrics;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
@@ -25,12 +27,13 @@ use siltstone_format::manifest::{
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::Runtime;
 use siltstone_runtime::keys;
+use siltstone_runtime::memory::Reservation;
 use siltstone_runtime::storage::StorageOutage;
 use siltstone_runtime::usage::{UsageTracker, WorkKind};
 use siltstone_store::ObjectKey;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 /// Ingest configuration.
@@ -40,9 +43,6 @@ pub struct IngestConfig {
     pub writer: WriterConfig,
     /// Whether writing to an unknown namespace creates it.
     pub auto_create_namespaces: bool,
-    /// The maximum bytes of in-flight requests. Further requests wait, which applies backpressure; those
-    /// without a key wait only a few seconds.
-    pub memory_bytes_max: usize,
     /// A request without a key is rejected if its response would take longer than this. The OpenTelemetry
     /// collector retries after 5 s and its SDKs after 10 s, which would create duplicates.
     pub response_timeout_ms: u64,
@@ -50,12 +50,7 @@ pub struct IngestConfig {
 
 impl Default for IngestConfig {
     fn default() -> Self {
-        Self {
-            writer: WriterConfig::default(),
-            auto_create_namespaces: false,
-            memory_bytes_max: 128 << 20,
-            response_timeout_ms: 4_000,
-        }
+        Self { writer: WriterConfig::default(), auto_create_namespaces: false, response_timeout_ms: 4_000 }
     }
 }
 
@@ -70,6 +65,18 @@ pub struct RequestKey {
     /// one. If so, a sequence that far behind the newest is a duplicate. Otherwise it cannot be checked and
     /// is an error.
     pub is_in_order: bool,
+}
+
+/// How a request is written.
+#[derive(Default)]
+pub struct WriteOptions {
+    pub key: Option<RequestKey>,
+    /// For a request without a key: nothing is stored if a request with this digest was stored recently.
+    /// Before storage version 2, the digest is ignored.
+    pub digest: Option<u128>,
+    /// Whether to flush immediately, for the last request of a source.
+    pub flush: bool,
+    pub memory: WriteMemory,
 }
 
 /// The ingest role of an indexer.
@@ -133,6 +140,7 @@ impl Ingest {
             metadata,
             keeper,
             readers,
+            memory,
             duplicate_writers,
             clock,
             cluster,
@@ -187,8 +195,7 @@ impl Ingest {
             .map_err(|_| IngestError::WriterFailed)?;
         let inbox = Arc::new(WriterInbox {
             messages,
-            memory: Arc::new(Semaphore::new(config.memory_bytes_max)),
-            memory_bytes_max: config.memory_bytes_max,
+            memory: memory.clone(),
             storage: storage.clone(),
             group,
             pace: PendingWrites::default(),
@@ -234,47 +241,34 @@ impl Ingest {
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
-        self.write_with(permissions, key, None, arrivals, false).await
+        self.write_with(permissions, WriteOptions { key, ..WriteOptions::default() }, arrivals).await
     }
 
-    /// Like [`write`](Self::write) without a key, but stores nothing if a request with this digest was stored
-    /// recently. Before storage version 2, the digest is ignored.
-    pub async fn write_once(
-        &self,
-        permissions: &WritePermissions,
-        digest: u128,
-        arrivals: Vec<IncomingEntry>,
-    ) -> Result<WriteReceipt, IngestError> {
-        let is_supported = self.inner.metadata.manifest().storage_version() >= StorageVersion::V2;
-        self.write_with(permissions, None, is_supported.then_some(digest), arrivals, false).await
+    /// Reserves the memory of a request before it is decoded. The caller expects to add `spare_bytes` to it.
+    pub async fn reserve(&self, bytes: u64, spare_bytes: u64) -> Result<WriteMemory, IngestError> {
+        WriteMemory::reserve(&self.inner.inbox.memory, bytes, spare_bytes).await
     }
 
-    /// Like [`write`](Self::write), but flushes immediately. Use it for the last request of a source.
-    pub async fn write_and_flush<I>(
+    /// Counts the entries among `rejections` that a limit rejected. Only the caller knows that their sender
+    /// will not retry them.
+    pub fn count_limited_as_dropped(&self, rejections: &[RejectedEntry]) {
+        self.inner
+            .counters
+            .count_dropped(rejections.iter().filter(|rejection| rejection.reason.limit().is_some()));
+    }
+
+    /// Like [`write`](Self::write), with all options.
+    pub async fn write_with<I>(
         &self,
         permissions: &WritePermissions,
-        key: Option<RequestKey>,
+        options: WriteOptions,
         arrivals: I,
-    ) -> Result<WriteReceipt, IngestError>
-    where
-        I: IntoIterator<Item = IncomingEntry>,
-    {
-        self.write_with(permissions, key, None, arrivals, true).await
-    }
-
-    async fn write_with<I>(
-        &self,
-        permissions: &WritePermissions,
-        key: Option<RequestKey>,
-        digest: Option<u128>,
-        arrivals: I,
-        is_last: bool,
     ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
         let context = self.inner.usage.begin(WorkKind::Ingest);
-        let outcome = context.scope(self.take(permissions, key, digest, arrivals, is_last)).await;
+        let outcome = context.scope(self.take(permissions, options, arrivals)).await;
         context.share_among(
             outcome.iter().flat_map(|receipt| &receipt.parts).map(|part| (&part.namespace, part.body_bytes)),
         );
@@ -285,14 +279,16 @@ impl Ingest {
     async fn take<I>(
         &self,
         permissions: &WritePermissions,
-        key: Option<RequestKey>,
-        digest: Option<u128>,
+        options: WriteOptions,
         arrivals: I,
-        is_last: bool,
     ) -> Result<WriteReceipt, IngestError>
     where
         I: IntoIterator<Item = IncomingEntry>,
     {
+        let WriteOptions { key, digest, flush, memory } = options;
+        let memory = memory.finish();
+        let digest =
+            digest.filter(|_| self.inner.metadata.manifest().storage_version() >= StorageVersion::V2);
         if let Some(key) = &key {
             check_key(key)?;
         }
@@ -327,15 +323,21 @@ impl Ingest {
         let omitted =
             rejections.iter().filter(|rejection| written_to.contains(rejection.namespace.as_str())).count();
         let batches = with_digest(batches, digest, omitted);
-        let written = self.hand_over(batches, is_last, until).await?;
+        let (written, limited) = self.hand_over(batches, flush, until, memory).await?;
         if written.duplicates > 0 {
             // The manifest may have been stale during the earlier check.
             check_known()?;
         }
         let duplicates = written.duplicates + known.map_or(0, |known| known.duplicates);
-        for part in parts.iter().filter(|part| written.dropped.contains(&part.namespace)) {
-            let reason = RejectReason::NamespaceDropped(part.accepted.namespace.clone());
+        for part in &parts {
             let namespace = &part.accepted.namespace;
+            let reason = match limited.iter().find(|(id, _)| *id == part.namespace) {
+                Some((_, error)) => RejectReason::Limited(Arc::new(error.clone())),
+                None if written.dropped.contains(&part.namespace) => {
+                    RejectReason::NamespaceDropped(namespace.clone())
+                }
+                None => continue,
+            };
             let rejection = |index: &usize| RejectedEntry {
                 index: *index,
                 reason: reason.clone(),
@@ -552,7 +554,8 @@ impl Ingest {
         batches: Vec<ClientBatch>,
         is_last: bool,
         until: Option<Instant>,
-    ) -> Result<WriteOutcome, IngestError> {
+        memory: Option<Arc<Reservation>>,
+    ) -> Result<(WriteOutcome, Vec<(NamespaceId, LimitError)>), IngestError> {
         if batches.iter().map(|batch| command_bytes(&batch.key)).sum::<usize>() > COMMAND_BYTES {
             return Err(IngestError::TooManyNamespaces { namespaces: batches.len() });
         }
@@ -560,6 +563,7 @@ impl Ingest {
             batches: batches.into_iter().map(Arc::new).collect(),
             is_urgent: is_last,
             until,
+            memory,
         };
         match delivery.bytes() {
             bytes if bytes > REQUEST_BYTES_MAX => {

@@ -60,6 +60,7 @@ pub(super) fn fit(entry: &mut Entry) {
     }
     if entry.attributes.len() > ATTRIBUTES_MAX || bytes > ATTRIBUTES_BYTES_MAX || has_long_name {
         let mut overflow = json_of(&take_overflow(&mut entry.attributes));
+        cut.push("attributes".to_owned());
         if cut_text(&mut overflow, VALUE_BYTES_MAX) {
             cut.push(OVERFLOW.to_owned());
         }
@@ -196,13 +197,13 @@ mod tests {
         let deep = (0..300).map(|number| (format!("object.spec.f{number}"), Value::Int(number)));
         let attributes: Vec<_> = deep.chain([("verb".to_owned(), Value::Str("update".to_owned()))]).collect();
         let entry = fitted(Entry { attributes, ..Entry::default() });
-        assert_eq!((entry.attributes.len(), text(&entry, "verb").as_str()), (ATTRIBUTES_MAX + 1, "update"));
+        assert_eq!((entry.attributes.len(), text(&entry, "verb").as_str()), (ATTRIBUTES_MAX + 2, "update"));
         let overflow: serde_json::Value = serde_json::from_str(&text(&entry, OVERFLOW)).expect("JSON");
         assert_eq!(
             (overflow.as_object().map(serde_json::Map::len), &overflow["object.spec.f299"]),
             (Some(45), &299.into())
         );
-        assert!(!entry.attributes.iter().any(|(name, _)| name == CUT), "nothing is lost");
+        assert_eq!(text(&entry, CUT), "attributes", "they cannot be filtered by name");
         assert!(AttributeTextPolicy::of(OVERFLOW).has(&text(&entry, OVERFLOW)), "and its words are found");
     }
 
@@ -216,7 +217,10 @@ mod tests {
             .map(|number| (format!("a{number:02}"), Value::Str("x".repeat(VALUE_BYTES_MAX))))
             .collect();
         let entry = fitted(Entry { attributes, ..Entry::default() });
-        assert_eq!((entry.attributes.len(), text(&entry, CUT).as_str()), (33, OVERFLOW));
+        assert_eq!(
+            (entry.attributes.len(), text(&entry, CUT).as_str()),
+            (33, "attributes, siltstone.overflow")
+        );
         assert!(text(&entry, OVERFLOW).starts_with("{\"a31\": \"xxx"));
     }
 

@@ -177,11 +177,11 @@ impl IdResolver {
             previous.1 |= one.1 && one.0 == previous.0;
             one.0 == previous.0
         });
-        let uris: Vec<_> = ids.iter().filter(|(_, is_shard)| *is_shard).copied().collect();
-        for (attribute, ids) in
-            [(ID_ATTRIBUTE, ids), (SHARD_URI_ATTRIBUTE, uris)].into_iter().filter(|(_, ids)| !ids.is_empty())
-        {
-            let values = ids.iter().map(|(id, _)| (*id).to_owned()).collect();
+        let find = |attribute: &'static str, ids: Vec<&'a str>| async move {
+            if ids.is_empty() {
+                return Ok(Vec::new());
+            }
+            let values = ids.iter().map(|id| (*id).to_owned()).collect();
             // `run` stops the search threads when the future is dropped.
             let find = usage::shared_step(manifest, [(namespace, 1)])
                 .run(self.finder.find(manifest, name, attribute, values));
@@ -192,9 +192,20 @@ impl IdResolver {
                     kind: ErrorKind::Unavailable,
                 });
             };
-            found?
-                .into_iter()
-                .for_each(|(index, address)| versions.entry(ids[index].0).or_default().push(address));
+            Ok(found?.into_iter().map(|(index, address)| (ids[index], address)).collect())
+        };
+        for (id, address) in find(ID_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
+            versions.entry(id).or_default().push(address);
+        }
+        ids.retain(|(id, is_shard)| *is_shard || versions.contains_key(id));
+        for (id, address) in find(SHARD_URI_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
+            let rows = versions.entry(id).or_default();
+            // Replacing a shard needs permission to delete, which was checked only if the entry is a shard
+            // too.
+            match ids.binary_search(&(id, true)) {
+                Ok(_) => rows.push(address),
+                Err(_) => rows.retain(|other| *other != address),
+            }
         }
         Ok(versions)
     }

@@ -7,7 +7,7 @@
 
 mod restart;
 
-use super::append::{Appender, ClientBatch};
+use super::append::{Appender, ChunkLimits, ClientBatch};
 use super::bulk::BulkDetector;
 use super::deadline::passed;
 use super::error::IngestError;
@@ -22,12 +22,13 @@ use siltstone_format::command::{ClientKey, Rejection};
 use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataClientExt};
 use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
 use siltstone_runtime::log_throttle::LogThrottle;
+use siltstone_runtime::memory::Reservation;
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::usage::{self, WorkContext};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
@@ -43,6 +44,8 @@ pub struct WriterConfig {
     pub flush_bytes: usize,
     /// A chunk is closed at this age even if it is not full.
     pub chunk_age_ms_max: u64,
+    /// The sizes at which chunks are closed early.
+    pub chunks: ChunkLimits,
     /// The retry policy. When it is exhausted, the writer restarts in a new epoch.
     pub retry_policy: RetryPolicy,
 }
@@ -54,6 +57,7 @@ impl Default for WriterConfig {
             flush_interval_ms: 500,
             flush_bytes: 4 << 20,
             chunk_age_ms_max: 24 * 3_600_000,
+            chunks: ChunkLimits::default(),
             retry_policy: RetryPolicy::default(),
         }
     }
@@ -118,7 +122,7 @@ pub(super) struct WriteJob {
     pub(super) batches: Vec<Arc<ClientBatch>>,
     pub(super) reply: oneshot::Sender<Result<WriteOutcome, IngestError>>,
     /// The memory reserved for the request until it completes.
-    pub(super) permit: OwnedSemaphorePermit,
+    pub(super) memory: Option<Arc<Reservation>>,
     /// The request is rejected if it has not started by this deadline. `None` waits indefinitely.
     pub(super) until: Option<Instant>,
     pub(super) tracking: Option<ForwardTracking>,
@@ -153,7 +157,7 @@ struct AppendedRequest {
     counts: Vec<(NamespaceId, u64)>,
     key: Option<ClientKey>,
     reply: oneshot::Sender<Result<WriteOutcome, IngestError>>,
-    _permit: OwnedSemaphorePermit,
+    _memory: Option<Arc<Reservation>>,
 }
 
 struct InFlightFlush {
@@ -223,7 +227,7 @@ impl Writer {
             keeper,
             held,
             duplicate_writers,
-            appender: Appender::default(),
+            appender: Appender::new(config.chunks),
             bulk: BulkDetector::default(),
             batch_ids: 0..0,
             waiting: Vec::new(),
@@ -344,7 +348,7 @@ impl Writer {
             self.parked.push(job);
             return;
         }
-        let needed = job.batches.iter().map(|batch| Appender::chunk_ids_needed(batch)).sum();
+        let needed = job.batches.iter().map(|batch| self.appender.chunk_ids_needed(batch)).sum();
         let provided = match self.provide_chunk_ids(needed).await {
             Ok(()) if job.tracking.is_some() => self.provide_batch_id().await,
             provided => provided,
@@ -368,7 +372,7 @@ impl Writer {
         }
         self.keys.extend(key.clone());
         let counts = job.batches.iter().map(|batch| (batch.namespace, batch.entries.len() as u64)).collect();
-        self.waiting.push(AppendedRequest { counts, key, reply: job.reply, _permit: job.permit });
+        self.waiting.push(AppendedRequest { counts, key, reply: job.reply, _memory: job.memory });
     }
 
     async fn provide_chunk_ids(&mut self, needed: usize) -> Result<(), IngestError> {

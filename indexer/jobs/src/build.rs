@@ -10,6 +10,7 @@ use crate::merge::{MergeConfig, Merger, Rebuilder};
 use crate::metrics::JobMetrics;
 use crate::named_index::Backfiller;
 use crate::purge::{PurgeConfig, PurgeError, Purger};
+use crate::rewrite::{RewriteConfig, Rewriter};
 use crate::seal::{SealConfig, SealError, Sealer};
 use crate::vector_index::{IndexConfig, IndexError, VectorIndexer};
 use futures::FutureExt;
@@ -33,6 +34,7 @@ pub fn build_threads() -> usize {
 pub struct BuildConfig {
     pub seal: SealConfig,
     pub merge: MergeConfig,
+    pub rewrite: RewriteConfig,
     pub index: IndexConfig,
     pub expire: ExpireConfig,
     pub purge: PurgeConfig,
@@ -96,47 +98,26 @@ impl BuildJobs {
             readers.packs.clone(),
             readers.live.clone(),
         ));
-        let (packs, segments) = (readers.packs.clone(), readers.segments.clone());
-        let rebuilder = Arc::new(Rebuilder::new(
-            config.merge.rebuild_chunks_max,
-            merge_job.clone(),
-            store.clone(),
-            packs,
-            segments,
-        ));
-        let merger = Arc::new(Merger::new(
-            config.merge,
-            merge_job.clone(),
-            store.clone(),
-            readers.packs.clone(),
-            readers.segments.clone(),
-        ));
+        let turn = Arc::default();
+        let rewriter = |job| Rewriter::new(config.rewrite, job, runtime, Arc::clone(&turn));
+        let expirer =
+            Arc::new(Expirer::new(config.expire, rewriter(expire_job), readers.clone(), clock.clone()));
+        let rewriter = Arc::new(rewriter(merge_job.clone()));
+        let rebuilder =
+            Arc::new(Rebuilder::new(config.merge.rebuilds, rewriter.clone(), readers.packs.clone()));
+        let merger = Arc::new(Merger::new(config.merge, rewriter.clone()));
         let backfiller = Arc::new(Backfiller::new(
-            config.merge.rebuild_chunks_max,
-            merge_job.clone(),
+            config.rewrite.chunks_max(),
+            merge_job,
             store.clone(),
             readers.packs.clone(),
-        ));
-        let expirer = Arc::new(Expirer::new(
-            config.expire,
-            expire_job,
-            store.clone(),
-            readers,
-            merger.clone(),
-            clock.clone(),
         ));
         let (packs, indexes) = (readers.packs.clone(), readers.indexes.clone());
         let vector_indexer =
             Arc::new(VectorIndexer::new(config.index, index_job, store.clone(), packs, indexes));
         let collector = Arc::new(GarbageCollector::new(config.gc, gc_job, store.clone(), clock.clone()));
-        let purger = Arc::new(Purger::new(
-            &config,
-            merge_job,
-            runtime,
-            merger.clone(),
-            vector_indexer.clone(),
-            collector.clone(),
-        ));
+        let purger =
+            Arc::new(Purger::new(&config, runtime, rewriter, vector_indexer.clone(), collector.clone()));
         for (kind, job) in [
             (WorkKind::Merge, purger.clone().run(problems.clone()).boxed()),
             (WorkKind::Seal, sealer.clone().run(problems.clone()).boxed()),

@@ -12,6 +12,7 @@ use siltstone_metadata_client::{ClientError, EpochKeeper, HeldEpoch, MetadataCli
 use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::duplicate_writers::DuplicateWriterDetector;
+use siltstone_runtime::memory::MemoryPool;
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::roles::Role;
 use std::ops::Range;
@@ -29,6 +30,7 @@ pub struct JobSession {
     /// Includes the member id if the process is in a cluster, so that members never fence each other's jobs.
     name: String,
     assignment: Assignment,
+    memory: Arc<MemoryPool>,
     retry_policy: RetryPolicy,
     duplicate_writers: DuplicateWriterDetector,
     commits: IntCounter,
@@ -67,6 +69,7 @@ impl JobSession {
             keeper,
             name,
             assignment,
+            memory: runtime.memory.clone(),
             retry_policy,
             duplicate_writers,
             commits: metrics.of_job(job),
@@ -78,6 +81,11 @@ impl JobSession {
     /// The namespaces that the job processes in the background.
     pub const fn assignment(&self) -> &Assignment {
         &self.assignment
+    }
+
+    /// The memory pool of the process.
+    pub const fn memory(&self) -> &Arc<MemoryPool> {
+        &self.memory
     }
 
     /// Locks the state, first registering a new epoch if the current one is known to have ended, for example

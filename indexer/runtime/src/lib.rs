@@ -1,5 +1,5 @@
-//! Services that every indexer role uses: cluster membership, object store access, cached readers and usage
-//! accounting.
+//! Services that every indexer role uses: cluster membership, object store access, cached readers, the
+//! memory pool and usage accounting.
 //!
 //! The roles (`siltstone-ingest`, `siltstone-jobs`, `siltstone-search`) depend on this crate and not on each
 //! other.
@@ -10,6 +10,7 @@ pub mod costs;
 pub mod duplicate_writers;
 pub mod keys;
 pub mod log_throttle;
+pub mod memory;
 pub mod metrics;
 pub mod models;
 pub mod peer_handler;

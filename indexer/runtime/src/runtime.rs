@@ -2,6 +2,7 @@
 
 use crate::cluster::Cluster;
 use crate::duplicate_writers::DuplicateWriterDetector;
+use crate::memory::MemoryPool;
 use crate::problems::BackgroundErrors;
 use crate::read::Readers;
 use crate::retry_policy::RetryPolicy;
@@ -17,6 +18,7 @@ pub struct Runtime {
     pub store: Arc<dyn ObjectStore>,
     pub storage: StorageHealth,
     pub readers: Readers,
+    pub memory: Arc<MemoryPool>,
     pub metadata: Arc<dyn MetadataClient>,
     pub keeper: Arc<EpochKeeper>,
     pub cluster: Cluster,

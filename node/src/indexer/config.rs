@@ -2,7 +2,6 @@
 
 use siltstone_api::RequestConfig;
 use siltstone_ingest::IngestConfig;
-use siltstone_jobs::BuildConfig;
 use siltstone_jobs::embed::EmbedConfig;
 use siltstone_jobs::expire::ExpireConfig;
 use siltstone_jobs::gc::GcConfig;
@@ -10,8 +9,10 @@ use siltstone_jobs::merge::MergeConfig;
 use siltstone_jobs::purge::PurgeConfig;
 use siltstone_jobs::seal::SealConfig;
 use siltstone_jobs::vector_index::IndexConfig;
+use siltstone_jobs::{BuildConfig, RewriteConfig};
 use siltstone_runtime::cluster::UpgradeConfig;
 use siltstone_runtime::costs::CostConfig;
+use siltstone_runtime::memory::MemoryShares;
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::storage::{CacheConfig, StorageConfig};
 use siltstone_runtime::usage::UsageConfig;
@@ -21,10 +22,14 @@ use siltstone_search::view::ViewConfig;
 /// The settings of all roles.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct IndexerConfig {
+    /// The shares of the memory pool.
+    pub memory: MemoryShares,
     pub requests: RequestConfig,
     pub ingest: IngestConfig,
     pub seal: SealConfig,
     pub merge: MergeConfig,
+    /// The limits of one merge, expiry or purge.
+    pub rewrite: RewriteConfig,
     /// Indexing of entry vectors.
     pub index: IndexConfig,
     /// Embedding of patterns.
@@ -58,6 +63,7 @@ impl IndexerConfig {
         BuildConfig {
             seal: self.seal,
             merge: self.merge,
+            rewrite: self.rewrite,
             index: self.index,
             expire: self.expire,
             purge: self.purge,

@@ -143,7 +143,8 @@ impl Indexer {
         // Before any job starts, so that new data is not first written in an older format.
         StorageUpgrade::start(config.upgrade, cluster.id(), metadata.clone(), keeper.clone(), &mut tasks)
             .await;
-        let views = Views::with_cache(config.view, metadata.clone(), reads, cache, live.clone());
+        let views =
+            Views::with_cache(config.view, config.memory, metadata.clone(), reads, cache, live.clone());
         let (models, problems, retry_policy) =
             (Arc::<ModelCache>::default(), BackgroundErrors::default(), config.retry_policy);
         let (call_metrics, ingest_metrics, job_metrics) =
@@ -153,6 +154,7 @@ impl Indexer {
             store,
             storage,
             readers: views.readers(),
+            memory: views.memory().clone(),
             metadata,
             keeper,
             cluster,

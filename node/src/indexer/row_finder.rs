@@ -20,7 +20,7 @@ impl RowFinder for ViewRowFinder {
         values: Vec<String>,
     ) -> BoxFuture<'a, FoundRows> {
         let search = async move {
-            let view = self.0.open_at(manifest, &[namespace.to_owned()]).await?;
+            let view = self.0.open_for_lookup(manifest, namespace);
             let search = move || {
                 view.namespaces
                     .first()

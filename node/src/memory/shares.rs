@@ -1,6 +1,9 @@
 //! Divides the memory limit between components. Pure.
 
 use crate::{CacheConfig, IndexerConfig, Role, Roles};
+use MemoryConsumer::{Cache, DiskCache, Live, Pool};
+use siltstone_jobs::seal::SealConfig;
+use siltstone_runtime::memory::MemoryUse;
 
 /// Reserved for the binary, its threads and connections, the manifest, and the built-in model.
 const RESERVED_BYTES: u64 = 80 << 20;
@@ -15,32 +18,31 @@ const SLACK: u64 = 8;
 /// A consumer of memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum MemoryConsumer {
-    /// Request bodies, until the response is sent.
-    Requests,
-    /// Entries waiting to be flushed, as rows and as batches.
-    Rows,
+    /// A use of the memory pool.
+    Pool(MemoryUse),
     /// Rows that are not sealed yet.
     Live,
     /// The cache of segment pages, columns, chunks and vectors.
     Cache,
-    /// Packs, segments and indexes under construction.
-    Building,
-    /// Working memory of queries, in addition to the caches.
-    Queries,
     /// Blocks being written to the disk cache, and its index.
     DiskCache,
 }
 
 /// Each consumer, its share, and the roles that need it.
-const SHARES: [(MemoryConsumer, u64, &[Role]); 8] = [
-    (MemoryConsumer::Requests, 14, &[Role::Ingest]),
-    (MemoryConsumer::Rows, 10, &[Role::Ingest]),
-    (MemoryConsumer::Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
-    (MemoryConsumer::Cache, 8, &[Role::Build, Role::Search, Role::Embed, Role::Gpu]),
-    (MemoryConsumer::Cache, 23, &[Role::Search]),
-    (MemoryConsumer::Building, 13, &[Role::Build, Role::Embed]),
-    (MemoryConsumer::Queries, 16, &[Role::Search]),
-    (MemoryConsumer::DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
+const SHARES: [(MemoryConsumer, u64, &[Role]); 13] = [
+    (Pool(MemoryUse::Bodies), 4, &[Role::Ingest]),
+    (Pool(MemoryUse::Writes), 14, &[Role::Ingest]),
+    (Pool(MemoryUse::HeldWrites), 1, &[Role::Ingest]),
+    (Pool(MemoryUse::Lookups), 2, &[Role::Ingest]),
+    (Pool(MemoryUse::Streams), 3, &[Role::Search]),
+    (Pool(MemoryUse::Exports), 3, &[Role::Search]),
+    (Pool(MemoryUse::Results), 7, &[Role::Search]),
+    (Pool(MemoryUse::Leaves), 6, &[Role::Search]),
+    (Pool(MemoryUse::Jobs), 13, &[Role::Build, Role::Embed]),
+    (Live, 10, &[Role::Ingest, Role::Build, Role::Search, Role::Embed]),
+    (Cache, 8, &[Role::Ingest, Role::Build, Role::Search, Role::Embed, Role::Gpu]),
+    (Cache, 23, &[Role::Search]),
+    (DiskCache, 6, &[Role::Build, Role::Search, Role::Embed]),
 ];
 
 /// The memory shares for a set of roles.
@@ -81,55 +83,52 @@ impl Shares {
 /// With ample memory the other limits are unchanged, and the cache and the queries share the remainder.
 pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let shares = Shares::new(roles, limit_bytes.max(LIMIT_BYTES_MIN));
-    let IndexerConfig { requests, ingest, seal, merge, index, embed, view, live, cache, .. } = config;
+    let IndexerConfig {
+        memory, requests, ingest, seal, merge, rewrite, index, embed, view, live, cache, ..
+    } = config;
+    for purpose in MemoryUse::ALL {
+        lower(&mut memory[purpose], shares.of(Pool(purpose)).max(SHARE_BYTES_MIN));
+    }
+    lower(&mut memory[MemoryUse::Lookups], LOOKUP_BYTES_AMPLE);
 
-    // Queries are also requests, but small ones.
-    let room = shares.of(MemoryConsumer::Requests).max(MESSAGE_BYTES_MIN);
-    lower(&mut requests.bytes_max, room);
     // A request takes three times its size while it is parsed, and others must still fit alongside the
     // largest.
-    lower(&mut requests.message_bytes_max, (room / 4).max(MESSAGE_BYTES_MIN));
+    let writes = shares.of(Pool(MemoryUse::Writes));
+    lower(&mut requests.message_bytes_max, (writes / 4).max(MESSAGE_BYTES_MIN));
+    lower(&mut ingest.writer.flush_bytes, writes / 22);
 
-    // Pending rows are in memory twice: as columns, and in the batch being uploaded.
-    let rows = shares.of(MemoryConsumer::Rows);
-    lower(&mut ingest.memory_bytes_max, (rows / 2).max(MESSAGE_BYTES_MIN));
-    lower(&mut ingest.writer.flush_bytes, rows / 16);
+    lower(&mut live.bytes_max, shares.of(Live));
+    lower(&mut ingest.writer.chunks.open_bytes_max, live.bytes_max);
+    // Queries and jobs decode a chunk as a whole.
+    lower(&mut ingest.writer.chunks.bytes_max, (shares.bytes / 32).max(CHUNK_BYTES_MIN));
+    lower(&mut cache.transfer_bytes_max, shares.of(DiskCache) * 4 / 5);
+    lower(&mut cache.files_max, shares.of(DiskCache) / 5 / CACHE_FILE_BYTES);
 
-    lower(&mut live.bytes_max, shares.of(MemoryConsumer::Live));
-    lower(&mut cache.transfer_bytes_max, shares.of(MemoryConsumer::DiskCache) * 4 / 5);
-    lower(&mut cache.files_max, shares.of(MemoryConsumer::DiskCache) / 5 / CACHE_FILE_BYTES);
-
-    // Sealing, merging and indexing run concurrently.
-    let building = shares.of(MemoryConsumer::Building) / 3;
+    // Sealing, rewriting and indexing run concurrently.
+    let building = shares.of(Pool(MemoryUse::Jobs)) / 3;
     if building < BUILDING_BYTES_MAX {
-        // The rows, plus the pack, segment and object built from them.
-        lower(&mut seal.body_bytes_max, building / 3);
-        lower(&mut seal.body_bytes_min, building / 6);
-        // Each merge input is held together with its part of the output, and with another copy of that in the
-        // object.
-        let joined = building / merge.fan_in.max(2) as u64;
-        lower(&mut merge.pack_bytes_max, joined / 3);
-        lower(&mut merge.segment_bytes_max, joined / 4);
-        lower(&mut merge.rebuild_chunks_max, building / CHUNK_BUILDING_BYTES);
+        lower(&mut seal.body_bytes_max, building / SealConfig::COPIES);
+        lower(&mut seal.body_bytes_min, building / SealConfig::COPIES / 2);
+        lower(&mut rewrite.bytes_max, building);
+        let input = building / merge.fan_in.max(2) as u64;
+        lower(&mut merge.pack_bytes_max, input / 3);
+        lower(&mut merge.segment_bytes_max, input / 4);
         lower(&mut embed.commit_patterns_max, building / VECTOR_BYTES);
     }
-
     // Indexing gets what the other two do not need.
-    let building = 2 * building.min(BUILDING_BYTES_MAX);
-    lower(&mut index.bytes_max, shares.of(MemoryConsumer::Building) - building);
-    let building = building + index.bytes_max;
+    let building = building.min(BUILDING_BYTES_MAX);
+    lower(&mut index.bytes_max, shares.of(Pool(MemoryUse::Jobs)) - 2 * building);
+    memory[MemoryUse::Seals] = building;
+    lower(&mut memory[MemoryUse::Jobs], (building + index.bytes_max).max(SHARE_BYTES_MIN));
 
-    let taken = live.bytes_max
-        + cache_bytes(cache)
-        + requests.bytes_max as u64
-        + 2 * ingest.memory_bytes_max as u64
-        + building;
-    let (mut cached, mut queries) = (shares.of(MemoryConsumer::Cache), shares.of(MemoryConsumer::Queries));
+    let mut cached = shares.of(Cache);
+    let spare = shares.bytes.saturating_sub(memory.total() + live.bytes_max + cache_bytes(cache) + cached);
     if roles.has(Role::Search) {
         // The cache and the queries share what the others leave unused.
-        let spare = shares.bytes.saturating_sub(taken + cached + queries);
-        let more = (spare / 3).min(QUERY_BYTES_AMPLE.saturating_sub(queries));
-        (cached, queries) = (cached + spare - more, queries + more);
+        let more = (spare / 6).min(QUERY_BYTES_AMPLE.saturating_sub(memory[MemoryUse::Results]));
+        memory[MemoryUse::Results] += more;
+        memory[MemoryUse::Leaves] += more;
+        cached += spare - 2 * more;
     } else if roles.has(Role::Gpu) {
         // The remainder is for indexes that are being loaded.
         cached = cached / 5 * 4;
@@ -137,10 +136,8 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     // A size that differs from the default was chosen deliberately, and is only lowered.
     let is_default = view.cache_bytes_max == IndexerConfig::default().view.cache_bytes_max;
     view.cache_bytes_max = if is_default { cached } else { cached.min(view.cache_bytes_max) };
-    let queries = queries.max(shares.bytes.saturating_sub(taken + cached));
-    // A response is in memory as entries, as a message and as bytes, and several are built concurrently.
-    lower(&mut view.result_bytes_max, queries / 5);
-    lower(&mut view.query_bytes_max, queries);
+    // A response is in memory both as entries and as bytes.
+    lower(&mut view.result_bytes_max, memory[MemoryUse::Results] * 9 / 20);
 }
 
 /// The memory that the disk cache may use.
@@ -154,14 +151,20 @@ const CACHE_FILE_BYTES: u64 = 384;
 /// Requests of this size are always accepted, however little memory there is, because collectors send them.
 const MESSAGE_BYTES_MIN: u64 = 8 << 20;
 
-/// The memory of a segment builder for each chunk.
-const CHUNK_BUILDING_BYTES: u64 = 1 << 20;
+/// The share of a use whose role is absent.
+const SHARE_BYTES_MIN: u64 = 1 << 20;
+
+/// Chunks may be this large however little memory there is.
+const CHUNK_BYTES_MIN: u64 = 4 << 20;
+
+/// More memory would not make id lookups faster.
+const LOOKUP_BYTES_AMPLE: u64 = 256 << 20;
 
 /// A 768-dimensional vector and its graph node.
 const VECTOR_BYTES: u64 = 4 << 10;
 
-/// Queries that have this much memory get none of what other components leave unused.
-const QUERY_BYTES_AMPLE: u64 = 3 << 30;
+/// Queries that have this much memory for results get none of what other components leave unused.
+const QUERY_BYTES_AMPLE: u64 = 1_600 << 20;
 
 /// With this much memory, a job's default limits need no lowering.
 const BUILDING_BYTES_MAX: u64 = 512 << 20;
@@ -189,14 +192,10 @@ mod tests {
 
     /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
-        let IndexerConfig { requests, ingest, seal, index, view, live, .. } = config;
-        let kept = view.cache_bytes_max + live.bytes_max;
-        kept + cache_bytes(&config.cache)
-            + view.query_bytes_max
-            + requests.bytes_max as u64
-            + 2 * ingest.memory_bytes_max as u64
-            + 3 * seal.body_bytes_max
-            + index.bytes_max
+        config.memory.total()
+            + config.view.cache_bytes_max
+            + config.live.bytes_max
+            + cache_bytes(&config.cache)
     }
 
     #[test]
@@ -212,17 +211,20 @@ mod tests {
     #[test]
     fn on_a_large_machine_only_the_cache_and_the_memory_for_queries_grow() {
         let (config, default) = (fitted("ingest,build,search,embed", 24 << 30), IndexerConfig::default());
-        let ViewConfig { query_bytes_max, result_bytes_max, cache_bytes_max, .. } = default.view;
+        let ViewConfig { result_bytes_max, cache_bytes_max, .. } = default.view;
         assert!(config.view.cache_bytes_max > 2 * cache_bytes_max, "{}", config.view.cache_bytes_max);
-        let view = ViewConfig { query_bytes_max, result_bytes_max, cache_bytes_max, ..config.view };
-        assert_eq!(format!("{:?}", IndexerConfig { view, ..config }), format!("{default:?}"));
-        assert!(config.view.query_bytes_max >= QUERY_BYTES_AMPLE);
+        let view = ViewConfig { result_bytes_max, cache_bytes_max, ..config.view };
+        assert_eq!(
+            format!("{:?}", IndexerConfig { view, memory: default.memory, ..config }),
+            format!("{default:?}")
+        );
+        assert!(config.memory[MemoryUse::Results] >= QUERY_BYTES_AMPLE);
     }
 
     #[test]
     fn absent_roles_leave_their_memory_to_others() {
         let (all, search) = (fitted("ingest,build,search,embed", 512 << 20), fitted("search", 512 << 20));
         assert!(search.view.cache_bytes_max > all.view.cache_bytes_max);
-        assert!(search.view.query_bytes_max > all.view.query_bytes_max);
+        assert!(search.memory[MemoryUse::Leaves] > all.memory[MemoryUse::Leaves]);
     }
 }

@@ -25,7 +25,8 @@ pub(super) fn text_of(value: &Value) -> String {
     if *value == Value::Float(0.0) { "0".to_owned() } else { value.to_string() }
 }
 
-/// Numbers by value, then other text. Missing values come last in both directions.
+/// In both directions, numbers come first, then other text and missing values. No generated value is a
+/// duration or a size.
 pub(super) fn compare(left: Option<&Value>, right: Option<&Value>, is_descending: bool) -> Ordering {
     let (Some(left), Some(right)) = (left, right) else { return left.is_none().cmp(&right.is_none()) };
     let order = match (left, right, number_of(left), number_of(right)) {
@@ -33,7 +34,7 @@ pub(super) fn compare(left: Option<&Value>, right: Option<&Value>, is_descending
         (Value::Int(left), Value::Int(right), ..) => left.cmp(right),
         (.., Some(left), Some(right)) => left.partial_cmp(&right).unwrap(),
         (.., None, None) => text_of(left).cmp(&text_of(right)),
-        (.., left, right) => left.is_none().cmp(&right.is_none()),
+        (.., left, right) => return left.is_none().cmp(&right.is_none()),
     };
     if is_descending { order.reverse() } else { order }
 }

@@ -248,8 +248,8 @@ pub enum Rejection {
     },
     /// Too many delete requests are not purged yet.
     #[error(
-        "failed to delete: too many earlier deletes are not purged yet; check siltstone delete status and \
-         retry later"
+        "the cluster has 10,000 deletes that are not purged yet, which is the limit; siltstone delete status \
+         shows their deadlines"
     )]
     TooManyDeletes,
     /// Compare-and-swap failure: the named index was created, changed or dropped concurrently.

@@ -4,7 +4,7 @@
 use super::aggregate::aggregate;
 use super::binary::{Value, join};
 use super::range::RangeState;
-use super::reduction::{reducers, reduction_of};
+use super::reduction::{has_series_of_range, reducers, reduction_of};
 use super::simplify::simplified;
 use super::{EvalError, Sample, SeriesReduction, Steps};
 use crate::entry::Entry;
@@ -112,6 +112,20 @@ impl MetricEvaluator {
     pub fn push_to(&mut self, range: usize, entry: &Entry) -> Result<(), EvalError> {
         self.ranges[range].push(entry)?;
         self.advance()
+    }
+
+    /// The approximate memory of the open windows.
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        self.ranges.iter().map(RangeState::memory_bytes).sum()
+    }
+
+    /// The number of series of the only range aggregation beyond which the query fails, if that is known.
+    #[must_use]
+    pub fn series_max(&self) -> Option<usize> {
+        let has_own_series = self.ranges().all(|range| range.op != RangeOp::Absent);
+        (has_own_series && has_series_of_range(&self.metric) && !self.limits.truncates)
+            .then_some(self.limits.series_max)
     }
 
     /// Returns the reduction that an engine must apply to the samples that it gives to a range aggregation.

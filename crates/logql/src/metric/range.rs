@@ -30,15 +30,29 @@ pub(super) struct RangeState {
     ready: VecDeque<Vec<Sample>>,
     /// The number of buckets, values and samples held.
     held: usize,
+    /// The memory of the series and their buckets.
+    series_bytes: usize,
 }
 
 impl RangeState {
     pub(super) fn new(aggregation: RangeAggregation, steps: Steps) -> Self {
-        Self { aggregation, steps, next: 0, series: BTreeMap::new(), ready: VecDeque::new(), held: 0 }
+        Self {
+            aggregation,
+            steps,
+            next: 0,
+            series: BTreeMap::new(),
+            ready: VecDeque::new(),
+            held: 0,
+            series_bytes: 0,
+        }
     }
 
     pub(super) const fn held(&self) -> usize {
         self.held
+    }
+
+    pub(super) const fn memory_bytes(&self) -> usize {
+        self.series_bytes + self.held * size_of::<Sample>()
     }
 
     /// Whether the result of the next step is available.
@@ -64,7 +78,10 @@ impl RangeState {
         let Some((labels, value)) = self.aggregation.sample(entry)? else { return Ok(()) };
         let (op, time_ns) =
             (self.aggregation.op, entry.timestamp_ns.saturating_add(self.aggregation.offset_ns));
-        let buckets = self.series.entry(Arc::new(labels)).or_default();
+        let buckets = self.series.entry(Arc::new(labels)).or_insert_with_key(|labels| {
+            self.series_bytes += series_bytes(labels);
+            VecDeque::new()
+        });
         self.held += usize::from(op == RangeOp::Quantile);
         match buckets.back_mut() {
             Some(last) if last.first_step >= first_step && last.last_step >= last_step => {
@@ -77,6 +94,7 @@ impl RangeState {
                     summary: Summary::new(time_ns, value, op),
                 });
                 self.held += 1;
+                self.series_bytes += size_of::<Bucket>();
             }
         }
         Ok(())
@@ -117,6 +135,7 @@ impl RangeState {
             self.series.retain(|labels, buckets| {
                 while let Some(over) = buckets.pop_front_if(|bucket| bucket.last_step < step) {
                     *held -= 1 + over.summary.held();
+                    self.series_bytes -= size_of::<Bucket>();
                 }
                 let mut summaries = buckets.iter().map(|bucket| &bucket.summary);
                 if let Some(first) = summaries.next() {
@@ -126,6 +145,9 @@ impl RangeState {
                         all.value(op, quantile, end_ns, range_ns)
                             .map(|value| Sample { labels: Arc::clone(labels), value }),
                     );
+                }
+                if buckets.is_empty() {
+                    self.series_bytes -= series_bytes(labels);
                 }
                 !buckets.is_empty()
             });
@@ -145,6 +167,11 @@ impl RangeState {
         self.ready.push_back(samples);
         self.next += 1;
     }
+}
+
+/// A queue has room for at least four buckets.
+fn series_bytes(labels: &Labels) -> usize {
+    labels.memory_bytes() + 4 * size_of::<Bucket>()
 }
 
 impl RangeAggregation {

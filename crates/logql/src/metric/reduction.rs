@@ -31,8 +31,9 @@ pub(super) fn reducers(metric: &mut Metric) -> Vec<Option<&mut VectorAggregation
     }
 }
 
-pub(super) fn reduction_of(aggregation: &VectorAggregation) -> Option<SeriesReduction> {
-    let is_unchanged = match &*aggregation.of {
+/// Whether an expression returns the series of a range aggregation unchanged.
+pub(super) fn has_series_of_range(metric: &Metric) -> bool {
+    match metric {
         Metric::Range(_) => true,
         // Each group has exactly one series.
         Metric::Aggregation(inner) => {
@@ -41,9 +42,12 @@ pub(super) fn reduction_of(aggregation: &VectorAggregation) -> Option<SeriesRedu
                 && matches!(&*inner.of, Metric::Range(range) if range.grouping == inner.grouping)
         }
         _ => false,
-    };
+    }
+}
+
+pub(super) fn reduction_of(aggregation: &VectorAggregation) -> Option<SeriesReduction> {
     match aggregation.op {
-        _ if !is_unchanged || aggregation.grouping.is_some() => None,
+        _ if !has_series_of_range(&aggregation.of) || aggregation.grouping.is_some() => None,
         VectorOp::Topk => Some(SeriesReduction::Top(aggregation.count)),
         VectorOp::Bottomk => Some(SeriesReduction::Bottom(aggregation.count)),
         VectorOp::Count => Some(SeriesReduction::Count),

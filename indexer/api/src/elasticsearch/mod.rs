@@ -8,6 +8,8 @@ mod request;
 
 pub(super) use handshake::handle_client_handshake;
 
+use crate::decoded_size::of_json_lines;
+use crate::meter::{BodyMemory, reserve_decoded};
 use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, unpacked};
 use crate::tenant::{WriteOrigin, tenant_of};
 use axum::extract::{DefaultBodyLimit, Path, Request, State};
@@ -68,7 +70,7 @@ async fn write(
     request: Request,
 ) -> Result<Vec<BulkItem>, RequestFailure> {
     let caller = otlp.identify(headers).await?;
-    let origin = WriteOrigin { tenant: tenant_of(headers)?, digest: None };
+    let origin = WriteOrigin { tenant: tenant_of(headers)?, retries_entries: true, ..WriteOrigin::default() };
     // A web page can make a browser post other types to a server on loopback that requires no token.
     let content_type = header_text(headers, header::CONTENT_TYPE.as_str());
     if !content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().ends_with("json") {
@@ -76,26 +78,30 @@ async fn write(
             "unsupported content-type {content_type:?}: send application/x-ndjson"
         )));
     }
+    let memory = BodyMemory::of(request.extensions());
     let body = unpacked(
         header_text(headers, header::CONTENT_ENCODING.as_str()),
-        read_body(request).await?,
+        read_body(request, otlp.bytes_max).await?,
         otlp.bytes_max,
     )?;
+    let bytes = of_json_lines(&body);
+    let mut memory = reserve_decoded(&otlp.ingest, memory, &body, bytes, bytes).await?;
     let BulkRequest { mut items, mut arrivals, positions } =
-        BulkRequest::parse(&body, index, otlp.clock.now_ns())?;
+        BulkRequest::parse(&body, index, otlp.clock.now_ns(), &mut memory)?;
     drop(body);
     // Tenants can share a namespace, and must not replace each other's documents. A tenant's name cannot
     // contain the separator.
     for arrival in arrivals.iter_mut().filter(|arrival| !arrival.id.is_empty() && !origin.tenant.is_empty()) {
         arrival.id = format!("{}|{}", origin.tenant, arrival.id);
     }
-    for rejected in otlp.write(&caller, headers, origin, arrivals).await? {
+    for rejected in otlp.write(&caller, headers, origin, arrivals, memory).await? {
         let (status, kind) = match rejected.reason {
             RejectReason::NotAllowed(_) | RejectReason::ReplaceNotAllowed(_) => {
                 (StatusCode::FORBIDDEN, "security_exception")
             }
             // This ends with the upgrade, so the sender should keep the document.
             RejectReason::IdUnsupported => (StatusCode::SERVICE_UNAVAILABLE, rejected.reason.code()),
+            RejectReason::Limited(_) => (StatusCode::TOO_MANY_REQUESTS, "es_rejected_execution_exception"),
             _ => (StatusCode::BAD_REQUEST, rejected.reason.code()),
         };
         if let Some(item) = positions.get(rejected.index).and_then(|position| items.get_mut(*position)) {

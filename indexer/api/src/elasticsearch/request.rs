@@ -5,7 +5,7 @@ use crate::otlp::RequestFailure;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
-use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
+use siltstone_ingest::{IncomingEntry, WriteMemory};
 
 /// The attribute that stores the name of a document's index.
 const INDEX_ATTRIBUTE: &str = "elasticsearch.index";
@@ -13,7 +13,7 @@ const INDEX_ATTRIBUTE: &str = "elasticsearch.index";
 /// Elasticsearch's limit. Every item gets a copy of the name.
 const INDEX_BYTES_MAX: usize = 255;
 
-/// The approximate memory of an item, its entry and its result, without their text.
+/// The approximate memory of an item and its result, without their text and their entry.
 const ITEM_BYTES: usize = 512;
 
 /// An action line, or the result of that action.
@@ -86,8 +86,13 @@ pub(super) struct BulkRequest {
 impl BulkRequest {
     /// An invalid document fails only its item. An invalid action fails the request, because the following
     /// lines can no longer be paired.
-    pub(super) fn parse(body: &[u8], default_index: &str, now_ns: i64) -> Result<Self, RequestFailure> {
-        let (mut request, mut bytes) = (Self::default(), 0_usize);
+    pub(super) fn parse(
+        body: &[u8],
+        default_index: &str,
+        now_ns: i64,
+        memory: &mut WriteMemory,
+    ) -> Result<Self, RequestFailure> {
+        let mut request = Self::default();
         let mut lines = body.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).zip(1_usize..);
         while let Some((line, number)) = lines.find(|(line, _)| !line.is_empty()) {
             let invalid = |reason: &str| {
@@ -118,10 +123,11 @@ impl BulkRequest {
                 .map(|id| id.as_str().map_or_else(|| id.to_string(), str::to_owned))
                 .filter(|id| !id.is_empty());
             let arrival = arrival_of(document, &index, id.as_deref(), now_ns);
-            bytes += ITEM_BYTES + 2 * index.len() + arrival.as_ref().map_or(0, bytes_of);
-            if bytes > REQUEST_BYTES_MAX {
-                return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX }.into());
-            }
+            memory.add(
+                ITEM_BYTES
+                    + 2 * index.len()
+                    + arrival.as_ref().map_or(0, |arrival| arrival.entry.memory_bytes()),
+            )?;
             let mut item = item_of(ItemResult {
                 index,
                 id,
@@ -157,27 +163,23 @@ fn arrival_of(
     if !index.is_empty() {
         entry.attributes.push((INDEX_ATTRIBUTE.to_owned(), Value::Str(index.to_owned())));
     }
-    // Ids are unique only within an index, whose name cannot contain a slash.
-    Ok(IncomingEntry {
-        entry,
-        observed_ns: None,
-        id: id.map(|id| format!("{index}/{id}")).unwrap_or_default(),
-    })
-}
-
-fn bytes_of(arrival: &IncomingEntry) -> usize {
-    let text = |value: &Value| if let Value::Str(text) = value { text.len() } else { 0 };
-    let attributes = arrival
-        .entry
-        .attributes
-        .iter()
-        .map(|attribute| size_of_val(attribute) + attribute.0.len() + text(&attribute.1));
-    arrival.entry.body.len() + attributes.sum::<usize>()
+    // Ids are unique only within an index. Elasticsearch forbids the separators in its name; unescaped, they
+    // would reach the ids of other indexes and tenants.
+    let id = id.map(|id| format!("{}/{id}", index.replace('/', "%2F").replace('|', "%7C")));
+    Ok(IncomingEntry { entry, observed_ns: None, id: id.unwrap_or_default() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use siltstone_ingest::REQUEST_BYTES_MAX;
+
+    #[test]
+    fn separators_in_an_index_name_do_not_reach_other_ids() {
+        let id = |index, id| arrival_of(Some(b"{}"), index, Some(id), 0).unwrap().id;
+        assert_ne!(id("a/b", "c"), id("a", "b/c"));
+        assert_ne!(id("eu|logs", "1"), format!("eu|{}", id("logs", "1")));
+    }
     use proptest::prelude::*;
 
     const BODY: &str = concat!(
@@ -190,7 +192,8 @@ mod tests {
 
     #[test]
     fn every_action_has_a_result_and_only_valid_documents_become_entries() {
-        let request = BulkRequest::parse(BODY.as_bytes(), "logs", 0).expect("a request");
+        let request =
+            BulkRequest::parse(BODY.as_bytes(), "logs", 0, &mut WriteMemory::default()).expect("a request");
         assert_eq!(
             request.items.iter().map(BulkItem::has_failed).collect::<Vec<_>>(),
             [false, true, true, true, false]
@@ -210,16 +213,21 @@ mod tests {
 
     #[test]
     fn a_request_whose_lines_cannot_be_paired_or_held_is_rejected() {
-        let reason = |body: &str| BulkRequest::parse(body.as_bytes(), "logs", 0).expect_err(body).reason();
+        let reason = |body: &str| {
+            BulkRequest::parse(body.as_bytes(), "logs", 0, &mut WriteMemory::default())
+                .expect_err(body)
+                .reason()
+        };
         for body in
             ["{\"message\":\"no action\"}\n{}\n", "{\"index\":{}}\n", "{\"index\":{}}\n\n{}\n", "text\n"]
         {
             assert_eq!(reason(body), Some("request_malformed"), "{body}");
         }
         let many = "{\"delete\":{}}\n".repeat(REQUEST_BYTES_MAX / (ITEM_BYTES + 2 * INDEX_BYTES_MAX) + 1);
-        let failure = BulkRequest::parse(many.as_bytes(), &"i".repeat(INDEX_BYTES_MAX), 0)
-            .map(|_| ())
-            .expect_err("too many");
+        let failure =
+            BulkRequest::parse(many.as_bytes(), &"i".repeat(INDEX_BYTES_MAX), 0, &mut WriteMemory::default())
+                .map(|_| ())
+                .expect_err("too many");
         assert_eq!(failure.reason(), Some("request_too_large"));
     }
 
@@ -231,7 +239,7 @@ mod tests {
         ) {
             let (mut body, at) = (BODY.as_bytes().to_vec(), at.index(BODY.len()));
             body.splice(at..=at, noise);
-            let _ = BulkRequest::parse(&body, "", 0);
+            let _ = BulkRequest::parse(&body, "", 0, &mut WriteMemory::default());
         }
     }
 }

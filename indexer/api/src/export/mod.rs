@@ -26,7 +26,7 @@ use siltstone_search::query::{FoundRow, Order};
 use std::sync::Arc;
 use tonic::Status;
 
-/// The maximum data in one message. Parts are about half of this, but escaping can make a single row larger
+/// The maximum data in one message. Parts are smaller, but escaping can make a single row larger
 /// than a client accepts.
 const DATA_BYTES_MAX: usize = 2 << 20;
 

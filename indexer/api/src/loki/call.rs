@@ -16,6 +16,9 @@ use siltstone_logql::{LogQuery, Query, Selector, StreamForm, TextTest, parse_at,
 use siltstone_search::logql::{LogQlEngine, LogQlOptions};
 use std::collections::BTreeSet;
 
+/// The body limit of routes that set none, which is axum's.
+const FORM_BYTES_MAX: usize = 2 << 20;
+
 /// The label that holds an entry's namespace.
 pub(super) const NAMESPACE: &str = "namespace";
 
@@ -43,7 +46,7 @@ impl LokiRequest {
         // Authenticate before reading the body.
         let caller = AuthenticatedCaller::new(loki.authenticator.as_ref(), &credentials_of(&headers)).await?;
         let form = if method == Method::POST || method == Method::PUT {
-            read_body(request).await.map_err(LokiError::Body)?
+            read_body(request, FORM_BYTES_MAX).await.map_err(LokiError::Body)?
         } else {
             Bytes::new()
         };

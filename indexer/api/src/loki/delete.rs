@@ -55,18 +55,20 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
     Ok((StatusCode::NO_CONTENT, [("x-delete-request-id", ids.join(","))]).into_response())
 }
 
-/// `GET`: lists the deletes of the namespaces that the tenant header names, or of all namespaces that the
-/// caller may administer or delete in.
+/// `GET`: lists the deletes of the namespaces that the caller may administer or delete in. A tenant that is
+/// one of them restricts the list to it. Other tenants cannot, because a delete does not record its tenant.
 pub(super) async fn list(State(loki): State<Loki>, call: LokiRequest) -> LokiResult<Vec<Value>> {
-    let (manifest, mut deletes) = (loki.metadata.manifest(), Vec::new());
-    let mut tenants =
-        call.tenants().map_or_else(|| vec![None], |tenants| tenants.into_iter().map(Some).collect());
-    tenants.sort_unstable();
-    tenants.dedup();
-    for tenant in tenants {
-        let (administers, may_delete) = status_scopes(&call.caller, tenant.as_deref(), &manifest).await?;
-        deletes.extend(loki.engine.delete_status(&administers, &may_delete, tenant.as_deref())?);
+    let (manifest, tenants) = (loki.metadata.manifest(), call.tenants().unwrap_or_default());
+    let (administers, may_delete) = status_scopes(&call.caller, None, &manifest).await?;
+    let mut deletes = loki.engine.delete_status(&administers, &may_delete, None)?;
+    let mut are_namespaces = !tenants.is_empty();
+    for tenant in &tenants {
+        let (administers, may_delete) = status_scopes(&call.caller, Some(tenant), &manifest).await?;
+        let exists = manifest.names.contains_key(tenant.as_str())
+            || deletes.iter().any(|delete| delete.namespace == *tenant);
+        are_namespaces &= exists && (administers.may_administer(tenant) || may_delete.may_delete(tenant));
     }
+    deletes.retain(|delete| !are_namespaces || tenants.contains(&delete.namespace));
     deletes.sort_by_key(|delete| delete.requested_at_ms);
     Ok(Json(deletes.iter().map(json_of).collect()))
 }

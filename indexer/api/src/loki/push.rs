@@ -4,7 +4,9 @@
 //! its own, Apache-2.0.
 
 use super::streams::{Pairs, PushedLine, PushedStream, arrivals_of};
+use crate::decoded_size::{self, LOKI_PUSH};
 use crate::flatten::flattened;
+use crate::meter::{BodyMemory, reserve_decoded};
 use crate::otlp::{OtlpReceiver, RequestFailure, header_text, read_body, reasons_of, unpacked};
 use crate::tenant::{WriteOrigin, tenant_of};
 use axum::body::Bytes;
@@ -14,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
-use siltstone_ingest::RejectedEntry;
+use siltstone_ingest::{IncomingEntry, RejectedEntry};
 use siltstone_logql::{TextTest, parse_selector};
 
 /// `logproto.PushRequest`.
@@ -122,10 +124,25 @@ async fn take(
 ) -> Result<(usize, Vec<RejectedEntry>), RequestFailure> {
     let caller = otlp.identify(headers).await?;
     let tenant = tenant_of(headers)?;
-    let (encoding, body) = decompressed(headers, read_body(request).await?, otlp.bytes_max)?;
+    let memory = BodyMemory::of(request.extensions());
+    let (encoding, body) = decompressed(headers, read_body(request, otlp.bytes_max).await?, otlp.bytes_max)?;
+    let bytes = match encoding {
+        PushEncoding::Protobuf => LOKI_PUSH.of(&body),
+        PushEncoding::Json => decoded_size::of_json(&body),
+    };
+    // The copies of a stream's labels typically take as much as its lines.
+    let mut memory = reserve_decoded(&otlp.ingest, memory, &body, bytes, bytes).await?;
     let origin = WriteOrigin::of_loki(tenant, &body);
-    let arrivals = arrivals_of(streams_of(encoding, body)?, otlp.clock.now_ns())?;
-    Ok((arrivals.len(), otlp.write(&caller, headers, origin, arrivals).await?))
+    let streams = streams_of(encoding, body)?;
+    // In JSON, a line is an array, whose share does not cover an entry.
+    if matches!(encoding, PushEncoding::Json) {
+        memory.add(streams.iter().map(|stream| stream.lines.len() * 2 * size_of::<IncomingEntry>()).sum())?;
+    }
+    let arrivals = arrivals_of(streams, otlp.clock.now_ns(), &mut memory)?;
+    let count = arrivals.len();
+    let rejections = otlp.write(&caller, headers, origin, arrivals, memory).await?;
+    otlp.ingest.count_limited_as_dropped(&rejections);
+    Ok((count, rejections))
 }
 
 #[derive(Clone, Copy)]

@@ -8,7 +8,7 @@
 //! parameters".
 
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
+use siltstone_ingest::{IncomingEntry, IngestError, WriteMemory};
 
 /// The attribute that lists a stream's label names, sorted and separated by commas.
 const LABELS: &str = "loki.labels";
@@ -68,21 +68,16 @@ pub(super) struct PushedLine {
 /// Converts every line of a request, in order. The namespace of a stream without such a label stays empty.
 ///
 /// # Errors
-/// [`IngestError::TooLarge`] if copying the labels to every line would use too much memory.
+/// [`IngestError`] if copying the labels to every line would use too much memory.
 pub(super) fn arrivals_of(
     streams: Vec<PushedStream>,
     now_ns: i64,
+    memory: &mut WriteMemory,
 ) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
-    let mut bytes = 0_usize;
     for PushedStream { labels, lines } in streams {
         let (shared, names) = shared_of(labels);
-        let text: usize = shared.attributes.iter().map(|(name, value)| name.len() + text_len(value)).sum();
-        bytes = bytes
-            .saturating_add((text + size_of_val(shared.attributes.as_slice())).saturating_mul(lines.len()));
-        if bytes > REQUEST_BYTES_MAX {
-            return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX });
-        }
+        memory.add((shared.memory_bytes() - size_of::<Entry>()).saturating_mul(lines.len()))?;
         arrivals.extend(
             lines.into_iter().map(|line| IncomingEntry::from(entry_of(&shared, &names, line, now_ns))),
         );
@@ -101,10 +96,6 @@ pub fn entry_of_loki_export(
 ) -> Entry {
     let (shared, names) = shared_of(labels);
     entry_of(&shared, &names, PushedLine { timestamp_ns, text, metadata }, now_ns)
-}
-
-fn text_len(value: &Value) -> usize {
-    if let Value::Str(text) = value { text.len() } else { 0 }
 }
 
 /// Returns the fields shared by all entries of a stream, and the sorted names of its labels.
@@ -186,10 +177,14 @@ mod tests {
 
     fn one(labels: &[(&str, &str)], text: &str, metadata: &[(&str, &str)]) -> Entry {
         let line = PushedLine { timestamp_ns: Some(NOW_NS), text: text.into(), metadata: pairs(metadata) };
-        arrivals_of(vec![PushedStream { labels: pairs(labels), lines: vec![line] }], NOW_NS)
-            .expect("one line")
-            .remove(0)
-            .entry
+        arrivals_of(
+            vec![PushedStream { labels: pairs(labels), lines: vec![line] }],
+            NOW_NS,
+            &mut WriteMemory::default(),
+        )
+        .expect("one line")
+        .remove(0)
+        .entry
     }
 
     fn attribute<'a>(entry: &'a Entry, name: &str) -> Option<&'a str> {
@@ -269,6 +264,9 @@ mod tests {
     fn excessive_label_expansion_is_rejected_before_allocation() {
         let lines = vec![PushedLine::default(); 100_000];
         let stream = PushedStream { labels: vec![("long".to_owned(), "x".repeat(10_000))], lines };
-        assert!(matches!(arrivals_of(vec![stream], NOW_NS), Err(IngestError::TooLarge { .. })));
+        assert!(matches!(
+            arrivals_of(vec![stream], NOW_NS, &mut WriteMemory::default()),
+            Err(IngestError::TooLarge { .. })
+        ));
     }
 }

@@ -77,9 +77,9 @@ pub(super) async fn tail(State(loki): State<Loki>, mut request: Request) -> Resu
             .filter(|name| is_namespace_name(name) && may_mean(&query.selector, name))
             .cloned(),
     );
-    let mut readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
+    let readable: Vec<String> = meant.iter().filter(|name| scope.may_read(name)).cloned().collect();
     if let Some(tenants) = &tenants {
-        readable = loki.logql.tenant_namespaces(&scope, tenants, readable).await?;
+        loki.logql.check_tenants(&scope, tenants).await?;
     }
     // If no namespace is readable, pass them all, so that the error names one.
     let namespaces: Vec<String> =

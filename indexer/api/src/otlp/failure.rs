@@ -228,9 +228,9 @@ impl From<AuthError> for RequestFailure {
 impl From<IngestError> for RequestFailure {
     fn from(error: IngestError) -> Self {
         match error {
-            IngestError::TooLarge { .. } | IngestError::TooManyNamespaces { .. } => {
-                Self::too_large(error.to_string())
-            }
+            IngestError::TooLarge { .. }
+            | IngestError::TooMuchMemory { .. }
+            | IngestError::TooManyNamespaces { .. } => Self::too_large(error.to_string()),
             IngestError::Limited(error) => Self::limited(error.to_string(), error.retry_after()),
             error => Self::of_kind(error.kind(), error.to_string()),
         }

@@ -2,10 +2,10 @@
 //! of the request, and errors are a `google.rpc.Status`. The same endpoint is served under `/otlp` for
 //! senders configured for Loki.
 
+use super::OtlpReceiver;
 use super::decompress::unpacked;
 use super::failure::{Encoding, RequestFailure};
-use super::{OtlpReceiver, json, protobuf};
-use crate::meter::{OUT_OF_REQUEST_MEMORY, is_out_of_request_memory};
+use crate::meter::{BodyMemory, is_out_of_request_memory};
 use crate::tenant::{WriteOrigin, tenant_of};
 use axum::Router;
 use axum::body::Bytes;
@@ -13,9 +13,9 @@ use axum::extract::{DefaultBodyLimit, FromRequest, Request, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use opentelemetry_proto::tonic::collector::logs::v1::ExportLogsServiceRequest;
 use prost::Message;
 use siltstone_core::ErrorKind;
+use siltstone_ingest::IngestError;
 use siltstone_runtime::roles::RoleError;
 use std::time::Duration;
 
@@ -94,10 +94,14 @@ async fn take(
 ) -> Result<Response, RequestFailure> {
     let caller = otlp.identify(headers).await?;
     let tenant = (request.uri().path() == LOKI_PATH).then(|| tenant_of(headers)).transpose()?;
-    let body =
-        unpacked(text(headers, header::CONTENT_ENCODING.as_str()), read(request).await?, otlp.bytes_max)?;
+    let memory = BodyMemory::of(request.extensions());
+    let body = unpacked(
+        text(headers, header::CONTENT_ENCODING.as_str()),
+        read(request, otlp.bytes_max).await?,
+        otlp.bytes_max,
+    )?;
     let origin = tenant.map(|tenant| WriteOrigin::of_loki(tenant, &body)).unwrap_or_default();
-    let response = otlp.take(&caller, headers, origin, decoded(encoding, body)?).await?;
+    let response = otlp.take(&caller, headers, origin, (encoding, body, memory)).await?;
     Ok(match encoding {
         Encoding::Protobuf => {
             ([(header::CONTENT_TYPE, "application/x-protobuf")], response.encode_to_vec()).into_response()
@@ -106,15 +110,17 @@ async fn take(
     })
 }
 
-/// Reads the whole body of an authenticated request.
-pub(crate) async fn read(request: Request) -> Result<Bytes, RequestFailure> {
+/// Reads the whole body of an authenticated request. Its route limits it to `bytes_max`.
+pub(crate) async fn read(request: Request, bytes_max: usize) -> Result<Bytes, RequestFailure> {
     match tokio::time::timeout(BODY_WAIT, Bytes::from_request(request, &())).await {
         Ok(Ok(body)) => Ok(body),
         Ok(Err(rejection)) if is_out_of_request_memory(&rejection) => {
-            Err(RequestFailure::unavailable(OUT_OF_REQUEST_MEMORY.to_owned()))
+            Err(RequestFailure::unavailable(IngestError::Busy.to_string()))
         }
         Ok(Err(rejection)) if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE => {
-            Err(RequestFailure::too_large(rejection.body_text()))
+            Err(RequestFailure::too_large(format!(
+                "failed to read the body: it has more than {bytes_max} bytes; send smaller requests"
+            )))
         }
         // The body was cut off.
         Ok(Err(rejection)) => Err(RequestFailure::unavailable(rejection.body_text())),
@@ -140,14 +146,4 @@ fn encoding_of(headers: &HeaderMap) -> Result<Encoding, RequestFailure> {
             "unsupported content-type {content_type:?}: send application/x-protobuf or application/json"
         ))),
     }
-}
-
-fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, RequestFailure> {
-    let (name, decoded) = match encoding {
-        Encoding::Protobuf => ("protobuf", protobuf::request_of(body).map_err(|error| error.to_string())),
-        Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
-    };
-    decoded.map_err(|error| {
-        RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}"))
-    })
 }

@@ -14,7 +14,7 @@ use super::value::{body_of, flattened, hex};
 use opentelemetry_proto::tonic::common::v1::{InstrumentationScope, KeyValue};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs};
 use siltstone_core::{Entry, Severity, Value};
-use siltstone_ingest::{IncomingEntry, IngestError, REQUEST_BYTES_MAX};
+use siltstone_ingest::{IncomingEntry, IngestError, WriteMemory};
 use siltstone_line::complete_entry;
 use siltstone_line::timestamp::in_nanoseconds;
 
@@ -52,9 +52,9 @@ pub(super) fn arrivals_of(
     resources: Vec<ResourceLogs>,
     mapping: OtlpMapping,
     now_ns: i64,
+    memory: &mut WriteMemory,
 ) -> Result<Vec<IncomingEntry>, IngestError> {
     let mut arrivals = Vec::new();
-    let mut bytes = 0_usize;
     for ResourceLogs { resource, scope_logs, .. } in resources {
         let mut of_resource = RecordTags::default();
         of_resource.add(resource.map(|resource| resource.attributes).unwrap_or_default());
@@ -62,10 +62,7 @@ pub(super) fn arrivals_of(
         for scope in scope_logs {
             let mut shared = of_resource.clone();
             shared.attributes.extend(scope.scope.map(scope_attributes).unwrap_or_default());
-            bytes = bytes.saturating_add(shared.bytes().saturating_mul(scope.log_records.len()));
-            if bytes > REQUEST_BYTES_MAX {
-                return Err(IngestError::TooLarge { bytes, bytes_max: REQUEST_BYTES_MAX });
-            }
+            memory.add(shared.bytes().saturating_mul(scope.log_records.len()))?;
             arrivals.extend(
                 scope.log_records.into_iter().map(|record| arrival(record, shared.clone(), mapping, now_ns)),
             );

@@ -25,7 +25,7 @@ fn request(attributes: Vec<KeyValue>, records: Vec<LogRecord>) -> Vec<ResourceLo
 }
 
 fn all(resources: Vec<ResourceLogs>) -> Vec<IncomingEntry> {
-    arrivals_of(resources, OtlpMapping::default(), NOW_NS).expect("they are few")
+    arrivals_of(resources, OtlpMapping::default(), NOW_NS, &mut WriteMemory::default()).expect("they are few")
 }
 
 fn one(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
@@ -34,7 +34,10 @@ fn one(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
 
 fn qualified(attributes: Vec<KeyValue>, record: LogRecord) -> Entry {
     let mapping = OtlpMapping { qualify_with_cluster: true };
-    arrivals_of(request(attributes, vec![record]), mapping, NOW_NS).expect("one record").remove(0).entry
+    arrivals_of(request(attributes, vec![record]), mapping, NOW_NS, &mut WriteMemory::default())
+        .expect("one record")
+        .remove(0)
+        .entry
 }
 
 fn attribute(entry: &Entry, name: &str) -> Option<String> {
@@ -110,9 +113,13 @@ fn records_supply_tags_missing_from_resource() {
 #[test]
 fn excessive_shared_data_is_rejected_before_allocation() {
     let resource = vec![pair("k8s.namespace.name", text("shop")), pair("config", text(&"x".repeat(1 << 20)))];
-    let error =
-        arrivals_of(request(resource, vec![LogRecord::default(); 1_000]), OtlpMapping::default(), NOW_NS)
-            .expect_err("a gigabyte");
+    let error = arrivals_of(
+        request(resource, vec![LogRecord::default(); 1_000]),
+        OtlpMapping::default(),
+        NOW_NS,
+        &mut WriteMemory::default(),
+    )
+    .expect_err("a gigabyte");
     assert!(matches!(error, IngestError::TooLarge { .. }), "{error}");
 }
 

@@ -4,6 +4,7 @@
 //! "Failures".
 
 mod decompress;
+mod deferred;
 mod failure;
 mod grpc;
 mod http;
@@ -13,6 +14,7 @@ mod protobuf;
 mod value;
 
 pub(super) use decompress::unpacked;
+pub(super) use deferred::QueuedRequest;
 pub(super) use failure::RequestFailure;
 pub(super) use grpc::OtlpService;
 pub(super) use http::{
@@ -24,20 +26,32 @@ use super::caller::{AuthenticatedCaller, credentials_of};
 use super::owners::assign_to_previous_owners;
 use super::rejection_log::{RejectionLog, agent_of};
 use super::tenant::{NamespacePolicy, WriteOrigin};
+use crate::decoded_size::{self, OTLP_EXPORT};
+use crate::meter::{BodyMemory, reserve_decoded};
 use axum::http::HeaderMap;
+use bytes::Bytes;
+use deferred::DeferredRequests;
+use failure::Encoding;
 use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{
     ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse,
 };
 use siltstone_access::{AccessTarget, AuthError, Authenticator};
-use siltstone_ingest::{IncomingEntry, Ingest, RejectReason, RejectedEntry};
+use siltstone_core::Principal;
+use siltstone_ingest::{
+    IncomingEntry, Ingest, LimitError, RejectReason, RejectedEntry, WriteMemory, WriteOptions, WriteReceipt,
+};
 use siltstone_metadata_client::MetadataClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The maximum number of reasons in a response, each with an example. The count of rejected records is always
 /// exact.
 const REASONS_MAX: usize = 5;
+
+/// The longest delay for a deferred request.
+const DEFER_MAX: Duration = Duration::from_secs(30);
 
 /// The state shared by the handlers of OTLP, Loki's push and `_bulk`.
 #[derive(Clone)]
@@ -49,6 +63,7 @@ pub(super) struct OtlpReceiver {
     pub(super) namespaces: NamespacePolicy,
     pub(super) clock: Arc<dyn siltstone_core::Clock>,
     pub(super) rejections: RejectionLog,
+    pub(super) deferred: Arc<DeferredRequests>,
     /// The maximum size of a request, both compressed and decompressed.
     pub(super) bytes_max: usize,
 }
@@ -64,19 +79,29 @@ impl OtlpReceiver {
         caller: &AuthenticatedCaller,
         headers: &HeaderMap,
         origin: WriteOrigin,
-        request: ExportLogsServiceRequest,
+        (encoding, body, memory): (Encoding, Bytes, Option<BodyMemory>),
     ) -> Result<ExportLogsServiceResponse, RequestFailure> {
-        let arrivals = arrivals_of(request.resource_logs, self.mapping, self.ingest.now_ns())?;
-        Ok(response_of(&self.write(caller, headers, origin, arrivals).await?))
+        let bytes = match encoding {
+            Encoding::Protobuf => OTLP_EXPORT.of(&body),
+            Encoding::Json => decoded_size::of_json(&body),
+        };
+        // The copies of a resource's attributes typically take as much as its records.
+        let mut memory = reserve_decoded(&self.ingest, memory, &body, bytes, bytes).await?;
+        let resources = decoded(encoding, body)?.resource_logs;
+        let arrivals = arrivals_of(resources, self.mapping, self.ingest.now_ns(), &mut memory)?;
+        let rejections = self.write(caller, headers, origin, arrivals, memory).await?;
+        self.ingest.count_limited_as_dropped(&rejections);
+        Ok(response_of(&rejections))
     }
 
-    /// Writes entries and returns the rejected ones.
+    /// Writes entries and returns the rejected ones. Fails if the sender should retry the request.
     pub(super) async fn write(
         &self,
         caller: &AuthenticatedCaller,
         headers: &HeaderMap,
         origin: WriteOrigin,
         mut arrivals: Vec<IncomingEntry>,
+        memory: WriteMemory,
     ) -> Result<Vec<RejectedEntry>, RequestFailure> {
         arrivals.iter_mut().for_each(|arrival| self.namespaces.assign(&mut arrival.entry, &origin.tenant));
         // Entries without a namespace need no permission check, because they are rejected.
@@ -89,15 +114,34 @@ impl OtlpReceiver {
         let scope = caller.write_scope(AccessTarget::Namespaces(&names)).await?;
         assign_to_previous_owners(&self.metadata.manifest(), &scope, &names, &mut arrivals);
         let permissions = caller.write_permissions(scope, &arrivals).await?;
+        let principal = permissions.writes.principal();
+        if let Some(left) =
+            origin.queued.and_then(|request| self.deferred.left(&principal.0, request, self.clock.now_ms()))
+        {
+            arrivals.retain(|arrival| left.contains(&arrival.entry.namespace));
+        }
         let count = arrivals.len();
         // Without timestamps, equal requests can be different events.
         let has_times =
             arrivals.iter().all(|arrival| arrival.entry.timestamp_ns.or(arrival.observed_ns).is_some());
-        let receipt = match origin.digest.filter(|_| has_times) {
-            Some(digest) => self.ingest.write_once(&permissions, digest, arrivals).await?,
-            None => self.ingest.write(&permissions, None, arrivals).await?,
-        };
-        self.rejections.note(permissions.writes.principal(), agent_of(headers), &receipt.rejections);
+        let options =
+            WriteOptions { digest: origin.digest.filter(|_| has_times), memory, ..WriteOptions::default() };
+        let mut receipt = self.ingest.write_with(&permissions, options, arrivals).await?;
+        if let Some((retried, delay)) = self.take_retried(principal, origin.queued, &mut receipt) {
+            // The retry of a deferred request omits the other namespaces, so their rejections are final.
+            if origin.queued.is_some() {
+                self.ingest.count_limited_as_dropped(&receipt.rejections);
+                self.rejections.note(principal, agent_of(headers), &receipt.rejections);
+            }
+            self.rejections.note_retried(principal, agent_of(headers), &retried);
+            return Err(RequestFailure::limited(retried[0].reason.to_string(), delay));
+        }
+        let is_retried =
+            |rejected: &mut RejectedEntry| origin.retries_entries && rejected.reason.limit().is_some();
+        let mut retried: Vec<_> = receipt.rejections.extract_if(.., is_retried).collect();
+        self.rejections.note_retried(principal, agent_of(headers), &retried);
+        self.rejections.note(principal, agent_of(headers), &receipt.rejections);
+        receipt.rejections.append(&mut retried);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
         if receipt.rejections.len() == count
@@ -112,6 +156,39 @@ impl OtlpReceiver {
             )));
         }
         Ok(receipt.rejections)
+    }
+
+    /// Removes the limited entries for which the sender should retry the request, and returns them with the
+    /// delay. Unless the request can be deferred, a retry would duplicate and delay its other namespaces.
+    fn take_retried(
+        &self,
+        principal: &Principal,
+        queued: Option<QueuedRequest>,
+        receipt: &mut WriteReceipt,
+    ) -> Option<(Vec<RejectedEntry>, Duration)> {
+        let (retried, waiting): (Vec<_>, usize) = match queued {
+            Some(request) => {
+                // A full quota may last for days.
+                let is_rate = |rejected: &&RejectedEntry| {
+                    matches!(rejected.reason.limit(), Some(LimitError::Rate { .. }))
+                };
+                let names: BTreeSet<_> =
+                    receipt.rejections.iter().filter(is_rate).map(|rejected| &rejected.namespace).collect();
+                let mut left = names.into_iter().cloned().collect();
+                let waiting = self.deferred.defer(&principal.0, request, &mut left, self.clock.now_ms());
+                let is_left = |rejected: &mut RejectedEntry| {
+                    rejected.reason.limit().is_some() && left.contains(&rejected.namespace)
+                };
+                (receipt.rejections.extract_if(.., is_left).collect(), waiting)
+            }
+            None if receipt.accepted + receipt.duplicates > 0 => return None,
+            None => {
+                (receipt.rejections.extract_if(.., |rejected| rejected.reason.limit().is_some()).collect(), 1)
+            }
+        };
+        // Only one of the waiting requests passes when the delay ends, so their retries are spread out.
+        let delay = retried.first()?.reason.limit()?.retry_after().saturating_mul(waiting as u32);
+        Some((retried, delay.min(DEFER_MAX)))
     }
 
     /// Records a failed request that its sender will not retry.
@@ -129,6 +206,16 @@ impl OtlpReceiver {
             failure.message(),
         );
     }
+}
+
+fn decoded(encoding: Encoding, body: Bytes) -> Result<ExportLogsServiceRequest, RequestFailure> {
+    let (name, decoded) = match encoding {
+        Encoding::Protobuf => ("protobuf", protobuf::request_of(body).map_err(|error| error.to_string())),
+        Encoding::Json => ("JSON", json::request_of(&body).map_err(|error| error.to_string())),
+    };
+    decoded.map_err(|error| {
+        RequestFailure::malformed(format!("failed to decode ExportLogsServiceRequest from {name}: {error}"))
+    })
 }
 
 /// Builds the OTLP response: success, or the number of rejected records and the reasons.
@@ -164,8 +251,9 @@ pub(super) fn reasons_of(rejections: &[RejectedEntry]) -> String {
 /// collector exported.
 pub fn entry_of_otlp_export(request: &[u8], now_ns: i64) -> Result<siltstone_core::Entry, String> {
     let request = json::request_of(request).map_err(|error| error.to_string())?;
-    let arrivals = arrivals_of(request.resource_logs, OtlpMapping::default(), now_ns)
-        .map_err(|error| error.to_string())?;
+    let arrivals =
+        arrivals_of(request.resource_logs, OtlpMapping::default(), now_ns, &mut WriteMemory::default())
+            .map_err(|error| error.to_string())?;
     let IncomingEntry { mut entry, observed_ns, .. } =
         arrivals.into_iter().next().ok_or("expected a log record")?;
     entry.timestamp_ns = entry.timestamp_ns.or(observed_ns);

@@ -24,6 +24,7 @@ use siltstone_core::{BatchId, Epoch, ErrorKind};
 use siltstone_format::manifest::Manifest;
 use siltstone_metadata_client::{ClientError, MetadataClient, MetadataClientExt};
 use siltstone_runtime::cluster::{self, Cluster, Member, PeerError, PeerMethod};
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::peer_handler::{rejected, serve_with};
 use siltstone_runtime::retry_policy::RetryPolicy;
 use siltstone_runtime::roles::Role;
@@ -234,13 +235,17 @@ fn is_appendable(batch: &ClientBatch, manifest: &Manifest) -> bool {
 async fn receive(inbox: Arc<WriterInbox>, manifest: Manifest, request: Bytes) -> Result<Bytes, PeerError> {
     // The entries count against the sender's memory limit and not yet against ours, so they must not queue
     // here.
-    if inbox.memory.available_permits() < (DECODED_GROWTH * request.len()).min(inbox.memory_bytes_max) {
+    let Some(mut memory) =
+        inbox.memory.try_reserve(MemoryUse::Writes, (DECODED_GROWTH * request.len()) as u64)
+    else {
         return Err(rejected(
             ErrorKind::Throttled,
             &"rejected forwarded entries: the writer is at its memory limit",
         ));
-    }
-    let (delivery, epoch) = wire::decode(&request)?;
+    };
+    let (mut delivery, epoch) = wire::decode(&request)?;
+    memory.resize(2 * delivery.bytes() as u64);
+    delivery.memory = Some(Arc::new(memory));
     if !(1..=FORWARD_BYTES_MAX).contains(&delivery.bytes())
         || !delivery.batches.iter().all(|batch| is_appendable(batch, &manifest))
     {

@@ -99,7 +99,7 @@ pub(super) fn decode(bytes: &[u8]) -> Result<(AdmittedRequest, Option<Epoch>), P
         Arc::new(ClientBatch { namespace, key: key.clone(), entries })
     });
     let until = time_left_ms.map(|ms| Instant::now() + Duration::from_millis(u64::from(ms)));
-    Ok((AdmittedRequest { batches: batches.collect(), is_urgent, until }, epoch))
+    Ok((AdmittedRequest { batches: batches.collect(), is_urgent, until, memory: None }, epoch))
 }
 
 #[cfg(test)]
@@ -133,6 +133,7 @@ mod tests {
             batches: vec![Arc::new(ClientBatch { namespace: NamespaceId(4), key, entries })],
             is_urgent: true,
             until: None,
+            memory: None,
         }
     }
 

@@ -3,7 +3,7 @@
 use super::error::LimitError;
 use super::ledger::{BucketKey, Charge, RateUnit};
 use crate::append::ClientBatch;
-use siltstone_core::{Entry, Value};
+use siltstone_core::{Entry, NamespaceId, Value};
 use siltstone_format::manifest::{DEFAULT_INDEX, LimitLevel, LimitOwner, LimitTarget, Manifest, WriteLimit};
 use std::collections::BTreeMap;
 
@@ -29,12 +29,19 @@ impl Volume {
     }
 }
 
+/// Returns the error for a namespace that has reached a storage quota.
+pub(super) fn reached_quota(manifest: &Manifest, namespace: NamespaceId) -> Option<LimitError> {
+    let namespace = manifest.namespace(namespace)?;
+    manifest.namespace_limits(LimitLevel::Storage, &namespace.name).find_map(|(target, quota)| {
+        let (stored_bytes, bytes_max) = (namespace.stored_bytes(), quota.bytes?.get());
+        (stored_bytes >= bytes_max).then_some(LimitError::Quota { target, stored_bytes, bytes_max })
+    })
+}
+
 /// The costs of one request.
 #[derive(Default)]
 pub(super) struct RequestCosts {
     limits: BTreeMap<(LimitTarget, Option<u64>), (WriteLimit, Volume)>,
-    /// The bytes of all its entries.
-    pub(super) bytes: u64,
 }
 
 impl RequestCosts {
@@ -44,24 +51,17 @@ impl RequestCosts {
         manifest: &Manifest,
         receiver: u64,
         batches: impl Iterator<Item = (u64, &'a ClientBatch)>,
-    ) -> Result<Self, LimitError> {
+    ) -> Self {
         let (mut costs, has_index_limits) = (Self::default(), manifest.has_index_limits());
         let node = LimitTarget::new(LimitLevel::Node, "", LimitOwner::Cluster);
         let node = manifest.write_limit(&node).map(|limit| (node, limit));
         for (writer, batch) in batches {
             let Some(namespace) = manifest.namespace(batch.namespace) else { continue };
-            for (target, quota) in manifest.namespace_limits(LimitLevel::Storage, &namespace.name) {
-                let stored_bytes = namespace.stored_bytes();
-                if let Some(bytes_max) = quota.bytes.filter(|bytes_max| stored_bytes >= bytes_max.get()) {
-                    return Err(LimitError::Quota { target, stored_bytes, bytes_max: bytes_max.get() });
-                }
-            }
             let volume = batch
                 .entries
                 .iter()
                 .map(|admitted| Volume::of(&admitted.entry))
                 .fold(Volume::default(), Volume::plus);
-            costs.bytes += volume.bytes;
             costs.add(node.clone(), Some(receiver), volume);
             costs.add(manifest.namespace_limits(LimitLevel::Namespace, &namespace.name), None, volume);
             costs.add(manifest.namespace_limits(LimitLevel::Shard, &namespace.name), Some(writer), volume);
@@ -70,7 +70,7 @@ impl RequestCosts {
                 costs.add_named_indexes(manifest, &namespace.name, batch);
             }
         }
-        Ok(costs)
+        costs
     }
 
     fn add_named_indexes(&mut self, manifest: &Manifest, namespace: &str, batch: &ClientBatch) {

@@ -1,4 +1,4 @@
-//! Rejections of whole requests by a write limit.
+//! Rejections by a write limit.
 
 use super::ledger::RateUnit;
 use siltstone_format::manifest::LimitTarget;
@@ -8,13 +8,12 @@ use std::time::Duration;
 /// The longest suggested delay. A sender that waited longer would not notice that the limit was raised.
 pub(super) const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
 
-/// The reason that a request was rejected. None of its entries was stored, and the sender should retry all of
-/// them.
+/// The reason that the entries of a namespace, or of a whole request, were rejected.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum LimitError {
     /// A rate was exceeded.
     #[error(
-        "write rejected: the {target} is {per_s} {unit}/s (set by the {}), and the current rate is {offered_per_s} {unit}/s; no entries were stored, \
+        "write rejected: the {target} is {per_s} {unit}/s (set by the {}), and the current rate is {offered_per_s} {unit}/s; no entries under this limit were stored, \
          so retry after {} ms",
         .target.owner.as_str(),
         .retry_after.as_millis()
@@ -33,7 +32,7 @@ pub enum LimitError {
     },
     /// A namespace has reached its storage quota.
     #[error(
-        "write rejected: the {target} is {bytes_max} bytes (set by the {}), and the namespace uses {stored_bytes}; no entries were stored, so raise \
+        "write rejected: the {target} is {bytes_max} bytes (set by the {}), and the namespace uses {stored_bytes}; none of its entries were stored, so raise \
          the quota, delete entries or shorten the retention, and retry after {} s",
         .target.owner.as_str(),
         RETRY_AFTER_MAX.as_secs()

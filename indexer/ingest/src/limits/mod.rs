@@ -2,8 +2,11 @@
 //! forwarded entries and background jobs never pass through here.
 //!
 //! One member, the coordinator, keeps the ledger of the whole cluster. Limits therefore hold however senders
-//! are spread over the indexers, and a request is counted against all of its limits or none. The cost is one
-//! small peer call for each request that any rate applies to.
+//! are spread over the indexers, and entries are counted against all of their limits or none. The cost is one
+//! small peer call for each request that any rate applies to, and another for each namespace that it rejects.
+//!
+//! A limit holds or rejects only the namespaces that it counts. Those of the node and of the default index
+//! count all, and reject the request as a whole.
 
 mod charges;
 mod error;
@@ -16,20 +19,21 @@ pub(crate) use metrics::LimitMetrics;
 
 use crate::append::ClientBatch;
 use crate::metrics::IngestMetrics;
-use charges::RequestCosts;
+use charges::{RequestCosts, reached_quota};
 use error::RETRY_AFTER_MAX;
 use ledger::{Charge, HOLD_MAX, RateLedger, Verdict};
 use parking_lot::Mutex;
-use siltstone_format::manifest::{LimitLevel, LimitTarget, Manifest};
+use siltstone_core::NamespaceId;
+use siltstone_format::manifest::{DEFAULT_INDEX, LimitLevel, LimitTarget, Manifest};
 use siltstone_runtime::assignment::{CLUSTER_WIDE, candidates};
 use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod};
+use siltstone_runtime::memory::{MemoryPool, MemoryUse, Reservation};
 use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::roles::Role;
 use std::num::NonZeroU64;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 /// Pings detect a frozen coordinator sooner. A shorter timeout would let extra entries through whenever it is
 /// merely busy.
@@ -42,10 +46,23 @@ pub(crate) struct WriteLimiter {
     ledger: Arc<TimedLedger>,
     /// Used, with this process's share of each rate, while the coordinator does not respond.
     fallback: TimedLedger,
-    /// The bytes of held requests. They occupy request memory, which other namespaces need too.
-    held_bytes: Semaphore,
-    held_bytes_max: u32,
+    memory: Arc<MemoryPool>,
     counters: Arc<IngestMetrics>,
+}
+
+/// The decision on a request that is not rejected as a whole.
+#[derive(Default)]
+pub(crate) struct Admission {
+    /// The namespaces whose entries must not be written.
+    pub(crate) rejected: Vec<(NamespaceId, LimitError)>,
+    pub(crate) hold: Option<Hold>,
+}
+
+/// Entries that must wait before they are written.
+pub(crate) struct Hold {
+    pub(crate) namespaces: Vec<NamespaceId>,
+    pub(crate) wait: Duration,
+    _memory: Reservation,
 }
 
 struct TimedLedger {
@@ -65,74 +82,83 @@ impl TimedLedger {
 }
 
 impl WriteLimiter {
-    pub(crate) fn start(cluster: Cluster, held_bytes_max: usize, counters: Arc<IngestMetrics>) -> Self {
+    pub(crate) fn start(cluster: Cluster, memory: Arc<MemoryPool>, counters: Arc<IngestMetrics>) -> Self {
         let ledger = Arc::new(TimedLedger::new());
         serve_with(&cluster, PeerMethod::AdmitWrite, &ledger, |ledger, request| async move {
             let (charges, hold_max): (Vec<Charge>, Duration) = cluster::decode(&request)?;
             cluster::encode(&ledger.admit(&charges, hold_max))
         });
-        let held_bytes_max = u32::try_from(held_bytes_max).unwrap_or(u32::MAX);
-        Self {
-            cluster,
-            ledger,
-            fallback: TimedLedger::new(),
-            held_bytes: Semaphore::new(held_bytes_max as usize),
-            held_bytes_max,
-            counters,
-        }
+        Self { cluster, ledger, fallback: TimedLedger::new(), memory, counters }
     }
 
-    /// Returns when a request may be written. Each batch comes with the member that will write it, or `None`
-    /// for this one. `on_limited` receives the limit that holds or rejects the request.
+    /// Decides on a request that occupies `bytes` of memory. Each batch comes with the member that will write
+    /// it, or `None` for this one. `on_limited` receives each rate limit that holds or rejects entries.
     pub(crate) async fn admit(
         &self,
         manifest: Manifest,
-        batches: Vec<(Option<&Member>, &ClientBatch)>,
-        on_limited: impl FnOnce(&LimitTarget),
-    ) -> Result<(), LimitError> {
+        mut batches: Vec<(Option<&Member>, &ClientBatch)>,
+        bytes: u64,
+        on_limited: impl Fn(&LimitTarget),
+    ) -> Result<Admission, LimitError> {
+        let mut admission = Admission::default();
         if manifest.write_limits().next().is_none() {
-            return Ok(());
+            return Ok(admission);
+        }
+        for (_, batch) in &batches {
+            let error = reached_quota(&manifest, batch.namespace);
+            let error = error.inspect(|error| self.counters.limits.rejected(error.target()));
+            admission.rejected.extend(error.map(|error| (batch.namespace, error)));
         }
         let me = self.cluster.id().map_or(0, |id| id.0);
-        let costs = RequestCosts::of(
-            &manifest,
-            me,
-            batches.into_iter().map(|(writer, batch)| (writer.map_or(me, |writer| writer.id.0), batch)),
-        );
-        drop(manifest);
-        let costs = costs.inspect_err(|error| self.counters.limits.rejected(error.target()))?;
-        let (bytes, mut charges) = (u32::try_from(costs.bytes).unwrap_or(u32::MAX), costs.into_charges());
-        if charges.is_empty() {
-            return Ok(());
-        }
-        let room = self.held_bytes.try_acquire_many(bytes.min(self.held_bytes_max));
-        let verdict = self.decide(&charges, if room.is_ok() { HOLD_MAX } else { Duration::ZERO }).await;
-        let (Verdict::Hold { charge, .. } | Verdict::Reject { charge, .. }) = verdict else { return Ok(()) };
-        // The position may come from a peer.
-        let Charge { key, per_s, .. } = charges.swap_remove(charge.min(charges.len() - 1));
-        on_limited(&key.target);
-        match verdict {
-            Verdict::Pass => {}
-            Verdict::Hold { wait, .. } => {
-                self.counters.limits.held(&key.target, wait);
-                sleep(wait.min(HOLD_MAX)).await;
+        let charges_of = |batches: &[(Option<&Member>, &ClientBatch)]| {
+            let placed =
+                batches.iter().map(|(writer, batch)| (writer.map_or(me, |writer| writer.id.0), *batch));
+            RequestCosts::of(&manifest, me, placed).into_charges()
+        };
+        loop {
+            batches.retain(|(_, batch)| admission.rejected.iter().all(|(id, _)| *id != batch.namespace));
+            let mut charges = charges_of(&batches);
+            if charges.is_empty() {
+                return Ok(admission);
             }
-            Verdict::Reject { retry_after, offered_per_s, .. } => {
+            let held = self.memory.held(MemoryUse::HeldWrites);
+            let verdict = self
+                .decide(&charges, if held.bytes < held.bytes_max { HOLD_MAX } else { Duration::ZERO })
+                .await;
+            let (Verdict::Hold { charge, .. } | Verdict::Reject { charge, .. }) = verdict else {
+                return Ok(admission);
+            };
+            // The position may come from a peer.
+            let Charge { key, per_s, .. } = charges.swap_remove(charge.min(charges.len() - 1));
+            let is_counted =
+                |batch: &&_| charges_of(&[**batch]).iter().any(|charge| charge.key.target == key.target);
+            let mut namespaces: Vec<_> =
+                batches.iter().filter(is_counted).map(|(_, batch)| batch.namespace).collect();
+            namespaces.dedup();
+            on_limited(&key.target);
+            if let Verdict::Hold { wait, .. } = verdict {
+                self.counters.limits.held(&key.target, wait);
+                let mut memory = self.memory.reservation(MemoryUse::HeldWrites);
+                memory.resize(bytes);
+                let hold = Some(Hold { namespaces, wait: wait.min(HOLD_MAX), _memory: memory });
+                return Ok(Admission { hold, ..admission });
+            }
+            if let Verdict::Reject { retry_after, offered_per_s, .. } = verdict {
                 self.counters.limits.rejected(&key.target);
                 // Rounded up to whole milliseconds, so that a sender never comes back early.
                 let retry_after = Duration::from_millis(
                     retry_after.min(RETRY_AFTER_MAX).as_nanos().div_ceil(1_000_000) as u64,
                 );
-                return Err(LimitError::Rate {
-                    target: key.target,
-                    unit: key.unit,
-                    per_s: per_s.get(),
-                    offered_per_s,
-                    retry_after,
-                });
+                let (target, unit, per_s) = (key.target, key.unit, per_s.get());
+                let counts_all = target.level == LimitLevel::Node
+                    || (target.namespace.is_empty() && target.index == DEFAULT_INDEX);
+                let error = LimitError::Rate { target, unit, per_s, offered_per_s, retry_after };
+                if counts_all {
+                    return Err(error);
+                }
+                admission.rejected.extend(namespaces.into_iter().map(|namespace| (namespace, error.clone())));
             }
         }
-        Ok(())
     }
 
     async fn decide(&self, charges: &[Charge], hold_max: Duration) -> Verdict {

@@ -48,7 +48,7 @@ impl Writer {
             }
             self.closers.extend(closers);
         }
-        self.appender = Appender::default();
+        self.appender = Appender::new(self.config.chunks);
         self.batch_ids = 0..0;
         self.keys.clear();
         let kind = match cause.kind() {

@@ -16,7 +16,9 @@ pub(crate) use part::ObjectPart;
 
 use crate::job::JobSession;
 use siltstone_core::{Epoch, ErrorKind, NamespaceId, ObjectId};
-use siltstone_format::command::{CommandBody, CommitCoverage, CoverageChange, Rejection};
+use siltstone_format::command::{
+    CommandBody, CommitCoverage, CommitPurge, CoverageChange, NamespacePurge, Rejection,
+};
 use siltstone_format::container::{ObjectKind, ObjectWriter, SectionKind};
 use siltstone_format::manifest::{CheckedRange, Manifest, ObjectRecord};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -107,6 +109,28 @@ impl Committer {
         parts: Vec<P>,
     ) -> Result<bool, CommitError> {
         self.commit_covered(manifest, object, parts, Vec::new()).await
+    }
+
+    /// Like [`commit`](Self::commit), for a purge. One without new parts has no object.
+    pub(crate) async fn commit_purge(
+        &self,
+        manifest: &Manifest,
+        object: NewObject,
+        part: NamespacePurge,
+    ) -> Result<bool, CommitError> {
+        if !(part.merge.packs_out.is_empty()
+            && part.merge.segments_out.is_empty()
+            && part.sets_out.is_empty())
+        {
+            return self.commit(manifest, object, vec![part]).await;
+        }
+        match self
+            .apply(CommandBody::CommitPurge(CommitPurge { epoch: object.epoch, object: None, part }))
+            .await?
+        {
+            Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::NotFound) => Ok(false),
+            outcome => Ok(outcome.map(|()| true)?),
+        }
     }
 
     /// Stores an object. It must be readable before any command references it (MF-1).

@@ -8,13 +8,12 @@
 //! objects (`gc`), which frees the bytes.
 
 mod plan;
-mod split;
 
 pub use plan::{Cutoff, ExpiryStep};
 
-use crate::commit::{CommitError, Committer};
+use crate::commit::CommitError;
 use crate::job::JobSession;
-use crate::merge::Merger;
+use crate::rewrite::{Rewriter, Step};
 use crate::seal::SealError;
 use siltstone_core::{Clock, CommitIndex, Epoch, ErrorKind, NamespaceId};
 use siltstone_format::command::{CommandBody, CommitExpiry, NamespaceExpiry};
@@ -23,10 +22,7 @@ use siltstone_metadata_client::MetadataClientExt;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::Readers;
-use siltstone_runtime::read::VectorIndexCache;
 use siltstone_runtime::usage;
-use siltstone_store::ObjectStore;
-use split::ExpirySplitter;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,49 +31,35 @@ use std::time::Duration;
 pub struct ExpireConfig {
     /// The interval between expiry checks. A changed retention triggers a check immediately.
     pub round_ms: u64,
-    /// The maximum number of chunks per output segment of a split, which bounds the builder's memory.
-    pub unit_chunks_max: usize,
 }
 
 impl Default for ExpireConfig {
     fn default() -> Self {
-        Self { round_ms: 60_000, unit_chunks_max: 256 }
+        Self { round_ms: 60_000 }
     }
 }
 
 /// The background job that removes expired entries.
-pub struct Expirer {
+pub(crate) struct Expirer {
     config: ExpireConfig,
     job: Arc<JobSession>,
-    splitter: ExpirySplitter,
-    indexes: Arc<VectorIndexCache>,
-    merger: Arc<Merger>,
+    rewriter: Rewriter,
+    readers: Readers,
     clock: Arc<dyn Clock>,
 }
 
 impl Expirer {
-    /// Creates an expirer. It pauses `merger`, which would otherwise merge the split parts again.
-    #[must_use]
-    pub fn new(
+    pub(crate) fn new(
         config: ExpireConfig,
-        job: Arc<JobSession>,
-        store: Arc<dyn ObjectStore>,
-        readers: &Readers,
-        merger: Arc<Merger>,
+        rewriter: Rewriter,
+        readers: Readers,
         clock: Arc<dyn Clock>,
     ) -> Self {
-        let committer = Committer::new(job.clone(), store);
-        let splitter = ExpirySplitter {
-            config,
-            committer,
-            packs: readers.packs.clone(),
-            segments: readers.segments.clone(),
-        };
-        Self { config, job, splitter, indexes: readers.indexes.clone(), merger, clock }
+        Self { config, job: rewriter.job.clone(), rewriter, readers, clock }
     }
 
     /// Removes entries as they expire, until the metadata client shuts down. Idle while no retention is set.
-    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
+    pub(crate) async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) =
             (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -131,7 +113,7 @@ impl Expirer {
 
     async fn expire(&self, namespace: NamespaceId) -> Result<(), SealError> {
         // The merger would otherwise merge the split parts before they are removed.
-        let _pause = self.merger.pause().await;
+        let _turn = self.rewriter.turn().await;
         while self.step(namespace).await? {}
         Ok(())
     }
@@ -142,16 +124,14 @@ impl Expirer {
         let manifest = self.job.metadata().manifest();
         let Some(namespace) = manifest.namespace(id) else { return Ok(false) };
         let Some(cutoff) = Cutoff::of(&manifest, namespace, manifest.state_time_ms) else { return Ok(false) };
-        match ExpiryStep::next(namespace, &cutoff) {
-            None => Ok(false),
-            Some(ExpiryStep::SplitPack(pack)) => {
-                self.splitter.split_pack(&manifest, namespace, &pack, &cutoff).await
-            }
-            Some(ExpiryStep::SplitSegment(segment)) => {
-                self.splitter.split_segment(&manifest, namespace, &segment, &cutoff).await
-            }
-            Some(ExpiryStep::Remove(part)) => Ok(self.remove(&manifest, part).await?),
-        }
+        let split_ns = Some(cutoff.before_ns);
+        let split = match ExpiryStep::next(namespace, &cutoff) {
+            None => return Ok(false),
+            Some(ExpiryStep::Remove(part)) => return Ok(self.remove(&manifest, part).await?),
+            Some(ExpiryStep::SplitPack(pack)) => Step::Packs { inputs: vec![pack], split_ns },
+            Some(ExpiryStep::SplitSegment(segment)) => Step::Rebuild { inputs: vec![segment], split_ns },
+        };
+        self.rewriter.rewrite(&manifest, vec![(id, split)]).await
     }
 
     async fn remove(&self, manifest: &Manifest, part: NamespaceExpiry) -> Result<bool, CommitError> {
@@ -173,9 +153,9 @@ impl Expirer {
             before_ns = part.before_ns,
             "removed expired entries"
         );
-        self.splitter.packs.forget(&part.packs);
-        self.splitter.segments.forget(&part.segments);
-        self.indexes.forget(&part.indexes);
+        self.readers.packs.forget(&part.packs);
+        self.readers.segments.forget(&part.segments);
+        self.readers.indexes.forget(&part.indexes);
         Ok(true)
     }
 }

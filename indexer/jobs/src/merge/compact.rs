@@ -5,6 +5,7 @@
 //! of one namespace are merged on the way.
 
 use super::{MergeConfig, MergePlan};
+use crate::rewrite::runs;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{NamespaceId, ObjectId};
 use siltstone_format::manifest::Manifest;
@@ -50,9 +51,12 @@ pub(super) fn plan_compaction(
             .collect();
         packs.sort_by_key(|pack| pack.chunks.iter().next().map(|chunk| chunk.chunk));
         segments.sort_by_key(|segment| segment.chunks.iter().next());
-        let packs = runs(packs, |pack| pack.range.len, config.pack_bytes_max.saturating_mul(fan_in));
-        let segments =
-            runs(segments, |segment| segment.range.len, config.segment_bytes_max.min(config.pack_bytes_max));
+        let packs = runs(packs, |pack| pack.range.len.into(), config.pack_bytes_max.saturating_mul(fan_in));
+        let segments = runs(
+            segments,
+            |segment| segment.range.len.into(),
+            config.segment_bytes_max.min(config.pack_bytes_max),
+        );
         let packs = packs.into_iter().map(|packs| MergePlan { packs, segments: Vec::new() });
         let own: Vec<_> = packs
             .chain(segments.into_iter().map(|segments| MergePlan { segments, packs: Vec::new() }))
@@ -60,23 +64,6 @@ pub(super) fn plan_compaction(
         plans.extend((!own.is_empty()).then_some((namespace.id, own)));
     }
     plans
-}
-
-/// Divides items into runs that have one item or at most `bytes_max` bytes.
-fn runs<T>(items: Vec<T>, bytes_of: impl Fn(&T) -> u32, bytes_max: u64) -> Vec<Vec<T>> {
-    let (mut runs, mut run_bytes) = (Vec::<Vec<T>>::new(), 0);
-    for item in items {
-        let bytes = u64::from(bytes_of(&item));
-        match runs.last_mut().filter(|_| run_bytes + bytes <= bytes_max) {
-            Some(run) => run.push(item),
-            None => {
-                runs.push(vec![item]);
-                run_bytes = 0;
-            }
-        }
-        run_bytes += bytes;
-    }
-    runs
 }
 
 fn choose_objects(

@@ -19,9 +19,8 @@ pub struct MergeConfig {
     /// Packs with at least this many bytes are not merged. Reading from a 64 MiB object is as cheap as from a
     /// larger one.
     pub pack_bytes_max: u64,
-    /// The maximum number of chunks per rebuilt segment, which bounds the builder's memory. 0 disables
-    /// rebuilding.
-    pub rebuild_chunks_max: usize,
+    /// Whether segments of older index versions are rebuilt.
+    pub rebuilds: bool,
     /// Partly replaced objects are compacted once their replaced parts total at least this many bytes.
     pub garbage_bytes_min: u64,
 }
@@ -33,7 +32,7 @@ impl Default for MergeConfig {
             segment_rows_max: 16 << 20,
             segment_bytes_max: u64::MAX,
             pack_bytes_max: 16 << 20,
-            rebuild_chunks_max: 256,
+            rebuilds: true,
             garbage_bytes_min: 256 << 10,
         }
     }

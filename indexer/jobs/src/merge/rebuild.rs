@@ -4,27 +4,20 @@
 //! The job runs alongside sealing and merging and sleeps as long as it works, so it uses at most half a core.
 //! Not handled here: merging, which skips outdated segments.
 
-use super::empty_merge;
-use super::pack::join_packs;
-use super::segment::{chunks_of, write_segment};
-use crate::commit::Committer;
 use crate::job::JobSession;
+use crate::rewrite::{Rewriter, Step, chunks_of};
 use crate::seal::SealError;
-use parking_lot::Mutex as SyncMutex;
+use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
-use siltstone_format::manifest::{
-    DeletedRows, Manifest, NamespaceManifest, PackRecord, SegmentRecord, StorageVersion,
-};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, StorageVersion};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
-use siltstone_runtime::read::{PackCache, PackedChunk, SegmentCache};
+use siltstone_runtime::read::{PackCache, PackedChunk};
 use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
-use siltstone_store::ObjectStore;
 use std::cmp::Reverse;
 use std::sync::Arc;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// Segments of one namespace that are rebuilt together.
@@ -82,44 +75,23 @@ fn old_segments<'a>(
 }
 
 /// The background job that rebuilds outdated segments.
-pub struct Rebuilder {
-    /// The maximum number of chunks per segment. 0 disables rebuilding.
-    chunks_max: usize,
+pub(crate) struct Rebuilder {
+    is_enabled: bool,
     job: Arc<JobSession>,
-    committer: Committer,
+    rewriter: Arc<Rewriter>,
     packs: Arc<PackCache>,
-    segments: Arc<SegmentCache>,
     /// Unreadable segments, which are skipped so that they do not block others. They are retried after a
     /// restart.
-    given_up: SyncMutex<FxHashSet<SegmentId>>,
-    round: Mutex<()>,
+    given_up: Mutex<FxHashSet<SegmentId>>,
 }
 
 impl Rebuilder {
-    /// Creates a rebuilder that shares the epoch of the merge job. Both replace only segments that still
-    /// exist.
-    #[must_use]
-    pub fn new(
-        chunks_max: usize,
-        job: Arc<JobSession>,
-        store: Arc<dyn ObjectStore>,
-        packs: Arc<PackCache>,
-        segments: Arc<SegmentCache>,
-    ) -> Self {
-        let committer = Committer::new(job.clone(), store);
-        Self {
-            chunks_max,
-            job,
-            committer,
-            packs,
-            segments,
-            given_up: SyncMutex::default(),
-            round: Mutex::new(()),
-        }
+    pub(crate) fn new(is_enabled: bool, rewriter: Arc<Rewriter>, packs: Arc<PackCache>) -> Self {
+        Self { is_enabled, job: rewriter.job.clone(), rewriter, packs, given_up: Mutex::default() }
     }
 
     /// Rebuilds outdated segments, including any that appear later, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
+    pub(crate) async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let (mut manifests, mut reassignments) =
             (self.job.metadata().watch(), self.job.assignment().changes());
         loop {
@@ -151,14 +123,16 @@ impl Rebuilder {
 
     /// Executes one plan and returns whether there was one.
     async fn rebuild_one(&self, assignment: &Assignment) -> Result<bool, SealError> {
-        let _round = self.round.lock().await;
+        let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
-        if self.chunks_max == 0 {
+        if !self.is_enabled {
             return Ok(false);
         }
-        let Some(plan) = RebuildPlan::of(manifest, assignment, self.chunks_max, &|segment| {
-            self.given_up.lock().contains(&segment)
-        }) else {
+        let Some(plan) =
+            RebuildPlan::of(manifest, assignment, self.rewriter.config.chunks_max(), &|segment| {
+                self.given_up.lock().contains(&segment)
+            })
+        else {
             return Ok(false);
         };
         let outcome = usage::charge(&plan.namespace.name, self.rebuild(manifest, &plan)).await;
@@ -185,28 +159,12 @@ impl Rebuilder {
                 .await?
             {
                 // The segments stay outdated, so the next round continues with them.
-                return self.rewrite_pack(manifest, namespace, pack).await;
+                let step = Step::Packs { inputs: vec![pack.clone()], split_ns: None };
+                return self.rewriter.rewrite(manifest, vec![(namespace.id, step)]).await.map(drop);
             }
         }
-        let units: Vec<_> = chunks.chunks(self.chunks_max).collect();
-        let mut object = self.committer.begin(units.len()).await?;
-        let segments_in: Vec<SegmentId> = segments.iter().map(|segment| segment.id).collect();
-        let mut part = empty_merge(namespace.id);
-        part.segments_in.clone_from(&segments_in);
-        for chunks in units {
-            part.segments_out.push(
-                write_segment(
-                    &self.packs,
-                    manifest,
-                    namespace.id,
-                    (chunks, &DeletedRows::default()),
-                    &mut object,
-                )
-                .await?,
-            );
-        }
-        if self.committer.commit(manifest, object, vec![part]).await? {
-            self.segments.forget(&segments_in);
+        let step = Step::Rebuild { inputs: segments.clone(), split_ns: None };
+        if self.rewriter.rewrite(manifest, vec![(namespace.id, step)]).await? {
             let left = old_segments(manifest, namespace).count() - segments.len();
             tracing::info!(
                 namespace = &*namespace.name,
@@ -214,23 +172,6 @@ impl Rebuilder {
                 left,
                 "rebuilt outdated segments"
             );
-        }
-        Ok(())
-    }
-
-    async fn rewrite_pack(
-        &self,
-        manifest: &Manifest,
-        namespace: &NamespaceManifest,
-        pack: &Arc<PackRecord>,
-    ) -> Result<(), SealError> {
-        let (mut object, mut part) = (self.committer.begin(1).await?, empty_merge(namespace.id));
-        part.packs_in.push(pack.id);
-        part.packs_out.push(
-            join_packs(&self.packs, manifest, namespace.id, std::slice::from_ref(pack), &mut object).await?,
-        );
-        if self.committer.commit(manifest, object, vec![part]).await? {
-            self.packs.forget(&[pack.id]);
         }
         Ok(())
     }

@@ -5,7 +5,7 @@ use super::build::{IndexBuilders, defined_after};
 use super::upload::CoverageWriter;
 use crate::commit::Committer;
 use crate::job::JobSession;
-use crate::merge::chunks_of;
+use crate::rewrite::{RewriteConfig, chunks_of};
 use crate::seal::SealError;
 use futures::stream::{self, StreamExt};
 use parking_lot::Mutex as SyncMutex;
@@ -13,6 +13,7 @@ use rustc_hash::FxHashSet;
 use siltstone_core::SegmentId;
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, PackedChunk, ReadError};
 use siltstone_runtime::sealing::{SealingError, definition_version};
@@ -137,7 +138,11 @@ impl Backfiller {
         else {
             return Ok(());
         };
-        for (chunk, pack) in chunks_of(namespace, [segment]) {
+        let chunks = chunks_of(namespace, [segment]);
+        let bytes =
+            chunks.iter().take(self.chunks_max).map(|(chunk, _)| RewriteConfig::building_bytes(chunk)).sum();
+        let _memory = self.job.memory().reserve(MemoryUse::Jobs, bytes).await;
+        for (chunk, pack) in chunks {
             if !is_needed(&self.job.metadata().manifest(), namespace, segment.id) {
                 return Ok(());
             }

@@ -18,22 +18,11 @@ pub struct PurgeConfig {
     pub deleted_share: u64,
     /// It must also have this many deleted rows, so that a few updates do not cause a rewrite.
     pub deleted_rows_min: u64,
-    /// The maximum bytes of packs that one step rewrites, unless a single pack is larger. They are held in
-    /// memory.
-    pub pack_bytes_max: u64,
-    /// The maximum number of chunks per rebuilt segment, which bounds the builder's memory.
-    pub unit_chunks_max: usize,
 }
 
 impl Default for PurgeConfig {
     fn default() -> Self {
-        Self {
-            deadline_ms: None,
-            deleted_share: 4,
-            deleted_rows_min: 2_048,
-            pack_bytes_max: 64 << 20,
-            unit_chunks_max: 256,
-        }
+        Self { deadline_ms: None, deleted_share: 4, deleted_rows_min: 2_048 }
     }
 }
 

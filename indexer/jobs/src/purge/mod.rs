@@ -9,19 +9,19 @@
 mod config;
 mod patterns;
 mod relocate;
-mod rewrite;
+mod rows;
 
 pub use config::PurgeConfig;
 
 use crate::BuildConfig;
-use crate::commit::{CommitError, Committer, NewObject};
+use crate::commit::{CommitError, Committer};
 use crate::gc::{GarbageCollector, GcError};
 use crate::job::JobSession;
-use crate::merge::Merger;
+use crate::rewrite::Rewriter;
 use crate::seal::SealError;
 use crate::vector_index::VectorIndexer;
 use siltstone_core::{Clock, ErrorKind, NamespaceId};
-use siltstone_format::command::{AdvanceDeletes, CommandBody, CommitPurge, NamespacePurge};
+use siltstone_format::command::{AdvanceDeletes, CommandBody};
 use siltstone_format::manifest::{DeleteRequest, DeleteState, Manifest};
 use siltstone_format::vectors::PatternVectorsError;
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
@@ -78,7 +78,7 @@ impl PurgeError {
 }
 
 /// The background job that purges deleted rows.
-pub struct Purger {
+pub(crate) struct Purger {
     config: PurgeConfig,
     default_deadline_ms: i64,
     job: Arc<JobSession>,
@@ -86,23 +86,22 @@ pub struct Purger {
     store: Arc<dyn ObjectStore>,
     readers: Readers,
     clock: Arc<dyn Clock>,
-    merger: Arc<Merger>,
+    rewriter: Arc<Rewriter>,
     vector_indexer: Arc<VectorIndexer>,
     collector: Arc<GarbageCollector>,
     round: Mutex<()>,
 }
 
 impl Purger {
-    /// Creates a purger that shares the epoch of the merge job. It pauses `merger` and `vector_indexer` while
-    /// it rewrites their inputs.
+    /// Creates a purger. It pauses `vector_indexer` while it rewrites its inputs.
     pub(crate) fn new(
         config: &BuildConfig,
-        job: Arc<JobSession>,
         runtime: &Runtime,
-        merger: Arc<Merger>,
+        rewriter: Arc<Rewriter>,
         vector_indexer: Arc<VectorIndexer>,
         collector: Arc<GarbageCollector>,
     ) -> Self {
+        let job = rewriter.job.clone();
         let (store, readers, clock) = (runtime.store.clone(), runtime.readers.clone(), runtime.clock.clone());
         let (committer, default_deadline_ms) =
             (Committer::new(job.clone(), store.clone()), config::default_deadline_ms(&config.gc));
@@ -115,7 +114,7 @@ impl Purger {
             store,
             readers,
             clock,
-            merger,
+            rewriter,
             vector_indexer,
             collector,
             round,
@@ -123,7 +122,7 @@ impl Purger {
     }
 
     /// Purges rows as they are deleted, until the metadata client shuts down.
-    pub async fn run(self: Arc<Self>, problems: BackgroundErrors) {
+    pub(crate) async fn run(self: Arc<Self>, problems: BackgroundErrors) {
         let assignment = self.job.assignment();
         let (mut manifests, mut reassignments) = (self.job.metadata().watch(), assignment.changes());
         loop {
@@ -255,46 +254,12 @@ impl Purger {
         if !requests.is_empty() {
             let requests: Vec<_> = requests.iter().map(|request| (request.id, request.changed_at)).collect();
             tracing::info!(requests = requests.len(), state = state.as_str(), "advancing delete requests");
-            self.apply(CommandBody::AdvanceDeletes(AdvanceDeletes {
-                epoch: self.job.epoch().await?,
-                requests,
-                state,
-            }))
-            .await?;
+            let command = AdvanceDeletes { epoch: self.job.epoch().await?, requests, state };
+            let outcome = self.job.metadata().apply(CommandBody::AdvanceDeletes(command)).await;
+            self.job.renew_if_fenced(&outcome).await?;
+            outcome?;
         }
         Ok(())
-    }
-
-    /// Commits a purge, and its object if it has new parts. Returns false if its inputs no longer exist.
-    async fn commit(
-        &self,
-        manifest: &Manifest,
-        object: NewObject,
-        part: NamespacePurge,
-    ) -> Result<bool, PurgeError> {
-        if !(part.merge.packs_out.is_empty()
-            && part.merge.segments_out.is_empty()
-            && part.sets_out.is_empty())
-        {
-            return Ok(self.committer.commit(manifest, object, vec![part]).await?);
-        }
-        match self
-            .apply(CommandBody::CommitPurge(CommitPurge {
-                epoch: self.job.epoch().await?,
-                object: None,
-                part,
-            }))
-            .await
-        {
-            Err(error) if matches!(error.kind(), ErrorKind::Conflict | ErrorKind::NotFound) => Ok(false),
-            outcome => Ok(outcome.map(|()| true)?),
-        }
-    }
-
-    async fn apply(&self, command: CommandBody) -> Result<(), ClientError> {
-        let outcome = self.job.metadata().apply(command).await;
-        self.job.renew_if_fenced(&outcome).await?;
-        outcome.map(drop)
     }
 }
 

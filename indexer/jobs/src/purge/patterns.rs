@@ -2,7 +2,7 @@
 //! reveal its words.
 
 use super::{PurgeError, Purger};
-use crate::merge::empty_merge;
+use crate::rewrite::empty_merge;
 use rustc_hash::FxHashSet;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{NamespaceId, VectorSetId};
@@ -10,12 +10,15 @@ use siltstone_format::command::NamespacePurge;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorSetRecord};
 use siltstone_format::vectors::PatternVectors;
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
-/// The number of pattern hashes that one pass over the segments checks. They take up to 70 MB.
-const PASS_PATTERNS_MAX: usize = 2 << 20;
+/// The number of pattern hashes that one pass over the segments checks, if the memory grant allows.
+const PASS_PATTERNS_MAX: u64 = 2 << 20;
+/// The memory of one of them.
+const PATTERN_BYTES: u64 = 36;
 
 impl Purger {
     /// Call after the namespace's deleted rows were purged from its segments.
@@ -32,9 +35,23 @@ impl Purger {
         let manifest = &self.job.metadata().manifest();
         let Some(namespace) = manifest.namespace(id) else { return Ok(true) };
         let mut sets: Vec<&Arc<VectorSetRecord>> = namespace.vectors.values().collect();
+        if sets.is_empty() {
+            return Ok(true);
+        }
+        let patterns_max =
+            PASS_PATTERNS_MAX.min(self.rewriter.config.input_bytes_max() / PATTERN_BYTES).max(1);
+        let patterns = sets.iter().map(|set| u64::from(set.patterns)).sum::<u64>().min(patterns_max);
+        let largest = namespace
+            .segments
+            .values()
+            .map(|segment| segment.range.len)
+            .chain(sets.iter().map(|set| set.range.len))
+            .max();
+        let memory_bytes = patterns * PATTERN_BYTES + 2 * u64::from(largest.unwrap_or(0));
+        let _memory = self.job.memory().reserve(MemoryUse::Jobs, memory_bytes).await;
         while !sets.is_empty() {
             let (mut unused, mut checked) = (FxHashSet::default(), Vec::new());
-            while unused.len() < PASS_PATTERNS_MAX
+            while (unused.len() as u64) < patterns_max
                 && let Some(set) = sets.pop()
             {
                 unused.extend(self.readers.vector_sets.open_once(manifest, set).await?.hashes());
@@ -111,16 +128,12 @@ impl Purger {
                 ..set.clone()
             });
         }
-        self.commit(
-            manifest,
-            object,
-            NamespacePurge {
-                merge: empty_merge(id),
-                rows: DeletedRows::default(),
-                sets_in: vec![set.id],
-                sets_out,
-            },
-        )
-        .await
+        let part = NamespacePurge {
+            merge: empty_merge(id),
+            rows: DeletedRows::default(),
+            sets_in: vec![set.id],
+            sets_out,
+        };
+        Ok(self.committer.commit_purge(manifest, object, part).await?)
     }
 }

@@ -4,24 +4,21 @@
 //! manifest does not record whose it was.
 
 use super::{PurgeError, Purger};
-use crate::commit::{CommitError, NewObject};
-use crate::merge::empty_merge;
-use siltstone_core::{NamespaceId, ObjectId, PackId, SegmentId, VectorIndexId, VectorSetId};
+use crate::rewrite::{SourceObject, Step};
+use siltstone_core::{NamespaceId, ObjectId, VectorIndexId, VectorSetId};
 use siltstone_format::command::{NamespaceIndexChange, NamespaceVectorChange};
 use siltstone_format::container::{HEADER_BYTES, SectionKind};
-use siltstone_format::manifest::{
-    ByteRange, CheckedRange, Manifest, PackRecord, SegmentRecord, VectorIndexRecord, VectorSetRecord,
-};
-use siltstone_runtime::keys;
+use siltstone_format::manifest::{CheckedRange, Manifest, VectorIndexRecord, VectorSetRecord};
+use siltstone_runtime::memory::MemoryUse;
 use std::collections::BTreeMap;
 
 /// The referenced parts of an object.
 #[derive(Default)]
 struct LiveParts<'m> {
     bytes: u64,
-    packs: ByNamespace<'m, PackRecord>,
+    packs: Vec<(NamespaceId, Step)>,
     /// By definition version, because one commit cannot mix versions.
-    segments: BTreeMap<u32, ByNamespace<'m, SegmentRecord>>,
+    segments: BTreeMap<u32, Vec<(NamespaceId, Step)>>,
     sets: ByNamespace<'m, VectorSetRecord>,
     indexes: ByNamespace<'m, VectorIndexRecord>,
 }
@@ -44,16 +41,14 @@ fn partly_replaced(manifest: &Manifest) -> BTreeMap<ObjectId, LiveParts<'_>> {
         for pack in namespace.packs.values() {
             parts_of(&mut objects, pack.object, pack.range.len.into())
                 .packs
-                .entry(id)
-                .or_default()
-                .push(pack);
+                .push((id, Step::CopyPack(pack.clone())));
         }
         for segment in namespace.segments.values() {
             let of_version = parts_of(&mut objects, segment.object, segment.range.len.into())
                 .segments
                 .entry(segment.definition_version)
                 .or_default();
-            of_version.entry(id).or_default().push(segment);
+            of_version.push((id, Step::Merge(vec![segment.clone()])));
         }
         for set in namespace.vectors.values() {
             parts_of(&mut objects, set.object, set.range.len.into()).sets.entry(id).or_default().push(set);
@@ -70,32 +65,6 @@ fn partly_replaced(manifest: &Manifest) -> BTreeMap<ObjectId, LiveParts<'_>> {
             .is_some_and(|object| object.record.footer.offset != HEADER_BYTES as u64 + parts.bytes)
     });
     objects
-}
-
-/// Copies sections of a stored object to a new one. A part's contents do not depend on its position.
-struct PartCopier<'a> {
-    source: &'a [u8],
-    target: NewObject,
-}
-
-impl PartCopier<'_> {
-    /// Copies a section, and returns its range and the new range of something within it. Checksums are
-    /// retained, so corruption stays detectable.
-    fn copy(
-        &mut self,
-        kind: SectionKind,
-        range: ByteRange,
-        within: CheckedRange,
-    ) -> (ByteRange, CheckedRange) {
-        // The state machine rejects an empty range, which results from a truncated object.
-        let copied = self
-            .target
-            .add(kind, self.source.get(range.offset as usize..range.end() as usize).unwrap_or_default());
-        (
-            copied.range(),
-            CheckedRange { offset: copied.offset + within.offset.saturating_sub(range.offset), ..within },
-        )
-    }
 }
 
 impl Purger {
@@ -125,75 +94,55 @@ impl Purger {
         manifest: &Manifest,
         id: ObjectId,
         parts: LiveParts<'_>,
-    ) -> Result<(), CommitError> {
-        let Some(record) = manifest.objects.get(&id).map(|object| object.record) else { return Ok(()) };
-        let source = &self
-            .store
-            .get_range(&keys::of_object(manifest, record.epoch, id), 0..record.footer.offset)
-            .await?[..];
-        if !parts.packs.is_empty() {
-            let (mut copier, mut changes) = (self.copier(source, &parts.packs).await?, Vec::new());
-            for (namespace, packs) in parts.packs {
-                let mut merge = empty_merge(namespace);
-                for pack in packs {
-                    let (range, footer) = copier.copy(SectionKind::Pack, pack.range, pack.footer);
-                    merge.packs_in.push(pack.id);
-                    merge.packs_out.push(PackRecord {
-                        id: PackId(copier.target.next_id()),
-                        object: copier.target.id(),
-                        range,
-                        footer,
-                        ..pack.clone()
-                    });
-                }
-                changes.push(merge);
-            }
-            self.committer.commit(manifest, copier.target, changes).await?;
+    ) -> Result<(), PurgeError> {
+        let _turn = self.rewriter.turn().await;
+        for steps in std::iter::once(parts.packs).chain(parts.segments.into_values()) {
+            self.rewriter.rewrite(manifest, steps).await?;
         }
-        for segments in parts.segments.into_values() {
-            let (mut copier, mut changes) = (self.copier(source, &segments).await?, Vec::new());
-            for (namespace, segments) in segments {
-                let mut merge = empty_merge(namespace);
-                for segment in segments {
-                    let (range, footer) = copier.copy(SectionKind::Segment, segment.range, segment.footer);
-                    let (id, object) = (SegmentId(copier.target.next_id()), copier.target.id());
-                    merge.segments_in.push(segment.id);
-                    merge.segments_out.push(SegmentRecord { id, object, range, footer, ..segment.clone() });
-                }
-                changes.push(merge);
-            }
-            self.committer.commit(manifest, copier.target, changes).await?;
-        }
+        let has_vectors = !(parts.sets.is_empty() && parts.indexes.is_empty());
+        let Some(end) =
+            manifest.objects.get(&id).filter(|_| has_vectors).map(|object| object.record.footer.offset)
+        else {
+            return Ok(());
+        };
+        let (_memory, mut source) =
+            (self.job.memory().reserve(MemoryUse::Jobs, end + parts.bytes).await, SourceObject::default());
+        source.read(self.store.as_ref(), manifest, id, 0..end).await?;
         if !parts.sets.is_empty() {
-            let (mut copier, mut changes) = (self.copier(source, &parts.sets).await?, Vec::new());
+            let (mut target, mut changes) =
+                (self.committer.begin(parts.sets.values().map(Vec::len).sum()).await?, Vec::new());
             for (namespace, sets) in parts.sets {
                 let mut change =
                     NamespaceVectorChange { namespace, sets_in: Vec::new(), sets_out: Vec::new() };
                 for set in sets {
-                    let (_, range) = copier.copy(SectionKind::Vectors, set.byte_range(), set.range);
+                    let (_, range) =
+                        source.copy(SectionKind::Vectors, (set.byte_range(), set.range), &mut target);
+                    let (id, object) = (VectorSetId(target.next_id()), target.id());
                     change.sets_in.push(set.id);
-                    change.sets_out.push(VectorSetRecord {
-                        id: VectorSetId(copier.target.next_id()),
-                        object: copier.target.id(),
-                        range,
-                        ..set.clone()
-                    });
+                    change.sets_out.push(VectorSetRecord { id, object, range, ..set.clone() });
                 }
                 changes.push(change);
             }
-            self.committer.commit(manifest, copier.target, changes).await?;
+            self.committer.commit(manifest, target, changes).await?;
         }
         if !parts.indexes.is_empty() {
-            let (mut copier, mut changes) = (self.copier(source, &parts.indexes).await?, Vec::new());
+            let (mut target, mut changes) =
+                (self.committer.begin(parts.indexes.values().map(Vec::len).sum()).await?, Vec::new());
             for (namespace, indexes) in parts.indexes {
                 let mut change =
                     NamespaceIndexChange { namespace, indexes_in: Vec::new(), indexes_out: Vec::new() };
                 for index in indexes {
-                    let (_, addresses) =
-                        copier.copy(SectionKind::VectorIndex, index.addresses.range(), index.addresses);
-                    let (range, _) =
-                        copier.copy(SectionKind::VectorIndex, index.range, CheckedRange::default());
-                    let (id, object) = (VectorIndexId(copier.target.next_id()), copier.target.id());
+                    let (_, addresses) = source.copy(
+                        SectionKind::VectorIndex,
+                        (index.addresses.range(), index.addresses),
+                        &mut target,
+                    );
+                    let (range, _) = source.copy(
+                        SectionKind::VectorIndex,
+                        (index.range, CheckedRange::default()),
+                        &mut target,
+                    );
+                    let (id, object) = (VectorIndexId(target.next_id()), target.id());
                     change.indexes_in.push(index.id);
                     change.indexes_out.push(VectorIndexRecord {
                         id,
@@ -205,16 +154,8 @@ impl Purger {
                 }
                 changes.push(change);
             }
-            self.committer.commit(manifest, copier.target, changes).await?;
+            self.committer.commit(manifest, target, changes).await?;
         }
         Ok(())
-    }
-
-    async fn copier<'a, R: Sync>(
-        &self,
-        source: &'a [u8],
-        parts: &ByNamespace<'_, R>,
-    ) -> Result<PartCopier<'a>, CommitError> {
-        Ok(PartCopier { source, target: self.committer.begin(parts.values().map(Vec::len).sum()).await? })
     }
 }

@@ -15,6 +15,7 @@ use siltstone_core::{ErrorKind, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, CoverageChange, NamespaceSeal};
 use siltstone_format::manifest::{Manifest, SliceRef};
 use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{LiveRows, PackCache, ReadError};
 use siltstone_runtime::sealing::{BuiltUnit, SealingError, build_unit};
@@ -143,6 +144,7 @@ impl Sealer {
     /// Executes a plan as one object and one commit. Losing the compare-and-swap to a concurrent commit is
     /// not an error.
     async fn seal(&self, manifest: &Manifest, plan: SealPlan) -> Result<(), SealError> {
+        let _memory = self.job.memory().reserve(MemoryUse::Seals, SealConfig::COPIES * plan.body_bytes).await;
         let mut object = self.committer.begin(2 * plan.units.len()).await?;
         let id = object.id();
         let units: Vec<_> = plan

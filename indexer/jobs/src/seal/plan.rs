@@ -11,13 +11,18 @@ pub struct SealConfig {
     pub body_bytes_min: u64,
     /// Closed chunks are also sealed when one of them has waited this long.
     pub wait_ms_max: u64,
-    /// The maximum body bytes per object. The sealer's memory use is a small multiple of this.
+    /// The maximum body bytes per object.
     pub body_bytes_max: u64,
     /// The maximum number of chunks per object. The commit command needs a few hundred bytes per namespace,
     /// and the log accepts 4 MB.
     pub chunks_max: usize,
     /// The maximum number of chunks per pack and segment, which is the unit of parallel work.
     pub unit_chunks_max: usize,
+}
+
+impl SealConfig {
+    /// The memory of sealing per body byte: the rows, and the pack, segment and object built from them.
+    pub const COPIES: u64 = 3;
 }
 
 impl Default for SealConfig {

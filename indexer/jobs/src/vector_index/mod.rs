@@ -22,6 +22,7 @@ use siltstone_format::command::NamespaceIndexChange;
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::assignment::Assignment;
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, ReadError, VectorIndexCache};
 use siltstone_runtime::usage;
@@ -248,6 +249,10 @@ impl VectorIndexer {
         namespace: &NamespaceManifest,
         plan: IndexPlan,
     ) -> Result<(), IndexError> {
+        let chunk_bytes = CHUNK_ROWS_MAX as u64
+            * plan::building_bytes(plan.target.field.dimension, plan.target.is_clustered());
+        let memory_bytes = (plan.chunks.len() as u64 * chunk_bytes).min(self.config.bytes_max);
+        let _memory = self.job.memory().reserve(MemoryUse::Jobs, memory_bytes).await;
         let Some((addresses, bytes)) = build::build(&self.packs, manifest, namespace.id, &plan).await? else {
             let chunks =
                 plan.chunks.keys().map(|chunk| (namespace.id, plan.target.field.name.clone(), *chunk));

@@ -36,12 +36,15 @@ pub struct IndexConfig {
 impl IndexConfig {
     /// The number of vectors that a build has memory for.
     pub(super) fn vectors_in_memory(&self, dimension: u16, is_clustered: bool) -> u64 {
-        let dimension = usize::from(dimension);
-        // An index over rows holds codes and full vectors, and a serialized copy of both.
-        let row_bytes =
-            if is_clustered { ClusteredBuilder::row_bytes(dimension) } else { 10 * dimension + 1_024 };
-        (self.bytes_max / row_bytes as u64).max(1)
+        (self.bytes_max / building_bytes(dimension, is_clustered)).max(1)
     }
+}
+
+/// The memory of a build for each vector.
+pub(super) fn building_bytes(dimension: u16, is_clustered: bool) -> u64 {
+    let dimension = usize::from(dimension);
+    // An index over rows holds codes and full vectors, and a serialized copy of both.
+    (if is_clustered { ClusteredBuilder::row_bytes(dimension) } else { 10 * dimension + 1_024 }) as u64
 }
 
 impl Default for IndexConfig {

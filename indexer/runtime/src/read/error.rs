@@ -33,10 +33,10 @@ pub enum ReadError {
         /// The time waited.
         waited_ms: u64,
     },
-    /// The query needs more memory than this process allows for open data.
+    /// A segment in an old format, which is read whole, exceeds the memory for queries.
     #[error(
-        "failed to open a view: the query needs {} MiB of memory, and this process has {} MiB for queries; query fewer namespaces, or give it more \
-         memory (--memory)",
+        "failed to open a segment: the query needs {} MiB of memory, and this process has {} MiB for queries; give it more memory \
+         (--memory) until its old segments are rebuilt",
         bytes >> 20,
         bytes_max >> 20
     )]
@@ -69,20 +69,14 @@ pub enum ReadError {
     /// The query was stopped.
     #[error(transparent)]
     Limit(#[from] LimitError),
-    /// Other queries hold the memory that this one needs.
-    #[error("failed to open a view: timed out after {waited_ms} ms waiting for {} MiB of memory that other queries hold; try again", bytes >> 20)]
-    Busy {
-        /// The memory needed.
-        bytes: u64,
-        /// The time waited.
-        waited_ms: u64,
-    },
     /// The results in progress exceed their combined memory limit.
-    #[error("large results are using all {} MiB of the server's result memory (--memory); try again, or request fewer entries", bytes_max >> 20)]
-    TooManyResults {
-        /// The limit.
-        bytes_max: u64,
-    },
+    #[error(
+        "large results are using all of the server's result memory (--memory); try again, or request fewer entries"
+    )]
+    TooManyResults,
+    /// The open exports exceed their combined memory limit.
+    #[error("too many exports are open for the server's memory (--memory); try again when one has ended")]
+    TooManyExports,
     /// An object can't be read.
     #[error("failed to read {what}: {source}")]
     Store {
@@ -280,7 +274,7 @@ impl ReadError {
             Self::OnlyStopWords { .. } => ErrorKind::InvalidInput,
             Self::TooLarge { .. } | Self::ResultTooLarge { .. } => ErrorKind::Exhausted,
             Self::Limit(error) => error.kind(),
-            Self::Busy { .. } | Self::TooManyResults { .. } => ErrorKind::Throttled,
+            Self::TooManyResults | Self::TooManyExports => ErrorKind::Throttled,
             Self::Store { source, .. } => match source.kind() {
                 // A missing object that the manifest references is corruption, not a client error.
                 ErrorKind::NotFound | ErrorKind::InvalidInput => ErrorKind::Corrupt,

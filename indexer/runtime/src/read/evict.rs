@@ -33,7 +33,11 @@ impl Readers {
                 }
             })
         });
-        self.indexes.routers.clear();
+        let purged: FxHashSet<_> =
+            manifest.delete_requests.values().map(|request| request.namespace).collect();
+        self.indexes
+            .routers
+            .forget(|namespace, index| purged.contains(&namespace) && !parts.contains(&index.0));
         self.live.sweep_once(&manifest, &self.live.sweep_once(&manifest, &FxHashSet::default()));
         if let Some(cache) = self.packs.disk_cache() {
             cache.sweep_once(metadata.clone()).await;

@@ -4,11 +4,11 @@
 //! The manifest determines which slices a query reads.
 
 use super::MemoryUsage;
-use quick_cache::{Weighter, sync::Cache};
+use quick_cache::{OptionsBuilder, Weighter, sync::Cache};
 use rustc_hash::FxHashSet;
-use siltstone_core::BatchId;
+use siltstone_core::{BatchId, CHUNK_ROWS_MAX, NamespaceId};
 use siltstone_format::Rows;
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{Manifest, SliceRef};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -33,14 +33,29 @@ pub struct LiveRows {
 /// The expected number of slices, for sizing the cache's tables. Assumes about 100 KB per slice.
 const SLICES_EXPECTED: usize = 4_096;
 
+/// A slice that is larger than its shard is never cached.
+const SHARD_BYTES_MIN: u64 = 64 << 20;
+const SHARDS_MAX: u64 = 16;
+
 /// The interval between sweeps for unreferenced slices. It is longer than a flush takes from push to commit.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Whether there are as many rows as a slice records, and they fit into its chunk.
+pub(super) fn has_rows_of(slice: &SliceRef, rows: &Rows) -> bool {
+    rows.len() == usize::from(slice.rows) && usize::from(slice.first_offset) + rows.len() <= CHUNK_ROWS_MAX
+}
 
 impl LiveRows {
     /// Creates an empty tier that holds at most `bytes_max` bytes.
     #[must_use]
     pub fn new(bytes_max: u64) -> Self {
-        Self { cache: Cache::with_weighter(SLICES_EXPECTED, bytes_max, RowsWeight) }
+        let options = OptionsBuilder::new()
+            .shards(1 << (bytes_max / SHARD_BYTES_MIN).clamp(1, SHARDS_MAX).ilog2())
+            .estimated_items_capacity(SLICES_EXPECTED)
+            .weight_capacity(bytes_max)
+            .build();
+        let options = options.expect("both capacities are set");
+        Self { cache: Cache::with_options(options, RowsWeight, Default::default(), Default::default()) }
     }
 
     /// The current memory usage.
@@ -57,6 +72,19 @@ impl LiveRows {
     #[must_use]
     pub fn get(&self, batch: BatchId, offset: u64) -> Option<Arc<Rows>> {
         self.cache.get(&(batch, offset))
+    }
+
+    /// Like [`get`](Self::get), but only if the rows match the manifest (NS-1, RA-1).
+    #[must_use]
+    pub fn get_checked(&self, namespace: NamespaceId, slice: &SliceRef) -> Option<Arc<Rows>> {
+        self.get(slice.batch, slice.range.offset)
+            .filter(|rows| rows.namespace == namespace && has_rows_of(slice, rows))
+    }
+
+    /// Whether a slice is cached.
+    #[must_use]
+    pub fn contains(&self, slice: &SliceRef) -> bool {
+        self.cache.contains_key(&(slice.batch, slice.range.offset))
     }
 
     /// Returns a slice's rows, reading them on a miss. Concurrent callers share one read, which matters after

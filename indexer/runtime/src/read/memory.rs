@@ -6,6 +6,7 @@
 
 use super::MemoryUsage;
 use crate::usage::count_lookup;
+use parking_lot::Mutex;
 use quick_cache::sync::{Cache, GuardResult};
 use quick_cache::{OptionsBuilder, Weighter};
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
@@ -92,6 +93,8 @@ impl Weighter<CacheKey, Arc<CacheItem>> for ItemWeight {
 pub struct MemoryCache {
     items: Cache<CacheKey, Arc<CacheItem>, ItemWeight>,
     bytes_max: u64,
+    /// The part of the budget that is used outside the cache.
+    given_up: Mutex<u64>,
     /// By [`CacheKind`].
     usage: [Arc<AtomicU64>; 4],
 }
@@ -113,7 +116,7 @@ impl MemoryCache {
             Default::default(),
             Default::default(),
         );
-        Self { items, bytes_max, usage: Default::default() }
+        Self { items, bytes_max, given_up: Mutex::new(0), usage: Default::default() }
     }
 
     /// Returns the usage of one kind. Its limit is the whole budget.
@@ -122,10 +125,21 @@ impl MemoryCache {
     }
 
     /// Changes the part of the budget that a kind holds outside the cache, for data that is too expensive to
-    /// rebuild after an eviction. Callers must not run concurrently.
+    /// rebuild after an eviction.
     pub(super) fn set_aside(&self, kind: CacheKind, before: u64, after: u64) {
         self.usage[kind as usize].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
-        self.items.set_capacity((self.items.capacity() + before).saturating_sub(after));
+        self.give_up(before, after);
+    }
+
+    /// Changes a part of the budget that is used outside the cache, and evicts items to fit into the rest.
+    pub(crate) fn give_up(&self, before: u64, after: u64) {
+        let mut given_up = self.given_up.lock();
+        *given_up = given_up.saturating_sub(before).saturating_add(after);
+        self.items.set_capacity(self.bytes_max.saturating_sub(*given_up));
+    }
+
+    pub(crate) fn capacity(&self) -> u64 {
+        self.items.capacity()
     }
 
     pub(super) fn contains(&self, key: &CacheKey) -> bool {

@@ -2,6 +2,7 @@
 //!
 //! Not handled here: locating a chunk (the manifest) and blocking access (`chunks`).
 
+use super::live::has_rows_of;
 use super::memory::{CacheKey, CacheKind, ChunkForm, MemoryCache};
 use super::read_ahead::ReadAhead;
 use super::{LiveRows, MemoryUsage, PartReader, ReadError, ReadSize};
@@ -9,7 +10,7 @@ use crate::keys;
 use crate::storage::DiskCache;
 use crate::usage::count_lookup;
 use bytes::Bytes;
-use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, PackId};
+use siltstone_core::{ChunkId, NamespaceId, PackId};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
 use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader, StoredChunk};
@@ -352,7 +353,7 @@ impl PackCache {
         if rows.namespace != namespace {
             return Err(other_namespace(&key()?, what(), namespace, rows.namespace));
         }
-        if found != usize::from(slice.rows) || usize::from(first_offset) + found > CHUNK_ROWS_MAX {
+        if !has_rows_of(slice, &rows) {
             return Err(ReadError::OtherRows {
                 what: what(),
                 key: key()?.to_string(),

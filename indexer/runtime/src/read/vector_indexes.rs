@@ -76,7 +76,7 @@ impl OpenedIndex {
         ReadError::OtherIndex { index: self.record.id, key: self.key.to_string() }
     }
 
-    fn space(&self) -> &VectorSpace {
+    pub(super) fn space(&self) -> &VectorSpace {
         match &self.data {
             IndexData::Clustered(index) => index.space(),
             IndexData::Rows(index) => index.space(),

@@ -6,6 +6,7 @@ use super::OpenedIndex;
 use super::memory::{CacheKind, MemoryCache};
 use crate::usage::{self, WorkContext};
 use parking_lot::Mutex;
+use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_vector::Threads;
 use siltstone_vector::clustered::SharedRouter;
 use std::collections::BTreeMap;
@@ -31,6 +32,7 @@ type FieldKey = (String, u16);
 
 struct HeldRouter {
     router: Arc<SharedRouter>,
+    indexes: Vec<(NamespaceId, VectorIndexId)>,
     bytes: u64,
     needed_at: Instant,
 }
@@ -98,10 +100,13 @@ impl RouterCache {
         router
     }
 
-    /// Drops all routers, which hold the list centres of their indexes.
-    pub(super) fn clear(&self) {
+    /// Drops the routers that hold the list centres of a purged index.
+    pub(super) fn forget(&self, is_purged: impl Fn(NamespaceId, VectorIndexId) -> bool) {
         let mut state = self.state.lock();
-        let bytes = std::mem::take(&mut state.routers).values().map(|held| held.bytes).sum();
+        let has_purged = |_: &FieldKey, held: &mut HeldRouter| {
+            held.indexes.iter().any(|(namespace, index)| is_purged(*namespace, *index))
+        };
+        let bytes = state.routers.extract_if(.., has_purged).map(|(_, held)| held.bytes).sum();
         self.memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
     }
 
@@ -125,9 +130,14 @@ impl RouterCache {
                 ?elapsed,
                 "built the shared vector router"
             );
+            let indexes =
+                indexes.iter().map(|opened| (opened.space().namespace(), opened.record.id)).collect();
             state
                 .routers
-                .insert(field, HeldRouter { router: Arc::new(router), bytes, needed_at: Instant::now() })
+                .insert(
+                    field,
+                    HeldRouter { router: Arc::new(router), indexes, bytes, needed_at: Instant::now() },
+                )
                 .map_or(0, |held| held.bytes)
         });
         self.memory.set_aside(CacheKind::VectorIndexes, released, 0);

@@ -3,7 +3,7 @@
 //! Every query, write and job step runs in a [`WorkContext`], carried by the running task or thread
 //! (`current`). The context enforces a query's `limits`, holds its turn in the `queue`, and accumulates its
 //! [`WorkCost`], which is recorded in the `ledger` when the work ends. Not handled here: prices, and the
-//! memory limit shared by all queries (`siltstone_search::view`).
+//! memory that all work shares (`memory`).
 
 mod context;
 mod cost;

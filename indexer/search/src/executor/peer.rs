@@ -111,7 +111,8 @@ async fn serve(views: Views, usage: UsageTracker, request: Bytes) -> Result<Byte
         })
         .collect();
     let part = async {
-        let mut namespaces = views.open_segments(&manifest, &segments).await?;
+        let mut namespaces =
+            views.open_segments(&manifest, &segments, request.collector == RowsWithValues::NAME);
         for view in &mut namespaces {
             if let Some((index, word_search)) = request
                 .indexes

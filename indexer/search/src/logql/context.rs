@@ -20,9 +20,6 @@ use std::sync::Arc;
 const PAGE_ROWS_MIN: usize = 128;
 pub(super) const PAGE_ROWS_MAX: usize = 8_192;
 
-/// The number of rows that are in memory together.
-pub(super) const PART_ROWS: usize = 64;
-
 /// The state of one LogQL query on a query thread.
 pub(super) struct LogQlContext {
     pub(super) view: Arc<AuthorizedView>,
@@ -82,7 +79,7 @@ impl LogQlContext {
     }
 
     /// Calls `each` with the entries that pass `filter` and may pass `stages`, in time order, until it
-    /// returns `false`.
+    /// returns `false`. It must call `keep_part` for an entry that it retains.
     pub(super) fn for_each_entry<F>(
         &self,
         filter: &RowFilter,
@@ -98,18 +95,15 @@ impl LogQlContext {
             (StreamInterner::new(self.aliases), expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX), None);
         loop {
             let hits = self.view.find(filter, ByTime { order, limit, after, stages: stages.cloned() })?;
-            for part in hits.chunks(PART_ROWS) {
-                siltstone_runtime::usage::check()?;
+            for hit in &hits {
                 self.view.begin_part();
-                for hit in part {
-                    let row = self.view.read(hit)?;
-                    after = Some(RowPosition {
-                        timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(),
-                        address: row.address,
-                    });
-                    if !each(streams.entry_of(row.entry))? {
-                        return Ok(());
-                    }
+                let row = self.view.read(hit)?;
+                after = Some(RowPosition {
+                    timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(),
+                    address: row.address,
+                });
+                if !each(streams.entry_of(row.entry))? {
+                    return Ok(());
                 }
             }
             if hits.len() < limit {

@@ -50,7 +50,7 @@ impl LogQlContext {
                 if lines.last().is_none_or(|last| {
                     last.timestamp_ns.abs_diff(entry.timestamp_ns) >= self.options.interval_ns
                 }) {
-                    lines.extend(query.line(&entry));
+                    lines.extend(query.line(&entry).inspect(|_| self.view.keep_part()));
                 }
                 Ok(lines.len() < limit)
             })?;

@@ -7,6 +7,8 @@ use super::groups::{GroupBy, GroupCountRequest};
 use super::narrow::IndexFilter;
 use super::series::RangeRequest;
 use super::windows::{Windows, span_of};
+use crate::query::QueryError;
+use crate::view::StateReservation;
 use siltstone_logql::{
     Count, CountBy, Labels, LogQuery, Metric, MetricEvaluator, MetricLimits, MetricResult, Pipeline,
     RangeAggregation, Stage, Steps,
@@ -25,6 +27,7 @@ impl LogQlContext {
         };
         let mut evaluator = MetricEvaluator::new(metric, steps, limits);
         let ranges: Vec<RangeAggregation> = evaluator.ranges().cloned().collect();
+        let memory = self.view.reservation();
         for (index, range) in ranges.iter().enumerate() {
             let narrowed = self.narrow(&range.log.needs())?;
             if let Some(counts) = self.counts(range, &narrowed, &steps)? {
@@ -36,6 +39,7 @@ impl LogQlContext {
                     range,
                     narrowed: &narrowed,
                     reduction: evaluator.reduction(index),
+                    series_max: evaluator.series_max(),
                 },
                 &steps,
             )? {
@@ -49,7 +53,7 @@ impl LogQlContext {
                     PAGE_ROWS_MAX,
                     |entry| {
                         evaluator.push_to(index, &entry)?;
-                        Ok(true)
+                        reserve(&memory, &evaluator).map(|()| true)
                     },
                 )?;
             }
@@ -99,6 +103,11 @@ impl LogQlContext {
         });
         Ok(Some(series.collect()))
     }
+}
+
+fn reserve(memory: &StateReservation, evaluator: &MetricEvaluator) -> Result<(), LogQlError> {
+    let fits = memory.try_reserve_total(evaluator.memory_bytes() as u64);
+    if fits { Ok(()) } else { Err(QueryError::NoMemory { what: "series".to_owned() }.into()) }
 }
 
 /// Returns the labels that a count depends on.

@@ -376,7 +376,7 @@ impl LogQlEngine {
         let mut names = self.engine.readable_namespaces(scope);
         names.retain(|name| selectors.iter().any(|selector| may_mean(selector, name)));
         if let Some(tenants) = &tenants {
-            names = self.tenant_namespaces(scope, tenants, names).await?;
+            self.check_tenants(scope, tenants).await?;
         }
         let tenants = tenants::tenant_filter(tenants.as_deref());
         let context = self.engine.usage().query();

@@ -11,7 +11,10 @@ use crate::plan::aggregate::{Aggregate, Buckets, Groups, Partition};
 use crate::plan::logql::labels::StreamInterner;
 use crate::plan::logql::{SampleProgram, key_names, series_labels};
 use crate::query::{Hit, for_each_partition};
-use siltstone_logql::{Metric, MetricLimits, RangeAggregation, RangeOp, Sample, SeriesReduction, Steps};
+use crate::view::StateReservation;
+use siltstone_logql::{
+    EvalError, Labels, Metric, MetricLimits, RangeAggregation, RangeOp, Sample, SeriesReduction, Steps,
+};
 use siltstone_query::Function;
 use std::sync::Arc;
 
@@ -22,6 +25,8 @@ pub(super) struct RangeRequest<'a> {
     pub(super) range: &'a RangeAggregation,
     pub(super) narrowed: &'a IndexFilter,
     pub(super) reduction: Option<SeriesReduction>,
+    /// With more series than this, the query fails.
+    pub(super) series_max: Option<usize>,
 }
 
 /// Returns the function behind an operation, which is `None` if it counts rows. Returns `Err` if it needs its
@@ -54,7 +59,7 @@ impl LogQlContext {
         request: &RangeRequest<'_>,
         steps: &Steps,
     ) -> Result<Option<Vec<Vec<Sample>>>, LogQlError> {
-        let RangeRequest { metric, index, range, narrowed, reduction } = *request;
+        let RangeRequest { metric, index, range, narrowed, reduction, series_max } = *request;
         let (false, Ok(function)) = (self.is_plain, function_of(range)) else { return Ok(None) };
         let (views, windows) = (self.view.namespaces(), Windows::new(range, steps));
         let filter = self.filter_of(&range.log.selector, narrowed, span_of(range, steps));
@@ -79,7 +84,8 @@ impl LogQlContext {
         {
             return Ok(Some(counts));
         }
-        let (mut found, mut is_complete) = (StepSamples::new(steps.len(), reduction), true);
+        let (mut found, mut is_complete) =
+            (StepSamples::new(steps.len(), reduction, series_max, self.view.reservation()), true);
         for_each_partition(views, plan, "series", |groups| {
             if let Some((position, namespace)) = groups.rejected {
                 // The line evaluator reports the line's error, if it has one.
@@ -167,7 +173,7 @@ impl LogQlContext {
                     });
                 }
             }
-            if found.held > MetricLimits::default().held_max {
+            if !found.end_series(labels.as_deref())? {
                 return Ok(false);
             }
         }
@@ -184,20 +190,49 @@ struct StepSamples {
     /// For each step, the rank value that a sample must not exceed.
     bounds: Vec<f64>,
     held: usize,
+    /// The series that have had samples, and the memory of their labels.
+    series: usize,
+    label_bytes: usize,
+    series_max: Option<usize>,
+    memory: StateReservation,
 }
 
 impl StepSamples {
-    fn new(steps: usize, reduction: Option<SeriesReduction>) -> Self {
+    fn new(
+        steps: usize,
+        reduction: Option<SeriesReduction>,
+        series_max: Option<usize>,
+        memory: StateReservation,
+    ) -> Self {
         Self {
             reduction,
             samples: vec![Vec::new(); steps],
             counts: vec![0; steps],
             bounds: vec![f64::INFINITY; steps],
             held: 0,
+            series: 0,
+            label_bytes: 0,
+            series_max,
+            memory,
         }
     }
 
-    fn offer(&mut self, step: usize, value: f64, labels: impl FnOnce() -> Arc<siltstone_logql::Labels>) {
+    /// Accounts for a series, which has labels if any of its samples was kept. Returns `false` if the samples
+    /// no longer fit into memory.
+    fn end_series(&mut self, labels: Option<&Labels>) -> Result<bool, EvalError> {
+        let Some(labels) = labels else { return Ok(true) };
+        self.series += 1;
+        self.label_bytes += labels.memory_bytes();
+        if let Some(max) = self.series_max.filter(|max| self.series > *max) {
+            return Err(EvalError::TooManySeries { max });
+        }
+        // A reduction drops samples, and with the last one the labels of a series.
+        let label_bytes = self.label_bytes / self.series * self.series.min(self.held);
+        let bytes = label_bytes + 2 * self.held * size_of::<Sample>();
+        Ok(self.held <= MetricLimits::default().held_max && self.memory.try_reserve_total(bytes as u64))
+    }
+
+    fn offer(&mut self, step: usize, value: f64, labels: impl FnOnce() -> Arc<Labels>) {
         self.counts[step] += 1;
         let (limit, sign) = match self.reduction {
             Some(SeriesReduction::Count) => return,

@@ -6,7 +6,7 @@
 //! [`ShardQuery`] also return shards that start outside it.
 
 use super::LogQlError;
-use super::context::{LogQlContext, PART_ROWS};
+use super::context::LogQlContext;
 use super::shard_filters::ShardQuery;
 use crate::gpu::GpuPool;
 use crate::plan::logql::labels::StreamInterner;
@@ -116,18 +116,15 @@ impl LogQlContext {
     /// Returns the first `limit` hits that pass the query. Only those take a rank.
     fn ranked_lines(&self, query: &LogQuery, hits: &[Hit], limit: usize) -> Result<Vec<LogLine>, LogQlError> {
         let (mut streams, mut lines) = (StreamInterner::new(self.aliases), Vec::new());
-        for part in hits.chunks(PART_ROWS) {
-            siltstone_runtime::usage::check()?;
-            self.view.begin_part();
-            for hit in part {
-                if lines.len() == limit {
-                    return Ok(lines);
-                }
-                let mut entry = streams.entry_of(self.view.read(hit)?.entry);
-                entry.metadata.set(RANK, (lines.len() + 1).to_string());
-                entry.metadata.set(DISTANCE, format!("{:.6}", hit.distance.unwrap_or_default()));
-                lines.extend(query.line(&entry));
+        for hit in hits {
+            if lines.len() == limit {
+                break;
             }
+            self.view.begin_part();
+            let mut entry = streams.entry_of(self.view.read(hit)?.entry);
+            entry.metadata.set(RANK, (lines.len() + 1).to_string());
+            entry.metadata.set(DISTANCE, format!("{:.6}", hit.distance.unwrap_or_default()));
+            lines.extend(query.line(&entry).inspect(|_| self.view.keep_part()));
         }
         Ok(lines)
     }

@@ -4,9 +4,9 @@
 //! A tenant only filters entries. Permissions are checked by namespace.
 
 use super::{LogQlEngine, LogQlError};
-use crate::native::{AuthorizedView, NAMESPACES_MAX, SearchError};
+use crate::native::SearchError;
 use crate::plan::rank::ByTime;
-use crate::query::{self, RowFilter};
+use crate::query::RowFilter;
 use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::{Entry, ReadScope, Value};
 use siltstone_query::{Expr, Field, Literal, Predicate, TimeRange};
@@ -43,18 +43,13 @@ fn with_tenant(predicate: Predicate) -> Expr {
 }
 
 impl LogQlEngine {
-    /// Checks the tenants, and returns those of `names` that can have their entries.
+    /// Checks that the caller may query these tenants.
     ///
     /// # Errors
     /// Permission is denied for a tenant unless the caller may read the namespace of that name, or one that
     /// has entries of the tenant. The result does not depend on other namespaces, so it reveals nothing about
     /// them.
-    pub async fn tenant_namespaces(
-        &self,
-        scope: &ReadScope,
-        tenants: &[String],
-        names: Vec<String>,
-    ) -> Result<Vec<String>, LogQlError> {
+    pub async fn check_tenants(&self, scope: &ReadScope, tenants: &[String]) -> Result<(), LogQlError> {
         for tenant in tenants {
             if let Err(denied) = scope.check_read([tenant.as_str()])
                 && !self.has_readable_entries(scope, tenant).await?
@@ -62,51 +57,17 @@ impl LogQlEngine {
                 return Err(SearchError::from(denied).into());
             }
         }
-        if names.len() <= NAMESPACES_MAX {
-            return Ok(names);
-        }
-        // One query cannot open them all, so omit those in which no entry has a tenant.
-        let (mut kept, others): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| tenants.contains(name));
-        for part in others.chunks(NAMESPACES_MAX) {
-            let with_tenants = |view: &AuthorizedView| {
-                let mut found = Vec::new();
-                for namespace in view.namespaces() {
-                    let attributes = query::attribute_names(std::slice::from_ref(namespace), TimeRange::ALL)?;
-                    found.extend(
-                        attributes
-                            .is_none_or(|names| names.contains(TENANT_ATTRIBUTE))
-                            .then(|| namespace.name().to_owned()),
-                    );
-                }
-                Ok(found)
-            };
-            kept.extend(self.inspect(scope, part, with_tenants).await?);
-        }
-        kept.sort_unstable();
-        Ok(kept)
+        Ok(())
     }
 
     async fn has_readable_entries(&self, scope: &ReadScope, tenant: &str) -> Result<bool, LogQlError> {
-        for part in self.engine.readable_namespaces(scope).chunks(NAMESPACES_MAX) {
-            let filter = RowFilter { expr: stored_with(tenant), range: TimeRange::ALL };
-            let newest = ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None };
-            if self.inspect(scope, part, move |view| Ok(!view.find(&filter, newest)?.is_empty())).await? {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Runs a function on a view of some namespaces, on a query thread.
-    async fn inspect<T, F>(&self, scope: &ReadScope, names: &[String], work: F) -> Result<T, LogQlError>
-    where
-        T: Send + 'static,
-        F: FnOnce(&AuthorizedView) -> Result<T, LogQlError> + Send + 'static,
-    {
         let context = self.engine.usage().query();
-        let view = context.run(self.engine.open(scope, names.to_vec(), "")).await??;
-        let worked = context.run(async { usage::spawn_blocking(move || work(&view)).await }).await?;
+        let view = context.run(self.engine.open(scope, self.engine.readable_namespaces(scope), "")).await??;
+        let filter = RowFilter { expr: stored_with(tenant), range: TimeRange::ALL };
+        let newest = ByTime { order: TimeOrder::Newest, limit: 1, after: None, stages: None };
+        let found =
+            context.run(async { usage::spawn_blocking(move || view.find(&filter, newest)).await }).await?;
         context.end_turn();
-        worked.map_err(|_| SearchError::Thread { what: "find the entries of a tenant" })?
+        Ok(!found.map_err(|_| SearchError::Thread { what: "find the entries of a tenant" })??.is_empty())
     }
 }

@@ -2,14 +2,13 @@
 //!
 //! It can read rows only through this type, so every row passes the same final namespace check (NS-2).
 
-use super::error::NAMESPACES_MAX;
 use super::semantic::SemanticTarget;
 use super::service::on_query_thread;
 use super::validated::authorize_row;
 use super::{SearchEngine, SearchError};
 use crate::plan::rank::ByTime;
 use crate::query::{self, FoundRow, Hit, QueryError, RowFilter};
-use crate::view::{NamespaceView, View};
+use crate::view::{NamespaceView, StateReservation, View};
 use siltstone_core::ReadScope;
 use siltstone_core::pattern::PatternHash;
 use std::collections::BTreeSet;
@@ -38,9 +37,6 @@ impl SearchEngine {
         names: Vec<String>,
         index: &str,
     ) -> Result<AuthorizedView, SearchError> {
-        if names.len() > NAMESPACES_MAX {
-            return Err(SearchError::TooManyNamespaces);
-        }
         if !names.is_empty() {
             scope.check_read(names.iter().map(String::as_str))?;
         }
@@ -89,6 +85,16 @@ impl AuthorizedView {
     /// Resets the memory reservation for a caller that reads rows in parts.
     pub(crate) fn begin_part(&self) {
         self.view.begin_part();
+    }
+
+    /// Counts the rows that were read since `begin_part` as retained.
+    pub(crate) fn keep_part(&self) {
+        self.view.keep_part();
+    }
+
+    /// Creates an empty reservation for an intermediate result.
+    pub(crate) fn reservation(&self) -> StateReservation {
+        self.view.context.reservation()
     }
 
     /// Reads a row found in this view and authorizes it for the caller.

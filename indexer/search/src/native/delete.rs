@@ -150,8 +150,12 @@ impl SearchEngine {
         let noted = notes.clone();
         let find = move |views: &[NamespaceView]| {
             let resolved = parsed.read_strictly(views, &plans)?;
-            let preview = has_preview.then(|| DeletePreview::of(views, &resolved.filter)).transpose()?;
-            *noted.lock() = (resolved.hints, preview.unwrap_or_default());
+            let preview = has_preview.then(|| DeletePreview::of(views, &resolved.filter)).transpose();
+            let failure = preview.as_ref().err().map(|error| format!("no preview: {error}"));
+            *noted.lock() = (
+                resolved.hints.into_iter().chain(failure).collect(),
+                preview.ok().flatten().unwrap_or_default(),
+            );
             matching_rows(views, resolved.filter)
         };
         let mut outcome = self.delete_rows(scope, &namespace, min_commit, dry_run, find).await?;
@@ -197,7 +201,7 @@ impl SearchEngine {
             (self.target(scope, namespace, min_commit).await?, [namespace.to_owned()]);
         let search = async {
             self.admit(&names, None).await?;
-            let view = self.views.open_at(&manifest, &names).await?;
+            let view = self.views.open_at(&manifest, &names);
             on_query_thread(move || find(&view.namespaces)).await
         };
         let rows = self.as_query(search).await?;
@@ -268,29 +272,59 @@ impl SearchEngine {
         namespace: NamespaceId,
         targets: Vec<DeleteTarget>,
     ) -> Result<DeleteOutcome, SearchError> {
-        let (metadata, purge_within_ms) = (self.views.metadata().clone(), self.purge_deadline_ms);
+        let (metadata, mut purge_within_ms) = (self.views.metadata().clone(), self.purge_deadline_ms);
         let newest = metadata.manifest().delete_requests.last().map_or(0, |(id, _)| *id);
-        let id = self.clock.now_ns().unsigned_abs().max(newest.saturating_add(1));
+        let mut id = self.clock.now_ns().unsigned_abs().max(newest.saturating_add(1));
         // Spawned, so that a client that disconnects does not leave a large delete half applied.
         let commits = tokio::spawn(async move {
+            let mut extended = None;
             for target in targets {
-                let command =
-                    CommandBody::CommitDelete(CommitDelete { id, namespace, purge_within_ms, target });
-                RetryPolicy::default().repeat(|| metadata.apply(command.clone())).await?;
+                loop {
+                    let command = CommandBody::CommitDelete(CommitDelete {
+                        id,
+                        namespace,
+                        purge_within_ms,
+                        target: target.clone(),
+                    });
+                    match RetryPolicy::default().repeat(|| metadata.apply(command.clone())).await {
+                        // The limit bounds the records in the manifest, and must not keep entries searchable.
+                        Err(error @ ClientError::Rejected(Rejection::TooManyDeletes))
+                            if extended.is_none() =>
+                        {
+                            let manifest = metadata.linearizable_manifest().await?;
+                            let last = manifest
+                                .delete_requests
+                                .values()
+                                .rev()
+                                .find(|last| last.namespace == namespace);
+                            let last = extended.insert(Arc::clone(last.ok_or(error)?));
+                            id = last.id;
+                            purge_within_ms =
+                                purge_within_ms.saturating_add(manifest.state_time_ms - last.requested_at_ms);
+                        }
+                        outcome => break drop(outcome?),
+                    }
+                }
             }
-            Ok::<_, DeleteError>(metadata.manifest())
+            Ok::<_, DeleteError>((metadata.manifest(), id, extended))
         });
-        let manifest = commits.await.map_err(|_| SearchError::Thread { what: "commit the delete" })??;
-        let (request, commit) = (manifest.delete_requests.get(&id).cloned(), manifest.token());
-        let (rows, deadline_ms) =
-            request.map_or((0, None), |request| (request.rows, Some(request.deadline_ms)));
+        let (manifest, id, extended) =
+            commits.await.map_err(|_| SearchError::Thread { what: "commit the delete" })??;
+        let (request, commit) = (manifest.delete_requests.get(&id), manifest.token());
+        let earlier_rows = extended.as_ref().map_or(0, |earlier| earlier.rows);
+        let rows = request.map_or(0, |request| request.rows.saturating_sub(earlier_rows));
+        let deadline_ms = request.map(|request| request.deadline_ms);
+        let mut hints = self.wait_for_peers(commit).await;
+        hints.extend(extended.map(|_| {
+            format!("too many deletes are not purged yet, so this one was added to delete {id} and restarts its purge")
+        }));
         tracing::info!(id, %namespace, rows, "deleted entries");
         Ok(DeleteOutcome {
             rows,
             id: Some(id),
             commit,
             deadline_ms,
-            hints: self.wait_for_peers(commit).await,
+            hints,
             preview: DeletePreview::default(),
         })
     }

@@ -86,6 +86,14 @@ pub enum SearchError {
     /// The page token is invalid.
     #[error("invalid page token: `page` must be the token returned with the previous page")]
     Page,
+    /// The entries have changed since the previous page, whose last row is no longer in the ranking.
+    #[error(
+        "the page token in `page` has expired, because entries were deleted or added; repeat the search from its first page"
+    )]
+    PageExpired,
+    /// The reader of an export has stopped reading.
+    #[error("the export was stopped, because its client read nothing for {} s; start it again", .0.as_secs())]
+    Stalled(std::time::Duration),
     /// The step is negative.
     #[error("invalid step: expected a positive number of nanoseconds, or 0 to let the server choose")]
     Step,
@@ -202,7 +210,7 @@ impl SearchError {
         match self {
             Self::NotAllowed { .. } => ErrorKind::PermissionDenied,
             Self::UnknownModel { .. } => ErrorKind::NotFound,
-            Self::NoModel => ErrorKind::Unavailable,
+            Self::NoModel | Self::Stalled(_) => ErrorKind::Unavailable,
             Self::Model(error) => error.kind(),
             Self::Delete(error) => error.kind(),
             Self::Stopped(error) => error.kind(),
@@ -238,7 +246,7 @@ impl SearchError {
             Self::ModelId(_) => ("model_id", &["model"]),
             Self::Limit { .. } => ("limit", &["limit"]),
             Self::MaxCost { .. } => ("max_cost", &["max_cost_micros"]),
-            Self::Page => ("page", &["page"]),
+            Self::Page | Self::PageExpired => ("page", &["page"]),
             Self::Step => ("step", &["step_ns"]),
             Self::Like { .. } => ("like", &["vector"]),
             Self::NearAndOrder => ("near_and_order", &["order"]),
@@ -257,6 +265,7 @@ impl SearchError {
                 ("vector", &["vector"])
             }
             Self::Delete(_)
+            | Self::Stalled(_)
             | Self::Model(_)
             | Self::View(_)
             | Self::Engine(_)

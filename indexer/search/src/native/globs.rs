@@ -37,14 +37,15 @@ impl SearchEngine {
 /// Replaces each glob with the matching candidates that the caller may read.
 ///
 /// # Errors
-/// [`SearchError::NoMatch`] if a glob matches none.
+/// [`SearchError::NoMatch`] if a glob matches none, or [`SearchError::TooManyNamespaces`]. A glob counts as
+/// one.
 pub fn expand_globs(
     requested: Vec<String>,
     candidates: &BTreeSet<String>,
     scope: &ReadScope,
 ) -> Result<Vec<String>, SearchError> {
     if requested.len() > NAMESPACES_MAX {
-        return Ok(requested);
+        return Err(SearchError::TooManyNamespaces);
     }
     let (globs, mut names): (Vec<_>, Vec<_>) = requested.into_iter().partition(|name| name.contains('*'));
     let mut matched = BTreeSet::new();

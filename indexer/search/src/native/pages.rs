@@ -5,13 +5,14 @@ use super::SearchError;
 use crate::query::{FoundRow, ResumePoint};
 use parking_lot::Mutex;
 use siltstone_core::{Clock, CommitToken, RowAddress};
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{DeleteState, Manifest};
 use siltstone_segment::RowPosition;
 use std::collections::VecDeque;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// How long a view is retained. Its objects are not deleted in the meantime.
 const KEPT_NS: i64 = 10 * 60 * 1_000_000_000;
@@ -101,10 +102,15 @@ pub(super) struct RetainedViews(Arc<ViewQueue>);
 type ViewQueue = Mutex<VecDeque<(i64, Manifest)>>;
 
 impl RetainedViews {
-    pub(super) fn keep(&self, manifest: &Manifest, clock: &Arc<dyn Clock>) {
+    pub(super) fn keep(
+        &self,
+        manifest: &Manifest,
+        clock: &Arc<dyn Clock>,
+        newest: watch::Receiver<Manifest>,
+    ) {
         let mut kept = self.0.lock();
         if kept.is_empty() {
-            tokio::spawn(sweep(Arc::downgrade(&self.0), clock.clone()));
+            tokio::spawn(sweep(Arc::downgrade(&self.0), clock.clone(), newest));
         }
         kept.retain(|(_, other)| other.token() != manifest.token());
         kept.push_back((clock.now_ns(), manifest.clone()));
@@ -124,12 +130,19 @@ impl RetainedViews {
 
 /// Drops expired views until none is left. It runs on a timer, because a retained view delays garbage
 /// collection even if no query follows.
-async fn sweep(views: Weak<ViewQueue>, clock: Arc<dyn Clock>) {
+async fn sweep(views: Weak<ViewQueue>, clock: Arc<dyn Clock>, newest: watch::Receiver<Manifest>) {
     loop {
         tokio::time::sleep(SWEEP_INTERVAL).await;
         let Some(views) = views.upgrade() else { return };
+        let (requests, now_ns) = (newest.borrow().delete_requests.clone(), clock.now_ns());
+        // A view from before a purge holds its objects, and must not make it miss its deadline.
+        let urgent = requests.values().filter(|request| {
+            request.state == DeleteState::Collecting
+                && request.deadline_ms.saturating_mul(1_000_000).saturating_sub(now_ns) < KEPT_NS
+        });
+        let purged_at = urgent.map(|request| request.changed_at).max().unwrap_or_default();
         let mut kept = views.lock();
-        kept.retain(|(used_ns, _)| clock.now_ns().saturating_sub(*used_ns) < KEPT_NS);
+        kept.retain(|(used_ns, view)| now_ns.saturating_sub(*used_ns) < KEPT_NS && view.version >= purged_at);
         if kept.is_empty() {
             return;
         }
@@ -147,12 +160,39 @@ mod tests {
             (RetainedViews::default(), Manifest::default(), Arc::new(ManualClock::at_ns(0)));
         let clock: Arc<dyn Clock> = manual.clone();
         for _ in 0..2 {
-            views.keep(&manifest, &clock);
+            views.keep(&manifest, &clock, watch::channel(manifest.clone()).1);
             for (elapsed_ns, is_retained) in [(KEPT_NS - 1, true), (1, false)] {
                 manual.advance_ns(elapsed_ns);
                 tokio::time::sleep(2 * SWEEP_INTERVAL).await;
                 assert_eq!(views.get(manifest.token()).is_some(), is_retained);
             }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn view_expires_before_it_delays_a_purge_past_its_deadline() {
+        let clock: Arc<dyn Clock> = Arc::new(ManualClock::at_ns(0));
+        for (deadline_ms, is_retained) in [(3_600_000, true), (60_000, false)] {
+            let (views, old, mut newest) =
+                (RetainedViews::default(), Manifest::default(), Manifest::default());
+            let request = siltstone_format::manifest::DeleteRequest {
+                id: 1,
+                namespace: siltstone_core::NamespaceId(1),
+                name: "shop".to_owned(),
+                namespace_created_at_ms: 0,
+                is_whole_namespace: false,
+                rows: 1,
+                requested_at_ms: 0,
+                deadline_ms,
+                state: DeleteState::Collecting,
+                state_since_ms: 0,
+                retired_at_ms: Some(0),
+                changed_at: siltstone_core::CommitIndex(5),
+            };
+            newest.delete_requests.insert_mut(1, Arc::new(request));
+            views.keep(&old, &clock, watch::channel(newest).1);
+            tokio::time::sleep(2 * SWEEP_INTERVAL).await;
+            assert_eq!(views.get(old.token()).is_some(), is_retained);
         }
     }
 

@@ -59,7 +59,7 @@ impl SearchEngine {
     }
 
     /// Returns one page of a search. All pages use the same view while this server retains it. After that, a
-    /// search in time order still continues after the last row.
+    /// search continues after the last row.
     pub async fn search_page(
         &self,
         scope: &ReadScope,
@@ -81,7 +81,7 @@ impl SearchEngine {
                 (rows.limit, rows.page_rows) = ((given + rows_max + 1).min(depth_max), Some(rows_max + 1));
             }
             let (mut reader, mut info) = self.find(&rows).await?;
-            let given = reader.skipped.unwrap_or(given);
+            let given = reader.skipped;
             let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
             let has_more = !reader.is_at_end() || found.len() > rows_max;
             info.is_truncated |= page.is_limit_per_page && has_more;
@@ -92,7 +92,7 @@ impl SearchEngine {
                 address: row.address,
             });
             let next = last.map(|last| {
-                self.pages.keep(&reader.view.manifest, &self.clock);
+                self.pages.keep(&reader.view.manifest, &self.clock, self.views.metadata().watch());
                 PageToken {
                     view: reader.view.token,
                     now_ns: rows.validated.now_ns,
@@ -244,20 +244,34 @@ impl SearchEngine {
             let skipped = position.unwrap_or(skipped.min(hits.len()));
             hits.drain(..skipped);
             hits.truncate(page_rows.unwrap_or(usize::MAX));
-            return Ok((RowReader { skipped: Some(skipped), ..self.reader(view, hits, rows).await? }, info));
+            return Ok((RowReader { skipped, ..self.reader(view, hits, rows).await? }, info));
         }
         // One more row shows whether the request's limit cuts the result.
         let (wanted, sort) = (stage_limit.min(limit + 1), stages.sort.clone());
-        let query = move |views: &[_], filter: &_| match sort.is_empty() {
-            true => query::find(views, filter, order, wanted, given),
-            false => query::find_sorted(views, filter, sort, wanted)
-                .map(|hits| hits.into_iter().skip(skipped).collect()),
+        let query = move |views: &[_], filter: &_| {
+            if sort.is_empty() && query::time_order(views, filter, order).is_some() {
+                return query::find(views, filter, order, wanted, given).map(Some);
+            }
+            let rank = |depth| match sort.is_empty() {
+                true => query::find(views, filter, order, depth, None),
+                false => query::find_sorted(views, filter, sort.clone(), depth),
+            };
+            let mut hits = rank(wanted)?;
+            let Some(given) = given else { return Ok(Some(hits)) };
+            // If the earlier view is gone, new rows may have moved the earlier pages down.
+            if hits.len() == wanted && given.position_in(&hits).is_none_or(|position| position > skipped) {
+                hits = rank(stage_limit.min(wanted + LIMIT_MAX as usize))?;
+            }
+            Ok(given.position_in(&hits).map(|position| hits.split_off(position)))
         };
-        let (QueryResponse { mut found, info }, view) =
-            self.query(validated, query, move |found| found.is_empty() && given.is_none()).await?;
+        let is_nothing =
+            move |found: &Option<Vec<Hit>>| given.is_none() && found.as_ref().is_some_and(Vec::is_empty);
+        let (QueryResponse { found, info }, view) = self.query(validated, query, is_nothing).await?;
+        let mut found = found.ok_or(SearchError::PageExpired)?;
         let is_truncated = found.len() > limit.saturating_sub(skipped);
         found.truncate(limit.saturating_sub(skipped));
-        Ok((self.reader(view, found, rows).await?, ResponseInfo { is_truncated, ..info }))
+        let reader = RowReader { skipped, ..self.reader(view, found, rows).await? };
+        Ok((reader, ResponseInfo { is_truncated, ..info }))
     }
 
     /// Finds the best `depth` rows of a semantic or vector search. Returns `None` for any other search.
@@ -321,8 +335,8 @@ impl SearchEngine {
 pub(super) struct RowReader {
     pub(super) view: View,
     pub(super) hits: std::vec::IntoIter<Hit>,
-    /// For an approximate ranking: the number of rows before this page.
-    skipped: Option<usize>,
+    /// The number of rows before this page.
+    skipped: usize,
     /// A row that did not fit into the previous part.
     held: Option<FoundRow>,
     with_entry_vectors: bool,
@@ -337,14 +351,7 @@ impl RowReader {
         if fields.is_empty() || request.validated.entry_vectors.is_none() {
             query::prefetch(&view.namespaces, &hits);
         }
-        Self {
-            view,
-            hits: hits.into_iter(),
-            skipped: None,
-            held: None,
-            with_entry_vectors,
-            highlighted: None,
-        }
+        Self { view, hits: hits.into_iter(), skipped: 0, held: None, with_entry_vectors, highlighted: None }
     }
 
     fn is_at_end(&self) -> bool {

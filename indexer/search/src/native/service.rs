@@ -278,7 +278,7 @@ impl SearchEngine {
             .and_then(|view| self.pages.get(view))
             .filter(|retained| !self.has_deletes_since(retained, &validated.names))
         {
-            return validated.select_index(self.views.open_at(&manifest, &validated.names).await?);
+            return validated.select_index(self.views.open_at(&manifest, &validated.names));
         }
         validated.select_index(
             self.views.open(&validated.names, validated.at_view.or(validated.min_commit)).await?,

@@ -4,11 +4,24 @@ use super::pages::PartSize;
 use super::request::{LIMIT_MAX, limit_of};
 use super::service::on_query_thread;
 use super::{Explanation, QueryRequest, QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
-use crate::query::{self, Table};
+use crate::plan::cell::Cell;
+use crate::query::{self, ColumnKind, Table};
 use siltstone_core::ReadScope;
 use siltstone_query::{ParseOptions, Pipeline, parse};
 use siltstone_runtime::usage::WorkContext;
 use std::time::Instant;
+
+fn hint_for_empty_aggregate(table: &Table) -> Option<String> {
+    let is_empty =
+        |column: usize| !table.rows.is_empty() && table.rows.iter().all(|row| row[column] == Cell::Null);
+    let mut columns = table.columns.iter().enumerate();
+    let (_, column) =
+        columns.find(|(index, column)| column.kind == ColumnKind::Aggregate && is_empty(*index))?;
+    Some(format!(
+        "{} has no value; aggregates use only plain numbers, so for values with a unit, such as 900ms, use sort or LogQL's unwrap",
+        column.name
+    ))
+}
 
 impl SearchEngine {
     /// Runs a query with `stats` or `fields`.
@@ -79,9 +92,10 @@ impl SearchEngine {
                         .iter()
                         .all(|stage| !matches!(stage, siltstone_query::TableStage::Where(_)));
                 let run = move |views: &[_], filter: &_| query::stats(views, filter, &stats, limit);
-                let (QueryResponse { found: (found, is_truncated), info }, _) = self
+                let (QueryResponse { found: (found, is_truncated), mut info }, _) = self
                     .query(&rows.validated, run, move |(table, _)| has_keys && table.rows.is_empty())
                     .await?;
+                info.hints.extend(hint_for_empty_aggregate(&found));
                 Ok(QueryResponse { found, info: ResponseInfo { is_truncated, ..info } })
             }
             Some(Pipeline::Entries(stages)) if !stages.fields.is_empty() => {

@@ -74,7 +74,7 @@ async fn run(
     let first = views.manifest(validated.min_commit).await?;
     let begun = engine.as_query(async {
         engine.admit(&validated.names, None).await?;
-        let view = views.open_at(&first, &validated.names).await?;
+        let view = views.open_at(&first, &validated.names);
         for namespace in &view.namespaces {
             cursors.insert(namespace.name().to_owned(), TailCursor::at_end_of(namespace));
         }
@@ -115,9 +115,7 @@ async fn run(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
         let manifest = manifests.borrow_and_update().clone();
-        let view = engine
-            .as_step(&validated.names, async { Ok(views.open_at(&manifest, &validated.names).await?) })
-            .await?;
+        let view = views.open_at(&manifest, &validated.names);
         // If the index is later extended to one of these namespaces, the tail must not replay its older
         // entries.
         for namespace in view

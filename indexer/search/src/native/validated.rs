@@ -1,6 +1,5 @@
 //! Validates a request, and decides whether its text is a query or a plain-English question.
 
-use super::error::NAMESPACES_MAX;
 use super::resolve::{ParsedQuery, hints_of_unknown};
 use super::semantic::SemanticTarget;
 use super::{QueryRequest, ResponseInfo, SearchError, backfill_warning};
@@ -61,9 +60,6 @@ impl ValidatedRequest {
             highlight,
             index,
         } = request;
-        if namespaces.len() > NAMESPACES_MAX {
-            return Err(SearchError::TooManyNamespaces);
-        }
         scope.check_read(namespaces.iter().map(String::as_str))?;
         let text = if text.trim().is_empty() { "*" } else { &text };
         let (query, meaning) =

@@ -20,7 +20,7 @@ pub(crate) mod values;
 
 pub(crate) use fetch::{Bitmaps, ChunkBitmap, Fetch};
 
-use crate::view::{PackReads, Reservation};
+use crate::view::{PackReads, StateReservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
@@ -91,7 +91,7 @@ impl LeafInput<'_> {
 
 /// The memory for the states of one plan.
 pub(crate) struct StateMemory {
-    pub(crate) reservation: Reservation,
+    pub(crate) reservation: StateReservation,
     /// The limit for one state.
     pub(crate) bytes_max: u64,
 }

@@ -16,7 +16,7 @@ const PLANS_MAX: usize = 2;
 
 /// Formats the plan with one line per node.
 pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, QueryError> {
-    let key = |view: &NamespaceView, leaf: &LeafRef| (view.id(), leaf.segment().map(|segment| segment.id));
+    let key = |view: &NamespaceView, leaf: &LeafRef| (view.id(), leaf.id());
     let in_range = |view: &NamespaceView| {
         let range = filter.for_namespace(view.name()).time_bounds();
         let mut leaves: Vec<_> = view

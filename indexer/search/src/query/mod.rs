@@ -48,7 +48,7 @@ pub use patterns::{FoundPattern, Patterns, pattern_bytes, patterns};
 pub use prefetch::prefetch;
 pub use rollouts::{FoundRollout, Rollouts, rollouts};
 pub use search::{FoundRow, Hit, Order, ResumePoint, find, load_entry_vectors, rows_of, search};
-pub(crate) use search::{find_sorted, first_rows};
+pub(crate) use search::{find_sorted, first_rows, time_order};
 pub(crate) use stats::stats;
 pub use step::choose_step_ns;
 pub(crate) use suspects::{rows_by_time, suspects};

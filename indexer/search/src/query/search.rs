@@ -114,9 +114,9 @@ pub struct ResumePoint {
 }
 
 impl ResumePoint {
-    /// Returns where the next page begins in an approximate ranking. A deeper search can find better rows
-    /// than the earlier pages had, which moves their rows down, so skipping a number of rows would repeat
-    /// some. Returns `None` if the last row is not among the hits.
+    /// Returns where the next page begins in a ranking. Deletes, new rows and deeper approximate searches
+    /// move the rows of earlier pages, so skipping a number of rows would omit or repeat some. Returns `None`
+    /// if the last row is not among the hits.
     pub(crate) fn position_in(&self, hits: &[Hit]) -> Option<usize> {
         hits.iter().position(|hit| hit.address == self.last.address).map(|index| index + 1)
     }
@@ -132,8 +132,16 @@ pub fn search(
     find(views, filter, order, limit, None)?.iter().map(|hit| hit.read(views)).collect()
 }
 
-/// Finds the first `limit` rows in the order, except those of earlier pages. A time order continues after the
-/// last of them, even if rows were added.
+/// Returns the time order that an order means for a filter, or `None` if it ranks by words.
+pub(crate) fn time_order(views: &[NamespaceView], filter: &RowFilter, order: Order) -> Option<TimeOrder> {
+    // In a named index, a condition on a text field scores too.
+    let mut indexed =
+        views.iter().filter_map(NamespaceView::index).map(|index| index.scoring_terms(&filter.expr));
+    order.by_time(&indexed.find(|terms| !terms.is_empty()).unwrap_or_else(|| ScoringTerms::of(&filter.expr)))
+}
+
+/// Finds the first `limit` rows in the order. A time order continues after the last row of earlier
+/// pages. A ranking starts from its first row.
 pub fn find(
     views: &[NamespaceView],
     filter: &RowFilter,
@@ -141,14 +149,8 @@ pub fn find(
     limit: usize,
     given: Option<ResumePoint>,
 ) -> Result<Vec<Hit>, QueryError> {
-    // In a named index, a condition on a text field scores too.
-    let mut indexed =
-        views.iter().filter_map(NamespaceView::index).map(|index| index.scoring_terms(&filter.expr));
-    let (terms, skipped) = (
-        indexed.find(|terms| !terms.is_empty()).unwrap_or_else(|| ScoringTerms::of(&filter.expr)),
-        given.map_or(0, |given| given.rows),
-    );
-    if let Some(order) = order.by_time(&terms) {
+    let skipped = given.map_or(0, |given| given.rows);
+    if let Some(order) = time_order(views, filter, order) {
         let collector = ByTime {
             order,
             limit: limit.saturating_sub(skipped),
@@ -209,7 +211,6 @@ pub fn find(
     found
         .into_iter()
         .take(limit)
-        .skip(skipped)
         .map(|(namespace, row)| Ok(Hit::new(place_of(namespace)?, row.position.address, row.score)))
         .collect()
 }
@@ -272,6 +273,9 @@ pub fn load_entry_vectors(views: &[NamespaceView], rows: &mut [FoundRow]) -> Res
     for row in rows.iter_mut().filter(|row| row.entry.vectors.iter().any(|vector| vector.values.is_empty())) {
         if let Some(view) = views.iter().find(|view| view.name() == row.entry.namespace) {
             row.entry.vectors = view.entry_vectors_of(row.address)?;
+            view.add_bytes(
+                row.entry.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum(),
+            )?;
         }
     }
     Ok(())

@@ -11,7 +11,7 @@ use crate::changes::{
 use crate::executor::{execute, namespace_places};
 use crate::plan::Plan;
 use crate::plan::sample::SampleLines;
-use crate::view::{NamespaceView, Reservation};
+use crate::view::{NamespaceView, StateReservation};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::TimeOrder;
@@ -43,7 +43,7 @@ fn sample(
     expr: &Expr,
     periods: &ComparisonPeriods,
     rows: &Series,
-    memory: &Reservation,
+    memory: &StateReservation,
 ) -> Result<(SteppedSample, bool), QueryError> {
     let matches = if *expr == Expr::All { *rows } else { rows_by_time(views, expr, periods)? };
     let scopes = [0..BASELINE_PARTS, BASELINE_PARTS..PARTS]

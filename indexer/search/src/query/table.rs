@@ -51,7 +51,7 @@ const FETCH_ROWS: usize = 1_024;
 impl Table {
     /// Adds a row, within the query's limit on the size of its result.
     pub(super) fn push(&mut self, views: &[NamespaceView], row: Vec<Cell>) -> Result<(), QueryError> {
-        views.first().map(|view| view.add_to_result(row.iter().map(Cell::memory_bytes).sum())).transpose()?;
+        views.first().map(|view| view.add_row(row.iter().map(Cell::memory_bytes).sum())).transpose()?;
         self.rows.push(row);
         Ok(())
     }
@@ -107,10 +107,8 @@ fn fetch(
     addresses.sort_unstable();
     let chunks: FxHashSet<_> = addresses.iter().map(|address| address.chunk()).collect();
     let namespaces: FxHashSet<_> = hits.iter().map(|hit| views[hit.namespace].id()).collect();
-    let has_hits = |view: &NamespaceView, leaf: &LeafRef| {
-        namespaces.contains(&view.id())
-            && leaf.segment().is_none_or(|segment| segment.chunks.iter().any(|chunk| chunks.contains(&chunk)))
-    };
+    let has_hits =
+        |view: &NamespaceView, leaf: &LeafRef| namespaces.contains(&view.id()) && leaf.has_any(&chunks);
     execute_on(
         views,
         Plan { filter: Expr::All.into(), collector: Fetch { addresses, fields: fields.to_vec() } },

@@ -51,7 +51,7 @@ impl NamespaceView {
     /// Whether a chunk belongs to this namespace.
     #[must_use]
     pub fn has_chunk(&self, chunk: ChunkId) -> bool {
-        !self.live_slices_of(chunk).is_empty() || self.chunks().has(chunk)
+        self.is_live(chunk) || self.chunks().has(chunk)
     }
 
     /// Returns the vectors of the entry at an address, including their values. Blocks if they are not in
@@ -72,7 +72,7 @@ impl NamespaceView {
                 return Err(ReadError::NoRow { address });
             }
         }
-        if !self.live_slices_of(address.chunk()).is_empty() {
+        if self.is_live(address.chunk()) {
             return Ok(self.entry(address)?.0.vectors);
         }
         self.context.wait(self.chunks().row_vectors(address, None))
@@ -104,8 +104,8 @@ impl NamespaceView {
         field: &str,
         is_used: impl Fn(&VectorIndexRecord) -> bool,
     ) -> Vec<(ChunkId, u64)> {
-        let rows_of = |chunk| self.live_slices_of(chunk).iter().map(|slice| slice.rows.len() as u64).sum();
-        let mut chunks: Vec<_> = self.live_chunks().map(|chunk| (chunk, rows_of(chunk))).collect();
+        let live = self.manifest().chunks.iter().filter(|(_, record)| record.rows > 0);
+        let mut chunks: Vec<_> = live.map(|(chunk, record)| (*chunk, u64::from(record.rows))).collect();
         // An index covers only sealed chunks, and a chunk is in at most one of these indexes.
         let indexes = || self.vector_index_records(field).filter(|record| is_used(record));
         if indexes().map(|record| record.chunks.len() as u64).sum::<u64>()
@@ -145,13 +145,12 @@ impl NamespaceView {
             }
             Ok(())
         };
-        let live = self.live_slices_of(chunk);
-        for slice in live {
+        for slice in self.live_slices(chunk, 0)? {
             let address_of =
                 |row: u32| Some(RowAddress::new(chunk, usize::from(slice.first_offset) + row as usize));
             column_of(&slice.rows.vectors, &address_of)?;
         }
-        if live.is_empty() {
+        if !self.is_live(chunk) {
             let (vectors, offsets) = self.chunks().vectors(chunk)?;
             column_of(&vectors, &|row| {
                 offsets.get(row as usize).map(|offset| RowAddress::new(chunk, usize::from(*offset)))

@@ -59,9 +59,7 @@ impl TailCursor {
         for (&chunk, record) in manifest.chunks.iter() {
             let seen = self.open.insert(chunk, record.next_offset).unwrap_or(0);
             if record.next_offset > seen {
-                slices.extend(
-                    view.live_slices_of(chunk).iter().filter(|slice| slice.first_offset >= seen).cloned(),
-                );
+                slices.extend(view.live_slices(chunk, seen)?);
             }
         }
         Ok(slices)

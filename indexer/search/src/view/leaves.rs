@@ -1,29 +1,34 @@
-//! The leaves of a view. A segment is opened when a plan needs it and held only while it is searched, so a
+//! The leaves of a view. A leaf is opened when a plan needs it and held only while it is searched, so a
 //! view may be larger than the memory.
 
 use super::Views;
 use super::chunks::SealedChunks;
 use super::index::LeafIndex;
-use super::pins::{PinId, PinnedMemory};
+use super::live::{LiveLeaf, ROW_BYTES, live_leaves};
+use super::pins::{LeafId, LeafPin, LeafPins};
 use super::placement::{Placement, ViewSize};
+use super::result_memory::{ResultMemory, StateReservation};
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::analyze::ANALYZER_VERSION;
-use siltstone_core::{Epoch, ErrorKind, NamespaceId};
-use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
+use siltstone_core::{ChunkId, Epoch, ErrorKind, NamespaceId};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, PackChunk, SegmentRecord};
+use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::read::{self, ReadError, SegmentCache, VectorIndexCache};
-use siltstone_runtime::usage::WorkContext;
-use siltstone_segment::{IndexLeaf, IndexMapping, Leaf, OutdatedSegment, SegmentLeaf};
+use siltstone_runtime::usage::{self, WorkContext};
+use siltstone_segment::{IndexLeaf, IndexMapping, Leaf, OutdatedSegment, ScanLeaf, SegmentLeaf};
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::runtime::Handle;
 
-/// The search of one segment reserves at most 1/N of the memory for queries.
-const PIN_SHARE: u64 = 4;
+/// Live rows are divided into leaves of at most this size, so that a short time range loads few of them.
+const LIVE_LEAF_BYTES_MAX: u64 = 16 << 20;
 
-/// A segment, or the live rows of a namespace, as the manifest describes it.
+/// A segment that is read whole may take this many times the share of leaves. It is then searched alone.
+const WHOLE_SEGMENT_SHARES_MAX: u64 = 3;
+
+/// A segment, or some rows that no segment has, as the manifest describes them.
 #[derive(Clone)]
 pub(crate) struct LeafRef {
     /// Without the deleted rows.
@@ -38,7 +43,9 @@ pub(crate) struct LeafRef {
 
 #[derive(Clone)]
 pub(super) enum LeafData {
-    Live(Arc<dyn Leaf>),
+    Live(Arc<LiveLeaf>),
+    /// A sealed chunk that no segment covers. It is scanned instead of silently omitted.
+    Uncovered(PackChunk, Arc<SealedChunks>),
     Segment(Arc<SegmentRecord>, Arc<SealedChunks>),
 }
 
@@ -56,8 +63,27 @@ impl LeafRef {
     /// Returns the segment's record, or `None` for live rows.
     pub(crate) fn segment(&self) -> Option<&SegmentRecord> {
         match &self.data {
-            LeafData::Live(_) => None,
+            LeafData::Live(_) | LeafData::Uncovered(..) => None,
             LeafData::Segment(record, _) => Some(record),
+        }
+    }
+
+    pub(crate) fn id(&self) -> LeafId {
+        match &self.data {
+            LeafData::Live(live) => {
+                LeafId::Scanned(live.slices[0].0, live.slices[0].1.first_offset, self.rows)
+            }
+            LeafData::Uncovered(chunk, _) => LeafId::Scanned(chunk.chunk, 0, self.rows),
+            LeafData::Segment(record, _) => LeafId::Segment(record.id),
+        }
+    }
+
+    /// Whether it has rows of any of these chunks.
+    pub(crate) fn has_any(&self, chunks: &FxHashSet<ChunkId>) -> bool {
+        match &self.data {
+            LeafData::Live(live) => live.slices.iter().any(|(chunk, _)| chunks.contains(chunk)),
+            LeafData::Uncovered(chunk, _) => chunks.contains(&chunk.chunk),
+            LeafData::Segment(record, _) => record.chunks.iter().any(|chunk| chunks.contains(&chunk)),
         }
     }
 }
@@ -65,7 +91,7 @@ impl LeafRef {
 /// An open leaf. Its memory stays reserved until it is dropped.
 pub(crate) struct OpenLeaf {
     pub(crate) leaf: Arc<dyn Leaf>,
-    _pin: Option<PinnedMemory>,
+    _pin: Arc<LeafPin>,
 }
 
 /// The peers that took part in a query so far.
@@ -84,21 +110,31 @@ pub(crate) struct ViewContext {
     pub(crate) size: ViewSize,
     pub(crate) runtime: Handle,
     pub(crate) peer_stats: Mutex<PeerStats>,
-    /// The memory reserved for live rows and for the result.
-    pub(super) pinned: Arc<PinnedMemory>,
+    pins: Arc<LeafPins>,
+    pub(super) results: Arc<ResultMemory>,
 }
 
 impl ViewContext {
-    pub(super) fn new(views: &Views, manifest: &Manifest, size: ViewSize, pinned: PinnedMemory) -> Arc<Self> {
-        let (views, manifest, pinned) = (views.clone(), Arc::new(manifest.clone()), Arc::new(pinned));
+    pub(super) fn new(views: &Views, manifest: &Manifest, size: ViewSize, pins: Arc<LeafPins>) -> Arc<Self> {
         Arc::new(Self {
-            views,
-            manifest,
+            views: views.clone(),
+            manifest: Arc::new(manifest.clone()),
             size,
             runtime: Handle::current(),
             peer_stats: Mutex::default(),
-            pinned,
+            pins,
+            results: ResultMemory::new(views.memory(), views.config().result_bytes_max),
         })
+    }
+
+    /// Creates an empty reservation for an intermediate result of this view's query.
+    pub(crate) fn reservation(&self) -> StateReservation {
+        StateReservation::new(Arc::clone(&self.results))
+    }
+
+    /// The memory for the search of one leaf. With borrowing, four such searches run concurrently.
+    fn leaf_bytes_max(&self) -> u64 {
+        (self.pins.share() / 2).min(WorkContext::current().memory_bytes_max() / 4)
     }
 
     /// Returns the cluster's placement, or `None` in a standalone process.
@@ -110,9 +146,18 @@ impl ViewContext {
         &self.views.inner.indexes
     }
 
-    /// Whether a leaf can be searched without reading its segment's footer.
+    /// Whether a leaf can be searched without reading its segment's footer or its slices.
     pub(crate) fn is_open(&self, leaf: &LeafRef) -> bool {
-        leaf.segment().is_none_or(|record| self.views.inner.segments.is_open(record.id))
+        match &leaf.data {
+            LeafData::Live(live) => self.has_slices(live),
+            LeafData::Uncovered(..) => false,
+            LeafData::Segment(record, _) => self.views.inner.segments.is_open(record.id),
+        }
+    }
+
+    async fn pin(&self, id: LeafId, bytes: u64) -> Result<Arc<LeafPin>, ReadError> {
+        WorkContext::current().check_memory(bytes)?;
+        Ok(self.pins.pin(id, bytes).await)
     }
 
     /// Blocks a query thread until a read completes or the query is stopped.
@@ -128,22 +173,40 @@ impl ViewContext {
                 .iter()
                 .fold(rows, |rows, index| Arc::new(IndexLeaf::scanning(Arc::clone(&index.mapping), rows)))
         };
-        let (inner, (record, chunks)) = match &leaf.data {
-            LeafData::Live(live) => return Ok(OpenLeaf { leaf: scanned(Arc::clone(live)), _pin: None }),
-            LeafData::Segment(record, chunks) => (&self.views.inner, (record, chunks)),
+        let (record, chunks) = match &leaf.data {
+            LeafData::Live(live) => {
+                let pin = self.pin(leaf.id(), live.bytes).await?;
+                let rows =
+                    ScanLeaf::new(live.namespace, self.read_slices(live.namespace, &live.slices).await?);
+                return Ok(OpenLeaf {
+                    leaf: scanned(Arc::new(rows.excluding(live.deleted.clone()))),
+                    _pin: pin,
+                });
+            }
+            LeafData::Uncovered(chunk, chunks) => {
+                let pin = self.pin(leaf.id(), chunk.body_bytes + ROW_BYTES * u64::from(chunk.rows)).await?;
+                let (namespace, id, chunks) = (chunks.namespace(), chunk.chunk, Arc::clone(chunks));
+                let rows =
+                    ScanLeaf::new(namespace, usage::spawn_blocking(move || chunks.scan_slices(id)).await??);
+                return Ok(OpenLeaf {
+                    leaf: scanned(Arc::new(rows.excluding(leaf.deleted.clone()))),
+                    _pin: pin,
+                });
+            }
+            LeafData::Segment(record, chunks) => (record, chunks),
         };
-        // A search reads only a part of a large segment, unless its footer is the whole segment.
-        let limit = inner.config.query_bytes_max.min(WorkContext::current().memory_bytes_max());
+        let inner = &self.views.inner;
         let built = leaf.index.as_ref().and_then(|index| Some((&index.mapping, index.segment.as_ref()?)));
-        let pin_of = |record: &Arc<SegmentRecord>| {
-            (
-                PinId::Segment(record.id),
-                SegmentCache::memory_bytes(record)
-                    .min((limit / PIN_SHARE).max(2 * u64::from(record.footer.len))),
-            )
-        };
-        let wanted = [record].into_iter().chain(built.map(|(_, record)| record)).map(pin_of).collect();
-        let pin = inner.pins.pin(wanted, Duration::from_millis(inner.config.min_commit_wait_ms)).await?;
+        let records = || [record].into_iter().chain(built.map(|(_, record)| record));
+        // A search reads only a part of a large segment, unless its footer is the whole segment.
+        let footer_bytes: u64 = records().map(|record| 2 * u64::from(record.footer.len)).sum();
+        let bytes_max = self.pins.share().saturating_mul(WHOLE_SEGMENT_SHARES_MAX);
+        if footer_bytes > bytes_max && self.pins.purpose == MemoryUse::Leaves {
+            return Err(ReadError::TooLarge { bytes: footer_bytes, bytes_max });
+        }
+        let bytes: u64 = records().map(|record| SegmentCache::memory_bytes(record)).sum();
+        let id = LeafId::Segment(built.map_or(record.id, |(_, record)| record.id));
+        let pin = self.pin(id, bytes.min(self.leaf_bytes_max().max(footer_bytes))).await?;
         let segment = inner.segments.open(&self.manifest, chunks.namespace(), record).await?;
         let current = |segment| SegmentLeaf::new(segment, chunks.clone()).excluding(leaf.deleted.clone());
         let leaf: Arc<dyn Leaf> = match (segment.footer().analyzer_version(), built) {
@@ -162,24 +225,43 @@ impl ViewContext {
                 OutdatedSegment::new(segment, chunks.clone()).excluding(leaf.deleted.clone()),
             )),
         };
-        Ok(OpenLeaf { leaf, _pin: Some(pin) })
+        Ok(OpenLeaf { leaf, _pin: pin })
     }
 }
 
-impl Views {
-    /// Describes all segments of a namespace from the manifest alone.
-    pub(super) fn segment_leaves(
+impl ViewContext {
+    /// Describes all leaves of a namespace from the manifest alone.
+    pub(super) fn all_leaves(
         &self,
         namespace: &NamespaceManifest,
         chunks: &Arc<SealedChunks>,
     ) -> Vec<LeafRef> {
-        self.leaves_of(
-            namespace,
-            chunks,
-            namespace.segments.values().map(|record| (record, self.deleted_in(record, &namespace.deleted))),
-        )
+        let segments = || namespace.segments.values();
+        let records = segments().map(|record| (record, self.views.deleted_in(record, &namespace.deleted)));
+        let mut leaves = self.views.leaves_of(namespace, chunks, records);
+        let live_rows: u64 = namespace.chunks.values().map(|chunk| u64::from(chunk.rows)).sum();
+        if segments().map(|segment| segment.rows).sum::<u64>() + live_rows != namespace.totals.rows {
+            let covered: FxHashSet<ChunkId> = segments().flat_map(|segment| segment.chunks.iter()).collect();
+            let sealed = namespace.sealed_chunks().map(|(_, chunk)| chunk);
+            leaves.extend(sealed.filter(|chunk| chunk.rows > 0 && !covered.contains(&chunk.chunk)).map(
+                |chunk| {
+                    let deleted = namespace.deleted.within([chunk.chunk]);
+                    LeafRef {
+                        rows: u64::from(chunk.rows).saturating_sub(deleted.rows()),
+                        deleted,
+                        bounds_ns: (chunk.timestamp_min_ns, chunk.timestamp_max_ns),
+                        index: None,
+                        data: LeafData::Uncovered(chunk, Arc::clone(chunks)),
+                    }
+                },
+            ));
+        }
+        leaves.extend(live_leaves(namespace, self.leaf_bytes_max().min(LIVE_LEAF_BYTES_MAX)));
+        leaves
     }
+}
 
+impl Views {
     /// Describes some segments, given their deleted rows.
     pub(super) fn leaves_of<'r>(
         &self,

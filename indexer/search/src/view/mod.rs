@@ -1,7 +1,7 @@
 //! A view pins one manifest version and the data that it references. A query runs on exactly one view.
 //!
-//! Opening a view loads the live slices of the requested namespaces. Segments are opened when a plan needs
-//! them, and rows are fetched when a result does. Not handled here: query execution (`executor`) and
+//! Opening a view reads nothing. Segments and live rows are loaded when a plan needs them, and rows are
+//! fetched when a result does. Not handled here: query execution (`executor`) and
 //! authorization (`native` and `logql`).
 
 mod chunk_places;
@@ -11,13 +11,15 @@ mod follow;
 mod hedge;
 mod index;
 mod leaves;
+mod live;
 mod namespace;
 mod pins;
 mod placement;
 mod prefetch;
-mod reservation;
+mod result_memory;
 mod segment_totals;
 mod slices;
+mod streams;
 
 pub use follow::TailCursor;
 pub use namespace::NamespaceView;
@@ -26,17 +28,18 @@ pub(crate) use leaves::{LeafRef, ViewContext};
 pub(crate) use namespace::LastChunk;
 pub(crate) use placement::{Placement, ViewSize};
 pub(crate) use prefetch::PackReads;
-pub(crate) use reservation::Reservation;
+pub(crate) use result_memory::StateReservation;
 
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use pins::{PinId, QueryMemoryPool};
+use pins::LeafPins;
 use quick_cache::sync::Cache;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use segment_totals::SegmentTotalsCache;
 use siltstone_core::{CommitToken, ModelId, SegmentId};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
+use siltstone_runtime::memory::{MemoryPool, MemoryShares, MemoryUse};
 use siltstone_runtime::read::{
     LiveRows, MemoryCache, MemoryUsage, PackCache, PartReader, ReadError, Readers, SegmentCache,
     VectorIndexCache, VectorSet, VectorSetCache,
@@ -48,6 +51,7 @@ use siltstone_vector::IndexLayout;
 use std::num::NonZero;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use streams::StreamSlots;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// All queries together get twice as many additional threads as one query may use, and at least this many,
@@ -68,14 +72,12 @@ const NAMESPACES_AT_ONCE: usize = 32;
 pub struct ViewConfig {
     /// Bytes of the cache of segment pages, columns, chunks and vectors.
     pub cache_bytes_max: u64,
-    /// Bytes of segments and live rows held open by all running queries, including cached ones.
-    pub query_bytes_max: u64,
     /// A view whose opened segments fit into this many bytes uses the locally available ones. Larger views
     /// are searched on all indexers in parallel.
     pub small_view_bytes_max: u64,
     /// Bytes of the entries of one result.
     pub result_bytes_max: u64,
-    /// How long a query waits for its requested commit, and for memory.
+    /// How long a query waits for its requested commit.
     pub min_commit_wait_ms: u64,
     /// The number of threads of one query.
     pub threads: usize,
@@ -91,7 +93,6 @@ impl Default for ViewConfig {
     fn default() -> Self {
         Self {
             cache_bytes_max: 2 << 30,
-            query_bytes_max: u64::MAX,
             small_view_bytes_max: 128 << 20,
             result_bytes_max: u64::MAX,
             min_commit_wait_ms: 10_000,
@@ -120,7 +121,10 @@ struct Inner {
     vector_sets: Arc<VectorSetCache>,
     indexes: Arc<VectorIndexCache>,
     live: Arc<LiveRows>,
-    pins: Arc<QueryMemoryPool>,
+    memory: Arc<MemoryPool>,
+    query_pins: Arc<LeafPins>,
+    lookup_pins: Arc<LeafPins>,
+    streams: StreamSlots,
     /// The first and last timestamp of segments. Computing them walks all chunks of a namespace.
     bounds_ns: Cache<SegmentId, (i64, i64)>,
     /// The deleted rows of segments, each with the version of the namespace's set that they were taken from.
@@ -181,7 +185,12 @@ impl View {
 
     /// Resets the result memory before the next part of a response that is sent in parts.
     pub(crate) fn begin_part(&self) {
-        self.context.pinned.begin_part();
+        self.context.results.begin_part();
+    }
+
+    /// Counts the entries that were read since `begin_part` as retained until the query ends.
+    pub(crate) fn keep_part(&self) {
+        self.context.results.keep_part();
     }
 }
 
@@ -194,12 +203,13 @@ impl Views {
         store: Arc<dyn ObjectStore>,
         live: Arc<LiveRows>,
     ) -> Self {
-        Self::with_cache(config, metadata, store, None, live)
+        Self::with_cache(config, MemoryShares::default(), metadata, store, None, live)
     }
 
-    /// Like `new`, but reads through the disk cache if there is one.
+    /// Like `new`, but with a limited memory pool, and reads through the disk cache if there is one.
     pub fn with_cache(
         config: ViewConfig,
+        shares: MemoryShares,
         metadata: Arc<dyn MetadataClient>,
         store: Arc<dyn ObjectStore>,
         cache: Option<DiskCache>,
@@ -209,6 +219,7 @@ impl Views {
             Arc::new(MemoryCache::new(config.cache_bytes_max)),
             PartReader { store: store.clone(), disk_cache: cache.clone() },
         );
+        let pool = MemoryPool::new(shares, memory.clone());
         let store = cache.map_or(store, |cache| Arc::new(cache));
         let vector_sets = Arc::new(VectorSetCache::new(store, memory.clone()));
         let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone(), config.vector_layout));
@@ -216,7 +227,6 @@ impl Views {
             Arc::new(SegmentCache::new(reader.clone(), memory.clone())),
             Arc::new(PackCache::new(reader, memory)),
         );
-        let pins = Arc::new(QueryMemoryPool::new(config.query_bytes_max, config.result_bytes_max));
         let (bounds_ns, helpers, placement) =
             (Cache::new(BOUNDS_MAX), Semaphore::new(HELPERS_MIN.max(2 * config.threads)), OnceLock::new());
         let segment_totals = SegmentTotalsCache::default();
@@ -229,7 +239,10 @@ impl Views {
                 vector_sets,
                 indexes,
                 live,
-                pins,
+                query_pins: LeafPins::new(pool.clone(), MemoryUse::Leaves),
+                lookup_pins: LeafPins::new(pool.clone(), MemoryUse::Lookups),
+                streams: StreamSlots::new(pool.clone()),
+                memory: pool,
                 bounds_ns,
                 deleted: Cache::new(DELETED_MAX),
                 segment_totals,
@@ -242,11 +255,22 @@ impl Views {
     /// Opens the newest view of these namespaces that covers `min_commit`.
     pub async fn open(&self, names: &[String], min_commit: Option<CommitToken>) -> Result<View, ReadError> {
         let manifest = self.manifest(min_commit).await?;
-        self.open_at(&manifest, names).await
+        Ok(self.open_at(&manifest, names))
     }
 
     /// Opens a view of these namespaces at the given manifest version.
-    pub async fn open_at(&self, manifest: &Manifest, names: &[String]) -> Result<View, ReadError> {
+    #[must_use]
+    pub fn open_at(&self, manifest: &Manifest, names: &[String]) -> View {
+        self.open_with(&self.inner.query_pins, manifest, names)
+    }
+
+    /// Like [`open_at`](Self::open_at), for the id lookups of a write, which never wait for queries.
+    #[must_use]
+    pub fn open_for_lookup(&self, manifest: &Manifest, name: &str) -> View {
+        self.open_with(&self.inner.lookup_pins, manifest, &[name.to_owned()])
+    }
+
+    fn open_with(&self, pins: &Arc<LeafPins>, manifest: &Manifest, names: &[String]) -> View {
         let (mut known, mut unknown) = (Vec::with_capacity(names.len()), Vec::new());
         let mut seen = FxHashSet::with_capacity_and_hasher(names.len(), FxBuildHasher);
         for name in names.iter().filter(|name| seen.insert(name.as_str())) {
@@ -256,45 +280,27 @@ impl Views {
             }
         }
         let (timer, age) = (StageTimer::start("open"), self.inner.metadata.manifest_age());
-        let with_live_rows = known.iter().filter(|namespace| !namespace.chunks.is_empty());
-        let live =
-            with_live_rows.map(|namespace| (PinId::Live(namespace.id), live_bytes(namespace))).collect();
-        let pinned =
-            self.inner.pins.pin(live, Duration::from_millis(self.inner.config.min_commit_wait_ms)).await?;
-        let totals = self.inner.segment_totals.of(&known);
-        let context = ViewContext::new(
-            self,
-            manifest,
-            self.size_of(totals.iter().map(|totals| totals.memory_bytes).sum()),
-            pinned,
-        );
-        let mut namespaces: Vec<_> =
-            known.iter().map(|namespace| self.sealed_view(&context, namespace, None)).collect();
-        let incomplete = namespaces
-            .iter_mut()
-            .zip(totals)
-            .filter(|(view, totals)| totals.rows != view.manifest().totals.rows);
-        self.side_by_side(incomplete.map(|(view, _)| self.add_scanned_rows(view)).collect()).await?;
+        let size = self.size_of(self.inner.segment_totals.memory_bytes(&known));
+        let context = ViewContext::new(self, manifest, size, Arc::clone(pins));
+        let namespaces: Vec<_> =
+            known.iter().map(|namespace| self.namespace_view(&context, namespace, None)).collect();
         timer.finish(namespaces.iter().map(|namespace| namespace.live_rows).sum());
-        Ok(View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context })
+        View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context }
     }
 
-    /// Opens a view of only some segments, for a part of a peer's query.
-    pub(crate) async fn open_segments(
+    /// Opens a view of only some segments, for a part of a peer's query or id lookup.
+    pub(crate) fn open_segments(
         &self,
         manifest: &Manifest,
         segments: &[NamespaceSegments],
-    ) -> Result<Vec<NamespaceView>, ReadError> {
-        let context = ViewContext::new(
-            self,
-            manifest,
-            ViewSize::Large,
-            self.inner.pins.pin(Vec::new(), Duration::ZERO).await?,
-        );
-        Ok(segments
+        is_lookup: bool,
+    ) -> Vec<NamespaceView> {
+        let pins = if is_lookup { &self.inner.lookup_pins } else { &self.inner.query_pins };
+        let context = ViewContext::new(self, manifest, ViewSize::Large, Arc::clone(pins));
+        segments
             .iter()
-            .map(|(namespace, records)| self.sealed_view(&context, namespace, Some(records)))
-            .collect())
+            .map(|(namespace, records)| self.namespace_view(&context, namespace, Some(records)))
+            .collect()
     }
 
     /// Reserves up to `wanted` additional threads for a query. When many queries run, they already use all
@@ -336,16 +342,29 @@ impl Views {
     }
 
     /// Returns the memory usage by purpose.
-    pub fn held(&self) -> [(&'static str, MemoryUsage); 6] {
-        let Inner { segments, packs, vector_sets, indexes, live, pins, .. } = self.inner.as_ref();
-        [
+    pub fn held(&self) -> Vec<(&'static str, MemoryUsage)> {
+        let Inner { segments, packs, vector_sets, indexes, live, memory, .. } = self.inner.as_ref();
+        let cached = [
             ("live_rows", live.held()),
             ("chunks", packs.held()),
             ("segments", segments.held()),
             ("vector_indexes", indexes.held()),
             ("vector_sets", vector_sets.held()),
-            ("queries", pins.held()),
-        ]
+        ];
+        cached
+            .into_iter()
+            .chain(MemoryUse::ALL.map(|purpose| (purpose.name(), memory.held(purpose))))
+            .collect()
+    }
+
+    pub(crate) fn streams(&self) -> &StreamSlots {
+        &self.inner.streams
+    }
+
+    /// The memory pool of the process.
+    #[must_use]
+    pub fn memory(&self) -> &Arc<MemoryPool> {
+        &self.inner.memory
     }
 
     /// The readers behind these views, for background jobs to share.
@@ -380,17 +399,8 @@ impl Views {
         view: &View,
         model: &ModelId,
     ) -> Result<Vec<Vec<VectorSet>>, ReadError> {
-        self.side_by_side(
-            view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect(),
-        )
-        .await
-    }
-
-    /// Runs one read per namespace, concurrently.
-    async fn side_by_side<T>(
-        &self,
-        reads: Vec<impl Future<Output = Result<T, ReadError>>>,
-    ) -> Result<Vec<T>, ReadError> {
+        let reads: Vec<_> =
+            view.namespaces.iter().map(|namespace| self.pattern_vectors(view, namespace, model)).collect();
         stream::iter(reads)
             .buffered(NAMESPACES_AT_ONCE)
             .try_collect()
@@ -403,10 +413,4 @@ impl Views {
     pub fn metadata(&self) -> &Arc<dyn MetadataClient> {
         &self.inner.metadata
     }
-}
-
-/// Estimates the memory used by the unsealed rows of a namespace.
-fn live_bytes(namespace: &NamespaceManifest) -> u64 {
-    const ROW_BYTES: u64 = 64;
-    namespace.chunks.values().map(|chunk| chunk.body_bytes + ROW_BYTES * u64::from(chunk.rows)).sum()
 }

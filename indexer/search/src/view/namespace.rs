@@ -1,23 +1,16 @@
 //! One namespace of a view: its leaves, and its rows by address.
 
+use super::Views;
 use super::chunks::SealedChunks;
-use super::leaves::{LeafData, LeafRef, ViewContext};
-use super::{Inner, Views};
-use futures::stream::{self, StreamExt, TryStreamExt};
+use super::leaves::{LeafRef, ViewContext};
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::Rows;
-use siltstone_format::manifest::{
-    DeleteState, DeletedRows, Manifest, NamespaceManifest, SegmentRecord, SliceRef,
-};
+use siltstone_format::manifest::{DeleteState, DeletedRows, NamespaceManifest, SegmentRecord};
 use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage::WorkContext;
 use siltstone_segment::{IndexLeaf, IndexMapping, Leaf, ScanLeaf, ScanSlice};
-use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
-
-/// The number of slices read concurrently. Slices are small and numerous: one per flush over the last minutes
-/// or hours.
-const SLICES_AT_ONCE: usize = 64;
 
 /// One namespace at one version.
 pub struct NamespaceView {
@@ -25,16 +18,19 @@ pub struct NamespaceView {
     /// Built on first use, because a vector search in hundreds of namespaces may need none.
     pub(super) leaves: OnceLock<Vec<LeafRef>>,
     pub(super) index: Option<Arc<IndexMapping>>,
-    live: BTreeMap<ChunkId, Vec<ScanSlice>>,
     chunks: Arc<SealedChunks>,
     /// The number of rows that are not sealed yet.
     pub live_rows: u64,
     pub(crate) context: Arc<ViewContext>,
 }
 
-/// The sealed chunk that was read last. Rows in address order mostly share it with the previous row.
+/// The sealed chunk and the live slices that were read last. Rows in address order mostly share them with the
+/// previous row.
 #[derive(Default)]
-pub(crate) struct LastChunk(Option<Arc<StoredChunk>>);
+pub(crate) struct LastChunk {
+    sealed: Option<Arc<StoredChunk>>,
+    live: Vec<ScanSlice>,
+}
 
 impl NamespaceView {
     /// The namespace's name.
@@ -58,7 +54,7 @@ impl NamespaceView {
 
     /// The segments and the live rows. Their rows are disjoint.
     pub(crate) fn leaves(&self) -> &[LeafRef] {
-        self.leaves.get_or_init(|| self.context.views.segment_leaves(&self.manifest, &self.chunks))
+        self.leaves.get_or_init(|| self.context.all_leaves(&self.manifest, &self.chunks))
     }
 
     /// Whether rows that a request deleted may still be in the leaves.
@@ -84,13 +80,16 @@ impl NamespaceView {
         &self.chunks
     }
 
-    pub(super) fn live_slices_of(&self, chunk: ChunkId) -> &[ScanSlice] {
-        self.live.get(&chunk).map_or(&[], Vec::as_slice)
+    /// Whether the rows of a chunk are still in batches.
+    pub(super) fn is_live(&self, chunk: ChunkId) -> bool {
+        self.manifest.chunks.contains_key(&chunk)
     }
 
-    /// The chunks whose rows are still in batches.
-    pub(super) fn live_chunks(&self) -> impl Iterator<Item = ChunkId> {
-        self.live.keys().copied()
+    /// Returns the slices of a live chunk from an offset on. Blocks if they are not in memory.
+    pub(super) fn live_slices(&self, chunk: ChunkId, first_offset: u16) -> Result<Vec<ScanSlice>, ReadError> {
+        let slices = self.manifest.chunks.get(&chunk).into_iter().flat_map(|record| record.slices.iter());
+        let wanted = slices.filter(|slice| slice.first_offset >= first_offset).map(|slice| (chunk, *slice));
+        self.context.slices(self.id(), &wanted.collect::<Vec<_>>())
     }
 
     /// Reads the entry at an address. A sealed entry has only the field names of its vectors. Blocks if its
@@ -98,24 +97,29 @@ impl NamespaceView {
     pub fn entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
         let mut entry = Entry::default();
         let flags = self.read_entry(address, &mut LastChunk::default(), &mut entry)?;
-        self.context.pinned.read(&entry)?;
+        self.add_row(entry.memory_bytes())?;
         Ok((entry, flags))
     }
 
     /// Like [`entry`](Self::entry), for a row whose neighbours are not read. It uses the row's page if its
     /// chunk has pages.
     pub(crate) fn isolated_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
-        let paged =
-            if self.live.contains_key(&address.chunk()) { None } else { self.chunks.paged_entry(address)? };
+        let paged = if self.is_live(address.chunk()) { None } else { self.chunks.paged_entry(address)? };
         let Some((mut entry, flags)) = paged else { return self.entry(address) };
         self.name().clone_into(&mut entry.namespace);
-        self.context.pinned.read(&entry)?;
+        self.add_row(entry.memory_bytes())?;
         Ok((entry, flags))
     }
 
-    /// Accounts for a result row that is not an entry.
-    pub(crate) fn add_to_result(&self, bytes: usize) -> Result<(), ReadError> {
-        self.context.pinned.add_to_result(bytes)
+    /// Accounts for a row of the result.
+    pub(crate) fn add_row(&self, bytes: usize) -> Result<(), ReadError> {
+        self.add_bytes(bytes)?;
+        Ok(WorkContext::current().read_rows(1)?)
+    }
+
+    /// Accounts for more data in a row of the result.
+    pub(crate) fn add_bytes(&self, bytes: usize) -> Result<(), ReadError> {
+        self.context.results.add(bytes)
     }
 
     /// Like [`entry`](Self::entry), for a caller that needs one entry at a time. Its buffers are reused, and
@@ -139,19 +143,30 @@ impl NamespaceView {
 
             rows.flags(row)
         };
-        if let Some(slices) = self.live.get(&address.chunk()) {
-            let within = |slice: &ScanSlice| {
-                offset.checked_sub(usize::from(slice.first_offset)).filter(|row| *row < slice.rows.len())
+        if let Some(record) = self.manifest.chunks.get(&address.chunk()) {
+            let covers =
+                |first: u16, rows: usize| (usize::from(first)..usize::from(first) + rows).contains(&offset);
+            let has_row = |slice: &&ScanSlice| {
+                slice.chunk == address.chunk() && covers(slice.first_offset, slice.rows.len())
             };
-            let (rows, row) = slices
-                .iter()
-                .find_map(|slice| Some((&slice.rows, within(slice)?)))
-                .ok_or(ReadError::NoRow { address })?;
+            if !last.live.iter().any(|slice| has_row(&slice)) {
+                let slice = record.slices.iter().find(|slice| covers(slice.first_offset, slice.rows.into()));
+                last.live = match slice
+                    .and_then(|slice| self.context.cached_slice(self.id(), &(address.chunk(), *slice)))
+                {
+                    Some(cached) => vec![cached],
+                    // A chunk can have a slice per row, and reading them concurrently takes as long as one.
+                    None => self.live_slices(address.chunk(), 0)?,
+                };
+            }
+            let ScanSlice { rows, first_offset, .. } =
+                last.live.iter().find(has_row).ok_or(ReadError::NoRow { address })?;
+            let row = offset - usize::from(*first_offset);
             entry.body.clear();
             rows.body(row, &mut entry.body);
             return Ok(read(entry, rows, row));
         }
-        let chunk = match &mut last.0 {
+        let chunk = match &mut last.sealed {
             Some(chunk) if chunk.entry().chunk == address.chunk() => chunk,
             last => last.insert(self.chunks.for_rows(address.chunk(), false)?),
         };
@@ -165,8 +180,8 @@ impl NamespaceView {
 }
 
 impl Views {
-    /// Creates a view of a namespace without its live rows, and optionally of only some segments.
-    pub(super) fn sealed_view(
+    /// Creates a view of a namespace, or of only some of its segments.
+    pub(super) fn namespace_view(
         &self,
         context: &Arc<ViewContext>,
         namespace: &Arc<NamespaceManifest>,
@@ -185,91 +200,17 @@ impl Views {
             )
             .into()
         });
+        let live = namespace.chunks.iter().filter(|_| only.is_none());
+        let deleted = |chunk| namespace.deleted.of_chunk(chunk).map_or(0, |rows| u64::from(rows.count()));
+        let live_rows =
+            live.map(|(chunk, record)| u64::from(record.rows).saturating_sub(deleted(*chunk))).sum();
         NamespaceView {
             manifest: namespace.clone(),
             leaves,
             index: None,
-            live: BTreeMap::new(),
             chunks,
-            live_rows: 0,
+            live_rows,
             context: context.clone(),
         }
-    }
-
-    /// Adds the rows that no segment has.
-    pub(super) async fn add_scanned_rows(&self, view: &mut NamespaceView) -> Result<(), ReadError> {
-        let namespace = &view.manifest;
-        view.live = self.inner.live_slices(&view.context.manifest, namespace).await?;
-        let mut scanned: Vec<ScanSlice> = view.live.values().flatten().cloned().collect();
-        view.live_rows = scanned.iter().map(|slice| slice.rows.len() as u64).sum();
-        let mut leaves = self.segment_leaves(namespace, &view.chunks);
-        if namespace.segments.values().map(|segment| segment.rows).sum::<u64>() + view.live_rows
-            != namespace.totals.rows
-        {
-            scanned.extend(self.uncovered(namespace, &view.chunks).await?);
-        }
-        view.live_rows =
-            view.live_rows.saturating_sub(namespace.deleted.within(view.live.keys().copied()).rows());
-        let live = view.scan_leaf(scanned);
-        if let Some(bounds_ns) = live.time_bounds_ns() {
-            leaves.push(LeafRef {
-                rows: live.row_count(),
-                deleted: DeletedRows::default(),
-                bounds_ns,
-                index: None,
-                data: LeafData::Live(live),
-            });
-        }
-        view.leaves = leaves.into();
-        Ok(())
-    }
-
-    /// Loads the sealed chunks that no segment covers, so that they are scanned instead of silently omitted.
-    async fn uncovered(
-        &self,
-        namespace: &Arc<NamespaceManifest>,
-        chunks: &Arc<SealedChunks>,
-    ) -> Result<Vec<ScanSlice>, ReadError> {
-        let covered: rustc_hash::FxHashSet<_> =
-            namespace.segments.values().flat_map(|segment| segment.chunks.iter()).collect();
-        let missing: Vec<_> = namespace
-            .sealed_chunks()
-            .filter(|(_, chunk)| chunk.rows > 0 && !covered.contains(&chunk.chunk))
-            .map(|(_, chunk)| chunk.chunk)
-            .collect();
-        let chunks = chunks.clone();
-        siltstone_runtime::usage::spawn_blocking(move || {
-            missing.into_iter().map(|chunk| chunks.scan_slices(chunk)).collect::<Result<Vec<_>, _>>()
-        })
-        .await
-        .map_err(ReadError::from)?
-        .map(|slices| slices.into_iter().flatten().collect())
-    }
-}
-
-impl Inner {
-    async fn live_slices(
-        &self,
-        manifest: &Manifest,
-        namespace: &NamespaceManifest,
-    ) -> Result<BTreeMap<ChunkId, Vec<ScanSlice>>, ReadError> {
-        if let Some(placement) = self.placement.get() {
-            placement.fetch_slices(namespace, &self.live).await;
-        }
-        let mut wanted = Vec::new();
-        for (&chunk, record) in namespace.chunks.iter() {
-            wanted.extend(record.slices.iter().map(|slice| (chunk, *slice)));
-        }
-        let load = |(chunk, slice): (ChunkId, SliceRef)| async move {
-            let rows = self.packs.slice_rows(manifest, namespace.id, &self.live, &slice).await?;
-            Ok::<_, ReadError>(ScanSlice { chunk, first_offset: slice.first_offset, rows })
-        };
-        let loading: Vec<_> = wanted.into_iter().map(load).collect();
-        let slices: Vec<_> = stream::iter(loading).buffered(SLICES_AT_ONCE).try_collect().await?;
-        let mut by_chunk: BTreeMap<ChunkId, Vec<ScanSlice>> = BTreeMap::new();
-        for slice in slices {
-            by_chunk.entry(slice.chunk).or_default().push(slice);
-        }
-        Ok(by_chunk)
     }
 }

@@ -1,4 +1,4 @@
-//! Reads what the search of many segments needs first, all concurrently. Query threads then find it in a
+//! Reads what the search of many leaves needs first, all concurrently. Query threads then find it in a
 //! cache, and a cold query takes a few round trips to the object store instead of several per segment.
 
 use super::leaves::{LeafData, LeafRef, ViewContext};
@@ -44,7 +44,14 @@ impl ViewContext {
     ) -> Result<(), ReadError> {
         let (mut room, mut has_whole, mut reads) =
             (self.views.config().cache_bytes_max / 2, false, Vec::new());
+        let (mut live_bytes, live_bytes_max) = (0, self.views.inner.live.held().bytes_max / 2);
         for (leaf, expr) in leaves.iter().filter(|(leaf, _)| self.has_disk_cache() || !self.is_open(leaf)) {
+            if let LeafData::Live(live) = &leaf.data {
+                live_bytes += live.bytes;
+                if live_bytes <= live_bytes_max && !self.has_slices(live) {
+                    reads.push(self.prefetch_leaf(leaf, expr, packs));
+                }
+            }
             let Some(record) = leaf.segment() else { continue };
             // Footers that do not fit into memory stay in the disk cache. Whole segments are too large to be
             // decoded without a reservation.
@@ -64,7 +71,11 @@ impl ViewContext {
     }
 
     async fn prefetch_leaf(&self, leaf: &LeafRef, expr: &Expr, packs: PackReads) -> Result<(), ReadError> {
-        let LeafData::Segment(record, chunks) = &leaf.data else { return Ok(()) };
+        let (record, chunks) = match &leaf.data {
+            LeafData::Live(live) => return self.read_slices(live.namespace, &live.slices).await.map(drop),
+            LeafData::Uncovered(..) => return Ok(()),
+            LeafData::Segment(record, chunks) => (record, chunks),
+        };
         let segments = &self.views.inner.segments;
         if let Some(own) = leaf.index.as_ref().and_then(|index| index.segment.as_ref()) {
             // Its terms differ from the words of the filter, so only its footer and tables are known to be

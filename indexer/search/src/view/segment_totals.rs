@@ -9,19 +9,14 @@ use std::sync::{Arc, Weak};
 
 const NAMESPACES_MAX: usize = 16_384;
 
-#[derive(Clone, Copy, Default)]
-pub(super) struct SegmentTotals {
-    pub(super) rows: u64,
-    pub(super) memory_bytes: u64,
-}
-
 /// The weak pointer identifies the version of a namespace. While it exists, no other version can have that
 /// address.
 #[derive(Default)]
-pub(super) struct SegmentTotalsCache(Mutex<FxHashMap<NamespaceId, (Weak<NamespaceManifest>, SegmentTotals)>>);
+pub(super) struct SegmentTotalsCache(Mutex<FxHashMap<NamespaceId, (Weak<NamespaceManifest>, u64)>>);
 
 impl SegmentTotalsCache {
-    pub(super) fn of(&self, namespaces: &[&Arc<NamespaceManifest>]) -> Vec<SegmentTotals> {
+    /// The memory that searching all segments of the namespaces may hold.
+    pub(super) fn memory_bytes(&self, namespaces: &[&Arc<NamespaceManifest>]) -> u64 {
         let mut known = self.0.lock();
         if known.len() > NAMESPACES_MAX {
             known.clear();
@@ -29,14 +24,11 @@ impl SegmentTotalsCache {
         let totals_of = |namespace: &&Arc<NamespaceManifest>| {
             let (version, totals) = known.entry(namespace.id).or_default();
             if version.as_ptr() != Arc::as_ptr(namespace) {
-                (*version, *totals) = (Arc::downgrade(namespace), SegmentTotals::default());
-                for record in namespace.segments.values() {
-                    totals.rows += record.rows;
-                    totals.memory_bytes += SegmentCache::memory_bytes(record);
-                }
+                *version = Arc::downgrade(namespace);
+                *totals = namespace.segments.values().map(|record| SegmentCache::memory_bytes(record)).sum();
             }
             *totals
         };
-        namespaces.iter().map(totals_of).collect()
+        namespaces.iter().map(totals_of).sum()
     }
 }

@@ -1,11 +1,12 @@
 //! Fetches live rows from the members that hold them. They are few, and most results include the newest of
 //! them anyway.
 
+use super::live::LiveSlice;
 use super::placement::Placement;
 use bytes::Bytes;
-use siltstone_core::{BatchId, ErrorKind};
+use siltstone_core::{BatchId, ErrorKind, NamespaceId};
 use siltstone_format::batch::{BatchWriter, decode_slice};
-use siltstone_format::manifest::{CheckedRange, NamespaceManifest};
+use siltstone_format::manifest::CheckedRange;
 use siltstone_runtime::cluster::{Member, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::read::LiveRows;
 use siltstone_runtime::usage;
@@ -21,20 +22,17 @@ type SliceId = (BatchId, u64);
 type FetchedSlices = (Vec<(SliceId, CheckedRange)>, Vec<u8>);
 
 impl Placement {
-    /// Fetches the live rows of a namespace that are missing here. Any that its holders do not return are
+    /// Fetches slices of a namespace into the live tier. Any that its holders do not return are
     /// read from the object store later.
-    pub(super) async fn fetch_slices(&self, namespace: &NamespaceManifest, live: &Arc<LiveRows>) {
-        let slices = namespace
-            .chunks
-            .values()
-            .flat_map(|chunk| chunk.slices.iter())
-            .map(|slice| (slice.batch, slice.range.offset));
+    pub(super) async fn fetch_slices(
+        &self,
+        namespace: NamespaceId,
+        slices: &[LiveSlice],
+        live: &Arc<LiveRows>,
+    ) {
         let missing: Vec<SliceId> =
-            slices.filter(|(batch, offset)| live.get(*batch, *offset).is_none()).collect();
-        if missing.is_empty() {
-            return;
-        }
-        let mut peers = self.cluster.live_holders(namespace.id);
+            slices.iter().map(|(_, slice)| (slice.batch, slice.range.offset)).collect();
+        let mut peers = self.cluster.live_holders(namespace);
         peers.retain(|holder| !self.cluster.is_me(holder));
         // Without a second copy, a first that is slow is not waited for.
         let second =

@@ -189,7 +189,7 @@ async fn serve(views: Views, pool: GpuPool, request: Bytes) -> Result<Bytes, Pee
         .map(|((namespace, _), record)| (namespace.name.to_string(), record.vectors.into()))
         .collect();
     let part = async {
-        let views = views.open_segments(&manifest, &namespaces).await?;
+        let views = views.open_segments(&manifest, &namespaces, false);
         let search = move || {
             let scope = SearchScope {
                 views: &views,

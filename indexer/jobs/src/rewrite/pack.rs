@@ -1,9 +1,10 @@
-//! Writes chunks of existing packs as a new pack. Shared by merging, expiry and purging.
+//! Writes chunks of existing packs as a new pack.
 
+use super::plan::PlacedChunk;
 use crate::commit::NewObject;
 use crate::seal::SealError;
 use siltstone_core::bitmap::Block;
-use siltstone_core::{NamespaceId, ObjectId, PackId};
+use siltstone_core::{NamespaceId, PackId};
 use siltstone_format::container::SectionKind;
 use siltstone_format::manifest::{ByteRange, DeletedRows, Manifest, PackChunk, PackChunks, PackRecord};
 use siltstone_format::pack::PackWriter;
@@ -12,9 +13,6 @@ use siltstone_runtime::sealing::{SealingError, UnplacedPack};
 use siltstone_runtime::usage;
 use siltstone_segment::ChunkRows;
 use std::sync::Arc;
-
-/// A chunk and the pack that contains it.
-pub(crate) type PlacedChunk = (PackChunk, Arc<PackRecord>);
 
 /// Reads a chunk without the rows at some offsets.
 pub(super) async fn read_without(
@@ -35,16 +33,15 @@ pub(super) async fn read_without(
     Ok(usage::spawn_blocking(select).await.map_err(ReadError::from)??)
 }
 
-/// Writes chunks of one namespace, in any order, as one pack without the `purged` rows. Each chunk must have
-/// another row.
-pub(crate) async fn write_pack(
+/// Adds chunks of one namespace, which must be sorted by id, to an object as one pack without the `purged`
+/// rows. Each chunk must have another row.
+pub(super) async fn write_pack(
     packs: &PackCache,
     manifest: &Manifest,
     namespace: NamespaceId,
     (mut chunks, purged): (Vec<PlacedChunk>, &DeletedRows),
-    (object, id): (ObjectId, PackId),
-) -> Result<(Vec<u8>, UnplacedPack), SealError> {
-    chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
+    object: &mut NewObject,
+) -> Result<PackRecord, SealError> {
     let mut writer = PackWriter::new(namespace, manifest.storage_version());
     // One chunk at a time, because a fully decoded pack would be many times its stored size.
     for (chunk, pack) in &mut chunks {
@@ -73,34 +70,13 @@ pub(crate) async fn write_pack(
     }
     let finished = usage::spawn_blocking(move || writer.finish()).await.map_err(ReadError::from)?;
     let sealed: Vec<PackChunk> = chunks.into_iter().map(|(chunk, _)| chunk).collect();
-    let record = PackRecord {
-        id,
-        object,
+    let mut pack = UnplacedPack(PackRecord {
+        id: PackId(object.next_id()),
+        object: object.id(),
         range: ByteRange::default(),
         footer: finished.footer,
         chunks: PackChunks::new(&sealed).map_err(|error| SealingError::Record(error.to_string()))?,
-    };
-    Ok((finished.bytes, UnplacedPack(record)))
-}
-
-/// Writes all chunks of some packs of one namespace as one pack of an object.
-pub(super) async fn join_packs(
-    packs: &PackCache,
-    manifest: &Manifest,
-    namespace: NamespaceId,
-    inputs: &[Arc<PackRecord>],
-    object: &mut NewObject,
-) -> Result<PackRecord, SealError> {
-    let chunks =
-        inputs.iter().flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk, pack.clone()))).collect();
-    let (bytes, mut pack) = write_pack(
-        packs,
-        manifest,
-        namespace,
-        (chunks, &DeletedRows::default()),
-        (object.id(), PackId(object.next_id())),
-    )
-    .await?;
-    pack.place(object.add(SectionKind::Pack, &bytes));
+    });
+    pack.place(object.add(SectionKind::Pack, &finished.bytes));
     Ok(pack.0)
 }

@@ -1,30 +1,29 @@
-//! Rewrites packs and segments without their deleted rows, one segment per commit.
+//! Chooses the packs and segments to rewrite without their deleted rows, one segment per commit.
 
 use super::{PurgeConfig, PurgeError, Purger};
-use crate::merge::{PlacedChunk, chunks_of, empty_merge, write_pack, write_segment};
+use crate::rewrite::Step;
 use siltstone_core::{ChunkId, NamespaceId, PackId};
-use siltstone_format::command::{DELETE_CHUNKS_MAX, NamespacePurge};
-use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{
-    ChunkList, DeletedRows, NamespaceManifest, PackChunk, PackRecord, SegmentRecord,
-};
+use siltstone_format::command::DELETE_CHUNKS_MAX;
+use siltstone_format::manifest::{ChunkList, DeletedRows, NamespaceManifest, PackRecord, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
-use siltstone_runtime::read::PackedChunk;
 use siltstone_runtime::usage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// The most bytes of packs in one commit, unless a single pack is larger.
+const PACK_BYTES_MAX: u64 = 64 << 20;
+
 /// The inputs of one commit.
-struct RewritePlan {
+struct PurgePlan {
     /// The segment that covers the purged chunks, if there is one.
     segment: Option<Arc<SegmentRecord>>,
     packs: BTreeMap<PackId, Arc<PackRecord>>,
     rows: DeletedRows,
 }
 
-impl RewritePlan {
+impl PurgePlan {
     /// Plans the purge of a sealed chunk, and of as many others in its segment as the limits allow.
-    fn of(namespace: &NamespaceManifest, first: ChunkId, config: &PurgeConfig) -> Self {
+    fn of(namespace: &NamespaceManifest, first: ChunkId, pack_bytes_max: u64) -> Self {
         let segment = namespace
             .segments
             .values()
@@ -43,7 +42,7 @@ impl RewritePlan {
         let (mut packs, mut bytes, mut chunks) = (BTreeMap::new(), 0, Vec::new());
         for (chunk, pack) in places.into_iter().take(DELETE_CHUNKS_MAX) {
             if !packs.contains_key(&pack.id)
-                && (packs.is_empty() || bytes + u64::from(pack.range.len) <= config.pack_bytes_max)
+                && (packs.is_empty() || bytes + u64::from(pack.range.len) <= pack_bytes_max)
             {
                 bytes += u64::from(pack.range.len);
                 packs.insert(pack.id, pack.clone());
@@ -121,61 +120,18 @@ impl Purger {
     /// Purges a sealed chunk and others of its segment. Returns the purged rows, or `None` after a
     /// conflicting commit.
     async fn rewrite(&self, id: NamespaceId, first: ChunkId) -> Result<Option<DeletedRows>, PurgeError> {
-        let _pause = self.merger.pause().await;
-        let (manifest, packs) = (&self.job.metadata().manifest(), &self.readers.packs);
+        let _turn = self.rewriter.turn().await;
+        let manifest = &self.job.metadata().manifest();
         let Some(namespace) =
             manifest.namespace(id).filter(|namespace| namespace.deleted.of_chunk(first).is_some())
         else {
             return Ok(Some(DeletedRows::default()));
         };
-        let RewritePlan { segment, packs: inputs, rows } = RewritePlan::of(namespace, first, &self.config);
-        let mut emptied = BTreeSet::new();
-        for pack in inputs.values() {
-            for (chunk, purged) in pack
-                .chunks
-                .iter()
-                .filter_map(|chunk| Some((chunk.chunk, rows.of_chunk(chunk.chunk)?)))
-                .collect::<Vec<_>>()
-            {
-                let offsets =
-                    packs.chunk_offsets(manifest, PackedChunk { namespace: id, pack, chunk }).await?;
-                emptied.extend(offsets.iter().all(|offset| purged.contains(*offset)).then_some(chunk));
-            }
-        }
-        let remains = |(chunk, _): &(PackChunk, _)| !emptied.contains(&chunk.chunk);
-        let covered: Vec<PlacedChunk> =
-            chunks_of(namespace, segment.as_deref()).into_iter().filter(remains).collect();
-        let units: Vec<_> = covered.chunks(self.config.unit_chunks_max.max(1)).collect();
-        let (mut object, mut merge) =
-            (self.committer.begin(inputs.len() + units.len()).await?, empty_merge(id));
-        for pack in inputs.values() {
-            merge.packs_in.push(pack.id);
-            let chunks: Vec<PlacedChunk> =
-                pack.chunks.iter().map(|chunk| (chunk, pack.clone())).filter(remains).collect();
-            if !chunks.is_empty() {
-                let (bytes, mut record) =
-                    write_pack(packs, manifest, id, (chunks, &rows), (object.id(), PackId(object.next_id())))
-                        .await?;
-                record.place(object.add(SectionKind::Pack, &bytes));
-                merge.packs_out.push(record.0);
-            }
-        }
-        merge.segments_in.extend(segment.map(|segment| segment.id));
-        for chunks in units {
-            merge.segments_out.push(write_segment(packs, manifest, id, (chunks, &rows), &mut object).await?);
-        }
-        let (packs_in, segments_in) = (merge.packs_in.clone(), merge.segments_in.clone());
-        let is_done = self
-            .commit(
-                manifest,
-                object,
-                NamespacePurge { merge, rows: rows.clone(), sets_in: Vec::new(), sets_out: Vec::new() },
-            )
-            .await?;
-        if is_done {
-            packs.forget(&packs_in);
-            self.readers.segments.forget(&segments_in);
-        }
-        Ok(is_done.then_some(rows))
+        let pack_bytes_max = PACK_BYTES_MAX.min(self.rewriter.config.input_bytes_max());
+        let PurgePlan { segment, packs, rows } = PurgePlan::of(namespace, first, pack_bytes_max);
+        let packs = packs.into_values().map(|pack| Step::Packs { inputs: vec![pack], split_ns: None });
+        let segment = segment.map(|segment| Step::Rebuild { inputs: vec![segment], split_ns: None });
+        let steps = packs.chain(segment).map(|step| (id, step)).collect();
+        Ok(self.rewriter.rewrite_without(manifest, steps, &rows).await?.then_some(rows))
     }
 }

@@ -1,0 +1,124 @@
+//! Retries for a sender whose namespaces share one queue, such as a node's collector.
+//!
+//! Rejecting its requests would block the queue for all namespaces, and accepting them in part would lose the
+//! limited entries. Instead, a bounded number of its requests are deferred: the other namespaces are stored,
+//! the sender is told to retry, and the retry stores only what was left. The sender needs more consumers than
+//! that bound. This state is in memory, so a retry that reaches another indexer stores duplicates.
+
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most deferred requests of one queue, and of one namespace in it.
+const QUEUE_REQUESTS_MAX: usize = 100;
+const NAMESPACE_REQUESTS_MAX: usize = 75;
+
+/// The most deferred namespaces in all requests, which bounds the memory.
+const RECORDS_MAX: usize = 1 << 16;
+
+/// A request that is not retried for this long is forgotten. The longest suggested delay is 30 s.
+const KEPT_MS: i64 = 5 * 60_000;
+
+/// Identifies a request across its retries.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QueuedRequest {
+    /// The digest of the queue's name, and that of the body.
+    pub(crate) queue: u128,
+    pub(crate) digest: u128,
+}
+
+/// The deferred requests of all queues.
+#[derive(Default)]
+pub(crate) struct DeferredRequests(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// By principal and queue, then by digest: the time of the last attempt, and the namespaces that are
+    /// left.
+    queues: BTreeMap<(String, u128), Queue>,
+    records: usize,
+    swept_ms: i64,
+}
+
+type Queue = BTreeMap<u128, (i64, BTreeSet<String>)>;
+
+impl DeferredRequests {
+    /// Returns the namespaces that earlier attempts left, or `None` for a new request.
+    pub(crate) fn left(
+        &self,
+        principal: &str,
+        request: QueuedRequest,
+        now_ms: i64,
+    ) -> Option<BTreeSet<String>> {
+        let mut state = self.0.lock();
+        let (seen_ms, left) =
+            state.queues.get_mut(&(principal.to_owned(), request.queue))?.get_mut(&request.digest)?;
+        // Attempts that fail in an outage keep the record too.
+        *seen_ms = now_ms;
+        Some(left.clone())
+    }
+
+    /// Records the namespaces that an attempt has left, and removes those from `left` that cannot be
+    /// deferred.
+    /// Returns the number of the queue's deferred requests.
+    pub(crate) fn defer(
+        &self,
+        principal: &str,
+        request: QueuedRequest,
+        left: &mut BTreeSet<String>,
+        now_ms: i64,
+    ) -> usize {
+        let state = &mut *self.0.lock();
+        if now_ms - state.swept_ms >= KEPT_MS / 5 {
+            state
+                .queues
+                .values_mut()
+                .for_each(|queue| queue.retain(|_, (seen_ms, _)| now_ms - *seen_ms < KEPT_MS));
+            state.records = state.queues.values().flat_map(Queue::values).map(|(_, names)| names.len()).sum();
+            state.queues.retain(|_, queue| !queue.is_empty());
+            state.swept_ms = now_ms;
+        }
+        let key = (principal.to_owned(), request.queue);
+        let mut queue = state.queues.remove(&key).unwrap_or_default();
+        state.records -= queue.remove(&request.digest).map_or(0, |(_, names)| names.len());
+        let has_room = queue.len() < QUEUE_REQUESTS_MAX && state.records + left.len() <= RECORDS_MAX;
+        left.retain(|name| {
+            has_room
+                && queue.values().filter(|(_, names)| names.contains(name)).count() < NAMESPACE_REQUESTS_MAX
+        });
+        if !left.is_empty() {
+            state.records += left.len();
+            queue.insert(request.digest, (now_ms, left.clone()));
+        }
+        let requests = queue.len();
+        state.queues.extend((requests > 0).then_some((key, queue)));
+        requests
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queue_and_namespace_have_bounded_deferred_requests() {
+        let deferred = DeferredRequests::default();
+        let defer = |queue, digest, name: &str, now_ms| {
+            let mut left = BTreeSet::from([name.to_owned()]);
+            deferred.defer("collector", QueuedRequest { queue, digest }, &mut left, now_ms);
+            !left.is_empty()
+        };
+        assert_eq!((0..200).filter(|digest| defer(1, *digest, "pay", 0)).count(), NAMESPACE_REQUESTS_MAX);
+        let others = (200..400).filter(|digest| defer(1, *digest, "shop", 0)).count();
+        assert_eq!(others, QUEUE_REQUESTS_MAX - NAMESPACE_REQUESTS_MAX);
+        assert!(defer(1, 0, "pay", 0), "a retry keeps its place");
+        assert!(defer(2, 0, "pay", 0), "another queue has its own places");
+
+        let request = QueuedRequest { queue: 1, digest: 1 };
+        assert_eq!(deferred.left("collector", request, 0), Some(BTreeSet::from(["pay".to_owned()])));
+        assert_eq!(deferred.left("other", request, 0), None);
+        deferred.defer("collector", request, &mut BTreeSet::new(), 0);
+        assert!(defer(1, 500, "pay", 0) && !defer(1, 501, "pay", 0), "a stored request frees its place");
+        assert!(defer(1, 501, "pay", KEPT_MS), "abandoned requests expire");
+        assert_eq!(deferred.0.lock().records, 1);
+    }
+}
