@@ -293,7 +293,7 @@ pub(crate) async fn reconcile(
         ..status(&cluster, &outcome, context.now())
     };
     if matches!(step, ReconcileStep::Rest) {
-        super::forbidden_writes::report(&context, &names, &mut status.message).await;
+        super::rejected_writes::report(&context, &names, &mut status.message).await;
     }
     write_status(&cluster, &names, &context, with_warnings(status, warnings)).await?;
     Ok(Action::requeue(match step {
