@@ -40,6 +40,8 @@ mod model_hub;
 mod monitoring;
 mod named_indexes;
 mod ordinary_logs;
+#[cfg(target_os = "linux")]
+mod overload;
 mod pattern_groups;
 mod pods;
 mod queries;

@@ -111,6 +111,13 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_SMALL_SECONDS", "60"),
     },
     Soak {
+        name: "overload",
+        about: "oversized requests, a purge and stalled exports at once, on servers with 512 MiB of memory",
+        kind: SoakKind::Test,
+        arguments: &["--package", "siltstone", "--test", "integration", "overload::", "--", "--nocapture"],
+        variable: ("SILTSTONE_OVERLOAD_LINES", "1500000"),
+    },
+    Soak {
         name: "large-index",
         about: "exact answers from a server with 128 MiB of memory on an index of four times that size",
         kind: SoakKind::Test,
