@@ -5,6 +5,7 @@ mod embedders;
 mod gpu_pool;
 mod mistakes;
 mod namespaces;
+mod neighbours;
 mod oidc;
 mod settings;
 mod stores;
@@ -39,7 +40,7 @@ const ROLL: (f64, f64) = (1.0, 0.0);
 type SoakScenario = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
 /// Each scenario begins and ends with three metadata members and one indexer.
-const PARTS: [(&str, SoakScenario); 22] = [
+const PARTS: [(&str, SoakScenario); 23] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
     ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
@@ -49,6 +50,7 @@ const PARTS: [(&str, SoakScenario); 22] = [
     ("growth", |soak| Box::pin(soak.growth())),
     ("deletion", |soak| Box::pin(soak.deletion())),
     ("namespaces", |soak| Box::pin(soak.namespaces())),
+    ("neighbours", |soak| Box::pin(soak.neighbours())),
     ("mistakes", |soak| Box::pin(soak.mistakes())),
     ("embedders", |soak| Box::pin(soak.embedders())),
     ("gpu-pool", |soak| Box::pin(soak.gpu_pool())),

@@ -22,7 +22,7 @@ const SAMPLE: &str = "deploy/samples/quickstart.yaml";
 const FORBIDDEN: &str = "lacks permission to create lognamespaces/entries";
 const OLD_ENTRIES: u64 = 3_000;
 
-fn resource(kind: &str, name: &str, namespace: &str, spec: &Value) -> Value {
+pub(super) fn resource(kind: &str, name: &str, namespace: &str, spec: &Value) -> Value {
     json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": kind,
         "metadata": {"name": name, "namespace": namespace}, "spec": spec})
 }
@@ -31,7 +31,7 @@ fn set_retention(nodes: &Nodes, namespace: &str, retention: &str) -> Result<()> 
     nodes.apply(&json!([resource("LogNamespace", "default", namespace, &json!({"retention": retention}))]))
 }
 
-async fn applied_message(nodes: &Nodes, namespace: &str, expected: &str) -> Result<()> {
+pub(super) async fn applied_message(nodes: &Nodes, namespace: &str, expected: &str) -> Result<()> {
     until(&format!("the LogNamespace of {namespace} reports {expected:?}"), LONG, async || {
         let found = nodes.kubectl(&[
             "get",
@@ -48,7 +48,7 @@ async fn applied_message(nodes: &Nodes, namespace: &str, expected: &str) -> Resu
     .await
 }
 
-async fn count(client: &Client, namespace: &str, query: &str) -> std::result::Result<u64, Code> {
+pub(super) async fn count(client: &Client, namespace: &str, query: &str) -> std::result::Result<u64, Code> {
     let spec =
         QuerySpec { namespaces: vec![namespace.to_owned()], query: query.to_owned(), ..QuerySpec::default() };
     client
@@ -59,7 +59,7 @@ async fn count(client: &Client, namespace: &str, query: &str) -> std::result::Re
         .map_err(|status| status.code())
 }
 
-async fn counts(
+pub(super) async fn counts(
     client: &Client,
     namespace: &str,
     query: &str,
@@ -74,7 +74,7 @@ async fn counts(
 }
 
 /// Connects as a user with all permissions in one namespace, which is created if it is missing.
-async fn team(nodes: &Nodes, server: &Server, namespace: &str) -> Result<Client> {
+pub(super) async fn team(nodes: &Nodes, server: &Server, namespace: &str) -> Result<Client> {
     let token =
         somebody(nodes, &nodes.client().await?, "team", namespace, &[READ, WRITE, ADMINISTER]).await?;
     until("the team connects", LONG, async || server.connect(&token).await.map(Some)).await
