@@ -102,9 +102,10 @@ pub(crate) fn admit<I>(
 where
     I: IntoIterator<Item = IncomingEntry>,
 {
-    let mut admitted = Vec::new();
+    let arrivals = arrivals.into_iter();
+    let mut admitted = Vec::with_capacity(arrivals.size_hint().0);
     let mut rejections = Vec::new();
-    for (index, IncomingEntry { mut entry, observed_ns, id }) in arrivals.into_iter().enumerate() {
+    for (index, IncomingEntry { mut entry, observed_ns, id }) in arrivals.enumerate() {
         if let Some(reason) = rejection_reason(permissions, &entry, &id) {
             rejections.push(RejectedEntry::new(index, &entry, reason));
             continue;

@@ -74,7 +74,7 @@ pub(super) fn arrivals_of(
     now_ns: i64,
     memory: &mut WriteMemory,
 ) -> Result<Vec<IncomingEntry>, IngestError> {
-    let mut arrivals = Vec::new();
+    let mut arrivals = Vec::with_capacity(streams.iter().map(|stream| stream.lines.len()).sum());
     for PushedStream { labels, lines } in streams {
         let (shared, names) = shared_of(labels);
         memory.add((shared.memory_bytes() - size_of::<Entry>()).saturating_mul(lines.len()))?;

@@ -2,6 +2,7 @@
 //! while it is searched, so the live rows may be larger than the memory.
 
 use super::leaves::{LeafData, LeafRef, ViewContext};
+use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::manifest::{DeletedRows, NamespaceManifest, SliceRef};
@@ -74,7 +75,16 @@ impl ViewContext {
     }
 
     /// Returns the rows of slices in any order: from memory, or else from peers, or else from their batches.
-    pub(super) async fn read_slices(
+    /// The future is large. Unless it is boxed, opening or prefetching any leaf copies that much.
+    pub(super) fn read_slices<'a>(
+        &'a self,
+        namespace: NamespaceId,
+        slices: &'a [LiveSlice],
+    ) -> BoxFuture<'a, Result<Vec<ScanSlice>, ReadError>> {
+        Box::pin(self.find_slices(namespace, slices))
+    }
+
+    async fn find_slices(
         &self,
         namespace: NamespaceId,
         slices: &[LiveSlice],
