@@ -27,7 +27,7 @@ use siltstone_core::NamespaceId;
 use siltstone_format::manifest::{DEFAULT_INDEX, LimitLevel, LimitTarget, Manifest};
 use siltstone_runtime::assignment::{CLUSTER_WIDE, candidates};
 use siltstone_runtime::cluster::{self, Cluster, Member, PeerMethod};
-use siltstone_runtime::memory::{MemoryPool, MemoryUse, Reservation};
+use siltstone_runtime::memory::{MemoryPool, MemoryUse};
 use siltstone_runtime::peer_handler::serve_with;
 use siltstone_runtime::roles::Role;
 use std::num::NonZeroU64;
@@ -62,7 +62,6 @@ pub(crate) struct Admission {
 pub(crate) struct Hold {
     pub(crate) namespaces: Vec<NamespaceId>,
     pub(crate) wait: Duration,
-    _memory: Reservation,
 }
 
 struct TimedLedger {
@@ -138,9 +137,14 @@ impl WriteLimiter {
             on_limited(&key.target);
             if let Verdict::Hold { wait, .. } = verdict {
                 self.counters.limits.held(&key.target, wait);
-                let mut memory = self.memory.reservation(MemoryUse::HeldWrites);
+                let (mut memory, wait) = (self.memory.reservation(MemoryUse::HeldWrites), wait.min(HOLD_MAX));
                 memory.resize(bytes);
-                let hold = Some(Hold { namespaces, wait: wait.min(HOLD_MAX), _memory: memory });
+                // Afterwards, the request is an ordinary write.
+                tokio::spawn(async move {
+                    tokio::time::sleep(wait).await;
+                    drop(memory);
+                });
+                let hold = Some(Hold { namespaces, wait });
                 return Ok(Admission { hold, ..admission });
             }
             if let Verdict::Reject { retry_after, offered_per_s, .. } = verdict {
