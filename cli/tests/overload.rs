@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, WriteRequest};
+use std::collections::BTreeSet;
 use std::io::{BufWriter, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
@@ -165,6 +166,13 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
         stream
     };
     let stalled: Vec<_> = (0..100).map(stall).collect();
+    let status_of = |mut stream: &TcpStream| {
+        let mut line = [0; 12];
+        stream.read_exact(&mut line).unwrap();
+        text(&line)
+    };
+    let statuses: BTreeSet<_> = stalled.iter().map(status_of).collect();
+    assert_eq!(Vec::from_iter(statuses), ["HTTP/1.1 200", "HTTP/1.1 429"]);
     let (is_done, pushes, updates) = (AtomicBool::new(false), AtomicUsize::new(0), AtomicUsize::new(0));
     let repeat = |work: &(dyn Fn() + Sync)| {
         while {
@@ -213,14 +221,14 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
         is_done.store(true, Ordering::Relaxed);
         purged.unwrap();
     });
-    let exported = reader.command(&["export", "-n", "wide", "-o", "raw"]).output().unwrap();
-    assert_eq!(
-        exported.stdout.iter().filter(|byte| **byte == b'\n').count(),
-        wide_lines,
-        "{}",
-        text(&exported.stderr)
-    );
     drop(stalled);
+    wait_until("an export delivers all lines", || {
+        let exported = reader.command(&["export", "-n", "wide", "-o", "raw"]).output().unwrap();
+        let (lines, errors) =
+            (exported.stdout.iter().filter(|byte| **byte == b'\n').count(), text(&exported.stderr));
+        assert!(lines == wide_lines || errors.contains("too many exports"), "{lines} lines: {errors}");
+        lines == wide_lines
+    });
 
     let (pushed, deleted) = (5 * pushes.into_inner(), (lines - 7).div_ceil(997));
     assert_eq!(

@@ -37,6 +37,16 @@ fn send(server: &Server, sources: &[(&str, &str)], count: usize) -> String {
 }
 
 fn post(server: &Server, path: &str, body: &str) -> String {
+    let mut response = String::new();
+    // A busy machine can cause a retryable outage.
+    wait_until("a definite response", || {
+        response = post_once(server, path, body);
+        !response.starts_with("HTTP/1.1 503")
+    });
+    response
+}
+
+fn post_once(server: &Server, path: &str, body: &str) -> String {
     let (mut stream, mut response) = (TcpStream::connect(server.http).unwrap(), String::new());
     let head = format!(
         "host: localhost\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: {}",
@@ -50,12 +60,7 @@ fn post(server: &Server, path: &str, body: &str) -> String {
 /// Whether a request is stored. Otherwise, it must be rejected by a limit whose description contains `limit`.
 #[track_caller]
 fn passes(server: &Server, source: (&str, &str), limit: &str) -> bool {
-    let mut response = String::new();
-    // A busy machine can cause a retryable outage.
-    wait_until("a definite response", || {
-        response = send(server, &[source], MANY);
-        !response.starts_with("HTTP/1.1 503")
-    });
+    let response = send(server, &[source], MANY);
     let is_stored = response.starts_with("HTTP/1.1 200") && !response.contains("rejected");
     assert!(is_stored || response.starts_with("HTTP/1.1 429") && response.contains(limit), "{response}");
     is_stored
