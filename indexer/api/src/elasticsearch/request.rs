@@ -172,6 +172,7 @@ fn arrival_of(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
     use siltstone_ingest::REQUEST_BYTES_MAX;
 
     #[test]
@@ -180,7 +181,6 @@ mod tests {
         assert_ne!(id("a/b", "c"), id("a", "b/c"));
         assert_ne!(id("eu|logs", "1"), format!("eu|{}", id("logs", "1")));
     }
-    use proptest::prelude::*;
 
     const BODY: &str = concat!(
         "{\"index\":{\"_index\":\"web\",\"_id\":7,\"_type\":\"_doc\"}}\r\n{\"message\":\"one\"}\r\n\n",

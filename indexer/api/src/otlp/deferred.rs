@@ -2,7 +2,7 @@
 //!
 //! Rejecting its requests would block the queue for all namespaces, and accepting them in part would lose the
 //! limited entries. Instead, a bounded number of its requests are deferred: the other namespaces are stored,
-//! the sender is told to retry, and the retry stores only what was left. The sender needs more consumers than
+//! the request is rejected, and its retry stores only what was left. The sender needs more consumers than
 //! that bound. This state is in memory, so a retry that reaches another indexer stores duplicates.
 
 use parking_lot::Mutex;
@@ -58,8 +58,7 @@ impl DeferredRequests {
     }
 
     /// Records the namespaces that an attempt has left, and removes those from `left` that cannot be
-    /// deferred.
-    /// Returns the number of the queue's deferred requests.
+    /// deferred. Returns the number of the queue's deferred requests.
     pub(crate) fn defer(
         &self,
         principal: &str,

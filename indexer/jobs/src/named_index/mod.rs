@@ -1,6 +1,6 @@
 //! Builds the segments of named indexes.
 //!
-//! Sealing and rewriting build them together with the default segments, and commit both in one step.
+//! Sealing and rewriting build them together with the default segments.
 //! [`Backfiller`] builds the missing ones from packs: those of a new or changed index, and those of default
 //! segments that a bulk import wrote. Not handled here: vector fields (`vector_index`)
 //! and the contents of the segments (`siltstone-segment`).

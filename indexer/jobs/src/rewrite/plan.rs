@@ -59,7 +59,7 @@ pub(crate) enum Step {
     Packs { inputs: Vec<Arc<PackRecord>>, split_ns: Option<i64> },
     /// Copies a pack as it is.
     CopyPack(Arc<PackRecord>),
-    /// Builds segments anew from their rows, in the current format.
+    /// Rebuilds segments from their rows, in the current format.
     Rebuild { inputs: Vec<Arc<SegmentRecord>>, split_ns: Option<i64> },
     /// Merges segments of one version without reading rows. A single one is copied as it is.
     Merge(Vec<Arc<SegmentRecord>>),
