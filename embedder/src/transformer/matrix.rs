@@ -1,6 +1,6 @@
-//! Matrix products on slices, as a safe interface to the `gemm` library.
+//! Matrix products on slices, as a safe interface to the `gemm-f32` library.
 
-use gemm::Parallelism;
+use gemm_common::Parallelism;
 use std::ops::Range;
 
 /// A view of numbers as a matrix. The constructors keep every element within the slice.
@@ -48,16 +48,18 @@ pub(super) fn add_product(sums: &mut [f32], stride: usize, scale: f32, left: Mat
     let Some(last_row) = left.rows.checked_sub(1) else { return };
     assert!(left.columns == right.rows && right.columns <= stride, "the shapes do not match");
     assert!(last_row.saturating_mul(stride).saturating_add(right.columns) <= sums.len(), "too few sums");
+    // The kernels expect a column-major result, so this computes the transposed product.
+    let (left, right) = (right.transposed(), left.transposed());
     // SAFETY: the views lie within their slices, and their inner dimensions are equal. The rows of the result
     // do not overlap and lie within `sums`, which is borrowed exclusively.
     unsafe {
-        gemm::gemm(
+        gemm_f32::gemm::f32::get_gemm_fn()(
             left.rows,
             right.columns,
             left.columns,
             sums.as_mut_ptr(),
-            1,
             stride as isize,
+            1,
             true,
             left.numbers.as_ptr(),
             left.column_stride as isize,
