@@ -20,15 +20,19 @@ pub const PATTERN_TEXT_RULE: u32 = 1;
 /// Accepts any bytes.
 #[must_use]
 pub fn pattern_text(pattern: &[u8]) -> String {
-    let mut words = Words::default();
+    let mut words = Words { text: String::with_capacity(pattern.len()), before: [None; 2] };
     for piece in pieces(pattern) {
         words.end();
-        if let PatternPiece::Literal(bytes) = piece {
-            for chunk in bytes.utf8_chunks() {
-                chunk.valid().chars().for_each(|char| words.push(char));
-                if !chunk.invalid().is_empty() {
-                    words.end();
-                }
+        let PatternPiece::Literal(bytes) = piece else { continue };
+        if bytes.is_ascii() {
+            // The mask lets the compiler drop the branches for other characters.
+            bytes.iter().for_each(|byte| words.push(char::from(byte & 0x7f)));
+            continue;
+        }
+        for chunk in bytes.utf8_chunks() {
+            chunk.valid().chars().for_each(|char| words.push(char));
+            if !chunk.invalid().is_empty() {
+                words.end();
             }
         }
     }
@@ -46,7 +50,6 @@ pub fn query_text(query: &str) -> String {
 }
 
 /// Accumulates words.
-#[derive(Default)]
 struct Words {
     text: String,
     /// The previous two characters in the current run of letters.
@@ -54,6 +57,7 @@ struct Words {
 }
 
 impl Words {
+    #[inline(always)]
     fn push(&mut self, char: char) {
         if !char.is_alphabetic() {
             self.end();

@@ -1,37 +1,49 @@
 //! Distinct byte strings, numbered in order of first appearance.
 
 use hashbrown::HashTable;
-use rustc_hash::FxHasher;
-use std::hash::Hasher;
+use rustc_hash::FxBuildHasher;
+use std::hash::BuildHasher;
 
 /// Assigns ids to strings and stores each string once.
 #[derive(Default)]
 pub(crate) struct Interner {
-    table: HashTable<u32>,
+    table: HashTable<Slot>,
     bytes: Vec<u8>,
-    /// The end offset in `bytes` and the hash of each string.
-    ends: Vec<(usize, u32)>,
+    /// The end offset of each string in `bytes`.
+    ends: Vec<usize>,
+}
+
+/// Most strings have at most eight bytes, and are found without reading `bytes`.
+struct Slot {
+    /// The bytes of a short string, or the hash of a longer one.
+    key: u64,
+    length: u32,
+    id: u32,
 }
 
 impl Interner {
     /// Returns the id of a string, adding it if it is new.
     pub(crate) fn intern(&mut self, string: &[u8]) -> u32 {
-        let hash = hash(string);
-        let (bytes, ends) = (&self.bytes, &self.ends);
-        let is_equal = |id: &u32| ends[*id as usize].1 == hash as u32 && slice(bytes, ends, *id) == string;
-        if let Some(id) = self.table.find(hash, is_equal) {
-            return *id;
+        let is_short = string.len() <= 8;
+        let key = if is_short { first_bytes(string) } else { FxBuildHasher.hash_one(string) };
+        let length = string.len() as u32;
+        let is_equal = |slot: &Slot| {
+            slot.key == key && slot.length == length && (is_short || self.get(slot.id) == string)
+        };
+        if let Some(slot) = self.table.find(hash(key), is_equal) {
+            return slot.id;
         }
         let id = self.ends.len() as u32;
         self.bytes.extend_from_slice(string);
-        self.ends.push((self.bytes.len(), hash as u32));
-        let (bytes, ends) = (&self.bytes, &self.ends);
-        self.table.insert_unique(hash, id, |id| self::hash(slice(bytes, ends, *id)));
+        self.ends.push(self.bytes.len());
+        self.table.insert_unique(hash(key), Slot { key, length, id }, |slot| hash(slot.key));
         id
     }
 
     pub(crate) fn get(&self, id: u32) -> &[u8] {
-        slice(&self.bytes, &self.ends, id)
+        let id = id as usize;
+        let start = if id == 0 { 0 } else { self.ends[id - 1] };
+        &self.bytes[start..self.ends[id]]
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -50,22 +62,43 @@ impl Interner {
     }
 }
 
-fn slice<'a>(bytes: &'a [u8], ends: &[(usize, u32)], id: u32) -> &'a [u8] {
-    let id = id as usize;
-    let start = if id == 0 { 0 } else { ends[id - 1].0 };
-    &bytes[start..ends[id].0]
+/// The table takes the bucket from the low bits and the tag from the high ones, so both halves of the product
+/// are folded.
+fn hash(key: u64) -> u64 {
+    let product = u128::from(key) * 0x9e37_79b9_7f4a_7c15;
+    product as u64 ^ (product >> 64) as u64
 }
 
-fn hash(string: &[u8]) -> u64 {
-    let mut hasher = FxHasher::default();
-    hasher.write(string);
-    // The table takes the bucket from the low bits and the tag from the high ones.
-    hasher.finish()
-}
-
+/// Returns the first eight bytes, padded with zeros, as a number that sorts like them. Overlapping loads
+/// avoid a call of `memcpy`.
 fn first_bytes(string: &[u8]) -> u64 {
-    let mut word = [0; 8];
-    let length = string.len().min(8);
-    word[..length].copy_from_slice(&string[..length]);
-    u64::from_be_bytes(word)
+    if let Some(word) = string.first_chunk() {
+        return u64::from_be_bytes(*word);
+    }
+    if let (Some(first), Some(last)) = (string.first_chunk(), string.last_chunk()) {
+        let [first, last] = [first, last].map(|half| u64::from(u32::from_be_bytes(*half)));
+        return first << 32 | last << (64 - 8 * string.len());
+    }
+    let Some(last) = string.len().checked_sub(1) else { return 0 };
+    [0, last / 2, last].iter().fold(0, |word, at| word | u64::from(string[*at]) << (56 - 8 * at))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_testkit::Rng;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn ids_and_order_match_a_sorted_map() {
+        let mut rng = Rng::new(1);
+        let mut interner = Interner::default();
+        let mut expected = BTreeMap::new();
+        for _ in 0..20_000 {
+            let string: Vec<u8> = (0..rng.index(12)).map(|_| [0, 1, 0xff][rng.index(3)]).collect();
+            let next = expected.len() as u32;
+            assert_eq!(interner.intern(&string), *expected.entry(string).or_insert(next));
+        }
+        assert_eq!(interner.sorted(), expected.into_values().collect::<Vec<_>>());
+    }
 }
