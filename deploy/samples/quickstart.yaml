@@ -158,7 +158,7 @@ data:
         timeout: 30s
         # Abandons the connection to an indexer on a lost node.
         keepalive: {time: 10s, timeout: 5s}
-        # All namespaces share this queue. With the header, an indexer has at most 100 of its batches wait for rate limits, so the
+        # All namespaces share this queue. With the header, an indexer has at most 800 of its batches wait for rate limits, so the
         # other consumers keep sending.
         headers: {siltstone-queue: "${env:NODE_NAME}"}
         # The queue is stored on the node's disk and retried indefinitely. When it is full, reading pauses.
@@ -166,9 +166,9 @@ data:
         sending_queue:
           storage: file_storage
           block_on_overflow: true
-          num_consumers: 110
-          queue_size: 10000
-          batch: {flush_timeout: 1s, min_size: 2000, max_size: 2000, sizer: items}
+          num_consumers: 880
+          queue_size: 20000
+          batch: {flush_timeout: 1s, min_size: 250, max_size: 250, sizer: items}
     extensions:
       bearertokenauth: {filename: /token/siltstone}
       file_storage: {directory: /state}

@@ -72,6 +72,16 @@ fn count(server: &Server, namespace: &str) -> usize {
         .unwrap() as usize
 }
 
+/// The entries of a namespace that the status lists as rejected for `reason`.
+fn dropped(server: &Server, reason: &str, namespace: &str) -> usize {
+    let status: Value = serde_json::from_str(&server.ok(&words("status -o json"))).unwrap();
+    let listed = status["refused"].as_array().unwrap().iter();
+    listed
+        .filter(|listed| listed["reason"] == reason && listed["namespace"] == namespace)
+        .map(|listed| listed["entries"].as_u64().unwrap() as usize)
+        .sum()
+}
+
 fn metric(server: &Server, sample: &str) -> f64 {
     let page = server.metrics();
     page.lines()
@@ -199,15 +209,7 @@ fn mixed_request_stores_other_namespaces_and_counts_the_limited_one() {
     );
     assert_eq!(["shop", "slow", "full"].map(|namespace| count(&server, namespace)), [4, MANY, MANY]);
 
-    let status: Value = serde_json::from_str(&server.ok(&words("status -o json"))).unwrap();
-    let dropped = |reason: &str, namespace: &str| -> u64 {
-        let listed = status["refused"].as_array().unwrap().iter();
-        listed
-            .filter(|listed| listed["reason"] == reason && listed["namespace"] == namespace)
-            .map(|listed| listed["entries"].as_u64().unwrap())
-            .sum()
-    };
-    assert_eq!((dropped("write_limit", "slow"), dropped("storage_quota", "full")), (3, 2), "{status}");
+    assert_eq!((dropped(&server, "write_limit", "slow"), dropped(&server, "storage_quota", "full")), (3, 2));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Real senders lose nothing under either policy.
 
-use super::{FLAGS, count, passes, rejections, words};
+use super::{FLAGS, count, dropped, passes, rejections, words};
 use crate::support::{Process, Server, command, text, tool, wait_until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -100,7 +100,7 @@ fn the_collector_loses_nothing_over_grpc_and_http() {
 
 #[test]
 #[ignore = "needs tools/otelcol"]
-fn quickstart_exporter_delays_only_the_limited_namespace_and_loses_nothing() {
+fn quickstart_exporter_delays_only_the_limited_namespace_and_counts_what_exceeds_its_backlog() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(&dir.path().join("data"), &FLAGS);
     server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
@@ -116,7 +116,8 @@ fn quickstart_exporter_delays_only_the_limited_namespace_and_loses_nothing() {
     let mut exporter = quickstart["exporters"]["otlp_grpc"].clone();
     exporter.as_object_mut().unwrap().remove("auth");
     (exporter["endpoint"], exporter["tls"]) = (json!(server.grpc.to_string()), json!({"insecure": true}));
-    exporter["sending_queue"]["batch"]["flush_timeout"] = json!("50ms");
+    let batch = &mut exporter["sending_queue"]["batch"];
+    (batch["flush_timeout"], batch["min_size"], batch["max_size"]) = (json!("50ms"), json!(5), json!(5));
     let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
     let receiver = |name| json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "resource": {"k8s.namespace.name": name}});
     let settings = json!({
@@ -130,18 +131,24 @@ fn quickstart_exporter_delays_only_the_limited_namespace_and_loses_nothing() {
     let mut file = File::create(&log).unwrap();
     let mut collector =
         Process::spawn(command(tool("otelcol")).arg("--config").arg(&config).env("NODE_NAME", "node"));
-    // More batches than the collector's default number of consumers.
-    let (batches, batch_lines) = (12, 50);
-    for batch in 0..batches {
-        file.write_all(lines(batch * batch_lines..(batch + 1) * batch_lines).as_bytes()).unwrap();
+    // The limited lines of a round fill 400 to 500 batches, so the backlog holds only the first round.
+    let round_lines = 2_000;
+    for round in 0..2 {
+        file.write_all(lines(round * round_lines..(round + 1) * round_lines).as_bytes()).unwrap();
         wait_until("the neighbour's lines arrive", || {
             assert_eq!(collector.status(), None, "the collector has ended");
-            count(&server, "shop") >= (batch + 1) * batch_lines
+            count(&server, "shop") >= (round + 1) * round_lines
         });
+        if round == 0 {
+            assert_eq!(dropped(&server, "write_limit", "slow"), 0);
+        }
     }
+    wait_until("the backlog overflows", || dropped(&server, "write_limit", "slow") > 0);
     assert_eq!(count(&server, "slow"), super::MANY);
     server.ok(&words("write-limit unset namespace -n slow"));
-    let written = batches * batch_lines;
-    wait_until("the limited lines arrive", || count(&server, "slow") >= super::MANY + written);
-    assert_eq!((count(&server, "shop"), count(&server, "slow")), (written, super::MANY + written));
+    let stored = || count(&server, "slow") - super::MANY;
+    let accounted = || stored() + dropped(&server, "write_limit", "slow");
+    wait_until("the limited lines arrive", || accounted() >= 2 * round_lines);
+    assert_eq!((count(&server, "shop"), accounted()), (2 * round_lines, 2 * round_lines));
+    assert!(stored() > round_lines);
 }

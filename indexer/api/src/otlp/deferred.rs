@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The most deferred requests of one queue, and of one namespace in it.
-const QUEUE_REQUESTS_MAX: usize = 100;
-const NAMESPACE_REQUESTS_MAX: usize = 75;
+const QUEUE_REQUESTS_MAX: usize = 800;
+const NAMESPACE_REQUESTS_MAX: usize = 600;
 
 /// The most deferred namespaces in all requests, which bounds the memory.
 const RECORDS_MAX: usize = 1 << 16;
@@ -106,8 +106,8 @@ mod tests {
             deferred.defer("collector", QueuedRequest { queue, digest }, &mut left, now_ms);
             !left.is_empty()
         };
-        assert_eq!((0..200).filter(|digest| defer(1, *digest, "pay", 0)).count(), NAMESPACE_REQUESTS_MAX);
-        let others = (200..400).filter(|digest| defer(1, *digest, "shop", 0)).count();
+        assert_eq!((0..1_000).filter(|digest| defer(1, *digest, "pay", 0)).count(), NAMESPACE_REQUESTS_MAX);
+        let others = (1_000..2_000).filter(|digest| defer(1, *digest, "shop", 0)).count();
         assert_eq!(others, QUEUE_REQUESTS_MAX - NAMESPACE_REQUESTS_MAX);
         assert!(defer(1, 0, "pay", 0), "a retry keeps its place");
         assert!(defer(2, 0, "pay", 0), "another queue has its own places");
@@ -116,8 +116,8 @@ mod tests {
         assert_eq!(deferred.left("collector", request, 0), Some(BTreeSet::from(["pay".to_owned()])));
         assert_eq!(deferred.left("other", request, 0), None);
         deferred.defer("collector", request, &mut BTreeSet::new(), 0);
-        assert!(defer(1, 500, "pay", 0) && !defer(1, 501, "pay", 0), "a stored request frees its place");
-        assert!(defer(1, 501, "pay", KEPT_MS), "abandoned requests expire");
+        assert!(defer(1, 2_000, "pay", 0) && !defer(1, 2_001, "pay", 0), "a stored request frees its place");
+        assert!(defer(1, 2_001, "pay", KEPT_MS), "abandoned requests expire");
         assert_eq!(deferred.0.lock().records, 1);
     }
 }
