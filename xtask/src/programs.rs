@@ -139,7 +139,8 @@ fn command_of(program: &TestBinary) -> Command {
     let mut command = Command::new(&program.path);
     // Tests must not request credentials from the host's instance metadata service.
     command.env("AWS_EC2_METADATA_DISABLED", "true").env("CARGO_MANIFEST_DIR", &program.directory);
-    command.env_remove("MALLOC_CONF").current_dir(&program.directory).stdin(Stdio::null());
+    command.env_remove("MALLOC_CONF").env_remove("MAKEFLAGS");
+    command.current_dir(&program.directory).stdin(Stdio::null());
     command
 }
 

@@ -20,6 +20,8 @@ pub(crate) fn command(program: &str, arguments: &[&str]) -> Command {
     command.args(arguments).current_dir(root()).env("AWS_EC2_METADATA_DISABLED", "true");
     // Cargo sets it for rustc, and it would change the memory use of other binaries, such as ClickHouse.
     command.env_remove("MALLOC_CONF");
+    // This one is meant only for jemalloc's build. A nested cargo sets it again.
+    command.env_remove("MAKEFLAGS");
     command
 }
 

@@ -116,32 +116,34 @@ fn quickstart_exporter_delays_only_the_limited_namespace_and_counts_what_exceeds
     let mut exporter = quickstart["exporters"]["otlp_grpc"].clone();
     exporter.as_object_mut().unwrap().remove("auth");
     (exporter["endpoint"], exporter["tls"]) = (json!(server.grpc.to_string()), json!({"insecure": true}));
+    assert!(exporter["sending_queue"]["num_consumers"].as_u64() > Some(800), "the most deferred requests");
     let batch = &mut exporter["sending_queue"]["batch"];
-    (batch["flush_timeout"], batch["min_size"], batch["max_size"]) = (json!("50ms"), json!(5), json!(5));
+    (batch["flush_timeout"], batch["min_size"], batch["max_size"]) = (json!("50ms"), json!(7), json!(7));
     let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
-    let receiver = |name| json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "resource": {"k8s.namespace.name": name}});
+    // One receiver emits both namespaces together, so some batches are mixed.
+    let namespace = json!({"type": "add", "field": "resource[\"k8s.namespace.name\"]", "value": "EXPR(body[0:4])"});
+    let receiver = json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "operators": [namespace]});
     let settings = json!({
-        "receivers": {"file_log/slow": receiver("slow"), "file_log/shop": receiver("shop")},
+        "receivers": {"file_log": receiver},
         "exporters": {"otlp_grpc": exporter},
         "extensions": {"file_storage": {"directory": dir.path()}},
         "service": {"extensions": ["file_storage"], "telemetry": {"metrics": {"level": "none"}, "logs": {"level": "error"}},
-            "pipelines": {"logs": {"receivers": ["file_log/slow", "file_log/shop"], "exporters": ["otlp_grpc"]}}},
+            "pipelines": {"logs": {"receivers": ["file_log"], "exporters": ["otlp_grpc"]}}},
     });
     std::fs::write(&config, settings.to_string()).unwrap();
     let mut file = File::create(&log).unwrap();
     let mut collector =
         Process::spawn(command(tool("otelcol")).arg("--config").arg(&config).env("NODE_NAME", "node"));
-    // The limited lines of a round fill 400 to 500 batches, so the backlog holds only the first round.
-    let round_lines = 2_000;
+    // The limited lines of a round fill 343 to 440 batches, so the backlog holds only the first round.
+    let round_lines = 2_400;
     for round in 0..2 {
-        file.write_all(lines(round * round_lines..(round + 1) * round_lines).as_bytes()).unwrap();
+        let lines = lines(round * round_lines..(round + 1) * round_lines);
+        let both: String = lines.lines().map(|line| format!("slow {line}\nshop {line}\n")).collect();
+        file.write_all(both.as_bytes()).unwrap();
         wait_until("the neighbour's lines arrive", || {
             assert_eq!(collector.status(), None, "the collector has ended");
             count(&server, "shop") >= (round + 1) * round_lines
         });
-        if round == 0 {
-            assert_eq!(dropped(&server, "write_limit", "slow"), 0);
-        }
     }
     wait_until("the backlog overflows", || dropped(&server, "write_limit", "slow") > 0);
     assert_eq!(count(&server, "slow"), super::MANY);

@@ -50,8 +50,8 @@ pub(super) fn add_product(sums: &mut [f32], stride: usize, scale: f32, left: Mat
     assert!(last_row.saturating_mul(stride).saturating_add(right.columns) <= sums.len(), "too few sums");
     // The kernels expect a column-major result, so this computes the transposed product.
     let (left, right) = (right.transposed(), left.transposed());
-    // SAFETY: the views lie within their slices, and their inner dimensions are equal. The rows of the result
-    // do not overlap and lie within `sums`, which is borrowed exclusively.
+    // SAFETY: the views lie within their slices, and their inner dimensions are equal. The rows of `sums` do
+    // not overlap and lie within its slice, which is borrowed exclusively.
     unsafe {
         gemm_f32::gemm::f32::get_gemm_fn()(
             left.rows,

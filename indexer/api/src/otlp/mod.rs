@@ -187,8 +187,10 @@ impl OtlpReceiver {
             }
         };
         // Only one of the waiting requests passes when the delay ends, so their retries are spread out.
-        let delay = retried.first()?.reason.limit()?.retry_after().saturating_mul(waiting as u32);
-        Some((retried, delay.min(DEFER_MAX)))
+        let first = retried.first()?.reason.limit()?.retry_after().min(DEFER_MAX);
+        let last = first.saturating_mul(waiting as u32).clamp(first, DEFER_MAX);
+        let share = f64::from(queued.map_or(0, |request| request.digest as u16)) / f64::from(u16::MAX);
+        Some((retried, first + (last - first).mul_f64(share)))
     }
 
     /// Records a failed request that its sender will not retry.
