@@ -2,6 +2,8 @@
 
 import argparse
 import json
+import os
+import random
 import resource
 import shutil
 import sys
@@ -10,9 +12,9 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
-from itertools import count
+from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +24,8 @@ from seaweed import CREDENTIALS, s3_server
 from shard_vectors import HOUR_MS, HOURS, Floats, Shards, World, table_lines
 from workloads import (
     LIMIT,
+    MIXED,
+    MIXED_RATE,
     SHARD_QUERIES,
     WORKLOADS,
     Queries,
@@ -31,6 +35,7 @@ from workloads import (
     no_results,
     queries_of,
     reads_of,
+    versions_of,
 )
 
 Read = dict[str, Any]
@@ -38,8 +43,12 @@ Read = dict[str, Any]
 # Allows for the 32-bit sums of the exact scan.
 TOLERANCE = 1e-6
 # The queries of each workload whose predicted time is read from `explain`.
-EXPLAINED = 20
+EXPLAINED = 10
 ARRIVING_PER_S = 500
+# `siltstone load` repeats no query of a file that has this many lines for each request.
+LINES_PER_REQUEST = 3
+# A rate at which the disk keeps up with queries that miss the page cache.
+COLD_RATE = 50
 
 
 def note(text: str) -> None:
@@ -66,12 +75,19 @@ def import_namespace(options: argparse.Namespace, address: str, namespace: int) 
     """Returns the best cosines of every query in this namespace, and the CPU time of the import client."""
     world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
     bests, before = [no_results(queries) for queries in all_queries], children_cpu_s()
-    with tempfile.TemporaryDirectory(dir=options.work) as tables:
+    with (
+        tempfile.TemporaryDirectory(dir=options.work) as tables,
+        tempfile.TemporaryDirectory(dir=options.work) as updates,
+    ):
         for number in range(world.blocks(namespace)):
             block = world.block(namespace, number)
-            write_table(Path(tables, f"{namespace:03}-{number:04}"), block)
+            for directory, shards in zip((tables, updates), versions_of(block), strict=True):
+                if len(shards.vectors):
+                    write_table(Path(directory, f"{namespace:03}-{number:04}"), shards)
             add_block(block, all_queries, bests)
         run("import", "shards", tables, "--strict", "--server", address)
+        if os.listdir(updates):
+            run("import", "shards", updates, "--replace", "--strict", "--server", address)
     return bests, children_cpu_s() - before
 
 
@@ -247,78 +263,84 @@ def arriving_shards(options: argparse.Namespace, world: World, server: Indexer) 
         sending.result()
 
 
-def warm_up(server: Indexer, reads: list[list[Read]]) -> float:
-    """Lets the server open its indexes, load what fits and build the shared router.
-
-    Returns how long that took.
-    """
-    started = time.monotonic()
+def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
+    """Lets the server open its indexes, load what fits and build the shared router."""
     for workload, of_workload in zip(WORKLOADS, reads, strict=True):
         if workload.is_global:
             for read in of_workload[:100]:
                 run_read(server, "search", read, "-l", LIMIT)
     wait_until_idle(server)
-    return time.monotonic() - started
+
+
+def unseen_reads(world: World, seconds: int) -> dict[str, list[Read]]:
+    """Returns the queries of each load, and of the mixed one. No shard is a query twice."""
+    unseen = islice(world.shard_queries(1 << 30), SHARD_QUERIES, None)
+
+    def reads(workload: Workload, rate: float) -> list[Read]:
+        shards = list(islice(unseen, round(rate / 2 * seconds * LINES_PER_REQUEST)))
+        return reads_of(world, workload, queries_of(world, workload, shards))
+
+    mixed = [read for workload in WORKLOADS for read in reads(workload, MIXED_RATE * workload.share)]
+    random.Random(1).shuffle(mixed)
+    return {workload.name: reads(workload, workload.rate) for workload in WORKLOADS} | {MIXED: mixed}
+
+
+def cold_device_reads(options: argparse.Namespace, server: Indexer, reads: list[Read]) -> float:
+    """Returns the device reads of a query whose rows are not in the page cache."""
+    os.sync()
+    for path in filter(Path.is_file, (options.work / "data").rglob("*")):
+        with suppress(FileNotFoundError), path.open("rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    device = options.work.stat().st_dev
+    stat = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+    before = int(stat.read_text().split()[0])
+    load(options, server, reads, COLD_RATE, options.step_s)
+    return (int(stat.read_text().split()[0]) - before) / (COLD_RATE * options.step_s)
 
 
 def measure_queries(
-    options: argparse.Namespace, server: Indexer, truth: list[Any], is_complete: bool
+    options: argparse.Namespace, memory: str, store: list[str], truth: list[Any]
 ) -> dict[str, Any]:
+    """One server warms the page cache with the queries, and the next one gets each of them once."""
     world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
-    reads = [
+    known = [
         reads_of(world, workload, queries) for workload, queries in zip(WORKLOADS, all_queries, strict=True)
     ]
-    measured: dict[str, Any] = {"warm_up_s": warm_up(server, reads), "workloads": {}}
-    unseen = world.shard_queries(1 << 30)
-    for _ in range(SHARD_QUERIES):
-        next(unseen)
-
-    def sustainable_rate(workload: Workload, of_workload: list[Read]) -> float:
-        """Half of the target, unless that would need more than one core."""
-        return min(
-            workload.rate / 2,
-            1 / max(load(options, server, of_workload, workload.rate / 10, 1)["cpu_s"], 1e-4),
-        )
-
-    for workload, of_workload, best in zip(WORKLOADS, reads, truth, strict=True):
-        result: dict[str, Any] = recall_of(server, of_workload, best)
-        wait_until_idle(server)
-        rate = sustainable_rate(workload, of_workload)
-        result["repeated"] = load(options, server, of_workload, rate, options.step_s)
-        if workload.kind == "shard" and workload.deployment is None and not workload.has_day:
-            # Their vectors and rows are not in the page cache, unless the whole store is.
-            new = queries_of(world, workload, [next(unseen) for _ in range(int(rate * options.step_s) * 2)])
-            result["new"] = load(options, server, reads_of(world, workload, new), rate, options.step_s)
-        if is_complete:
-            plans = (
-                run_read(server, "explain", read)
-                for read in of_workload[: EXPLAINED // (4 if workload.is_global else 1)]
-            )
-            result["predicted_ms"] = [float(plan.partition("take about ")[2].split()[0]) for plan in plans]
-        measured["workloads"][workload.name] = result
-        note(
-            f"{workload.name}: "
-            f"{json.dumps({name: value for name, value in result.items() if name != 'predicted_ms'})}"
-        )
-    return measured | {
-        "peak_rss_bytes": memory_bytes(server, "VmHWM"),
-        "cache_bytes": server.metric("held_bytes"),
-    }
-
-
-def measure_arrivals(options: argparse.Namespace, server: Indexer, workloads: dict[str, Any]) -> None:
-    world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
-    with arriving_shards(options, world, server):
-        for workload, queries in zip(WORKLOADS, all_queries, strict=True):
-            result = workloads[workload.name]
-            result["arriving"] = load(
-                options,
-                server,
-                reads_of(world, workload, queries),
-                result["repeated"]["rate"],
-                options.step_s,
-            )
-            note(f"{workload.name}, while shards arrive: {json.dumps(result['arriving'])}")
+    unseen = unseen_reads(world, options.step_s)
+    results: dict[str, dict[str, Any]] = {MIXED: {}}
+    rates = {workload.name: workload.rate / 2 for workload in WORKLOADS} | {MIXED: MIXED_RATE / 2}
+    shutil.rmtree(options.work / "data/cache", ignore_errors=True)
+    with server_of(options, memory, store) as server:
+        warm_up(server, known)
+        for workload, reads, best in zip(WORKLOADS, known, truth, strict=True):
+            plans = [run_read(server, "explain", read) for read in reads[:EXPLAINED]]
+            predicted_ms = [float(plan.partition("take about ")[2].split()[0]) for plan in plans]
+            results[workload.name] = recall_of(server, reads, best) | {"predicted_ms": predicted_ms}
+        for name, reads in unseen.items():
+            # Half of the target, unless that would need more than one core.
+            cpu_s = load(options, server, reads, rates[name] / 5, 1)["cpu_s"]
+            rates[name] = min(rates[name], 1 / max(cpu_s, 1e-4))
+            load(options, server, reads, rates[name], options.step_s)
+        first_gets = counters(server)["gets"]
+    started = time.monotonic()
+    with server_of(options, memory, store) as server:
+        warm_up(server, known)
+        measured = {"warm_up_s": time.monotonic() - started, "gets": first_gets, "workloads": results}
+        for name, reads in unseen.items():
+            results[name]["once"] = load(options, server, reads, rates[name], options.step_s)
+            note(f"{name}: recall {results[name].get('recall')}, {json.dumps(results[name]['once'])}")
+        measured["cold_device_reads"] = cold_device_reads(options, server, unseen[WORKLOADS[0].name])
+        # Last, because new shards change the exact results.
+        if memory == options.memory[-1] and not options.no_arrivals:
+            load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
+            with arriving_shards(options, world, server):
+                results[MIXED]["arriving"] = load(
+                    options, server, unseen[MIXED], rates[MIXED], options.step_s
+                )
+        return measured | {
+            "peak_rss_bytes": memory_bytes(server, "VmHWM"),
+            "prices": json.loads(run("cost", "--settings", "--server", server.grpc))["prices"],
+        }
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
@@ -338,16 +360,6 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         )
         note(f"import: {json.dumps(result)}")
         for memory in options.memory:
-            shutil.rmtree(options.work / "data/cache", ignore_errors=True)
-            with server_of(options, memory, store) as server:
-                is_last = memory == options.memory[-1]
-                of_memory = measured["memory"][memory] = measure_queries(options, server, truth, is_last)
-                # Last, because new shards change the exact results.
-                if is_last and not options.no_arrivals:
-                    measure_arrivals(options, server, of_memory["workloads"])
-                of_memory |= {
-                    "peak_rss_bytes": memory_bytes(server, "VmHWM"),
-                    "gets": counters(server)["gets"],
-                }
-                measured["prices"] = json.loads(run("cost", "--settings", "--server", server.grpc))["prices"]
+            measured["memory"][memory] = measure_queries(options, memory, store, truth)
+            measured["prices"] = measured["memory"][memory].pop("prices")
     return measured

@@ -5,7 +5,7 @@ import json
 import math
 from typing import Any
 
-from workloads import WORKLOADS
+from workloads import MIXED, WORKLOADS
 
 GIB = 1 << 30
 MONTH_HOURS = 730
@@ -18,63 +18,21 @@ REPLACEMENTS_PER_MONTH = 4
 
 
 def print_workloads(memory: str, measured: dict[str, Any]) -> None:
-    def rate(load: dict[str, float] | None) -> str:
-        return f"{1 / load['cpu_s']:,.0f}" if load else ""
-
     print(
         f"\n`--memory {memory}`: peak RSS {measured['peak_rss_bytes'] / 1e9:.1f} GB, "
-        f"warm after {measured['warm_up_s']:.0f} s\n"
+        f"warm after {measured['warm_up_s']:.0f} s, {measured['cold_device_reads']:.1f} device reads when cold\n"
     )
     print(
-        "| Queries | Target | Recall | Per CPU second | New queries | Sent per second | p99, "
-        "ms | While shards arrive |\n|---" + "|--:" * 7 + "|"
+        "| Queries | Recall | Per CPU second | Sent per second | p99, ms | Failed |\n|---" + "|--:" * 5 + "|"
     )
-    for workload in WORKLOADS:
-        result = measured["workloads"][workload.name]
-        repeated, arriving = (
-            result["repeated"],
-            f"{result['arriving']['p99_ms']:.0f}" if "arriving" in result else "",
-        )
-        cells = [
-            workload.name.capitalize(),
-            f"{workload.rate} at {workload.recall}",
-            f"{result['recall']:.3f}",
-            rate(repeated),
-        ]
-        print(
-            "|",
-            " | ".join(
-                [
-                    *cells,
-                    rate(result.get("new")),
-                    f"{repeated['rate']:.0f}",
-                    f"{repeated['p99_ms']:.0f}",
-                    arriving,
-                ]
-            ),
-            "|",
-        )
-    loads = [
-        load
-        for result in measured["workloads"].values()
-        for load in result.values()
-        if isinstance(load, dict)
-    ]
-    print(f"\nfailed queries: {sum(load['failed'] for load in loads)}")
-
-
-def mixed(workloads: dict[str, Any], resource: str) -> float:
-    """The mean use of a new query.
-
-    Where only repeated ones were measured, the difference in one namespace is added.
-    """
-    first = workloads[WORKLOADS[0].name]
-    extra = max(0, first["new"][resource] - first["repeated"][resource])
-    results = ((workload.share, workloads[workload.name]) for workload in WORKLOADS)
-    return sum(
-        share * (of["new"][resource] if "new" in of else of["repeated"][resource] + extra)
-        for share, of in results
-    )
+    for name, result in measured["workloads"].items():
+        recall = f"{result['recall']:.3f}" if "recall" in result else ""
+        for key, suffix in (("once", ""), ("arriving", ", while shards arrive")):
+            if load := result.get(key):
+                print(
+                    f"| {name.capitalize()}{suffix} | {recall} | {1 / load['cpu_s']:,.0f} | {load['rate']:.0f} "
+                    f"| {load['p99_ms']:.0f} | {load['failed']} |"
+                )
 
 
 def hard_share(workloads: dict[str, Any], threshold_ms: float) -> float:
@@ -101,11 +59,7 @@ def monthly_cost(
         MONTH_S * written_per_s * s3["import"]["gets"] / s3["shards"]
         + pods * REPLACEMENTS_PER_MONTH * of_s3["gets"] * shards / s3["shards"]
     )
-    gets += (
-        MONTH_S
-        * options.queries_per_s
-        * sum(one.share * of_s3["workloads"][one.name]["repeated"]["gets"] for one in WORKLOADS)
-    )
+    gets += MONTH_S * options.queries_per_s * of_s3["workloads"][MIXED]["once"]["gets"]
     puts = MONTH_S * (
         min(pods * FLUSHES_PER_S, written_per_s) + written_per_s * s3["import"]["puts"] / s3["shards"]
     )
@@ -136,16 +90,8 @@ def plan(options: argparse.Namespace) -> None:
         "\nhard queries in the mixed load: "
         f"{', '.join(f'{hard_share(workloads, ms):.1%} at {ms} ms' for ms in (50, 10, 1))}"
     )
-    everywhere = workloads[next(workload.name for workload in WORKLOADS if workload.is_global)]["new"][
-        "cpu_s"
-    ]
-    repeated = sum(workload.share * workloads[workload.name]["repeated"]["cpu_s"] for workload in WORKLOADS)
-    loads = {
-        "the mixed load, repeated": repeated,
-        "the mixed load, new": mixed(workloads, "cpu_s"),
-        "new shards over all namespaces": everywhere,
-    }
-    for name, cpu_s in loads.items():
+    for name in (MIXED, next(workload.name for workload in WORKLOADS if workload.is_global)):
+        cpu_s = workloads[name]["once"]["cpu_s"]
         rows = monthly_cost(options, measured, s3, cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "

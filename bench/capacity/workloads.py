@@ -1,6 +1,6 @@
 """The queries of the reference load, and their exact results."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
@@ -9,6 +9,8 @@ from shard_vectors import HOUR_MS, HOURS, START_MS, Floats, Shards, World, unit
 
 LIMIT = 10
 SHARD_QUERIES = 300
+# Every Nth shard is imported with another vector first, and then replaced.
+REPLACED_EVERY = 100
 DAY_MS = 24 * HOUR_MS
 
 
@@ -28,21 +30,25 @@ class Workload:
 
 
 WORKLOADS = [
-    Workload("shards, one namespace", "shard", 0.99, 700, 0.50),
-    Workload("shards, own deployment", "shard", 0.99, 500, 0.10, deployment=0),
-    Workload("shards, other deployment", "shard", 0.99, 500, 0.05, deployment=1),
-    Workload("shards, one day", "shard", 0.99, 500, 0.10, has_day=True),
-    Workload("shards, other deployment and day", "shard", 0.99, 500, 0.05, deployment=1, has_day=True),
-    Workload("shards, all namespaces", "shard", 0.98, 350, 0.10, is_global=True),
-    Workload("lines, one namespace", "line", 0.98, 500, 0.04),
-    Workload("questions, one namespace", "question", 0.97, 300, 0.05),
-    Workload("questions, all namespaces", "question", 0.95, 50, 0.01, is_global=True),
+    Workload("shards, one namespace", "shard", 0.99, 1400, 0.50),
+    Workload("shards, own deployment", "shard", 0.99, 1100, 0.10, deployment=0),
+    Workload("shards, other deployment", "shard", 0.99, 1100, 0.05, deployment=1),
+    Workload("shards, one day", "shard", 0.99, 1100, 0.10, has_day=True),
+    Workload("shards, other deployment and day", "shard", 0.99, 1100, 0.05, deployment=1, has_day=True),
+    Workload("shards, all namespaces", "shard", 0.98, 300, 0.10, is_global=True),
+    Workload("lines, one namespace", "line", 0.98, 800, 0.04),
+    Workload("questions, one namespace", "question", 0.97, 400, 0.05),
+    Workload("questions, all namespaces", "question", 0.95, 40, 0.01, is_global=True),
 ]
+
+MIXED = "the mixed load"
+# Its target in queries per CPU second.
+MIXED_RATE = 667
 
 
 @dataclass(frozen=True)
 class Queries:
-    """Lines and questions take the namespaces of the first shards, which are chosen by size."""
+    """Lines and questions repeat, each time in the namespace of another shard, which is chosen by size."""
 
     vectors: Floats
     namespace: NDArray[np.int64]
@@ -57,9 +63,10 @@ def name_of(namespace: int) -> str:
 def queries_of(world: World, workload: Workload, shards: list[Shards]) -> Queries:
     real = {"line": "heldout-real", "question": "question"}.get(workload.kind)
     vectors = (
-        world.real_queries(real)[: len(shards)] if real else np.vstack([shard.vectors for shard in shards])
+        np.resize(world.real_queries(real), (len(shards), world.lines.shape[1]))
+        if real
+        else np.vstack([shard.vectors for shard in shards])
     )
-    shards = shards[: len(vectors)]
     deployments = [
         (shard.deployment[0] + (workload.deployment or 0)) % len(world.deployments(shard.namespace).shares)
         for shard in shards
@@ -92,6 +99,25 @@ def reads_of(world: World, workload: Workload, queries: Queries) -> list[dict[st
             )
         reads.append(read)
     return reads
+
+
+def versions_of(block: Shards) -> tuple[Shards, Shards]:
+    """Returns a block as it is first imported, and the shards that then replace some of its rows.
+
+    A replaced row has the vector of another one, mostly of its deployment.
+    """
+    rows = np.arange(REPLACED_EVERY // 2, len(block.vectors), REPLACED_EVERY)
+    by_deployment = rows[np.argsort(block.deployment[rows], kind="stable")]
+    vectors = block.vectors.copy()
+    vectors[by_deployment] = block.vectors[np.roll(by_deployment, 1)]
+    return replace(block, vectors=vectors), Shards(
+        block.namespace,
+        block.deployment[rows],
+        block.pod[rows],
+        block.time_ms[rows],
+        block.quiet[rows],
+        block.vectors[rows],
+    )
 
 
 def best_of(*cosines: Floats) -> Floats:
