@@ -354,13 +354,13 @@ async fn newer_index_version_is_skipped_and_preserved() {
         let exact = search(views, VectorSearchMode::Exact).await;
         // The version follows the magic number.
         let mut later = stored.bytes.to_vec();
-        later[stored.ranges()[1].start + 8] = 3;
+        later[stored.ranges()[1].start + 8] = 4;
         shop.replace_index(later.into()).await;
         for _ in 0..2 {
             let (rows, degraded) = search(views, VectorSearchMode::Planned).await;
             assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
             assert!(
-                degraded[0].contains("version 3: this binary supports versions up to 2")
+                degraded[0].contains("version 4: this binary supports versions up to 3")
                     && !degraded[0].contains("rebuilt"),
                 "{degraded:?}"
             );

@@ -30,5 +30,6 @@ mod roles;
 mod scatter;
 mod store_outage;
 mod updates;
+mod vector_filters;
 mod vector_search;
 mod writer_panic;

@@ -44,7 +44,7 @@ pub(crate) fn entry_of(namespace: &str, row: usize, dimension: usize) -> Entry {
     }
 }
 
-fn cosine_distance(left: &[f32], right: &[f32]) -> f64 {
+pub(crate) fn cosine_distance(left: &[f32], right: &[f32]) -> f64 {
     let dot = |left: &[f32], right: &[f32]| {
         left.iter().zip(right).map(|(left, right)| f64::from(*left) * f64::from(*right)).sum::<f64>()
     };

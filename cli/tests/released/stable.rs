@@ -118,6 +118,13 @@ pub fn without_volatile(value: Value) -> Value {
                     *token = json!("#");
                 }
             }
+            // A quota's message includes the stored size, which depends on the formats.
+            if let Some(Value::String(message)) = fields.get_mut("message")
+                && let Some((before, rest)) = message.split_once("the namespace uses ")
+            {
+                let rest = rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '#');
+                *message = format!("{before}the namespace uses #{rest}");
+            }
             // The size of pattern vectors depends on their format.
             if let Some(bytes) = fields.get_mut("vector_bytes").filter(|bytes| bytes.is_number()) {
                 *bytes = json!("#");

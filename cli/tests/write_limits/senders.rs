@@ -121,8 +121,10 @@ fn quickstart_exporter_delays_only_the_limited_namespace_and_counts_what_exceeds
     (batch["flush_timeout"], batch["min_size"], batch["max_size"]) = (json!("50ms"), json!(7), json!(7));
     let (log, config) = (dir.path().join("web.log"), dir.path().join("collector.yaml"));
     // One receiver emits both namespaces together, so some batches are mixed.
-    let namespace = json!({"type": "add", "field": "resource[\"k8s.namespace.name\"]", "value": "EXPR(body[0:4])"});
-    let receiver = json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "operators": [namespace]});
+    let namespace =
+        json!({"type": "add", "field": "resource[\"k8s.namespace.name\"]", "value": "EXPR(body[0:4])"});
+    let receiver =
+        json!({"include": [log], "start_at": "beginning", "poll_interval": "20ms", "operators": [namespace]});
     let settings = json!({
         "receivers": {"file_log": receiver},
         "exporters": {"otlp_grpc": exporter},

@@ -88,6 +88,11 @@ pub trait DiskFile: Send + Sync {
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// The file's length.
     fn len(&self) -> io::Result<u64>;
+    /// Whether the file was deleted or replaced since it was opened. Only the files of
+    /// [`Disk::open_nonblocking`] need to know.
+    fn is_unlinked(&self) -> bool {
+        false
+    }
     /// Whether the file has no bytes.
     fn is_empty(&self) -> io::Result<bool> {
         self.len().map(|len| len == 0)

@@ -43,7 +43,7 @@ impl SealingError {
 pub const fn definition_version(version: StorageVersion) -> u32 {
     match version {
         StorageVersion::V1 => 2,
-        StorageVersion::V2 => 3,
+        StorageVersion::V2 | StorageVersion::V3 => 3,
     }
 }
 const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new index version");

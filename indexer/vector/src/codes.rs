@@ -161,10 +161,10 @@ impl Codes {
         self.terms.push(term);
     }
 
-    /// Appends all rows of another table.
-    pub(crate) fn extend(&mut self, other: &Self) {
-        self.codes.extend_from_slice(&other.codes);
-        self.terms.extend_from_slice(&other.terms);
+    /// Appends a row of another table.
+    pub(crate) fn push_row(&mut self, other: &Self, row: u32) {
+        self.codes.extend_from_slice(other.row(row));
+        self.terms.push(*other.term(row));
     }
 
     pub(crate) fn clear(&mut self) {

@@ -1,7 +1,7 @@
 //! Searches of clustered indexes, compared with a scan.
 
-use crate::common::clustered::{Access, Corpus, LIMIT, request, write};
-use crate::common::space;
+use crate::common::clustered::{Access, Corpus, LIMIT, Source, Stored, request, write, write_labelled};
+use crate::common::{distance, space};
 use siltstone_testkit::Rng;
 use siltstone_vector::clustered::{
     ClusteredBuilder, ClusteredRequest, ClusteredSearch, SearchedIndex, SharedRouter,
@@ -95,6 +95,73 @@ fn filters_keep_the_recall() {
         let recall = recalls.sum::<f64>() / QUERIES as f64;
         assert!(recall >= RECALL_MIN, "{per_mille} of 1,000 rows: recall {recall}");
     }
+}
+
+#[test]
+fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
+    const LABELS: usize = 7;
+    // Labels follow the groups, as deployments do, apart from some stray rows.
+    let vectors = &LARGE.corpus.vectors;
+    let label_of = |row: usize| {
+        let signs =
+            vectors[row][..3].iter().fold(0, |signs, element| 2 * signs + usize::from(*element > 0.0));
+        (if row.is_multiple_of(50) { row } else { signs }) % LABELS
+    };
+    let labels: Vec<_> = (0..ROWS).map(|row| label_of(row).to_string()).collect();
+    let parts = [Stored::open(write_labelled(vectors, &labels, Threads::new(2)).into()).unwrap()];
+    let index = &parts[0].index;
+    let selected: Vec<_> =
+        index.labels().unwrap().names().iter().map(|name| name == "2" || name == "5").collect();
+    let is_deleted = |row: u32| row.is_multiple_of(9);
+    // No bitmap, a dense one and a sparse one.
+    for rows in [ROWS, ROWS / 4 * 3, ROWS / 10] {
+        let words: Vec<u64> =
+            (0..ROWS.div_ceil(64)).map(|word| if word < rows / 64 { u64::MAX } else { 0 }).collect();
+        let filter = (rows < ROWS).then_some(words.as_slice());
+        let keep = |row: usize| {
+            (filter.is_none() || row / 64 < rows / 64)
+                && [2, 5].contains(&label_of(row))
+                && !is_deleted(row as u32)
+        };
+        let indexes = [SearchedIndex { id: 0, index, filter, labels: Some(&selected) }];
+        let recalls = LARGE.queries.iter().map(|(query, _)| {
+            let request = request(query, Metric::Cosine);
+            let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
+            let (found, _) = search.run(&mut Source(&parts, Access::Resident, &is_deleted)).unwrap();
+            let found: Vec<_> = found.iter().map(|candidate| candidate.row as usize).collect();
+            LARGE.corpus.recall(&request, keep, &found)
+        });
+        let recall = recalls.sum::<f64>() / QUERIES as f64;
+        assert!(recall >= RECALL_MIN, "{rows} rows: recall {recall}");
+    }
+}
+
+#[test]
+fn lists_of_deleted_rows_do_not_end_a_search_with_a_distance_threshold() {
+    let request =
+        ClusteredRequest { within: Some(1.0), recall: 0.5, ..request(&LARGE.queries[0].0, Metric::Cosine) };
+    let limit = LARGE.queries[0].1[ROWS / 8];
+    let is_deleted =
+        |row: u32| distance(Metric::Cosine, request.vector, &LARGE.corpus.vectors[row as usize]) < limit;
+    let indexes = [SearchedIndex { id: 0, index: &LARGE.corpus.parts[0].index, filter: None, labels: None }];
+    let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
+    let (found, _) = search.run(&mut Source(&LARGE.corpus.parts, Access::Resident, &is_deleted)).unwrap();
+    assert!(found.len() >= LIMIT && !found.iter().any(|candidate| is_deleted(candidate.row)), "{found:?}");
+}
+
+#[test]
+fn index_with_too_many_or_missing_labels_has_none() {
+    let vectors = grouped(3, 4);
+    let has_labels = |labels: &[String]| {
+        Stored::open(write_labelled(&vectors, labels, Threads::new(1)).into())
+            .unwrap()
+            .index
+            .labels()
+            .is_some()
+    };
+    assert!(has_labels(&["a", "b", "a"].map(String::from)));
+    assert!(!has_labels(&["a", "b"].map(String::from)));
+    assert!(!has_labels(&["a", "b", "c"].map(|name| name.repeat(400_000))));
 }
 
 #[test]
@@ -242,6 +309,7 @@ fn invalid_vectors_and_requests_are_rejected() {
         id,
         index: &corpus.parts[0].index,
         filter: None,
+        labels: None,
     });
     for (indexes, within) in [(&indexes[..0], None), (&indexes[..], None), (&indexes[..1], Some(f32::NAN))] {
         assert!(matches!(

@@ -1,7 +1,7 @@
 //! Corruption of clustered indexes: every modification is detected, and corruption that passes the checksums
 //! never causes a panic.
 
-use crate::common::clustered::{Access, Corpus, Stored, request, write};
+use crate::common::clustered::{Access, Corpus, Stored, request, write_labelled};
 use crate::common::{fuzzing, log_vectors};
 use siltstone_core::ErrorKind;
 use siltstone_testkit::Rng;
@@ -11,9 +11,10 @@ use siltstone_vector::{Metric, Residency, Threads, VectorError, open_bytes};
 const ROWS: usize = 50;
 const QUERY: [f32; 5] = [0.5, -0.5, 0.25, 1.0, 0.0];
 
-/// An index with two lists and four pages of refinements.
+/// An index with labels, two lists and four pages of refinements.
 fn sample() -> Vec<u8> {
-    write(&log_vectors(&mut Rng::new(5), ROWS, QUERY.len()), Threads::new(1))
+    let labels: Vec<_> = (0..ROWS).map(|row| format!("app-{}", row % 3)).collect();
+    write_labelled(&log_vectors(&mut Rng::new(5), ROWS, QUERY.len()), &labels, Threads::new(1))
 }
 
 fn corpus(bytes: Vec<u8>) -> Result<Corpus, VectorError> {

@@ -1,6 +1,6 @@
 //! Golden indexes of each kind and format version. Later binaries must read them and return the same results.
 
-use crate::common::clustered::{Access, Corpus, Stored, request, write};
+use crate::common::clustered::{Access, Corpus, Stored, request, write, write_labelled};
 use crate::common::{log_vectors, run_search, set, space};
 use bytes::Bytes;
 use siltstone_testkit::Rng;
@@ -78,4 +78,16 @@ fn version_2_indexes_are_read_and_written_unchanged() {
         }
     }
     assert_eq!(corpus.parts[0].bytes, written, "a builder gives the same bytes on every machine");
+}
+
+#[test]
+fn version_3_indexes_are_read_and_written_unchanged() {
+    let names = ["web", "", "größe"];
+    let labels: Vec<_> = (0..150).map(|row| names[row % 3].to_owned()).collect();
+    let written = write_labelled(&vectors(), &labels, Threads::new(1));
+    let golden = Stored::open(read("clustered-v3.bin", &written)).expect("an index");
+    let stored = golden.index.labels().expect("labels");
+    assert_eq!(stored.names(), names);
+    assert!((0..150).all(|row| stored.is_selected(&[false, true, false], row) == (row % 3 == 1)));
+    assert_eq!(golden.bytes, written);
 }

@@ -19,13 +19,15 @@ pub enum StorageVersion {
     /// Segment 3, pack 3, pattern vectors 2, vector index 2, batches that are committed sealed, deletes,
     /// updates and named indexes.
     V2 = 2,
+    /// Pack 4 and vector index 3.
+    V3 = 3,
 }
 
 impl StorageVersion {
     /// The newest version that this binary supports.
-    pub const NEWEST: Self = Self::V2;
+    pub const NEWEST: Self = Self::V3;
 
-    const ALL: [Self; 2] = [Self::V1, Self::V2];
+    const ALL: [Self; 3] = [Self::V1, Self::V2, Self::V3];
 
     /// The number in snapshots, logs and metrics.
     #[must_use]
@@ -77,8 +79,8 @@ mod tests {
             (COMMAND_VERSION, Some(&StorageVersion::NEWEST))
         );
         assert_eq!(
-            [0, 3, 4].map(StorageVersion::enabled_by),
-            [StorageVersion::V1, StorageVersion::V1, StorageVersion::V2]
+            [0, 3, 4, 5].map(StorageVersion::enabled_by),
+            [StorageVersion::V1, StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
         );
     }
 

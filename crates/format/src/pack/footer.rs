@@ -1,10 +1,12 @@
 //! The pack footer: the chunk summaries that a query reads first, and the location of every block.
 
-use super::{PACK_VERSION, PACK_VERSION_FIELDS, PACK_VERSION_VECTORS};
+use super::row_slots::SlotLayout;
+use super::{PACK_VERSION, PACK_VERSION_FIELDS, PACK_VERSION_SLOTS, PACK_VERSION_VECTORS};
 use crate::manifest::{ByteRange, CheckedRange};
 use crate::wire::{DecodeError, WireReader, check_range, crc, put_varint, unzigzag, zigzag};
 use siltstone_core::address::CHUNK_ID_MAX;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId};
+use std::sync::Arc;
 
 pub(super) const BLOCK: &str = "a pack's footer";
 
@@ -51,9 +53,11 @@ pub struct ChunkEntry {
     pub body_bytes: u64,
     /// Total decompressed size of its blocks in bytes.
     pub raw_bytes: u64,
-    /// Whether its pack has version 3, in which fields have columns and a chunk does not depend on the rest
-    /// of the pack.
+    /// Whether its pack has version 3 or later, in which fields have columns and a chunk does not depend on
+    /// the rest of the pack.
     pub has_field_columns: bool,
+    /// The layout of its vector block, if that consists of slots. The vector field block is then empty.
+    pub slots: Option<Arc<SlotLayout>>,
     /// Ascending runs of offsets that have rows, as (first offset, length).
     pub(super) runs: Vec<(u16, u16)>,
     /// By [`PackColumn`].
@@ -166,14 +170,14 @@ pub(super) struct PackFooter {
 
 impl PackFooter {
     pub(super) fn encode(&self) -> Vec<u8> {
-        // Packs without vectors keep the original version.
-        let version =
-            if self.chunks.iter().any(ChunkEntry::has_vectors) { PACK_VERSION_VECTORS } else { PACK_VERSION };
-        let version = if self.chunks.iter().any(|entry| entry.has_field_columns) {
-            PACK_VERSION_FIELDS
-        } else {
-            version
+        // The oldest version that can represent the chunks.
+        let version_of = |entry: &ChunkEntry| match entry {
+            ChunkEntry { slots: Some(_), .. } => PACK_VERSION_SLOTS,
+            ChunkEntry { has_field_columns: true, .. } => PACK_VERSION_FIELDS,
+            _ if entry.has_vectors() => PACK_VERSION_VECTORS,
+            _ => PACK_VERSION,
         };
+        let version = self.chunks.iter().map(version_of).max().unwrap_or(PACK_VERSION);
         let mut out = vec![version as u8];
         put_varint(&mut out, u64::from(self.namespace.0));
         put_range(&mut out, &self.patterns);
@@ -193,6 +197,9 @@ impl PackFooter {
             put_varint(&mut out, entry.body_bytes);
             put_varint(&mut out, entry.raw_bytes);
             entry.ranges[..PackColumn::count(version)].iter().for_each(|range| put_range(&mut out, range));
+            if version >= PACK_VERSION_SLOTS {
+                SlotLayout::put(entry.slots.as_deref(), &mut out);
+            }
             chunk = entry.chunk.0 + 1;
             time = entry.timestamp_min_ns;
         }
@@ -206,7 +213,7 @@ impl PackFooter {
     pub(super) fn decode(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         let mut reader = WireReader::new(BLOCK, bytes);
         let version = u32::from(reader.u8()?);
-        if !(PACK_VERSION..=PACK_VERSION_FIELDS).contains(&version) {
+        if !(PACK_VERSION..=PACK_VERSION_SLOTS).contains(&version) {
             return Err(DecodeError::Version { block: BLOCK, found: version });
         }
         let namespace = NamespaceId(reader.varint_u32()?);
@@ -280,6 +287,10 @@ fn get_chunk(
         };
         *offset = offset.saturating_add(u64::from(range.len));
     }
+    let slots = match version {
+        PACK_VERSION_SLOTS.. => SlotLayout::get(reader, rows, ranges[PackColumn::Vectors as usize].len)?,
+        _ => None,
+    };
     Ok(ChunkEntry {
         chunk,
         rows,
@@ -287,7 +298,8 @@ fn get_chunk(
         timestamp_max_ns,
         body_bytes,
         raw_bytes,
-        has_field_columns: version == PACK_VERSION_FIELDS,
+        has_field_columns: version >= PACK_VERSION_FIELDS,
+        slots: slots.map(Arc::new),
         runs,
         ranges,
     })

@@ -20,6 +20,8 @@ mod meta;
 mod patterns;
 mod reader;
 mod row_pages;
+mod row_records;
+mod row_slots;
 mod shape;
 mod slots;
 mod streams;
@@ -36,6 +38,7 @@ pub use footer::{ChunkEntry, PackColumn, footer_of_pack};
 pub use layout::{NumberBounds, VALUE_MARKER, ValuePlace};
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
+pub use row_slots::{RowSlot, SlotLayout};
 pub use texts::VariableSearch;
 pub use vector_layout::VectorLayout;
 pub use writer::{PackBytes, PackWriter};
@@ -46,8 +49,11 @@ pub const PACK_VERSION: u32 = 1;
 /// The version written for storage version 1 if any row has vectors.
 pub const PACK_VERSION_VECTORS: u32 = 2;
 
-/// The version written since storage version 2.
+/// The version written since storage version 2, if no chunk has slots.
 pub const PACK_VERSION_FIELDS: u32 = 3;
+
+/// The version written since storage version 3, if any chunk has slots.
+pub const PACK_VERSION_SLOTS: u32 = 4;
 
 #[cfg(test)]
 #[path = "pack_test.rs"]

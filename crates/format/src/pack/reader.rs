@@ -3,11 +3,11 @@
 
 use super::chunk::StoredChunk;
 use super::footer::{BLOCK, ChunkEntry, PackColumn, PackFooter};
-use super::meta::get_meta_timestamps;
+use super::meta::{get_meta, get_meta_timestamps};
 use super::patterns::PackPatterns;
 use super::vectors::{FIELDS, VALUES, get_vector_directory, get_vectors};
 use crate::manifest::{ByteRange, CheckedRange};
-use crate::rows::{Rows, VectorColumn};
+use crate::rows::{Rows, TagColumn, VectorColumn};
 use crate::wire::{DecodeError, check_range};
 use bytes::Bytes;
 use siltstone_core::{ChunkId, NamespaceId};
@@ -63,6 +63,12 @@ impl PackReader {
     pub fn decode_timestamps(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<Vec<i64>, DecodeError> {
         check_range("a pack's meta block", bytes, &entry.range(PackColumn::Meta))?;
         get_meta_timestamps(bytes, entry.rows as usize)
+    }
+
+    /// Decodes the deployments from a chunk's meta block.
+    pub fn decode_deployments(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<TagColumn, DecodeError> {
+        check_range("a pack's meta block", bytes, &entry.range(PackColumn::Meta))?;
+        Ok(get_meta(bytes, entry.rows as usize)?.deployment)
     }
 
     /// Reads the vectors of a chunk from the bytes of [`ChunkEntry::range_of_vectors`].

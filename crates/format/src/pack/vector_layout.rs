@@ -84,14 +84,8 @@ impl VectorLayout {
     /// Verifies and decodes a vector from the bytes of its range.
     pub fn decode_vector(&self, bytes: &[u8]) -> Result<Vec<f32>, DecodeError> {
         let mut values = Vec::new();
-        get_vector(
-            &mut WireReader::new(VALUES, bytes),
-            bytes.len(),
-            self.is_half,
-            &mut Vec::new(),
-            &mut values,
-        )
-        .map(|()| values)
+        get_vector(&mut WireReader::new(VALUES, bytes), bytes.len(), self.is_half, &mut values)
+            .map(|()| values)
     }
 
     /// The location of a row's page, or `None` if the chunk has no pages.

@@ -14,7 +14,7 @@ use half::slice::HalfFloatSliceExt;
 pub(super) const FIELDS: &str = "a pack's vector field block";
 pub(super) const VALUES: &str = "a pack's vector block";
 
-const CHECKSUM_BYTES: usize = 4;
+pub(super) const CHECKSUM_BYTES: usize = 4;
 
 /// Decodes which rows have vectors in which fields, and the locations of the row pages, if any. An empty
 /// block means no vectors.
@@ -22,6 +22,9 @@ pub(super) fn get_vector_directory(
     entry: &ChunkEntry,
     bytes: &[u8],
 ) -> Result<(Vec<VectorColumn>, Vec<CheckedRange>), DecodeError> {
+    if let Some(slots) = &entry.slots {
+        return Ok((vec![slots.column(entry.rows)], Vec::new()));
+    }
     if bytes.is_empty() {
         return Ok(Default::default());
     }
@@ -59,7 +62,7 @@ pub(super) fn is_half(columns: &[VectorColumn], bytes: usize) -> bool {
 }
 
 /// Converts values to half precision, if that is exact for all of them.
-fn exact_halves(values: &[f32]) -> Option<Vec<f16>> {
+pub(super) fn exact_halves(values: &[f32]) -> Option<Vec<f16>> {
     const STEP: usize = 1_024;
     let (mut halves, mut back) = (vec![f16::ZERO; values.len()], [0.0_f32; STEP]);
     for (values, halves) in values.chunks(STEP).zip(halves.chunks_mut(STEP)) {
@@ -77,6 +80,22 @@ fn exact_halves(values: &[f32]) -> Option<Vec<f16>> {
     Some(halves)
 }
 
+/// Appends the elements of one vector.
+pub(super) fn put_elements<T, const N: usize>(
+    vector: &[T],
+    bytes_of: impl Fn(&T) -> [u8; N],
+    out: &mut Vec<u8>,
+) {
+    let start = out.len();
+    out.resize(start + vector.len() * N, 0);
+    out[start..]
+        .as_chunks_mut::<N>()
+        .0
+        .iter_mut()
+        .zip(vector)
+        .for_each(|(place, value)| *place = bytes_of(value));
+}
+
 /// Appends the vectors of version 3. Values take two bytes if that is exact for all of them, and their total
 /// length shows which.
 pub(super) fn put_vectors(columns: &[VectorColumn], out: &mut Vec<u8>) {
@@ -89,13 +108,7 @@ pub(super) fn put_vectors(columns: &[VectorColumn], out: &mut Vec<u8>) {
         out.reserve(values.len() * N + values.len() / dimension as usize * CHECKSUM_BYTES);
         for vector in values.chunks(dimension as usize) {
             let start = out.len();
-            out.resize(start + vector.len() * N, 0);
-            out[start..]
-                .as_chunks_mut::<N>()
-                .0
-                .iter_mut()
-                .zip(vector)
-                .for_each(|(place, value)| *place = bytes_of(value));
+            put_elements(vector, &bytes_of, out);
             out.extend_from_slice(&crc(&out[start..]).to_le_bytes());
         }
     }
@@ -110,27 +123,37 @@ pub(super) fn put_vectors(columns: &[VectorColumn], out: &mut Vec<u8>) {
     }
 }
 
-/// Verifies the next vector of version 3 and appends its values. `halves` is a buffer.
+/// Verifies the next vector of version 3 and appends its values.
 pub(super) fn get_vector(
     reader: &mut WireReader<'_>,
     stride: usize,
     is_half: bool,
-    halves: &mut Vec<f16>,
     values: &mut Vec<f32>,
 ) -> Result<(), DecodeError> {
-    let (vector, start) = (reader.bytes(stride.saturating_sub(CHECKSUM_BYTES))?, values.len());
+    let vector = reader.bytes(stride.saturating_sub(CHECKSUM_BYTES))?;
     check_crc(VALUES, vector, reader.u32()?)?;
+    get_elements(vector, is_half, values)
+}
+
+/// Appends the elements of one vector to `values`.
+pub(super) fn get_elements(vector: &[u8], is_half: bool, values: &mut Vec<f32>) -> Result<(), DecodeError> {
+    const STEP: usize = 128;
+    let start = values.len();
     if is_half {
-        halves.clear();
-        halves.extend(vector.as_chunks().0.iter().map(|value| f16::from_le_bytes(*value)));
-        values.resize(start + halves.len(), 0.0);
-        halves.convert_to_f32_slice(&mut values[start..]);
+        let stored = vector.as_chunks::<2>().0;
+        let mut halves = [f16::ZERO; STEP];
+        values.resize(start + stored.len(), 0.0);
+        for (stored, values) in stored.chunks(STEP).zip(values[start..].chunks_mut(STEP)) {
+            halves.iter_mut().zip(stored).for_each(|(half, bytes)| *half = f16::from_le_bytes(*bytes));
+            halves[..stored.len()].convert_to_f32_slice(values);
+        }
     } else {
         values.extend(vector.as_chunks().0.iter().map(|value| f32::from_le_bytes(*value)));
     }
     // Without an early exit, the loop is vectorized.
     let is_finite = values[start..].iter().fold(true, |is_finite, value| is_finite & value.is_finite());
-    if is_finite { Ok(()) } else { Err(reader.corrupt("a vector has a value that is not finite")) }
+    let error = DecodeError::Corrupt { block: VALUES, what: "a vector has a value that is not finite" };
+    if is_finite { Ok(()) } else { Err(error) }
 }
 
 /// Fills in the values of columns from the vector block, without its row pages.
@@ -139,17 +162,20 @@ pub(super) fn get_vectors(
     bytes: &[u8],
     columns: &mut [VectorColumn],
 ) -> Result<(), DecodeError> {
+    if let (Some(slots), [column]) = (&entry.slots, &mut *columns) {
+        return slots.get_values(bytes, &mut column.values);
+    }
     if !entry.has_field_columns && !bytes.is_empty() {
         let raw = decompress(VALUES, bytes)?;
         let mut reader = WireReader::new(VALUES, &raw);
         return get_vector_values(&mut reader, columns).and_then(|()| reader.end());
     }
-    let (is_half, mut reader, mut halves) =
-        (is_half(columns, bytes.len()), WireReader::new(VALUES, bytes), Vec::new());
+    let is_half = is_half(columns, bytes.len());
+    let mut reader = WireReader::new(VALUES, bytes);
     for column in columns {
         column.values.reserve_exact((column.rows.len() * column.dimension as usize).min(bytes.len()));
         for _ in 0..column.rows.len() {
-            get_vector(&mut reader, stride(column, is_half), is_half, &mut halves, &mut column.values)?;
+            get_vector(&mut reader, stride(column, is_half), is_half, &mut column.values)?;
         }
     }
     reader.end()

@@ -6,6 +6,7 @@ use super::footer::{ChunkEntry, PackFooter, runs_of};
 use super::meta::put_meta;
 use super::patterns::PatternCollector;
 use super::row_pages::put_row_pages;
+use super::row_slots::SlotLayout;
 use super::streams::BodyStreams;
 use super::text_writer::TextWriter;
 use super::vectors::put_vectors;
@@ -15,6 +16,7 @@ use crate::manifest::{CheckedRange, StorageVersion};
 use crate::rows::{Rows, VectorColumn};
 use crate::wire::{DecodeError, crc, put_bytes};
 use siltstone_core::{ChunkId, NamespaceId};
+use std::sync::Arc;
 
 /// The zstd level for packs. Keeping up with ingest takes priority: on 37.6 MB of real bodies, level 6
 /// compresses to 5.9 % at 250 MB/s and level 3 to 6.3 % at 315 MB/s.
@@ -28,6 +30,7 @@ pub struct PackWriter {
     namespace: NamespaceId,
     compressor: BlockCompressor,
     has_field_columns: bool,
+    has_slots: bool,
     bodies: BodyWriter,
     lines: TextWriter,
     streams: BodyStreams,
@@ -72,6 +75,7 @@ impl PackWriter {
             namespace,
             compressor: BlockCompressor::new(ZSTD_LEVEL),
             has_field_columns: version >= StorageVersion::V2,
+            has_slots: version >= StorageVersion::V3,
             bodies: BodyWriter::default(),
             lines: TextWriter::default(),
             streams: BodyStreams::default(),
@@ -113,7 +117,11 @@ impl PackWriter {
             self.compressor.block(&raw, &mut attributes);
         }
         let (mut vector_fields, mut vectors) = (Vec::new(), Vec::new());
-        if !rows.vectors.is_empty() {
+        let slots =
+            self.has_slots.then(|| SlotLayout::put_slots(chunk, rows, offsets, &mut vectors)).flatten();
+        if slots.is_some() {
+            raw_bytes += vectors.len();
+        } else if !rows.vectors.is_empty() {
             let (mut heads, mut values) = (Vec::new(), Vec::new());
             put_vector_heads(&mut heads, &rows.vectors, rows.len());
             if self.has_field_columns {
@@ -135,6 +143,7 @@ impl PackWriter {
             body_bytes: rows.body_bytes(),
             raw_bytes: raw_bytes as u64,
             has_field_columns: self.has_field_columns,
+            slots: slots.map(Arc::new),
             runs,
             ranges: Default::default(),
         };
@@ -203,7 +212,10 @@ impl PackWriter {
         let mut patterns = Vec::new();
         let shared =
             (!self.has_field_columns).then(|| self.patterns.finish(&mut self.compressor, &mut patterns));
-        let mut bytes = Vec::with_capacity(self.bytes + FOOTER_BYTES_PER_CHUNK * (self.chunks.len() + 1));
+        let layouts = self.chunks.iter().filter_map(|chunk| chunk.entry.slots.as_deref());
+        let footer_bytes = FOOTER_BYTES_PER_CHUNK * (self.chunks.len() + 1)
+            + layouts.map(SlotLayout::memory_bytes).sum::<usize>();
+        let mut bytes = Vec::with_capacity(self.bytes + footer_bytes);
         let mut footer =
             PackFooter { namespace: self.namespace, chunks: Vec::new(), patterns: CheckedRange::default() };
         let (mut body, mut own) = (Vec::new(), Vec::new());

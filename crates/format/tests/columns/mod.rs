@@ -2,6 +2,7 @@
 
 mod lines;
 mod row_pages;
+mod row_slots;
 mod sample;
 
 use sample::{NAMESPACE, chunks, chunks_with_fields, chunks_with_vectors, offsets};
@@ -29,7 +30,7 @@ fn batch(chunks: &[Rows]) -> ObjectBytes {
 /// Returns an object with a pack and an opaque section, and the ranges of the pack and its footer.
 fn object(chunks: &[Rows], version: StorageVersion) -> (ObjectBytes, ByteRange, CheckedRange) {
     let mut pack = PackWriter::new(NAMESPACE, version);
-    for (rows, chunk) in chunks.iter().zip([1000, 1007]) {
+    for (rows, chunk) in chunks.iter().zip([1000, 1007, 1008]) {
         pack.add_chunk(ChunkId(chunk), rows, &offsets(rows.len())).expect("rising chunks of one namespace");
     }
     let pack = pack.finish();

@@ -12,15 +12,15 @@ use siltstone_format::{DecodeError, EntryRef, Rows, RowsBuilder};
 const PAGE_ROWS: usize = 128;
 
 #[derive(Clone, Debug)]
-struct SampleRow {
-    body: Vec<u8>,
+pub(super) struct SampleRow {
+    pub(super) body: Vec<u8>,
     timestamp_ns: i64,
     attributes: Vec<(String, Value)>,
     /// Selects the severity, the flags, the tags, and whether the row has a second vector.
-    variant: u8,
+    pub(super) variant: u8,
 }
 
-fn rows_of(samples: &[SampleRow], dimension: usize, is_half: bool) -> Rows {
+pub(super) fn rows_of(samples: &[SampleRow], dimension: usize, is_half: bool) -> Rows {
     let mut builder = RowsBuilder::new(NAMESPACE);
     for (row, SampleRow { body, timestamp_ns, attributes, variant }) in samples.iter().enumerate() {
         let step = if is_half { 0.25 } else { 0.1 };
@@ -50,7 +50,7 @@ fn rows_of(samples: &[SampleRow], dimension: usize, is_half: bool) -> Rows {
 }
 
 /// Rows with every attribute type. Do not change them: the golden file contains them.
-fn shards(count: usize) -> Vec<SampleRow> {
+pub(super) fn shards(count: usize) -> Vec<SampleRow> {
     let row = |row: usize| {
         let timestamp_ns = 1_700_000_000_000_000_000 + (row as i64 * 37 % 101 - 50) * 1_000_000_000;
         let all = [
@@ -67,7 +67,7 @@ fn shards(count: usize) -> Vec<SampleRow> {
     (0..count).map(row).collect()
 }
 
-fn range<'a>(bytes: &'a [u8], range: &ByteRange) -> &'a [u8] {
+pub(super) fn range<'a>(bytes: &'a [u8], range: &ByteRange) -> &'a [u8] {
     &bytes[range.offset as usize..range.end() as usize]
 }
 
@@ -168,7 +168,7 @@ fn directory_page_and_vector_corruption_is_detected() {
     }
 }
 
-fn sample_row() -> impl Strategy<Value = SampleRow> {
+pub(super) fn sample_row() -> impl Strategy<Value = SampleRow> {
     let small = -2_i64..2;
     let value = prop_oneof![
         ".{0,6}".prop_map(Value::Str),

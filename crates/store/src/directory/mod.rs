@@ -6,7 +6,8 @@
 //! progress; such a put starts over.
 //!
 //! A range that is in the page cache is read on the caller's thread, and all other I/O runs on blocking
-//! threads. Each read opens its file, so it always sees deletions and replacements by other processes.
+//! threads. Files that are read by range stay open until they are deleted or replaced, also by another
+//! process.
 //!
 //! Not handled here: locking, content checksums, and removing empty directories.
 
@@ -44,7 +45,7 @@ pub struct DirectoryStore {
 struct Inner {
     disk: Arc<dyn Disk>,
     places: DirectoryLayout,
-    page_cache: PageCacheReader,
+    page_cache: PageCacheReader<ObjectKey>,
     /// The counter for temporary file names. It starts at a random value, because with equal names two
     /// processes would rename each other's data.
     temporaries: AtomicU64,
@@ -89,7 +90,12 @@ impl DirectoryStore {
         F: FnOnce(&Inner) -> Result<T, StoreFault> + Send + 'static,
     {
         let inner = Arc::clone(&self.inner);
-        blocking(operation, key.to_owned(), move || work(&inner)).await
+        blocking(operation, key.to_owned(), move || {
+            // An idle indexer still gets here, through its health probes.
+            inner.page_cache.close_expired();
+            work(&inner)
+        })
+        .await
     }
 }
 
@@ -149,6 +155,7 @@ impl Inner {
                 fault => fault,
             });
         }
+        self.page_cache.close(key);
         self.sync_directory(&directory)
     }
 
@@ -234,9 +241,7 @@ impl Inner {
     fn try_read(&self, key: &ObjectKey, range: &Range<u64>) -> Option<Bytes> {
         let len = range.end.checked_sub(range.start).filter(|len| *len > 0)?;
         self.page_cache
-            .try_read(&*self.disk, &self.places.file(key), len, |file| {
-                file.read_exact_at(range.start, len as usize)
-            })
+            .try_read_kept(&*self.disk, key, || Some(self.places.file(key)), range.start, len)
             .map(Bytes::from)
     }
 
@@ -257,7 +262,9 @@ impl Inner {
 
     fn delete(&self, key: &ObjectKey) -> Result<(), StoreFault> {
         self.check_stopped()?;
-        match self.disk.remove_file(&self.places.file(key)) {
+        let removed = self.disk.remove_file(&self.places.file(key));
+        self.page_cache.close(key);
+        match removed {
             Ok(()) => self.sync_directory(&self.places.directory(key)),
             Err(error) => match self.fault(&error) {
                 StoreFault::NotFound => Ok(()),

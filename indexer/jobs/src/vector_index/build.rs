@@ -3,8 +3,8 @@
 use super::{IndexError, IndexPlan, IndexTarget};
 use futures::TryStreamExt;
 use siltstone_core::{NamespaceId, RowAddress};
-use siltstone_format::manifest::Manifest;
-use siltstone_runtime::read::{PackCache, ReadError, stored_metric};
+use siltstone_format::manifest::{Manifest, StorageVersion};
+use siltstone_runtime::read::{FieldVectors, PackCache, ReadError, stored_metric};
 use siltstone_runtime::usage;
 use siltstone_vector::clustered::ClusteredBuilder;
 use siltstone_vector::{BuildOptions, IndexLayout, Threads, VectorError, VectorSpace, Vectors};
@@ -15,9 +15,15 @@ enum Builder {
 }
 
 impl Builder {
-    fn extend(&mut self, values: &[f32]) -> Result<(), VectorError> {
+    fn extend(&mut self, part: &FieldVectors, version: StorageVersion) -> Result<(), VectorError> {
+        let values = part.values();
         match self {
-            Self::Clustered(builder) => builder.extend(values),
+            Self::Clustered(builder) => {
+                if version >= StorageVersion::V3 {
+                    builder.extend_labels(part.deployments());
+                }
+                builder.extend(values)
+            }
             Self::Rows(set) => {
                 values.chunks(set.space().dimension()).try_for_each(|vector| set.push(vector).map(drop))
             }
@@ -52,9 +58,10 @@ pub(super) async fn build(
     let (mut addresses, chunks) = (Vec::new(), plan.chunks.clone().into_iter().collect());
     let mut parts =
         std::pin::pin!(packs.field_vectors(manifest, namespace, (&field.name, field.dimension), chunks));
+    let version = manifest.storage_version();
     while let Some(part) = parts.try_next().await? {
         addresses.extend_from_slice(&part.addresses);
-        builder = usage::spawn_blocking(move || builder.extend(part.values()).map(|()| builder))
+        builder = usage::spawn_blocking(move || builder.extend(&part, version).map(|()| builder))
             .await
             .map_err(ReadError::from)??;
     }

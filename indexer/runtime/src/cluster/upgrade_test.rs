@@ -65,11 +65,11 @@ async fn a_standalone_process_and_a_new_cluster_are_raised_during_startup() {
         .await;
     assert_eq!(standalone.version_after(2 * WAIT).await, StorageVersion::V1);
     standalone.start(UpgradeConfig::default(), None).await;
-    assert_eq!(standalone.group.manifest().storage_version(), StorageVersion::V2);
+    assert_eq!(standalone.group.manifest().storage_version(), StorageVersion::NEWEST);
 
     let mut cluster = UpgradingGroup::new(false);
     cluster.join_upgraded(1).await;
-    assert_eq!(cluster.group.manifest().storage_version(), StorageVersion::V2);
+    assert_eq!(cluster.group.manifest().storage_version(), StorageVersion::NEWEST);
 }
 
 #[tokio::test(start_paused = true)]
@@ -78,7 +78,7 @@ async fn indexers_that_start_a_cluster_together_do_not_wait() {
     for id in [upgrade.join("search", 1).await, upgrade.join("build", 2).await] {
         upgrade.start(UpgradeConfig::default(), Some(id)).await;
     }
-    assert_eq!(upgrade.version_after(MOMENT).await, StorageVersion::V2);
+    assert_eq!(upgrade.version_after(MOMENT).await, StorageVersion::NEWEST);
 }
 
 #[tokio::test(start_paused = true)]
@@ -97,7 +97,7 @@ async fn an_older_indexer_of_any_role_blocks_the_raise_even_while_it_restarts() 
 
         upgrade.group.fence_epoch(restarted).await.unwrap();
         assert_eq!(upgrade.version_after(WAIT - MOMENT).await, StorageVersion::V1, "the wait starts again");
-        assert_eq!(upgrade.version_after(2 * MOMENT).await, StorageVersion::V2);
+        assert_eq!(upgrade.version_after(2 * MOMENT).await, StorageVersion::NEWEST);
         assert!(
             upgrade.group.manifest().jobs.keys().all(|name| !name.starts_with(JOB_PREFIX)),
             "the reports are released"
@@ -131,5 +131,5 @@ async fn a_raise_that_the_metadata_group_rejects_is_retried() {
     upgrade.join_upgraded(1).await;
     assert_eq!(upgrade.version_after(2 * WAIT).await, StorageVersion::V1);
     upgrade.group.set_faults(|_| ProposalFault::None);
-    assert_eq!(upgrade.version_after(RETRY_DELAY_MAX + MOMENT).await, StorageVersion::V2);
+    assert_eq!(upgrade.version_after(RETRY_DELAY_MAX + MOMENT).await, StorageVersion::NEWEST);
 }

@@ -27,9 +27,12 @@ pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
 pub use vector_indexes::{IndexData, OpenedIndex, VectorIndexCache, metric_of, stored_metric};
 
-use crate::usage::WorkContext;
+use crate::usage::{WorkContext, leave_worker};
+use futures::FutureExt;
+use std::pin::pin;
 use std::sync::Arc;
 use tokio::runtime::Handle;
+use tokio::task::unconstrained;
 
 /// One reader per kind of stored data. Clones share the caches.
 #[derive(Clone)]
@@ -55,14 +58,23 @@ impl MemoryUsage {
     }
 }
 
-/// Blocks a query thread until a read completes or the query is stopped.
+/// Blocks until a read completes or the query is stopped. A read from memory does not [`leave_worker`].
 pub fn wait<T>(runtime: &Handle, read: impl Future<Output = Result<T, ReadError>>) -> Result<T, ReadError> {
-    let query = WorkContext::current();
-    runtime.block_on(async {
-        tokio::select! {
-            biased;
-            result = read => result,
-            reason = query.cancelled() => Err(reason.into()),
-        }
+    let mut read = pin!(read);
+    let attempt = {
+        let _runtime = runtime.enter();
+        unconstrained(read.as_mut()).now_or_never()
+    };
+    attempt.unwrap_or_else(|| {
+        let query = WorkContext::current();
+        leave_worker(|| {
+            runtime.block_on(async {
+                tokio::select! {
+                    biased;
+                    result = read => result,
+                    reason = query.cancelled() => Err(reason.into()),
+                }
+            })
+        })
     })
 }

@@ -4,18 +4,19 @@
 use super::memory::ChunkForm;
 use super::packs::entry_of;
 use super::{PackCache, PackedChunk, ReadError, ReadSize};
+use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
 use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
-use siltstone_format::VectorColumn;
 use siltstone_format::manifest::{ByteRange, Manifest, PackRecord};
-use siltstone_format::pack::{PackColumn, VectorLayout};
+use siltstone_format::pack::{PackColumn, RowSlot, VectorLayout};
+use siltstone_format::{TagColumn, VectorColumn};
 use siltstone_store::ObjectKey;
 use std::sync::Arc;
 
 /// The number of chunks that a build reads concurrently.
 const CONCURRENT_CHUNKS: usize = 4;
 
-/// A chunk whose rows can be read one at a time.
+/// A chunk without slots.
 struct LocatedChunk {
     key: ObjectKey,
     /// `None` for a pack before version 3.
@@ -25,6 +26,8 @@ struct LocatedChunk {
 /// The vectors of one field in one chunk.
 pub struct FieldVectors {
     pub addresses: Vec<RowAddress>,
+    /// Of all rows of the chunk.
+    deployments: TagColumn,
     columns: Arc<[VectorColumn]>,
     column: Option<usize>,
 }
@@ -35,6 +38,12 @@ impl FieldVectors {
     pub fn values(&self) -> &[f32] {
         self.column.map_or(&[], |column| &self.columns[column].values)
     }
+
+    /// The deployment of each vector's row.
+    pub fn deployments(&self) -> impl Iterator<Item = &str> {
+        let rows = self.column.iter().flat_map(|column| &self.columns[*column].rows);
+        rows.map(|row| self.deployments.value(*row as usize))
+    }
 }
 
 impl PackCache {
@@ -43,8 +52,37 @@ impl PackCache {
         self.open(manifest, at, ReadSize::Exact).await.map(drop)
     }
 
-    /// Returns the vectors of a row, or only that of one field. From a remote store, this also prefetches the
-    /// row's page.
+    /// Reads the slot of a row, which has its vector and its entry. Returns `None` if the chunk has no slots.
+    pub async fn row_slot(
+        &self,
+        manifest: &Manifest,
+        at: PackedChunk<'_>,
+        offset: usize,
+    ) -> Result<Option<RowSlot>, ReadError> {
+        let opened = self.open(manifest, at, ReadSize::Exact).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        let address = RowAddress::new(at.chunk, offset);
+        let Some((layout, range)) = entry.row_at(offset).and_then(|row| entry.slot_of(row)) else {
+            return match entry.slots {
+                Some(_) => Err(ReadError::NoRow { address }),
+                None => Ok(None),
+            };
+        };
+        let size = self.reader.size_for_scattered(manifest.totals.pack_bytes);
+        if let Some(bytes) = self.reader.read_unverified(&opened.key, at.pack.range, range, size).await
+            && let Ok(slot) = RowSlot::new(layout, address, bytes)
+        {
+            return Ok(Some(slot));
+        }
+        let what = || format!("a row of chunk {}", at.chunk);
+        let read = self.read(&opened.key, at.pack.range, what, range, size);
+        // The disk cache may return a slice of a much larger block, which the slot would keep in memory.
+        let bytes = Bytes::copy_from_slice(&Box::pin(read).await?);
+        RowSlot::new(layout, address, bytes).map(Some).map_err(self.corrupt(&opened.key, what))
+    }
+
+    /// For a chunk without slots, returns the vectors of a row, or only that of one field. From a remote
+    /// store, this also prefetches the row's page.
     pub async fn row_vectors(
         &self,
         manifest: &Manifest,
@@ -165,6 +203,19 @@ impl PackCache {
         Ok((located, size))
     }
 
+    async fn chunk_deployments(
+        &self,
+        manifest: &Manifest,
+        at: PackedChunk<'_>,
+    ) -> Result<TagColumn, ReadError> {
+        let opened = self.open(manifest, at, ReadSize::Blocks).await?;
+        let entry = entry_of(&opened, at.chunk)?;
+        let what = || format!("deployments of chunk {}", at.chunk);
+        let range = entry.range(PackColumn::Meta).range();
+        let bytes = self.read(&opened.key, at.pack.range, what, range, ReadSize::Blocks).await?;
+        opened.reader.decode_deployments(entry, &bytes).map_err(self.corrupt(&opened.key, what))
+    }
+
     /// Reads the vectors of a field from some chunks, in order, without adding them to the cache.
     pub fn field_vectors<'a>(
         &'a self,
@@ -178,7 +229,12 @@ impl PackCache {
             let (columns, offsets) =
                 (self.chunk_vectors_once(manifest, at).await?, self.chunk_offsets(manifest, at).await?);
             let Some(column) = columns.iter().position(|column| column.field == field) else {
-                return Ok(FieldVectors { addresses: Vec::new(), columns, column: None });
+                return Ok(FieldVectors {
+                    addresses: Vec::new(),
+                    deployments: TagColumn::default(),
+                    columns,
+                    column: None,
+                });
             };
             if columns[column].dimension != u32::from(dimension) {
                 return Err(ReadError::VectorDimension { chunk, field: field.to_owned() });
@@ -190,7 +246,8 @@ impl PackCache {
                 .map(address)
                 .collect::<Option<_>>()
                 .ok_or(ReadError::NoChunk { chunk })?;
-            Ok(FieldVectors { addresses, columns, column: Some(column) })
+            let deployments = self.chunk_deployments(manifest, at).await?;
+            Ok(FieldVectors { addresses, deployments, columns, column: Some(column) })
         };
         stream::iter(chunks).map(read).buffered(CONCURRENT_CHUNKS)
     }

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use siltstone_core::{ChunkId, NamespaceId, PackId};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest, PackRecord, SliceRef};
-use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader, StoredChunk};
+use siltstone_format::pack::{ChunkEntry, PackColumn, PackPatterns, PackReader, SlotLayout, StoredChunk};
 use siltstone_format::{DecodeError, Rows, VectorColumn};
 use siltstone_segment::ChunkRows;
 use siltstone_store::ObjectKey;
@@ -25,7 +25,7 @@ const SCAN_AHEAD_BYTES: u64 = 4 << 20;
 /// A pack whose footer was read, with the patterns that its chunks share.
 pub(super) struct OpenedPack {
     pub(super) key: ObjectKey,
-    reader: PackReader,
+    pub(super) reader: PackReader,
     patterns: PackPatterns,
 }
 
@@ -371,10 +371,12 @@ impl PackCache {
         at: PackedChunk<'_>,
         size: ReadSize,
     ) -> Result<Arc<OpenedPack>, ReadError> {
-        let opened = self
-            .memory
-            .get_or_read(CacheKey::Pack(at.pack.id), self.read_pack(manifest, at.pack, size))
-            .await?;
+        // Most calls find the pack, and the read is a large future.
+        let key = CacheKey::Pack(at.pack.id);
+        let opened: Arc<OpenedPack> = match self.memory.get(&key) {
+            Some(opened) => opened,
+            None => Box::pin(self.memory.get_or_read(key, self.read_pack(manifest, at.pack, size))).await?,
+        };
         match opened.reader.namespace() {
             found if found == at.namespace => Ok(opened),
             found => Err(other_namespace(&opened.key, format!("pack {}", at.pack.id), at.namespace, found)),
@@ -395,7 +397,10 @@ impl PackCache {
         let what = || format!("the patterns of pack {}", pack.id);
         let patterns = self.read(&key, pack.range, what, reader.patterns_range().range(), size).await?;
         let patterns = reader.decode_patterns(&patterns).map_err(self.corrupt(&key, what))?;
-        let bytes = reader.chunks().len() * (size_of::<ChunkEntry>() + 16) + patterns.memory_bytes();
+        let slots = reader.chunks().iter().filter_map(|entry| entry.slots.as_deref());
+        let bytes = reader.chunks().len() * (size_of::<ChunkEntry>() + 16)
+            + slots.map(SlotLayout::memory_bytes).sum::<usize>()
+            + patterns.memory_bytes();
         Ok((OpenedPack { key, reader, patterns }, bytes))
     }
 

@@ -52,6 +52,21 @@ impl PartReader {
         }
     }
 
+    /// Reads exactly a range that has its own checksum from the disk cache, if it is there.
+    pub(super) async fn read_unverified(
+        &self,
+        key: &ObjectKey,
+        part: ByteRange,
+        range: ByteRange,
+        size: ReadSize,
+    ) -> Option<Bytes> {
+        let part = if size == ReadSize::Blocks { part } else { range };
+        self.disk_cache
+            .as_ref()?
+            .read_unverified(key, &(part.offset..part.end()), &(range.offset..range.end()))
+            .await
+    }
+
     /// Starts reading a range into the disk cache, if there is one.
     pub(super) fn prefetch(&self, key: &ObjectKey, part: ByteRange, range: ByteRange, size: ReadSize) {
         let part = if size == ReadSize::Blocks { part } else { range };

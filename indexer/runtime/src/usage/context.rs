@@ -2,7 +2,7 @@
 
 use super::profile::QueryProfile;
 use super::queue::QueueTurn;
-use super::{LimitError, Resource, UsageTracker, WorkCost, WorkKind};
+use super::{LimitError, Resource, Shares, UsageTracker, WorkCost, WorkKind};
 use parking_lot::Mutex;
 use siltstone_core::NamespaceId;
 use siltstone_format::manifest::Manifest;
@@ -26,7 +26,7 @@ struct Work {
     stopped: OnceLock<LimitError>,
     on_stop: Notify,
     cost: [AtomicU64; Resource::ALL.len()],
-    shares: Mutex<Vec<(String, u64)>>,
+    shares: Mutex<Shares>,
     is_parallel: AtomicBool,
     /// Its turn in each queue that it has passed.
     turns: Mutex<Vec<QueueTurn>>,
@@ -95,7 +95,7 @@ impl WorkContext {
     pub fn detached(&self) -> Self {
         let detached = self.step();
         if let Some(work) = &self.0 {
-            detached.share_among(work.shares.lock().clone());
+            detached.share(&work.shares.lock());
         }
         detached
     }
@@ -186,12 +186,11 @@ impl WorkContext {
         );
     }
 
-    /// Charges the namespaces of a query in proportion to their rows. Unknown names get no account, because
-    /// callers can invent any number of them.
-    pub fn share_by_rows(&self, manifest: &Manifest, names: &[String]) {
-        self.share_among(
-            names.iter().filter_map(|name| Some((name, manifest.namespace_by_name(name)?.totals.rows))),
-        );
+    /// Like `share_among`, without copying the names.
+    pub fn share(&self, shares: &Shares) {
+        if let Some(work) = &self.0 {
+            *work.shares.lock() = Arc::clone(shares);
+        }
     }
 
     /// Marks a query as multi-threaded. Must be called before it queues.
@@ -267,7 +266,7 @@ impl WorkContext {
     pub(super) fn add(&self, resource: Resource, amount: u64) {
         let Some(work) = &self.0 else { return };
         if matches!(work.span, Span::Background) {
-            work.usage.book(work.kind, &[], WorkCost::of(resource, amount));
+            work.usage.book(work.kind, &Shares::default(), WorkCost::of(resource, amount));
         } else {
             work.cost[resource as usize].fetch_add(amount, Ordering::Relaxed);
         }

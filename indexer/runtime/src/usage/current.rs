@@ -93,6 +93,16 @@ pub fn spawn_blocking<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(
     task.map_ok(|result| *result.downcast().expect("the task returns the result of `work`"))
 }
 
+/// Runs a step of a query that may block or take long. A short query may be on a worker of the runtime, whose
+/// other tasks then move to another thread.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a query's task has no other work, and checks its own deadline"
+)]
+pub fn leave_worker<T>(step: impl FnOnce() -> T) -> T {
+    tokio::task::block_in_place(step)
+}
+
 type AnyResult = Box<dyn Any + Send>;
 
 /// Not generic, so that tokio's task code is not compiled again for every caller.

@@ -2,6 +2,7 @@
 
 use super::{WorkCost, WorkKind};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -12,6 +13,12 @@ const SWEEP_EVERY: Duration = Duration::from_secs(60);
 
 /// 2^64 divided by the golden ratio: its multiples are spread evenly.
 const PHASE_STEP: u64 = 0x9e37_79b9_7f4a_7c15;
+
+/// The costs of consecutive work with the same list of at least this many namespaces are split together.
+const SUMMED_SHARES_MIN: usize = 8;
+
+/// The namespaces that pay for some work, each with a weight.
+pub type Shares = Arc<[(String, u64)]>;
 
 /// The usage of one process. For each kind, `totals` is exactly the sum of `namespaces`, `closed` and
 /// `unassigned`.
@@ -62,6 +69,8 @@ struct Book {
 
 pub(super) struct Ledger {
     books: [Book; WorkKind::ALL.len()],
+    /// A cost that is not split among its namespaces yet.
+    summed: Option<(WorkKind, Shares, WorkCost, Instant)>,
     swept_at: Instant,
     sweeps: u64,
     /// The number of stopped queries, by reason code.
@@ -74,10 +83,32 @@ impl Ledger {
     pub(super) fn new(now: Instant) -> Self {
         Self {
             books: Default::default(),
+            summed: None,
             swept_at: now,
             sweeps: 0,
             stopped: BTreeMap::new(),
             index_cpu_ns: BTreeMap::new(),
+        }
+    }
+
+    /// Like [`book`](Self::book), but repeated queries of many namespaces do not update every account.
+    pub(super) fn book_shared(&mut self, kind: WorkKind, shares: &Shares, cost: WorkCost, now: Instant) {
+        match &mut self.summed {
+            _ if shares.len() < SUMMED_SHARES_MIN => self.book(kind, shares, cost, now),
+            Some((other_kind, other, sum, at)) if *other_kind == kind && Arc::ptr_eq(other, shares) => {
+                *sum += cost;
+                *at = now;
+            }
+            _ => {
+                self.split_summed();
+                self.summed = Some((kind, Arc::clone(shares), cost, now));
+            }
+        }
+    }
+
+    fn split_summed(&mut self) {
+        if let Some((kind, shares, cost, at)) = self.summed.take() {
+            self.book(kind, &shares, cost, at);
         }
     }
 
@@ -108,6 +139,7 @@ impl Ledger {
     }
 
     pub(super) fn take_unbilled(&mut self) -> Vec<(String, WorkKind, WorkCost)> {
+        self.split_summed();
         let mut taken = Vec::new();
         for (kind, book) in WorkKind::ALL.into_iter().zip(&mut self.books) {
             let accounts =
@@ -135,6 +167,7 @@ impl Ledger {
     }
 
     pub(super) fn report(&mut self, pool: &'static str, now: Instant) -> UsageReport {
+        self.split_summed();
         self.sweep(now);
         let books = || WorkKind::ALL.into_iter().zip(&self.books);
         let by_kind = |cost: fn(&Book) -> WorkCost| books().map(|(kind, book)| (kind, cost(book))).collect();
@@ -160,6 +193,19 @@ impl Ledger {
 mod tests {
     use super::*;
     use crate::usage::Resource::PutRequests;
+
+    #[test]
+    fn summed_costs_reach_their_namespaces_before_reports_and_bills() {
+        let (now, put, kind) = (Instant::now(), WorkCost::of(PutRequests, 8), WorkKind::Query);
+        let shares_of = |team: &str| (0..8).map(|number| (format!("{team}-{number}"), 1)).collect::<Shares>();
+        let (mut ledger, bank, shop) = (Ledger::new(now), shares_of("bank"), shares_of("shop"));
+        [&bank, &bank, &shop, &bank].iter().for_each(|shares| ledger.book_shared(kind, shares, put, now));
+        let accounts = ledger.report("pool", now).namespaces;
+        let puts: Vec<_> = accounts.iter().map(|account| account.cost[PutRequests]).collect();
+        assert_eq!(puts, [[3; 8], [1; 8]].concat());
+        ledger.book_shared(kind, &shop, put, now);
+        assert_eq!(ledger.take_unbilled().iter().map(|(.., cost)| cost[PutRequests]).sum::<u64>(), 40);
+    }
 
     #[test]
     fn requests_split_by_weight_and_idle_accounts_close_losslessly() {

@@ -18,8 +18,8 @@ mod store;
 
 pub use context::WorkContext;
 pub use cost::{Resource, WorkCost, WorkKind};
-pub use current::{attribute_to_index, charge, check, shared_step, spawn, spawn_blocking};
-pub use ledger::{NamespaceUsage, UsageReport};
+pub use current::{attribute_to_index, charge, check, leave_worker, shared_step, spawn, spawn_blocking};
+pub use ledger::{NamespaceUsage, Shares, UsageReport};
 pub use limits::{LimitError, QueryLimits};
 pub use parallel::{join, on_threads};
 pub use profile::{ReadCounts, StageProfile, StageTimer, count_lookup};
@@ -116,7 +116,11 @@ impl UsageTracker {
 
     /// Counts time that a worker of the GPU pool spent on a query of this process.
     pub fn book_gpu(&self, namespace: &str, busy_ns: u64) {
-        self.book(WorkKind::Query, &[(namespace.to_owned(), 1)], WorkCost::of(Resource::GpuNs, busy_ns));
+        self.book(
+            WorkKind::Query,
+            &[(namespace.to_owned(), 1)].into(),
+            WorkCost::of(Resource::GpuNs, busy_ns),
+        );
     }
 
     pub fn pool(&self) -> &'static str {
@@ -145,8 +149,8 @@ impl UsageTracker {
         (running, waiting + self.0.parallel_queue.load().1)
     }
 
-    fn book(&self, kind: WorkKind, shares: &[(String, u64)], cost: WorkCost) {
-        self.0.ledger.lock().book(kind, shares, cost, Instant::now());
+    fn book(&self, kind: WorkKind, shares: &Shares, cost: WorkCost) {
+        self.0.ledger.lock().book_shared(kind, shares, cost, Instant::now());
     }
 }
 

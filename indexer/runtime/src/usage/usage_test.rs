@@ -91,7 +91,11 @@ fn cpu_time_is_charged_to_innermost_context() {
 fn only_busiest_namespaces_get_metric_series() {
     let usage = UsageTracker::default();
     for number in 1..=3_000 {
-        usage.book(WorkKind::Query, &[(format!("team-{number}"), 1)], WorkCost::of(Resource::CpuNs, number));
+        usage.book(
+            WorkKind::Query,
+            &[(format!("team-{number}"), 1)].into(),
+            WorkCost::of(Resource::CpuNs, number),
+        );
     }
     let families = usage.metrics();
     let series: Vec<_> = families

@@ -70,7 +70,7 @@ pub(crate) fn execute_on<C: Collector>(
     plan: Plan<C>,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
 ) -> Result<C::State, QueryError> {
-    Ok(run(views, Arc::new(plan), select, None)?.0.into_typed::<C>())
+    Ok(run_blocking(views, Arc::new(plan), select)?.0.into_typed::<C>())
 }
 
 /// Like [`execute`], for a state that may be large. Its memory stays reserved until the second value is
@@ -79,8 +79,16 @@ pub(crate) fn execute_reserved<C: Collector>(
     views: &[NamespaceView],
     plan: Plan<C>,
 ) -> Result<(C::State, Option<Arc<StateMemory>>), QueryError> {
-    let (state, memory) = run(views, Arc::new(plan), &|_, _| true, None)?;
+    let (state, memory) = run_blocking(views, Arc::new(plan), &|_, _| true)?;
     Ok((state.into_typed::<C>(), memory))
+}
+
+fn run_blocking(
+    views: &[NamespaceView],
+    plan: Arc<dyn ErasedPlan>,
+    select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
+) -> Result<(State, Option<Arc<StateMemory>>), QueryError> {
+    usage::leave_worker(|| run(views, plan, select, None))
 }
 
 /// `bytes_for_peer` is set if the plan is part of a peer's query. All leaves are then searched here, and it

@@ -25,6 +25,7 @@ mod result;
 mod rows;
 mod semantic;
 mod service;
+mod short;
 mod status;
 mod table;
 mod tail;

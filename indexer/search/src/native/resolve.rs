@@ -1,7 +1,7 @@
 //! Resolves a query against a view, and derives hints. `NAME:VALUE` matches a field if any entry has that
 //! field, and is text otherwise.
 //!
-//! This code is synchronous and runs on query threads. Not handled here: the two interpretations themselves
+//! This code is synchronous and may block. Not handled here: the two interpretations themselves
 //! (`siltstone_query::names`).
 
 use super::plan_cache::PlanCache;

@@ -24,6 +24,9 @@ const PARTS_AHEAD: usize = 2;
 /// can remove it from the ranking.
 const DEPTH_FACTOR_MAX: usize = 8;
 
+/// The most rows of a short query.
+const SHORT_LIMIT_MAX: usize = 100;
+
 /// A stream that ends after the last row or with an error. Dropping it cancels the work. The first part
 /// carries the result metadata.
 pub type RowStream = ReceiverStream<Result<(Vec<FoundRow>, Option<ResponseInfo>), SearchError>>;
@@ -51,7 +54,8 @@ impl SearchEngine {
         self.as_query(async {
             let rows = self.validate_rows_request(scope, request, None)?;
             let (mut reader, info) = self.find(&rows).await?;
-            let mut found = on_query_thread(move || reader.read(PartSize::ALL)).await?;
+            let mut found =
+                self.short.run(rows.validated.is_short, move || reader.read(PartSize::ALL)).await?;
             rows.validated.authorize_rows(&mut found, rows.with_entry_vectors)?;
             Ok(QueryResponse { found, info })
         })
@@ -82,7 +86,10 @@ impl SearchEngine {
             }
             let (mut reader, mut info) = self.find(&rows).await?;
             let given = reader.skipped;
-            let (mut found, reader) = on_query_thread(move || Ok((reader.read(page.size)?, reader))).await?;
+            let (mut found, reader) = self
+                .short
+                .run(rows.validated.is_short, move || Ok((reader.read(page.size)?, reader)))
+                .await?;
             let has_more = !reader.is_at_end() || found.len() > rows_max;
             info.is_truncated |= page.is_limit_per_page && has_more;
             found.truncate(rows_max);
@@ -201,6 +208,13 @@ impl SearchEngine {
         if collapse_patterns && validated.meaning.is_none() {
             return Err(SearchError::CollapseWithoutNear);
         }
+        validated.is_short = limit <= SHORT_LIMIT_MAX
+            && page.is_none()
+            && validated.index.is_empty()
+            && validated
+                .entry_vectors
+                .as_ref()
+                .is_some_and(|vectors| vectors.is_short(&validated.parsed.query.expr));
         let collapse = collapse_patterns.then_some(if group { Collapse::Groups } else { Collapse::Patterns });
         Ok(ValidatedRowsRequest {
             validated,

@@ -4,6 +4,7 @@ use super::pages::RetainedViews;
 use super::plan_cache::PlanCache;
 use super::request::{LIMIT_DEFAULT, limit_of};
 use super::resolve::ResolvedQuery;
+use super::short::ShortQueries;
 use super::validated::ValidatedRequest;
 use super::{Explanation, HistogramParams, PatternsParams, QueryRequest, QueryResponse, SearchError};
 use crate::gpu::GpuPool;
@@ -25,6 +26,7 @@ pub struct SearchEngine {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) pages: Arc<RetainedViews>,
     pub(super) plans: Arc<PlanCache>,
+    pub(super) short: Arc<ShortQueries>,
     usage: UsageTracker,
     pub(super) gpu_pool: GpuPool,
     /// The pod prices used for cost estimates.
@@ -36,8 +38,8 @@ impl SearchEngine {
     /// Creates a service that queries `views` and embeds with `models`.
     #[must_use]
     pub fn new(views: Views, models: Arc<ModelCache>, clock: Arc<dyn Clock>) -> Self {
-        let (pages, plans, usage, gpu_pool, process) = Default::default();
-        Self { views, models, clock, pages, plans, usage, gpu_pool, process, purge_deadline_ms: 0 }
+        let (pages, plans, short, usage, gpu_pool, process) = Default::default();
+        Self { views, models, clock, pages, plans, short, usage, gpu_pool, process, purge_deadline_ms: 0 }
     }
 
     /// Applies the query limits and usage accounting of a process.
@@ -252,7 +254,7 @@ impl SearchEngine {
         work: impl Future<Output = Result<T, SearchError>>,
     ) -> Result<T, SearchError> {
         let context = self.usage.query();
-        context.share_by_rows(&self.views.metadata().manifest(), names);
+        context.share(&self.views.resolve(&self.views.metadata().manifest(), names).shares);
         context.run(work).await?
     }
 
@@ -263,7 +265,7 @@ impl SearchEngine {
         min_commit: Option<CommitToken>,
     ) -> Result<(), SearchError> {
         let context = WorkContext::current();
-        context.share_by_rows(&self.views.manifest(min_commit).await?, names);
+        context.share(&self.views.resolve(&self.views.manifest(min_commit).await?, names).shares);
         Ok(context.wait_for_turn().await?)
     }
 
@@ -312,7 +314,7 @@ impl SearchEngine {
         let (parsed, may_rank) =
             (validated.parsed.clone(), validated.may_rank && view.manifest.serving_model().is_some());
         let plans = self.plans.clone();
-        let task = on_query_thread(move || {
+        let task = self.short.run(validated.is_short, move || {
             let ResolvedQuery { filter, mut hints } = parsed.read(&view.namespaces, &plans)?;
             let found = query(&view.namespaces, &filter)?;
             if hints.is_empty() && is_nothing(&found) {

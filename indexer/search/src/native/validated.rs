@@ -29,6 +29,8 @@ pub(super) struct ValidatedRequest {
     pub(super) index: String,
     /// Whether a hint may suggest semantic search.
     pub(super) may_rank: bool,
+    /// Whether the query may run on a worker of the runtime.
+    pub(super) is_short: bool,
     /// The reference for relative times.
     pub(super) now_ns: i64,
     /// The view of the previous page.
@@ -99,6 +101,7 @@ impl ValidatedRequest {
             highlight,
             index,
             may_rank: false,
+            is_short: false,
             now_ns,
             at_view: None,
             uses_pipeline: false,

@@ -1,37 +1,41 @@
 //! The sealed chunks of one namespace, from which segments fetch the columns that they do not hold.
 
-use super::NamespaceView;
 use super::chunk_places::ChunkPlaces;
+use super::{NamespaceView, ViewContext};
+use parking_lot::Mutex;
+use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
-use siltstone_format::pack::StoredChunk;
+use siltstone_format::pack::{RowSlot, StoredChunk};
+use siltstone_query::TimeRange;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk, ReadSize, wait};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkAccess, ChunkFetcher, ChunkRows, FetchError, ScanSlice};
 use std::sync::Arc;
 
-/// The sealed chunks of a namespace at one version. Reads block and must run on query threads.
+/// The number of scored rows that a query keeps for its result, in each namespace.
+const KEPT_SLOTS_MAX: usize = 128;
+
+/// The sealed chunks of a namespace at one version. Synchronous reads may block.
 pub(super) struct SealedChunks {
     packs: Arc<PackCache>,
     manifest: Arc<Manifest>,
     namespace: Arc<NamespaceManifest>,
     runtime: tokio::runtime::Handle,
     places: ChunkPlaces,
+    slots: Mutex<Vec<(RowAddress, RowSlot)>>,
 }
 
 impl SealedChunks {
-    pub(super) fn new(
-        packs: Arc<PackCache>,
-        manifest: Arc<Manifest>,
-        namespace: Arc<NamespaceManifest>,
-    ) -> Self {
+    pub(super) fn new(context: &ViewContext, namespace: Arc<NamespaceManifest>) -> Self {
         Self {
-            packs,
-            manifest,
+            packs: Arc::clone(&context.views.inner.packs),
+            manifest: Arc::clone(&context.manifest),
             namespace,
-            runtime: tokio::runtime::Handle::current(),
+            runtime: context.runtime.clone(),
             places: ChunkPlaces::default(),
+            slots: Mutex::default(),
         }
     }
 
@@ -77,13 +81,22 @@ impl SealedChunks {
     /// All rows of a chunk.
     pub(super) fn rows(&self, chunk: ChunkId) -> Result<ChunkRows, ReadError> {
         let at = self.place_of(chunk)?;
-        self.runtime.block_on(self.packs.chunk_rows(&self.manifest, at))
+        wait(&self.runtime, self.packs.chunk_rows(&self.manifest, at))
     }
 
     fn timestamps(&self, chunk: ChunkId) -> Result<Arc<[i64]>, ReadError> {
         usage::check()?;
         let at = self.place_of(chunk)?;
-        self.runtime.block_on(self.packs.chunk_timestamps(&self.manifest, at))
+        wait(&self.runtime, self.packs.chunk_timestamps(&self.manifest, at))
+    }
+
+    /// Returns the offsets of a chunk's rows that are within a time range.
+    pub(super) async fn offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
+        let at = self.place_of(chunk)?;
+        let timestamps = self.packs.chunk_timestamps(&self.manifest, at).await?;
+        let offsets = self.packs.chunk_offsets(&self.manifest, at).await?;
+        let rows = offsets.iter().zip(timestamps.iter());
+        Ok(rows.filter(|(_, time_ns)| range.contains(**time_ns)).map(|(offset, _)| *offset).collect())
     }
 
     /// Whether a chunk is among them.
@@ -95,10 +108,29 @@ impl SealedChunks {
     pub(super) fn vectors(&self, chunk: ChunkId) -> Result<(ChunkVectors, Arc<[u16]>), ReadError> {
         usage::check()?;
         let at = self.place_of(chunk)?;
-        self.runtime.block_on(async {
+        wait(&self.runtime, async {
             let vectors = self.packs.chunk_vectors(&self.manifest, at).await?;
             Ok((vectors, self.packs.chunk_offsets(&self.manifest, at).await?))
         })
+    }
+
+    fn kept_slot(&self, address: RowAddress) -> Option<RowSlot> {
+        self.slots.lock().iter().find(|(kept, _)| *kept == address).map(|(_, slot)| slot.clone())
+    }
+
+    /// Returns the slot of a row, or `None` if its chunk has none. The read that scores a row also serves the
+    /// result.
+    async fn row_slot(&self, address: RowAddress) -> Result<Option<RowSlot>, ReadError> {
+        if let Some(slot) = self.kept_slot(address) {
+            return Ok(Some(slot));
+        }
+        let slot =
+            self.packs.row_slot(&self.manifest, self.place_of(address.chunk())?, address.offset()).await?;
+        let mut slots = self.slots.lock();
+        if slots.len() < KEPT_SLOTS_MAX {
+            slots.extend(slot.clone().map(|slot| (address, slot)));
+        }
+        Ok(slot)
     }
 
     /// Reads the vectors of a row, or only that of one field.
@@ -107,15 +139,31 @@ impl SealedChunks {
         address: RowAddress,
         field: Option<&str>,
     ) -> Result<Vec<EntryVector>, ReadError> {
-        self.packs.row_vectors(&self.manifest, self.place_of(address.chunk())?, address.offset(), field).await
+        let chunk = address.chunk();
+        let Some(slot) = self.row_slot(address).await? else {
+            return Box::pin(self.packs.row_vectors(
+                &self.manifest,
+                self.place_of(chunk)?,
+                address.offset(),
+                field,
+            ))
+            .await;
+        };
+        let vector = slot.vector().map_err(|source| ReadError::Chunk { chunk, source })?;
+        Ok(Vec::from_iter(field.is_none_or(|field| field == vector.field).then_some(vector)))
     }
 
-    /// Reads an entry without its namespace from its row page. Returns `None` if its chunk has no pages.
-    pub(super) fn paged_entry(&self, address: RowAddress) -> Result<Option<(Entry, EntryFlags)>, ReadError> {
-        wait(
-            &self.runtime,
-            self.packs.paged_entry(&self.manifest, self.place_of(address.chunk())?, address.offset()),
-        )
+    /// Reads an entry without its namespace from its slot or row page. Returns `None` if its chunk has
+    /// neither.
+    pub(super) fn single_entry(&self, address: RowAddress) -> Result<Option<(Entry, EntryFlags)>, ReadError> {
+        let chunk = address.chunk();
+        match wait(&self.runtime, self.row_slot(address))? {
+            Some(slot) => slot.entry().map(Some).map_err(|source| ReadError::Chunk { chunk, source }),
+            None => wait(
+                &self.runtime,
+                self.packs.paged_entry(&self.manifest, self.place_of(chunk)?, address.offset()),
+            ),
+        }
     }
 
     /// Returns a chunk's rows as scannable slices, one per contiguous run of offsets.
@@ -163,8 +211,14 @@ impl NamespaceView {
     /// Like [`prefetch`](Self::prefetch), for a row that [`isolated_entry`](Self::isolated_entry) will read.
     pub(crate) fn prefetch_row(&self, address: RowAddress) {
         let chunks = self.chunks().clone();
-        if chunks.packs.disk_cache().is_some() {
+        if chunks.packs.disk_cache().is_some()
+            && !self.is_live(address.chunk())
+            && chunks.kept_slot(address).is_none()
+        {
             let prefetch = async move {
+                if chunks.row_slot(address).await?.is_some() {
+                    return Ok(());
+                }
                 chunks
                     .packs
                     .prefetch_row(&chunks.manifest, chunks.place_of(address.chunk())?, address.offset())

@@ -1,13 +1,14 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
-use super::{NamespaceView, View};
+use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, View};
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
-use siltstone_format::VectorColumn;
 use siltstone_format::manifest::{VectorIndexRecord, VectorLayout, VectorMetric, VectorVariant};
-use siltstone_query::Expr;
+use siltstone_format::{Rows, VectorColumn};
+use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::ReadError;
+use std::sync::{Arc, OnceLock};
 
 impl View {
     /// The number of vectors that a search in a field, or in the declared one, scans because the backfill has
@@ -21,7 +22,47 @@ impl View {
     }
 }
 
+impl FieldIndexes {
+    /// Returns the indexes of a field, in the variant that the selected index declares.
+    pub(crate) fn of(views: &[NamespaceView], field: &str) -> Arc<Self> {
+        let list = || {
+            let mut list = Self { field: field.to_owned(), indexes: Vec::new(), unindexed: Vec::new() };
+            for (at, view) in views.iter().enumerate() {
+                let mut unindexed = view.manifest().totals.rows;
+                for record in view.manifest().vector_indexes_of(field, view.vector_variant(field)) {
+                    unindexed = unindexed.saturating_sub(record.vectors.into());
+                    list.indexes.push(FieldIndex {
+                        view: at,
+                        record: Arc::clone(record),
+                        opened: OnceLock::new(),
+                    });
+                }
+                list.unindexed.push(unindexed);
+            }
+            Arc::new(list)
+        };
+        let shared = NamespaceView::resolved(views).map(|resolved| resolved.vector_indexes.get_or_init(list));
+        shared.filter(|list| list.field == field).cloned().unwrap_or_else(list)
+    }
+}
+
 impl NamespaceView {
+    /// Returns what queries with the same namespaces share, if these are all of a view with the default
+    /// index.
+    fn resolved(views: &[Self]) -> Option<&ResolvedNamespaces> {
+        let first = views.first().filter(|first| first.index().is_none())?;
+        first.context.resolved.as_deref().filter(|resolved| resolved.known.len() == views.len())
+    }
+
+    /// Returns some of the namespaces that together have all their vector fields and declarations.
+    pub(crate) fn with_distinct_vector_fields(views: &[Self]) -> &[Self] {
+        if Self::resolved(views).is_some_and(ResolvedNamespaces::has_same_vector_fields) {
+            &views[..1]
+        } else {
+            views
+        }
+    }
+
     /// The names of the vector fields.
     pub fn vector_fields(&self) -> impl Iterator<Item = &str> {
         self.manifest().vector_fields.keys().map(AsRef::as_ref)
@@ -119,6 +160,48 @@ impl NamespaceView {
             chunks.extend(sealed.map(|(_, chunk)| (chunk.chunk, u64::from(chunk.rows))));
         }
         chunks
+    }
+
+    /// Returns every chunk with its first and last timestamp.
+    pub(crate) fn chunk_bounds(&self) -> impl Iterator<Item = (ChunkId, (i64, i64))> {
+        let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| chunk.rows > 0);
+        let live = self.manifest().chunks.iter().filter(|(_, record)| record.rows > 0);
+        sealed
+            .map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns)))
+            .chain(live.map(|(chunk, record)| (*chunk, (record.timestamp_min_ns, record.timestamp_max_ns))))
+    }
+
+    /// Returns the offsets of a sealed chunk's rows that are within a time range.
+    pub(crate) async fn sealed_offsets_within(
+        &self,
+        chunk: ChunkId,
+        range: TimeRange,
+    ) -> Result<Block, ReadError> {
+        self.chunks().offsets_within(chunk, range).await
+    }
+
+    /// Returns the offsets of a chunk's rows that pass a test of their timestamp or tags. Blocks if they are
+    /// not in memory.
+    pub(crate) fn offsets_where(
+        &self,
+        chunk: ChunkId,
+        test: &dyn Fn(&Rows, usize) -> bool,
+    ) -> Result<Block, ReadError> {
+        if !self.is_live(chunk) {
+            let stored = self.chunks().for_rows(chunk, false)?;
+            let columns = stored.columns().map_err(|source| ReadError::Chunk { chunk, source })?;
+            let rows = stored.entry().offsets().enumerate();
+            return Ok(rows
+                .filter(|(row, _)| test(columns, *row))
+                .map(|(_, offset)| offset as u16)
+                .collect());
+        }
+        let mut offsets = Block::EMPTY;
+        for slice in self.live_slices(chunk, 0)? {
+            let rows = (0..slice.rows.len()).filter(|row| test(&slice.rows, *row));
+            rows.for_each(|row| offsets.insert(slice.first_offset + row as u16));
+        }
+        Ok(offsets)
     }
 
     /// Visits a field's vectors at some offsets of a chunk. Blocks if they are not in memory.

@@ -7,6 +7,7 @@ use super::index::LeafIndex;
 use super::live::{LiveLeaf, ROW_BYTES, live_leaves};
 use super::pins::{LeafId, LeafPin, LeafPins};
 use super::placement::{Placement, ViewSize};
+use super::resolved::ResolvedNamespaces;
 use super::result_memory::{ResultMemory, StateReservation};
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -110,18 +111,27 @@ pub(crate) struct ViewContext {
     pub(crate) size: ViewSize,
     pub(crate) runtime: Handle,
     pub(crate) peer_stats: Mutex<PeerStats>,
+    /// `None` for a part of a peer's query.
+    pub(super) resolved: Option<Arc<ResolvedNamespaces>>,
     pins: Arc<LeafPins>,
     pub(super) results: Arc<ResultMemory>,
 }
 
 impl ViewContext {
-    pub(super) fn new(views: &Views, manifest: &Manifest, size: ViewSize, pins: Arc<LeafPins>) -> Arc<Self> {
+    pub(super) fn new(
+        views: &Views,
+        manifest: &Manifest,
+        size: ViewSize,
+        pins: Arc<LeafPins>,
+        resolved: Option<Arc<ResolvedNamespaces>>,
+    ) -> Arc<Self> {
         Arc::new(Self {
             views: views.clone(),
             manifest: Arc::new(manifest.clone()),
             size,
             runtime: Handle::current(),
             peer_stats: Mutex::default(),
+            resolved,
             pins,
             results: ResultMemory::new(views.memory(), views.config().result_bytes_max),
         })

@@ -16,6 +16,7 @@ mod namespace;
 mod pins;
 mod placement;
 mod prefetch;
+mod resolved;
 mod result_memory;
 mod segment_totals;
 mod slices;
@@ -28,14 +29,14 @@ pub(crate) use leaves::{LeafRef, ViewContext};
 pub(crate) use namespace::LastChunk;
 pub(crate) use placement::{Placement, ViewSize};
 pub(crate) use prefetch::PackReads;
+pub(crate) use resolved::{FieldIndex, FieldIndexes, ResolvedNamespaces};
 pub(crate) use result_memory::StateReservation;
 
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use pins::LeafPins;
 use quick_cache::sync::Cache;
-use rustc_hash::{FxBuildHasher, FxHashSet};
-use segment_totals::SegmentTotalsCache;
+use resolved::NamespaceResolver;
 use siltstone_core::{CommitToken, ModelId, SegmentId};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
@@ -129,7 +130,7 @@ struct Inner {
     bounds_ns: Cache<SegmentId, (i64, i64)>,
     /// The deleted rows of segments, each with the version of the namespace's set that they were taken from.
     deleted: Cache<SegmentId, (u64, DeletedRows)>,
-    segment_totals: SegmentTotalsCache,
+    resolver: NamespaceResolver,
     helpers: Semaphore,
     /// Unset in a standalone process.
     placement: OnceLock<Arc<Placement>>,
@@ -229,7 +230,6 @@ impl Views {
         );
         let (bounds_ns, helpers, placement) =
             (Cache::new(BOUNDS_MAX), Semaphore::new(HELPERS_MIN.max(2 * config.threads)), OnceLock::new());
-        let segment_totals = SegmentTotalsCache::default();
         Self {
             inner: Arc::new(Inner {
                 config,
@@ -245,7 +245,7 @@ impl Views {
                 memory: pool,
                 bounds_ns,
                 deleted: Cache::new(DELETED_MAX),
-                segment_totals,
+                resolver: NamespaceResolver::default(),
                 helpers,
                 placement,
             }),
@@ -270,20 +270,19 @@ impl Views {
         self.open_with(&self.inner.lookup_pins, manifest, &[name.to_owned()])
     }
 
+    /// Looks up namespaces by name.
+    pub(crate) fn resolve(&self, manifest: &Manifest, names: &[String]) -> Arc<ResolvedNamespaces> {
+        self.inner.resolver.resolve(manifest, names)
+    }
+
     fn open_with(&self, pins: &Arc<LeafPins>, manifest: &Manifest, names: &[String]) -> View {
-        let (mut known, mut unknown) = (Vec::with_capacity(names.len()), Vec::new());
-        let mut seen = FxHashSet::with_capacity_and_hasher(names.len(), FxBuildHasher);
-        for name in names.iter().filter(|name| seen.insert(name.as_str())) {
-            match manifest.namespace_by_name(name) {
-                Some(namespace) => known.push(namespace),
-                None => unknown.push(name.clone()),
-            }
-        }
         let (timer, age) = (StageTimer::start("open"), self.inner.metadata.manifest_age());
-        let size = self.size_of(self.inner.segment_totals.memory_bytes(&known));
-        let context = ViewContext::new(self, manifest, size, Arc::clone(pins));
+        let resolved = self.resolve(manifest, names);
+        let size = self.size_of(resolved.segment_bytes);
+        let context = ViewContext::new(self, manifest, size, Arc::clone(pins), Some(Arc::clone(&resolved)));
         let namespaces: Vec<_> =
-            known.iter().map(|namespace| self.namespace_view(&context, namespace, None)).collect();
+            resolved.known.iter().map(|namespace| self.namespace_view(&context, namespace, None)).collect();
+        let unknown = resolved.unknown.clone();
         timer.finish(namespaces.iter().map(|namespace| namespace.live_rows).sum());
         View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context }
     }
@@ -296,7 +295,7 @@ impl Views {
         is_lookup: bool,
     ) -> Vec<NamespaceView> {
         let pins = if is_lookup { &self.inner.lookup_pins } else { &self.inner.query_pins };
-        let context = ViewContext::new(self, manifest, ViewSize::Large, Arc::clone(pins));
+        let context = ViewContext::new(self, manifest, ViewSize::Large, Arc::clone(pins), None);
         segments
             .iter()
             .map(|(namespace, records)| self.namespace_view(&context, namespace, Some(records)))

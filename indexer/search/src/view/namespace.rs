@@ -18,7 +18,7 @@ pub struct NamespaceView {
     /// Built on first use, because a vector search in hundreds of namespaces may need none.
     pub(super) leaves: OnceLock<Vec<LeafRef>>,
     pub(super) index: Option<Arc<IndexMapping>>,
-    chunks: Arc<SealedChunks>,
+    chunks: OnceLock<Arc<SealedChunks>>,
     /// The number of rows that are not sealed yet.
     pub live_rows: u64,
     pub(crate) context: Arc<ViewContext>,
@@ -54,7 +54,7 @@ impl NamespaceView {
 
     /// The segments and the live rows. Their rows are disjoint.
     pub(crate) fn leaves(&self) -> &[LeafRef] {
-        self.leaves.get_or_init(|| self.context.all_leaves(&self.manifest, &self.chunks))
+        self.leaves.get_or_init(|| self.context.all_leaves(&self.manifest, self.chunks()))
     }
 
     /// Whether rows that a request deleted may still be in the leaves.
@@ -77,11 +77,11 @@ impl NamespaceView {
     }
 
     pub(super) fn chunks(&self) -> &Arc<SealedChunks> {
-        &self.chunks
+        self.chunks.get_or_init(|| Arc::new(SealedChunks::new(&self.context, Arc::clone(&self.manifest))))
     }
 
     /// Whether the rows of a chunk are still in batches.
-    pub(super) fn is_live(&self, chunk: ChunkId) -> bool {
+    pub(crate) fn is_live(&self, chunk: ChunkId) -> bool {
         self.manifest.chunks.contains_key(&chunk)
     }
 
@@ -101,10 +101,10 @@ impl NamespaceView {
         Ok((entry, flags))
     }
 
-    /// Like [`entry`](Self::entry), for a row whose neighbours are not read. It uses the row's page if its
-    /// chunk has pages.
+    /// Like [`entry`](Self::entry), for a row whose neighbours are not read. It uses the row's slot or
+    /// page if its chunk has them.
     pub(crate) fn isolated_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
-        let paged = if self.is_live(address.chunk()) { None } else { self.chunks.paged_entry(address)? };
+        let paged = if self.is_live(address.chunk()) { None } else { self.chunks().single_entry(address)? };
         let Some((mut entry, flags)) = paged else { return self.entry(address) };
         self.name().clone_into(&mut entry.namespace);
         self.add_row(entry.memory_bytes())?;
@@ -168,7 +168,7 @@ impl NamespaceView {
         }
         let chunk = match &mut last.sealed {
             Some(chunk) if chunk.entry().chunk == address.chunk() => chunk,
-            last => last.insert(self.chunks.for_rows(address.chunk(), false)?),
+            last => last.insert(self.chunks().for_rows(address.chunk(), false)?),
         };
         let row = chunk.entry().row_at(offset).ok_or(ReadError::NoRow { address })?;
         let columns = chunk
@@ -187,30 +187,22 @@ impl Views {
         namespace: &Arc<NamespaceManifest>,
         only: Option<&[(Arc<SegmentRecord>, DeletedRows)]>,
     ) -> NamespaceView {
-        let chunks = Arc::new(SealedChunks::new(
-            self.inner.packs.clone(),
-            context.manifest.clone(),
-            namespace.clone(),
-        ));
-        let leaves = only.map_or_else(OnceLock::new, |records| {
-            self.leaves_of(
-                namespace,
-                &chunks,
-                records.iter().map(|(record, deleted)| (record, deleted.clone())),
-            )
-            .into()
-        });
         let live = namespace.chunks.iter().filter(|_| only.is_none());
         let deleted = |chunk| namespace.deleted.of_chunk(chunk).map_or(0, |rows| u64::from(rows.count()));
         let live_rows =
             live.map(|(chunk, record)| u64::from(record.rows).saturating_sub(deleted(*chunk))).sum();
-        NamespaceView {
+        let mut view = NamespaceView {
             manifest: namespace.clone(),
-            leaves,
+            leaves: OnceLock::new(),
             index: None,
-            chunks,
+            chunks: OnceLock::new(),
             live_rows,
             context: context.clone(),
+        };
+        if let Some(records) = only {
+            let records = records.iter().map(|(record, deleted)| (record, deleted.clone()));
+            view.leaves = self.leaves_of(namespace, view.chunks(), records).into();
         }
+        view
     }
 }

@@ -16,12 +16,12 @@ pub(super) struct SegmentTotalsCache(Mutex<FxHashMap<NamespaceId, (Weak<Namespac
 
 impl SegmentTotalsCache {
     /// The memory that searching all segments of the namespaces may hold.
-    pub(super) fn memory_bytes(&self, namespaces: &[&Arc<NamespaceManifest>]) -> u64 {
+    pub(super) fn memory_bytes(&self, namespaces: &[Arc<NamespaceManifest>]) -> u64 {
         let mut known = self.0.lock();
         if known.len() > NAMESPACES_MAX {
             known.clear();
         }
-        let totals_of = |namespace: &&Arc<NamespaceManifest>| {
+        let totals_of = |namespace: &Arc<NamespaceManifest>| {
             let (version, totals) = known.entry(namespace.id).or_default();
             if version.as_ptr() != Arc::as_ptr(namespace) {
                 *version = Arc::downgrade(namespace);

@@ -4,6 +4,7 @@
 use super::encode::{block_bytes, byte_scale, encode_list, refinement_bytes};
 use super::head::{ClusteredIndex, LIST_COUNT_MAX, NormCodes, PAGE_ROWS};
 use super::kmeans::ByteRows;
+use super::labels::LabelsBuilder;
 use super::rotation::{Rotation, padded, round_within};
 use super::router::graph_over;
 use crate::error::VectorError;
@@ -26,6 +27,7 @@ pub struct ClusteredBuilder {
     /// The same as bytes, for clustering.
     bytes: Vec<u8>,
     norms: Vec<f32>,
+    labels: LabelsBuilder,
 }
 
 impl ClusteredBuilder {
@@ -39,6 +41,7 @@ impl ClusteredBuilder {
             vectors: Vec::with_capacity(elements),
             bytes: Vec::with_capacity(elements),
             norms: Vec::with_capacity(rows),
+            labels: LabelsBuilder::default(),
         }
     }
 
@@ -82,12 +85,18 @@ impl ClusteredBuilder {
         )
     }
 
+    /// Appends the labels of the next rows. The index stores them if every row gets one, and at most 65,536
+    /// are distinct.
+    pub fn extend_labels<'a>(&mut self, labels: impl Iterator<Item = &'a str>) {
+        labels.for_each(|label| self.labels.push(label));
+    }
+
     /// Serializes the index.
     ///
     /// # Errors
     /// [`VectorError::Request`] if there are no vectors.
     pub fn finish(self, threads: Threads) -> Result<Vec<u8>, VectorError> {
-        let Self { space, vectors, bytes, norms, .. } = self;
+        let Self { space, vectors, bytes, norms, labels, .. } = self;
         let (rows, padded) = (norms.len(), padded(space.dimension()));
         if rows == 0 {
             return Err(VectorError::Request { reason: "a clustered index needs at least one vector" });
@@ -121,6 +130,7 @@ impl ClusteredBuilder {
             .zip(&coded)
             .map(|(cluster, (blocks, _))| (cluster.rows.len() as u32, crc32c::crc32c(blocks)));
         let mut index = ClusteredIndex::new(space, &centres, lists, list_of_row, NormCodes::new(&norms));
+        index.labels = labels.finish(&index.list_of_row);
         index.graph = graph_over(&index.centres, threads);
 
         let mut bytes = index.encode_head();

@@ -8,7 +8,8 @@
 /// The recall target of a request that has none.
 pub const RECALL_DEFAULT: f32 = 0.98;
 
-/// Scanning this many matching rows costs less than the rest of a request.
+/// Scanning this many rows costs less than the rest of a request. With a filter, it is the geometric mean of
+/// the scanned rows and their matches.
 const ROWS_MIN: f64 = 4_096.0;
 
 /// Up to this many rows are all scanned, with bounds so wide that the result is in practice exact.
@@ -51,7 +52,7 @@ impl Effort {
             lists_min: if is_thorough || !is_routable {
                 lists
             } else {
-                lists * ROWS_MIN / size.matching_rows.max(1) as f64
+                lists * ROWS_MIN / (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt()
             },
             base: factor * 0.5 * lists.powf(0.4),
             per_distance: factor * 1.9 * lists.powf(0.76),

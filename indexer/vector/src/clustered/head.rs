@@ -1,11 +1,13 @@
 //! The header of a clustered index, which stays in memory: `docs/internals/formats/vectors.md`.
 
 use super::encode::{block_bytes, byte_scale, refinement_bytes};
+use super::labels::RowLabels;
 use super::rotation::padded;
 use crate::codes::{Codes, QuantizationParams};
 use crate::error::VectorError;
 use crate::format::{
-    Cursor, IndexPrefix, MAGIC, VERSION_CLUSTERED, decode_base, decode_level, encode_level, encode_lists,
+    Cursor, IndexPrefix, MAGIC, VERSION_CLUSTERED, VERSION_LABELS, decode_base, decode_level, encode_level,
+    encode_lists,
 };
 use crate::graph::{DEGREE_MAX, Graph, LEVELS_MAX, Layer};
 use crate::kernels::BLOCK_ROWS;
@@ -74,6 +76,7 @@ pub struct ClusteredIndex {
     pub(super) norms: NormCodes,
     /// `None` if there are so few centres that all are compared.
     pub(super) graph: Option<Graph>,
+    pub(super) labels: Option<RowLabels>,
     pub(super) head_bytes: u64,
 }
 
@@ -86,16 +89,7 @@ impl ClusteredIndex {
         list_of_row: Vec<u16>,
         norms: NormCodes,
     ) -> Self {
-        let padded = padded(space.dimension());
-        let (mut codes, scale) = (Codes::new(padded), 1.0 / byte_scale(padded));
-        codes.reserve(centres.len() / padded);
-        for centre in centres.chunks_exact(padded) {
-            let squared: i32 = centre.iter().map(|byte| i32::from(byte.cast_signed()).pow(2)).sum();
-            codes.push_stored(
-                centre,
-                QuantizationParams { scale, length: (squared as f32).sqrt() * scale, error: 0.0 },
-            );
-        }
+        let codes = centre_codes(centres, padded(space.dimension()));
         let record = |(block, slot): &mut (u32, u32), (rows, checksum): (u32, u32)| {
             let record = ListRecord { first_block: *block, first_slot: *slot, rows, checksum };
             (*block, *slot) = (*block + rows.div_ceil(BLOCK_ROWS as u32), *slot + rows);
@@ -108,6 +102,7 @@ impl ClusteredIndex {
             list_of_row,
             norms,
             graph: None,
+            labels: None,
             head_bytes: 0,
         }
     }
@@ -116,7 +111,7 @@ impl ClusteredIndex {
     #[must_use]
     pub const fn head_bytes_expected(rows: u64, dimension: usize) -> u64 {
         let lists = 6 * rows.isqrt() + 8;
-        1_024 + 4 * rows + lists * (padded(dimension) as u64 + 64)
+        16_384 + 6 * rows + lists * (padded(dimension) as u64 + 64)
     }
 
     /// Returns the vector space. Its metric is the cosine, but a search may use any.
@@ -137,6 +132,12 @@ impl ClusteredIndex {
         self.lists.len()
     }
 
+    /// Returns the labels of the rows, if it was built with them.
+    #[must_use]
+    pub const fn labels(&self) -> Option<&RowLabels> {
+        self.labels.as_ref()
+    }
+
     /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
@@ -145,6 +146,7 @@ impl ClusteredIndex {
             + self.centres.memory_bytes()
             + self.lists.capacity() * size_of::<ListRecord>()
             + 4 * self.list_of_row.len()
+            + self.labels.as_ref().map_or(0, RowLabels::memory_bytes)
             + graph
     }
 
@@ -175,7 +177,7 @@ impl ClusteredIndex {
             [self.space.dimension(), self.list_of_row.len(), self.lists.len(), degree, levels, source.len()]
                 .map(|size| size as u32);
         let numbers = [
-            VERSION_CLUSTERED,
+            if self.labels.is_some() { VERSION_LABELS } else { VERSION_CLUSTERED },
             0,
             self.space.namespace().0,
             entry,
@@ -201,6 +203,7 @@ impl ClusteredIndex {
             bytes.extend((encoded.len() as u32).to_le_bytes());
             bytes.append(&mut encoded);
         }
+        self.labels.iter().for_each(|labels| labels.encode(&mut bytes));
         let length = bytes.len() as u32 + 4;
         bytes[12..16].copy_from_slice(&length.to_le_bytes());
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -262,15 +265,31 @@ impl ClusteredIndex {
         let graph = (levels > 0)
             .then(|| decode_graph(&mut cursor, lists as u32, degree, levels, entry))
             .transpose()?;
+        let labels = prefix.has_labels.then(|| RowLabels::decode(&mut cursor, &list_of_row)).transpose()?;
         cursor.finish()?;
         let index = Self {
             graph,
+            labels,
             head_bytes: prefix.head_bytes,
             ..Self::new(space, centres, records, list_of_row, norms)
         };
         let has_length = index.head_bytes + index.section_bytes().iter().sum::<u64>() == length;
         if has_length { Ok(index) } else { Err(corrupt("section sizes do not match the object size")) }
     }
+}
+
+/// Converts concatenated centres.
+pub(super) fn centre_codes(centres: &[u8], padded: usize) -> Codes {
+    let (mut codes, scale) = (Codes::new(padded), 1.0 / byte_scale(padded));
+    codes.reserve(centres.len() / padded);
+    for centre in centres.chunks_exact(padded) {
+        let squared: i32 = centre.iter().map(|byte| i32::from(byte.cast_signed()).pow(2)).sum();
+        codes.push_stored(
+            centre,
+            QuantizationParams { scale, length: (squared as f32).sqrt() * scale, error: 0.0 },
+        );
+    }
+    codes
 }
 
 fn decode_graph(

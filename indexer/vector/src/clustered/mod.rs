@@ -12,19 +12,24 @@
 mod build;
 mod candidates;
 mod effort;
+mod eligible;
 mod encode;
 mod head;
 mod kmeans;
+mod labels;
 mod query;
 mod rotation;
 mod router;
 mod search;
 mod sections;
+mod shared_router;
 
 pub use build::ClusteredBuilder;
 pub use candidates::ClusteredCandidate;
 pub use effort::RECALL_DEFAULT;
+pub use eligible::SearchedIndex;
 pub use head::ClusteredIndex;
-pub use router::{SearchedIndex, SharedRouter};
+pub use labels::RowLabels;
 pub use search::{ClusteredRequest, ClusteredSearch, ClusteredWork, SearchEstimate};
 pub use sections::{Section, SectionSource};
+pub use shared_router::SharedRouter;

@@ -4,18 +4,19 @@
 //! lists as it turns out to need. Each index stores its own graph. A [`SharedRouter`] replaces those of many
 //! indexes, which would each cost a descent.
 
-use super::head::ClusteredIndex;
+use super::eligible::{EligibleLists, SearchedIndex};
 use super::query::PreparedQuery;
+use super::shared_router::SharedRouter;
 use crate::codes::Codes;
 use crate::graph::{self, BuildOptions, Graph, NONE};
 use crate::kernels::prefetch;
 use crate::space::Metric;
 use crate::threads::Threads;
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::BinaryHeap;
 
 /// Comparing this many adjacent centres costs as much as entering a graph.
-const FLAT_LISTS_MAX: usize = 768;
+pub(super) const FLAT_LISTS_MAX: usize = 768;
 
 /// A graph is walked only if at least 1/N of its lists may be searched.
 const ELIGIBLE_SHARE: usize = 4;
@@ -31,103 +32,15 @@ const SEED_EXPANSIONS: usize = 12;
 const SLACK_MIN: usize = 12;
 const SLACK_SHARE: usize = 32;
 
+/// A shared router has supplied this many groups before the first list is yielded, and N further centres
+/// before each later one.
+const GROUPS_MIN: usize = 96;
+const CENTRES_PER_LIST: usize = 8;
+
 /// Builds the graph over some centres, or returns `None` if there are few.
 pub(super) fn graph_over(centres: &Codes, threads: Threads) -> Option<Graph> {
     let options = BuildOptions { degree: DEGREE, effort: BUILD_EFFORT, spread: SPREAD, threads };
     (centres.len() > FLAT_LISTS_MAX).then(|| graph::build(centres, Metric::L2, &options))
-}
-
-/// An index in a search.
-#[derive(Clone, Copy)]
-pub struct SearchedIndex<'a> {
-    /// Identifies it in a [`SharedRouter`].
-    pub id: u64,
-    pub index: &'a ClusteredIndex,
-    /// One bit for each row that may be returned, or `None` for all rows.
-    pub filter: Option<&'a [u64]>,
-}
-
-/// One graph over the centres of many indexes. It is derived, and never stored.
-///
-/// It only orders lists. Those of indexes that are not part of a search are skipped and do not count as
-/// effort.
-pub struct SharedRouter {
-    centres: Codes,
-    graph: Graph,
-    /// The first centre of each member.
-    starts: Vec<u32>,
-    members: HashMap<u64, usize>,
-}
-
-impl SharedRouter {
-    /// The memory that a router over this many lists needs.
-    #[must_use]
-    pub const fn bytes_for(lists: usize, dimension: usize) -> usize {
-        lists * (super::rotation::padded(dimension) + 12 + 9 * DEGREE)
-    }
-
-    /// Builds a router over indexes of one dimension, each with its id. Returns `None` if they have few
-    /// lists.
-    #[must_use]
-    pub fn build(indexes: &[(u64, &ClusteredIndex)], threads: Threads) -> Option<Self> {
-        let (mut centres, mut starts) = (Codes::new(indexes.first()?.1.padded()), Vec::new());
-        centres.reserve(indexes.iter().map(|(_, index)| index.lists.len()).sum());
-        for (_, index) in indexes {
-            starts.push(centres.len() as u32);
-            centres.extend(&index.centres);
-        }
-        let members = indexes.iter().enumerate().map(|(member, (id, _))| (*id, member)).collect();
-        Some(Self { graph: graph_over(&centres, threads)?, centres, starts, members })
-    }
-
-    /// Whether the router has the lists of an index.
-    #[must_use]
-    pub fn covers(&self, id: u64) -> bool {
-        self.members.contains_key(&id)
-    }
-
-    /// Returns the number of its lists.
-    #[must_use]
-    pub fn list_count(&self) -> usize {
-        self.centres.len()
-    }
-}
-
-/// The lists of an index that have a matching row.
-pub(super) struct EligibleLists {
-    /// Empty if all have one.
-    flags: Vec<bool>,
-    pub(super) count: usize,
-    pub(super) matching_rows: u64,
-    /// The rows of these lists, matching or not.
-    pub(super) rows: u64,
-}
-
-impl EligibleLists {
-    pub(super) fn of(SearchedIndex { index, filter, .. }: &SearchedIndex<'_>) -> Self {
-        let rows = u64::from(index.rows());
-        let Some(words) = filter else {
-            return Self { flags: Vec::new(), count: index.lists.len(), matching_rows: rows, rows };
-        };
-        let (mut flags, mut matching_rows) = (vec![false; index.lists.len()], 0);
-        for (mut word, lists) in words.iter().copied().zip(index.list_of_row.chunks(64)) {
-            while let Some(list) = lists.get(word.trailing_zeros() as usize) {
-                (flags[usize::from(*list)], word, matching_rows) =
-                    (true, word & (word - 1), matching_rows + 1);
-            }
-        }
-        let sizes = flags
-            .iter()
-            .zip(&index.lists)
-            .filter(|(is_eligible, _)| **is_eligible)
-            .map(|(_, list)| u64::from(list.rows));
-        Self { count: sizes.clone().count(), rows: sizes.sum(), matching_rows, flags }
-    }
-
-    #[inline]
-    fn contains(&self, list: u32) -> bool {
-        self.flags.get(list as usize).is_none_or(|is_eligible| *is_eligible)
-    }
 }
 
 /// The centres of one index, or those of the shared router.
@@ -136,7 +49,7 @@ struct CentreSet<'a> {
     /// The number of its first centre among those of all sets.
     first: u32,
     centres: &'a Codes,
-    /// `None` if all its eligible centres are in the frontier from the start.
+    /// `None` if its eligible centres enter the frontier without being reached from others.
     graph: Option<&'a Graph>,
     /// `None` for the shared router.
     index: Option<u32>,
@@ -149,13 +62,23 @@ fn node(key: f32, number: u32) -> Node {
     Reverse(u64::from(key.to_bits()) << 32 | u64::from(number))
 }
 
+/// The state of a shared router in a walk. Its centres are the first set.
+struct GroupWalk<'a> {
+    router: &'a SharedRouter,
+    /// The index in this search of each member.
+    indexes: Vec<Option<u32>>,
+    /// The groups whose centres were not compared yet.
+    groups: BinaryHeap<Node>,
+    /// The number of eligible centres that are due to be compared. It is negative after a large group.
+    centres_due: isize,
+}
+
 /// A walk over the lists of a search.
 pub(super) struct ListWalk<'a> {
     query: &'a PreparedQuery,
     eligible: &'a [EligibleLists],
     sets: Vec<CentreSet<'a>>,
-    /// The first centre of each member of the shared router, and its index in this search.
-    shared: (&'a [u32], Vec<Option<u32>>),
+    shared: Option<GroupWalk<'a>>,
     seen: Vec<u64>,
     frontier: BinaryHeap<Node>,
     /// Expanded lists, with their index and number. They wait here because a nearer one may still be found.
@@ -181,14 +104,25 @@ impl<'a> ListWalk<'a> {
             .map(|(_, lists)| lists.count)
             .sum();
         let router = router.filter(|router| covered * ELIGIBLE_SHARE >= router.list_count());
-        let (mut sets, mut first, mut shared) = (Vec::new(), 0, (&[][..], Vec::new()));
-        if let Some(SharedRouter { centres, graph, starts, .. }) = router {
-            sets.push(CentreSet { first, centres, graph: Some(graph), index: None });
-            (first, shared) = (centres.len() as u32, (starts.as_slice(), vec![None; starts.len()]));
-        }
+        let mut shared = router.map(|router| {
+            let groups = 0..router.groups.len() as u32;
+            GroupWalk {
+                router,
+                indexes: vec![None; router.members.len()],
+                centres_due: (GROUPS_MIN * covered / groups.len()) as isize,
+                groups: groups.map(|group| node(query.centre_key(&router.groups, group), group)).collect(),
+            }
+        });
+        let mut sets = Vec::from_iter(router.map(|router| CentreSet {
+            first: 0,
+            centres: &router.centres,
+            graph: None,
+            index: None,
+        }));
+        let mut first = router.map_or(0, |router| router.list_count() as u32);
         for (number, ((searched, lists), member)) in (0..).zip(indexes.iter().zip(eligible).zip(members)) {
-            if let Some(member) = member.filter(|_| router.is_some()) {
-                shared.1[member] = Some(number);
+            if let Some((member, shared)) = member.zip(shared.as_mut()) {
+                shared.indexes[member] = Some(number);
             } else if lists.count > 0 {
                 let index = searched.index;
                 let graph = index.graph.as_ref().filter(|_| {
@@ -211,8 +145,9 @@ impl<'a> ListWalk<'a> {
     /// would never expand a poor entry point.
     fn seed(&mut self, set: usize, nodes: &mut Vec<Node>) {
         let (CentreSet { first, centres, graph, index }, query) = (self.sets[set], self.query);
+        let Some(index) = index else { return };
         let Some(graph) = graph else {
-            let eligible = &self.eligible[index.unwrap_or_default() as usize];
+            let eligible = &self.eligible[index as usize];
             let lists: Vec<u32> = (0..centres.len() as u32).filter(|list| eligible.contains(*list)).collect();
             for (at, list) in lists.iter().enumerate() {
                 prefetch(lists.get(at + 8).map_or(&[], |ahead| centres.row(*ahead)));
@@ -261,6 +196,25 @@ impl<'a> ListWalk<'a> {
         }
     }
 
+    /// Adds the eligible centres of the shared router's next groups to the frontier.
+    fn compare_groups(&mut self) {
+        let Some(GroupWalk { router, indexes, groups, centres_due }) = &mut self.shared else { return };
+        *centres_due += CENTRES_PER_LIST as isize;
+        while *centres_due > 0
+            && let Some(group) = groups.pop()
+        {
+            for centre in router.centres_of(group.0 as u32) {
+                let (member, list) = router.lists[centre as usize];
+                if indexes[member as usize].is_some_and(|index| self.eligible[index as usize].contains(list))
+                {
+                    self.frontier.push(node(self.query.centre_key(&router.centres, centre), centre));
+                    self.centres_compared += 1;
+                    *centres_due -= 1;
+                }
+            }
+        }
+    }
+
     fn locate(&self, node: Node) -> (usize, u32) {
         let set = self.sets.partition_point(|set| set.first <= node.0 as u32) - 1;
         (set, node.0 as u32 - self.sets[set].first)
@@ -268,6 +222,7 @@ impl<'a> ListWalk<'a> {
 
     /// Returns the next list: its index, its number, and half the squared distance to its centre.
     pub(super) fn next(&mut self) -> Option<(u32, u32, f32)> {
+        self.compare_groups();
         while self.ready.len() < SLACK_MIN + self.yielded / SLACK_SHARE
             && let Some(nearest) = self.frontier.pop()
         {
@@ -276,13 +231,13 @@ impl<'a> ListWalk<'a> {
             }
             let (set, list) = self.locate(nearest);
             self.expand(set, list);
-            let (index, list) = self.sets[set].index.map_or_else(
-                || {
-                    let member = self.shared.0.partition_point(|start| *start <= list) - 1;
-                    (self.shared.1[member], list - self.shared.0[member])
-                },
-                |index| (Some(index), list),
-            );
+            let (index, list) = match (self.sets[set].index, &self.shared) {
+                (None, Some(GroupWalk { router, indexes, .. })) => {
+                    let (member, list) = router.lists[list as usize];
+                    (indexes[member as usize], list)
+                }
+                (index, _) => (index, list),
+            };
             if let Some(index) = index.filter(|index| self.eligible[*index as usize].contains(list)) {
                 self.ready.push((nearest, index, list));
             }

@@ -2,11 +2,13 @@
 
 use super::candidates::{BoundedRow, CandidatePool, ClusteredCandidate};
 use super::effort::{Effort, SearchSize};
+use super::eligible::{EligibleLists, SearchedIndex};
 use super::encode::{block_bytes, refinement_bytes};
 use super::head::PAGE_ROWS;
 use super::query::PreparedQuery;
-use super::router::{EligibleLists, ListWalk, SearchedIndex, SharedRouter};
+use super::router::ListWalk;
 use super::sections::{Section, SectionReader, SectionSource, Unit};
+use super::shared_router::SharedRouter;
 use crate::error::VectorError;
 use crate::kernels::{BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch};
 use crate::space::Metric;
@@ -66,6 +68,16 @@ pub struct SearchEstimate {
     pub lists_scanned: usize,
     /// The time on one core with everything in memory.
     pub cpu_ns: f64,
+}
+
+/// What a list contributed to a search.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ListOutcome {
+    /// No row passes the bitmap, or all that were near enough are deleted. It does not count as effort.
+    Excluded,
+    Scanned,
+    /// It has a row that is among the nearest so far.
+    Improved,
 }
 
 /// A prepared search.
@@ -131,6 +143,12 @@ impl<'a> ClusteredSearch<'a> {
     #[must_use]
     pub fn estimate(&self) -> SearchEstimate {
         let distance = self.walk().next().map_or(0.0, |(.., distance)| distance);
+        self.estimate_at(distance)
+    }
+
+    /// Predicts the work for a query at this cosine distance from its nearest rows.
+    #[must_use]
+    pub fn estimate_at(&self, distance: f32) -> SearchEstimate {
         // On average, the result stops improving after a third of the lists.
         let lists_scanned = self.effort.lists(distance, self.effort.lists(distance, 0) / 2);
         let elements =
@@ -217,32 +235,36 @@ impl<'a> ClusteredSearch<'a> {
                 reader.fetch(source, index_of, queue.iter_mut())?;
             }
             let Some(unit) = queue.pop_front() else { break };
-            scanned += 1;
-            if self.scan_list(
-                &unit,
-                reader.bytes(index_of(unit.index), &unit).unwrap_or_default(),
-                &mut pool,
-                work,
-            ) {
-                wanted = lists_for(&pool, scanned);
+            let bytes = reader.bytes(index_of(unit.index), &unit).unwrap_or_default();
+            let is_deleted = |row| source.is_deleted(unit.index as usize, row);
+            match self.scan_list(&unit, bytes, &is_deleted, &mut pool, work) {
+                ListOutcome::Excluded => {}
+                ListOutcome::Scanned => scanned += 1,
+                ListOutcome::Improved => {
+                    scanned += 1;
+                    wanted = lists_for(&pool, scanned);
+                }
             }
-            if scanned % 256 == 0 {
+            work.lists_scanned += 1;
+            if work.lists_scanned.is_multiple_of(256) {
                 source.check()?;
             }
         }
-        (work.lists_scanned, work.centres_compared) = (scanned as u64, walk.centres_compared);
+        work.centres_compared = walk.centres_compared;
         Ok(pool.finish(usize::MAX))
     }
 
-    /// Offers the matching rows of a list. Returns whether the result improved.
+    /// Offers the matching rows of a list.
     fn scan_list(
         &self,
         unit: &Unit,
         bytes: &[u8],
+        is_deleted: &dyn Fn(u32) -> bool,
         pool: &mut CandidatePool,
         work: &mut ClusteredWork,
-    ) -> bool {
-        let (SearchedIndex { index, filter, .. }, query) = (self.indexes[unit.index as usize], &self.query);
+    ) -> ListOutcome {
+        let searched @ SearchedIndex { index, filter, .. } = self.indexes[unit.index as usize];
+        let query = &self.query;
         let (list, centre) =
             (index.lists[unit.number as usize], query.centre_terms(&index.centres, unit.number));
         let (error, norms, size) =
@@ -255,13 +277,23 @@ impl<'a> ClusteredSearch<'a> {
             offset: query.table_offset + above,
             threshold: 0.0,
         };
-        let (mut bounds, mut is_improved) = ([0.0; BLOCK_ROWS], false);
+        let mut bounds = [0.0; BLOCK_ROWS];
+        let mut outcome = ListOutcome::Excluded;
+        let (rows_before, mut has_deleted) = (work.rows_scanned, false);
         for (number, block) in bytes.chunks_exact(size).enumerate() {
             let tail = block[size - BLOCK_TAIL_BYTES..].as_chunks::<4>().0;
             let (factors, rows) = (&tail[BLOCK_ROWS..2 * BLOCK_ROWS], &tail[2 * BLOCK_ROWS..]);
             let count = (list.rows as usize - number * BLOCK_ROWS).min(BLOCK_ROWS);
             let mut mask = u16::MAX >> (BLOCK_ROWS - count);
             if let Some(words) = filter {
+                // The rows of a list ascend.
+                let span = &self.eligible[unit.index as usize].span;
+                if u32::from_le_bytes(rows[0]) >= span.end {
+                    break;
+                }
+                if u32::from_le_bytes(rows[count - 1]) < span.start {
+                    continue;
+                }
                 let bit =
                     |row: u32| words.get(row as usize / 64).map_or(0, |word| (word >> (row % 64)) as u16 & 1);
                 mask &= rows
@@ -281,14 +313,28 @@ impl<'a> ClusteredSearch<'a> {
                 mask &= mask - 1;
                 let (row, width) =
                     (u32::from_le_bytes(rows[at]), f32::from_le_bytes(factors[at]) * (above + below));
+                if row >= index.rows() || !searched.has_label(row) {
+                    continue;
+                }
                 let [low, high] =
                     query.scores([bounds[at] - width - 1e-5, bounds[at] + 1e-5], || index.norms.of(row));
                 let slot = list.first_slot + (number * BLOCK_ROWS + at) as u32;
-                is_improved |= row < index.rows()
-                    && pool.offer(BoundedRow { high, index: unit.index, row, slot, centre }, low);
+                if high < pool.threshold {
+                    continue;
+                }
+                if is_deleted(row) {
+                    has_deleted = true;
+                    continue;
+                }
+                let is_better = pool.offer(BoundedRow { high, index: unit.index, row, slot, centre }, low);
+                outcome = outcome.max(if is_better { ListOutcome::Improved } else { ListOutcome::Scanned });
             }
         }
-        is_improved
+        if work.rows_scanned > rows_before && !has_deleted {
+            outcome.max(ListOutcome::Scanned)
+        } else {
+            outcome
+        }
     }
 
     /// Refines rows in order until no further one can be among the nearest.

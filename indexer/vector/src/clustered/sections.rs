@@ -33,6 +33,11 @@ pub trait SectionSource {
     /// Whether a fetch may take a network round trip. The search then reads ahead.
     fn is_remote(&self) -> bool;
 
+    /// Whether a row must not be returned. It is called only for rows that are near enough to be candidates.
+    fn is_deleted(&self, _index: usize, _row: u32) -> bool {
+        false
+    }
+
     /// Called regularly, so that a long search can be cancelled.
     fn check(&self) -> Result<(), Self::Error>;
 

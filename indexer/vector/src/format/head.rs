@@ -1,7 +1,7 @@
 //! The index header: its properties, and the length and checksum of each block.
 
 use super::cursor::Cursor;
-use super::{MAGIC, VERSION, VERSION_CLUSTERED};
+use super::{MAGIC, VERSION, VERSION_CLUSTERED, VERSION_LABELS};
 use crate::error::VectorError;
 use crate::full::Precision;
 use crate::graph::{DEGREE_MAX, LEVELS_MAX};
@@ -76,6 +76,7 @@ pub struct IndexPrefix {
     /// Whether it is a [`ClusteredIndex`](crate::clustered::ClusteredIndex). Otherwise it is an index over
     /// rows.
     pub is_clustered: bool,
+    pub(crate) has_labels: bool,
     /// The length of its header.
     pub head_bytes: u64,
 }
@@ -100,15 +101,19 @@ impl IndexPrefix {
             return Err(corrupt("not a vector index"));
         }
         let version = cursor.u32()?;
-        if !(VERSION..=VERSION_CLUSTERED).contains(&version) {
+        if !(VERSION..=VERSION_LABELS).contains(&version) {
             // A flipped bit in the version of a valid index also ends up here; it is not read either way.
-            return Err(VectorError::Version { version, known: VERSION_CLUSTERED });
+            return Err(VectorError::Version { version, known: VERSION_LABELS });
         }
         let length = cursor.u32()?;
         if (length as usize) < PREFIX_BYTES + FIXED_BYTES + 4 {
             return Err(corrupt("header too short"));
         }
-        Ok(Self { is_clustered: version == VERSION_CLUSTERED, head_bytes: length.into() })
+        Ok(Self {
+            is_clustered: version >= VERSION_CLUSTERED,
+            has_labels: version == VERSION_LABELS,
+            head_bytes: length.into(),
+        })
     }
 }
 

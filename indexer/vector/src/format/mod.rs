@@ -19,8 +19,11 @@ pub type ByteRange = std::ops::Range<u64>;
 /// The format version of indexes over rows.
 pub(crate) const VERSION: u32 = 1;
 
-/// The format version of clustered indexes, which is the newest that this binary reads.
+/// The format version of clustered indexes without labels.
 pub(crate) const VERSION_CLUSTERED: u32 = 2;
+
+/// The format version of clustered indexes with labels, which is the newest that this binary reads.
+pub(crate) const VERSION_LABELS: u32 = 3;
 
 pub(crate) const MAGIC: [u8; 8] = *b"SLTVECTR";
 

@@ -18,8 +18,13 @@ pub(crate) fn request(vector: &[f32], metric: Metric) -> ClusteredRequest<'_> {
 }
 
 pub(crate) fn write(vectors: &[Vec<f32>], threads: Threads) -> Vec<u8> {
+    write_labelled(vectors, &[], threads)
+}
+
+pub(crate) fn write_labelled(vectors: &[Vec<f32>], labels: &[String], threads: Threads) -> Vec<u8> {
     let mut builder = ClusteredBuilder::new(space(vectors[0].len(), Metric::Cosine), vectors.len());
     builder.extend(&vectors.concat()).unwrap();
+    builder.extend_labels(labels.iter().map(String::as_str));
     builder.finish(threads).unwrap()
 }
 
@@ -56,7 +61,8 @@ pub(crate) enum Access {
     Remote,
 }
 
-struct Source<'a>(&'a [Stored], Access);
+/// Indexes, where their sections are, and which rows are deleted.
+pub(crate) struct Source<'a>(pub(crate) &'a [Stored], pub(crate) Access, pub(crate) &'a dyn Fn(u32) -> bool);
 
 impl SectionSource for Source<'_> {
     type Error = VectorError;
@@ -74,6 +80,10 @@ impl SectionSource for Source<'_> {
 
     fn is_remote(&self) -> bool {
         self.1 == Access::Remote
+    }
+
+    fn is_deleted(&self, _: usize, row: u32) -> bool {
+        self.2(row)
     }
 
     fn check(&self) -> Result<(), VectorError> {
@@ -120,10 +130,15 @@ impl Corpus {
         let bitmaps: Vec<_> = (0..self.parts.len()).map(bitmap).collect();
         let searched = (0..).zip(&self.parts).zip(&bitmaps);
         let searched: Vec<_> = searched
-            .map(|((id, part), bitmap)| SearchedIndex { id, index: &part.index, filter: bitmap.as_deref() })
+            .map(|((id, part), bitmap)| SearchedIndex {
+                id,
+                index: &part.index,
+                filter: bitmap.as_deref(),
+                labels: None,
+            })
             .collect();
         let (candidates, work) = ClusteredSearch::new(&searched, self.router.as_ref(), request)?
-            .run(&mut Source(&self.parts, access))?;
+            .run(&mut Source(&self.parts, access, &|_| false))?;
         Ok((
             candidates.iter().map(|candidate| candidate.index * rows + candidate.row as usize).collect(),
             work,

@@ -172,6 +172,18 @@ async fn damaged_swapped_and_deleted_files_are_fetched_again() {
     assert_eq!((cached.read(PART).await, cached.read(PART).await, cached.files().len()), (10, 0, 10));
 }
 
+#[tokio::test]
+async fn unverified_read_returns_exactly_its_range_while_the_block_is_cached() {
+    let cached = CachedObject::new(RealDisk, 4).await;
+    let wanted = PART.end - 900..PART.end - 100;
+    let read = async || cached.cache.read_unverified(&cached.key, &PART, &wanted).await;
+    assert_eq!(read().await, None);
+    cached.read(wanted.clone()).await;
+    assert_eq!(read().await.unwrap(), cached.object[wanted.start as usize..wanted.end as usize]);
+    cached.cache.inner.files.blocks().iter().for_each(|block| cached.cache.inner.files.remove(block));
+    assert_eq!((read().await, cached.requests()), (None, 1));
+}
+
 #[tokio::test(start_paused = true)]
 async fn full_disk_is_bypassed_and_later_reused() {
     let disk = LossyDisk::new();

@@ -55,13 +55,13 @@ struct State {
     undeleted: Vec<UnusedFile>,
 }
 
-/// The cached blocks on disk. Reads, writes and removals are blocking, except for `try_read`.
+/// The cached blocks on disk. Reads, writes and removals are blocking, except for the `try_` methods.
 pub(super) struct BlockFiles {
     directory: CacheDirectory,
     store: StoreIdentity,
     bytes_max: u64,
     files_max: usize,
-    page_cache: PageCacheReader,
+    page_cache: PageCacheReader<CacheBlock>,
     state: Mutex<State>,
 }
 
@@ -161,6 +161,27 @@ impl BlockFiles {
         })
     }
 
+    /// Like `try_read`, but reads exactly the range and does not verify it. While the file is open, this
+    /// takes no lock of the cache and does not count toward the block's eviction order.
+    pub(super) fn try_read_unverified(&self, block: &CacheBlock, within: &Range<u64>) -> Option<Bytes> {
+        let path = || Some(self.path(self.state.lock().index.touch(block, Instant::now())?, block));
+        let bytes = within.end - within.start;
+        self.page_cache
+            .try_read_kept(&*self.directory.disk, block, path, within.start, bytes)
+            .map(Bytes::from)
+    }
+
+    /// The blocking form of `try_read_unverified`.
+    pub(super) fn read_unverified(&self, block: &CacheBlock, within: &Range<u64>) -> Option<Bytes> {
+        let number = self.state.lock().index.touch(block, Instant::now())?;
+        let file = self.directory.disk.open_read(&self.path(number, block)).ok()?;
+        file.read_exact_at(within.start, (within.end - within.start) as usize).ok().map(Bytes::from)
+    }
+
+    fn path(&self, number: u64, block: &CacheBlock) -> PathBuf {
+        self.directory.path.join(CacheFileName::format(self.store, number, block))
+    }
+
     /// Reads a range of a block if it is cached and intact, after `try_read` has counted the read. A corrupt
     /// block is removed.
     pub(super) fn read(&self, block: &CacheBlock, within: &Range<usize>) -> Option<Bytes> {
@@ -243,6 +264,7 @@ impl BlockFiles {
 
     /// Deletes the files that `load` did not retain and those whose deletion failed before.
     pub(super) fn remove_unused(&self) {
+        self.page_cache.close_expired();
         let undeleted = std::mem::take(&mut self.state.lock().undeleted);
         // One at a time, so that a concurrent write deletes the remaining ones instead of evicting blocks.
         for file in std::iter::from_fn(|| self.state.lock().unused.pop()).chain(undeleted) {
@@ -250,7 +272,9 @@ impl BlockFiles {
         }
     }
 
+    /// Closes a file that has left the index, because an open one would keep its space.
     fn unused(&self, number: u64, block: &CacheBlock) -> UnusedFile {
+        self.page_cache.close(block);
         UnusedFile { name: CacheFileName::format(self.store, number, block), bytes: allocated_bytes(block) }
     }
 

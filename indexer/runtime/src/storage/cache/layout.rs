@@ -3,7 +3,8 @@
 //! The name is `{store identity}-{number}-{start}-{length}-{key}.range`, with `+` for each `/` of the key, so
 //! a directory listing is enough to rebuild the index. The content is the block, followed by a little-endian
 //! CRC-32C for each page. Each checksum also covers the name and the page's position, so a torn, corrupt or
-//! renamed file fails its reads, and nothing needs a sync. A different layout needs a different suffix.
+//! renamed file fails its verified reads, and nothing needs a sync. A different layout needs a different
+//! suffix.
 
 use super::block::CacheBlock;
 use super::identity::StoreIdentity;

@@ -215,6 +215,29 @@ impl DiskCache {
         self.read(key, &wanted, wanted.clone()).await
     }
 
+    /// Reads exactly `wanted` if one block of `part` on disk has it. The bytes may be corrupt, so the range
+    /// must have its own checksum. If that fails, [`read`](Self::read) replaces the block.
+    pub(crate) async fn read_unverified(
+        &self,
+        key: &ObjectKey,
+        part: &Range<u64>,
+        wanted: &Range<u64>,
+    ) -> Option<Bytes> {
+        let [block] =
+            <[_; 1]>::try_from(CacheBlock::covering(key, part, wanted, self.inner.config.block_bytes))
+                .ok()?;
+        let within = wanted.start - block.range.start..wanted.end - block.range.start;
+        let bytes = match self.inner.files.try_read_unverified(&block, &within) {
+            Some(bytes) => bytes,
+            None if self.inner.files.contains(&block) => {
+                self.read_blocking(move |files| files.read_unverified(&block, &within)).await?
+            }
+            None => return None,
+        };
+        self.inner.hits.fetch_add(1, Ordering::Relaxed);
+        Some(bytes)
+    }
+
     /// Whether the blocks of `part` that cover `wanted` are all on disk or in flight.
     fn has_blocks(&self, key: &ObjectKey, part: &Range<u64>, wanted: &Range<u64>) -> bool {
         let blocks = self.blocks(key, part, wanted);
@@ -324,11 +347,19 @@ impl DiskCache {
         if let Some(bytes) = self.inner.files.try_read(block, within) {
             return Some(bytes);
         }
+        let (block, within) = (block.clone(), within.clone());
+        self.read_blocking(move |files| files.read(&block, &within)).await
+    }
+
+    async fn read_blocking(
+        &self,
+        read: impl FnOnce(&BlockFiles) -> Option<Bytes> + Send + 'static,
+    ) -> Option<Bytes> {
         // In its own task, so that a reader that is not being polled cannot hold a permit.
-        let (cache, block, within) = (self.clone(), block.clone(), within.clone());
+        let cache = self.clone();
         let read = tokio::spawn(WorkContext::current().scope(async move {
             let _permit = cache.inner.disk_reads.acquire().await;
-            cache.on_disk(move |files| files.read(&block, &within)).await.flatten()
+            cache.on_disk(read).await.flatten()
         }));
         read.await.ok().flatten()
     }

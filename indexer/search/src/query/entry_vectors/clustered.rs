@@ -2,11 +2,12 @@
 
 use super::indexes::{FilteredIndex, SearchScope};
 use super::neighbours::Neighbour;
+use super::selection::Selection;
 use crate::view::ViewContext;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_runtime::read::ReadError;
-use siltstone_runtime::usage::{self, StageTimer};
+use siltstone_runtime::usage::{self, StageTimer, leave_worker};
 use siltstone_vector::clustered::{
     ClusteredRequest, ClusteredSearch, SearchEstimate, SearchedIndex, Section, SectionSource,
 };
@@ -20,6 +21,11 @@ const CONCURRENT_READS: usize = 512;
 const DEPTH_FACTOR: usize = 8;
 const DEPTH_MAX: usize = 16_384;
 
+/// A search is short if it would take at most this long for a query that is far from all rows. Most take a
+/// tenth of that.
+const SHORT_NS_MAX: f64 = 20e6;
+const FAR_DISTANCE: f32 = 0.5;
+
 /// Returns rows that include the nearest ones, or `None` if too many rows are nearer than the lower bound.
 /// All indexes must be clustered.
 pub(super) fn search(
@@ -31,7 +37,10 @@ pub(super) fn search(
     loop {
         let timer = StageTimer::start("vector lists");
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
-            search.run(&mut IndexSections { context: scope.context, indexes })
+            let run = || {
+                search.run(&mut IndexSections { context: scope.context, selection: scope.selection, indexes })
+            };
+            if search.estimate_at(FAR_DISTANCE).cpu_ns <= SHORT_NS_MAX { run() } else { leave_worker(run) }
         })??;
         timer.finish(work.rows_scanned);
         let rows =
@@ -67,11 +76,12 @@ fn prepared<T>(
     with: impl FnOnce(&ClusteredSearch<'_>) -> T,
 ) -> Result<T, ReadError> {
     let mut searched = Vec::with_capacity(indexes.len());
-    for FilteredIndex { opened, filter, .. } in indexes {
+    for FilteredIndex { opened, filter, labels, .. } in indexes {
         searched.push(SearchedIndex {
             id: opened.record.id.0,
             index: opened.clustered().ok_or_else(|| opened.mismatch())?,
             filter: filter.as_deref(),
+            labels: labels.as_deref(),
         });
     }
     // A search in one namespace never depends on the data of others (NS-1).
@@ -100,6 +110,7 @@ fn prepared<T>(
 /// Supplies a search from the memory cache, or else from the store.
 struct IndexSections<'a> {
     context: &'a ViewContext,
+    selection: &'a Selection,
     indexes: &'a [FilteredIndex],
 }
 
@@ -116,7 +127,7 @@ impl SectionSource for IndexSections<'_> {
     }
 
     fn fetch(&mut self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, ReadError> {
-        let Self { context, indexes } = *self;
+        let Self { context, indexes, .. } = *self;
         let reads = ranges.iter().map(|(index, range)| {
             context.vector_indexes().fetch(&context.manifest, &indexes[*index].opened, range.clone())
         });
@@ -125,6 +136,13 @@ impl SectionSource for IndexSections<'_> {
 
     fn is_remote(&self) -> bool {
         self.context.has_disk_cache()
+    }
+
+    fn is_deleted(&self, index: usize, row: u32) -> bool {
+        let FilteredIndex { view, opened, filter, .. } = &self.indexes[index];
+        let deleted = self.selection.deleted(*view).filter(|_| filter.is_none());
+        deleted
+            .is_some_and(|deleted| opened.addresses.get(row).is_some_and(|address| deleted.contains(address)))
     }
 
     fn check(&self) -> Result<(), ReadError> {

@@ -6,7 +6,7 @@ use super::selection::{SelectedRows, Selection};
 use super::{EntryVectorQuery, clustered, local, routing, row_index};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
-use crate::view::NamespaceView;
+use crate::view::{FieldIndexes, NamespaceView};
 use siltstone_cost::budget::Money;
 use siltstone_runtime::read::IndexData;
 use siltstone_vector::IndexKind;
@@ -33,7 +33,8 @@ pub fn explain_entry_vectors(
             selection: &Selection::of(views, filter, &resolved.field)?,
             limit,
         };
-        let (indexes, mut damaged) = (scope.indexes(), Vec::new());
+        let all = FieldIndexes::of(views, &resolved.field);
+        let (indexes, mut damaged) = (scope.matching(&all), Vec::new());
         let (clustered, over_rows) = local::by_layout(
             &scope,
             scope.open(if resolved.recall.is_some() { &indexes } else { &[] }, &mut damaged)?,

@@ -2,13 +2,12 @@
 
 use super::neighbours::{Neighbour, NeighbourCollector};
 use super::request::ResolvedVectorQuery;
-use super::selection::Selection;
-use crate::view::{NamespaceView, ViewContext};
+use super::selection::{SelectedRows, Selection};
+use crate::view::{FieldIndex, FieldIndexes, NamespaceView, ViewContext};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use siltstone_format::manifest::VectorIndexRecord;
 use siltstone_runtime::read::{OpenedIndex, ReadError};
 use siltstone_runtime::usage::StageTimer;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 /// The numbers of indexes and of vectors that are read concurrently.
 const CONCURRENT_INDEXES: usize = 64;
@@ -16,6 +15,9 @@ const CONCURRENT_VECTORS: usize = 256;
 
 /// The number of pack footers that a search reads ahead while it opens indexes.
 const PACKS_AHEAD_MAX: usize = 512;
+
+/// Deleted rows are tested only for candidates while they are at most 1/N of their namespace.
+const DELETED_SHARE: u64 = 8;
 
 /// What every step of a search needs.
 #[derive(Clone, Copy)]
@@ -27,15 +29,14 @@ pub(super) struct SearchScope<'a> {
     pub(super) limit: usize,
 }
 
-/// An index and the number of its namespace in the view.
-pub(super) type IndexRef<'a> = (usize, &'a VectorIndexRecord);
-
 /// An opened index with the rows that pass the filter.
 pub(super) struct FilteredIndex {
     pub(super) view: usize,
     pub(super) opened: Arc<OpenedIndex>,
-    /// One bit for each row, or `None` for all rows.
+    /// One bit for each row, or `None` for all rows. That of a clustered index may include deleted rows.
     pub(super) filter: Option<Vec<u64>>,
+    /// For each label of a clustered index, whether it passes the filter.
+    pub(super) labels: Option<Vec<bool>>,
 }
 
 /// What the steps of a search have found so far.
@@ -47,7 +48,7 @@ pub(super) struct SearchProgress {
     pub(super) used_gpu: bool,
 }
 
-impl<'a> SearchScope<'a> {
+impl SearchScope<'_> {
     pub(super) fn begin(&self) -> SearchProgress {
         SearchProgress {
             rows: NeighbourCollector::new(self.resolved, self.limit),
@@ -57,38 +58,37 @@ impl<'a> SearchScope<'a> {
         }
     }
 
-    /// Returns the indexes of the field that may have a match.
-    pub(super) fn indexes(&self) -> Vec<IndexRef<'a>> {
-        let of_view = |(at, view): (usize, &'a NamespaceView)| {
-            view.vector_index_records(&self.resolved.field).map(move |record| (at, record))
-        };
-        self.views
-            .iter()
-            .enumerate()
-            .flat_map(of_view)
-            .filter(|(view, record)| self.selection.touches(*view, record))
-            .collect()
+    /// Returns the indexes that may have a match.
+    pub(super) fn matching<'i>(&self, all: &'i FieldIndexes) -> Vec<&'i FieldIndex> {
+        all.indexes.iter().filter(|index| self.selection.touches(index.view, &index.record)).collect()
     }
 
     /// Opens indexes. A damaged one is left out, with a message.
     pub(super) fn open(
         &self,
-        indexes: &[IndexRef<'_>],
+        indexes: &[&FieldIndex],
         degraded: &mut Vec<String>,
     ) -> Result<Vec<FilteredIndex>, ReadError> {
         let (cache, timer) = (self.context.vector_indexes(), StageTimer::start("vector indexes"));
-        let mut opened: Vec<_> =
-            indexes.iter().map(|(view, record)| cache.get(self.views[*view].id(), record)).collect();
+        let cached = |index: &&FieldIndex| {
+            index.opened.get().and_then(Weak::upgrade).or_else(|| {
+                let opened = cache.get(self.views[index.view].id(), &index.record)?;
+                index.opened.get_or_init(|| Arc::downgrade(&opened));
+                Some(opened)
+            })
+        };
+        let mut opened: Vec<_> = indexes.iter().map(cached).collect();
         let missing: Vec<usize> = (0..indexes.len()).filter(|at| opened[*at].is_none()).collect();
         if !missing.is_empty() {
-            for same_view in
-                missing.chunk_by(|left, right| indexes[*left].0 == indexes[*right].0).take(PACKS_AHEAD_MAX)
+            for same_view in missing
+                .chunk_by(|left, right| indexes[*left].view == indexes[*right].view)
+                .take(PACKS_AHEAD_MAX)
             {
-                self.views[indexes[same_view[0]].0]
+                self.views[indexes[same_view[0]].view]
                     .prefetch_pack_footers((PACKS_AHEAD_MAX * same_view.len()).div_ceil(missing.len()));
             }
             let reads = missing.iter().map(|at| {
-                cache.open(&self.context.manifest, self.views[indexes[*at].0].id(), indexes[*at].1)
+                cache.open(&self.context.manifest, self.views[indexes[*at].view].id(), &indexes[*at].record)
             });
             let read: Vec<_> = self
                 .context
@@ -96,20 +96,44 @@ impl<'a> SearchScope<'a> {
             for (at, read) in missing.into_iter().zip(read) {
                 match read {
                     Ok(index) => opened[at] = Some(index),
-                    Err(error) => degraded.push(cache.give_up(indexes[at].1, error)?),
+                    Err(error) => degraded.push(cache.give_up(&indexes[at].record, error)?),
                 }
             }
         }
-        let filtered = |(&(view, record), opened): (&IndexRef<'_>, Option<Arc<OpenedIndex>>)| {
-            opened.map(|opened| FilteredIndex {
-                view,
-                filter: self.selection.index_bitmap(view, &opened.addresses, record.vectors),
-                opened,
-            })
-        };
+        let filtered = |(index, opened): (&&FieldIndex, Option<_>)| Some(self.filtered(index.view, opened?));
         let opened = indexes.iter().zip(opened).filter_map(filtered).collect();
         timer.finish(0);
         Ok(opened)
+    }
+
+    fn filtered(&self, view: usize, opened: Arc<OpenedIndex>) -> FilteredIndex {
+        let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
+        let needs_bitmap = opened.clustered().is_none()
+            || self.selection.namespaces[view] != SelectedRows::All
+            || deleted * DELETED_SHARE > self.views[view].manifest().totals.rows;
+        let bitmap = || self.selection.index_bitmap(view, &opened.addresses, opened.record.vectors);
+        let labels = self.selection.deployments(view).and_then(|test| {
+            Some(opened.clustered()?.labels()?.names().iter().map(|name| test(name)).collect())
+        });
+        FilteredIndex { view, filter: needs_bitmap.then(bitmap).flatten(), labels, opened }
+    }
+
+    /// Returns one bit for each row of an index that passes the whole filter and is not deleted, or `None` if
+    /// all do.
+    pub(super) fn exact_bitmap(&self, index: &FilteredIndex) -> Option<Vec<u64>> {
+        let FilteredIndex { view, opened, labels, .. } = index;
+        let words = self.selection.index_bitmap(*view, &opened.addresses, opened.record.vectors);
+        let Some((selected, labels)) =
+            labels.as_ref().zip(opened.clustered().and_then(|index| index.labels()))
+        else {
+            return words;
+        };
+        let mut exact = vec![0; (opened.record.vectors as usize).div_ceil(64)];
+        for row in (0..opened.record.vectors).filter(|row| labels.is_selected(selected, *row)) {
+            exact[row as usize / 64] |= 1 << (row % 64);
+        }
+        exact.iter_mut().zip(words.into_iter().flatten()).for_each(|(word, other)| *word &= other);
+        Some(exact)
     }
 
     /// Computes the distances of rows of indexes.

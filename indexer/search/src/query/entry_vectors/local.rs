@@ -1,14 +1,16 @@
 //! Searches indexes in this process: on the GPU pool if that is worthwhile, and otherwise on the CPU.
 
-use super::indexes::{FilteredIndex, IndexRef, SearchProgress, SearchScope};
+use super::indexes::{FilteredIndex, SearchProgress, SearchScope};
 use super::{clustered, routing, row_index};
 use crate::gpu::GpuPool;
+use crate::view::FieldIndex;
 use siltstone_runtime::read::{IndexData, ReadError, stored_metric};
+use siltstone_runtime::usage::leave_worker;
 
 /// Searches those of the indexes that can serve the request. The caller scans the rows of the others.
 pub(super) fn search(
     scope: &SearchScope<'_>,
-    indexes: &[IndexRef<'_>],
+    indexes: &[&FieldIndex],
     pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
@@ -29,7 +31,7 @@ pub(super) fn search(
     }
     for of in over_rows {
         let IndexData::Rows(index) = &of.opened.data else { continue };
-        match row_index::search(scope, &of, index.as_ref()) {
+        match leave_worker(|| row_index::search(scope, &of, index.as_ref())) {
             Ok(rows) => {
                 rows.into_iter().for_each(|row| progress.rows.offer(row));
                 progress.searched.insert(of.opened.record.id);

@@ -25,14 +25,17 @@ pub use scatter::serve_vector_searches;
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter};
 use crate::gpu::GpuPool;
-use crate::view::NamespaceView;
+use crate::view::{FieldIndexes, NamespaceView};
 use indexes::{SearchProgress, SearchScope};
 use neighbours::Neighbour;
 use request::ResolvedVectorQuery;
 use selection::{SelectedRows, Selection};
 use siltstone_core::ChunkId;
 use siltstone_runtime::read::ReadError;
-use siltstone_runtime::usage::StageTimer;
+use siltstone_runtime::usage::{StageTimer, leave_worker};
+
+/// Scanning more rows than this, in all namespaces, is not a short query.
+const SHORT_SCAN_ROWS_MAX: u64 = 16_384;
 
 /// The result of a vector search.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -58,27 +61,37 @@ pub fn search_entry_vectors(
     let Some(context) = views.first().map(|view| &view.context) else {
         return Ok(EntryVectorRows::default());
     };
-    let selection = Selection::of(views, filter, &resolved.field)?;
+    let selection = match resolved.recall {
+        Some(_) => Selection::without_deployments(views, filter, &resolved.field)?,
+        None => Selection::of(views, filter, &resolved.field)?,
+    };
     let scope = SearchScope { views, context, resolved: &resolved, selection: &selection, limit };
-    let (indexes, mut progress) = (scope.indexes(), scope.begin());
+    let all = FieldIndexes::of(views, &resolved.field);
+    let (indexes, mut progress) = (scope.matching(&all), scope.begin());
     let wanted = indexes.len();
-    let mut unindexed: Vec<u64> = views.iter().map(|view| view.manifest().totals.rows).collect();
-    indexes
-        .iter()
-        .for_each(|(view, record)| unindexed[*view] = unindexed[*view].saturating_sub(record.vectors.into()));
-    scatter::search(&scope, indexes, pool, &mut progress)?;
+    let unindexed = &all.unindexed;
+    let search = || scatter::search(&scope, indexes, pool, &mut progress);
+    if selection.is_short() { search() } else { leave_worker(search) }?;
     let SearchProgress { mut rows, searched, mut degraded, used_gpu } = progress;
-    for (at, view) in
-        views.iter().enumerate().filter(|(at, _)| selection.namespaces[*at] != SelectedRows::None)
-    {
-        if searched.len() == wanted && unindexed[at] == 0 {
-            continue;
+    let mut scan_rest = || {
+        for (at, view) in views.iter().enumerate() {
+            if selection.namespaces[at] == SelectedRows::None
+                || (searched.len() == wanted && unindexed[at] == 0)
+            {
+                continue;
+            }
+            // An index without a match was not searched, and leaves nothing to scan.
+            let chunks = view.chunks_outside(&resolved.field, |record| {
+                searched.len() == wanted || searched.contains(&record.id)
+            });
+            scan(view, &resolved, (&selection, at), chunks, |row| rows.offer(row))?;
         }
-        // An index without a match was not searched, and leaves nothing to scan.
-        let chunks = view.chunks_outside(&resolved.field, |record| {
-            searched.len() == wanted || searched.contains(&record.id)
-        });
-        scan(view, &resolved, (&selection, at), chunks, |row| rows.offer(row))?;
+        Ok::<_, ReadError>(())
+    };
+    if searched.len() == wanted && unindexed.iter().sum::<u64>() <= SHORT_SCAN_ROWS_MAX {
+        scan_rest()?;
+    } else {
+        leave_worker(scan_rest)?;
     }
     degraded.sort_unstable();
     degraded.dedup();
@@ -118,7 +131,14 @@ fn scan(
     mut visit: impl FnMut(Neighbour),
 ) -> Result<(), ReadError> {
     for (chunk, rows) in chunks {
-        let Some(offsets) = selection.offsets(at, chunk) else { continue };
+        let Some(mut offsets) = selection.offsets(at, chunk) else { continue };
+        if let Some(test) = selection.deployments(at) {
+            let matching = view.offsets_where(chunk, &|rows, row| test(rows.deployment.value(row)))?;
+            offsets.0.iter_mut().zip(matching.0).for_each(|(word, other)| *word &= other);
+        }
+        if offsets.is_empty() {
+            continue;
+        }
         let (timer, field) =
             (StageTimer::start("vector scan"), (resolved.field.as_str(), resolved.target.values().len()));
         view.scan_vectors(chunk, field, &offsets, |address, vector| {

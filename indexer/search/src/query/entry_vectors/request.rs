@@ -1,11 +1,12 @@
 //! Vector search requests and the resolution of their field and query vector.
 
+use super::selection::is_on_deployment;
 use super::target::VectorTarget;
 use crate::query::QueryError;
 use crate::view::NamespaceView;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, VectorFault};
-use siltstone_query::DistanceRange;
+use siltstone_query::{DistanceRange, Expr};
 use siltstone_runtime::read::metric_of;
 use siltstone_vector::Metric;
 use siltstone_vector::clustered::RECALL_DEFAULT;
@@ -100,6 +101,17 @@ impl EntryVectorQuery {
         Self { like, field: None, metric: None, distances, recall: None, is_farthest_first: false, way }
     }
 
+    /// Whether a search with this filter is approximate and needs no segment, so that it usually takes about
+    /// a millisecond.
+    pub(crate) fn is_short(&self, filter: &Expr) -> bool {
+        self.way == VectorSearchMode::Planned
+            && self.metric.is_none_or(|metric| metric == Metric::Cosine)
+            && self.recall.is_none_or(|recall| recall < 1.0)
+            && self.distances.beyond.is_none()
+            && !self.is_farthest_first
+            && is_on_deployment(&filter.split_time().0)
+    }
+
     /// Resolves the field and the query vector. Blocks if a row's vector must be read.
     ///
     /// # Errors
@@ -114,11 +126,13 @@ impl EntryVectorQuery {
                 "the recall target is {recall}; expected a number above 0 and at most 1"
             )));
         }
+        let all_views = views;
+        let views = NamespaceView::with_distinct_vector_fields(views);
         let (field, values) = match &self.like {
             VectorSource::Vector(values) => {
                 (self.field_of(views, known_fields(views)).map_err(error)?, values.clone())
             }
-            VectorSource::Row(address) => self.vector_of(views, *address)?,
+            VectorSource::Row(address) => self.vector_of(all_views, *address)?,
         };
         let (metric, is_declared) = self.metric_of_field(views, &field).map_err(error)?;
         // A zero vector is invalid only for the cosine metric.

@@ -2,22 +2,23 @@
 //! are scored here.
 
 use super::cost_model::SearchCost;
-use super::indexes::{FilteredIndex, IndexRef, SearchProgress, SearchScope};
+use super::indexes::{FilteredIndex, SearchProgress, SearchScope};
 use super::neighbours::NeighbourCollector;
 use super::request::ROUNDING;
 use super::{clustered, row_index};
 use crate::gpu::{GpuPermit, GpuPool, VectorScan};
+use crate::view::FieldIndex;
 use rustc_hash::FxHashSet;
 use siltstone_runtime::read::{IndexData, ReadError};
-use siltstone_runtime::usage;
+use siltstone_runtime::usage::{self, leave_worker};
 
 /// Candidates are scored in rounds of at least this many, until none of the rest can be among the nearest.
 const ROUND_ROWS_MIN: usize = 64;
 
 /// Returns the cost of an exact search. It opens no index on the CPU, so only the manifest is used.
-pub(super) fn exact_cost(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>]) -> SearchCost {
+pub(super) fn exact_cost(scope: &SearchScope<'_>, indexes: &[&FieldIndex]) -> SearchCost {
     let (mut cost, dimension) = (SearchCost::default(), scope.resolved.target.values().len());
-    for (view, record) in indexes {
+    for FieldIndex { view, record, .. } in indexes {
         cost.add_index(record.vectors, dimension);
         cost.add_scan(scope.selection.count_in(*view, record), dimension, true);
     }
@@ -50,14 +51,14 @@ fn is_scanned(scope: &SearchScope<'_>, of: &FilteredIndex) -> bool {
 /// Runs an exact search on the pool if it is hard and the budget allows.
 pub(super) fn search_exactly(
     scope: &SearchScope<'_>,
-    indexes: &[IndexRef<'_>],
+    indexes: &[&FieldIndex],
     pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
     let Some(permit) = admit(
         scope,
         pool,
-        indexes.iter().map(|(view, _)| *view),
+        indexes.iter().map(|index| index.view),
         || Ok(exact_cost(scope, indexes)),
         progress,
     )?
@@ -118,16 +119,21 @@ fn search(
     indexes: &[&FilteredIndex],
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
-    let shortlists = permit.search(
-        indexes.iter().map(|index| (scope.views[index.view].name(), scan_of(scope, index))).collect(),
-    );
+    let (filters, shortlists) = leave_worker(|| {
+        let filters: Vec<_> = indexes.iter().map(|index| scope.exact_bitmap(index)).collect();
+        let scans = indexes.iter().zip(&filters);
+        let scans = scans.map(|(index, filter)| {
+            (scope.views[index.view].name(), scan_of(scope, index, filter.as_deref()))
+        });
+        let shortlists = permit.search(scans.collect());
+        (filters, shortlists)
+    });
     usage::check()?;
     let (mut candidates, mut searched) = (Vec::new(), Vec::new());
-    for (index, shortlist) in indexes.iter().zip(shortlists) {
+    for ((index, filter), shortlist) in indexes.iter().zip(filters).zip(shortlists) {
         // Validate the worker's response, so that its errors are not mistaken for index corruption.
-        let is_wanted = |row: u32| {
-            index.filter.as_ref().is_none_or(|words| words[row as usize / 64] >> (row % 64) & 1 == 1)
-        };
+        let is_wanted =
+            |row: u32| filter.as_ref().is_none_or(|words| words[row as usize / 64] >> (row % 64) & 1 == 1);
         let is_valid =
             |(row, low): &(u32, f32)| *row < index.opened.record.vectors && is_wanted(*row) && !low.is_nan();
         match shortlist {
@@ -162,7 +168,7 @@ fn search(
     Ok(())
 }
 
-fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex) -> VectorScan {
+fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex, filter: Option<&[u64]>) -> VectorScan {
     let bytes = (index.opened.record.vectors as usize).div_ceil(8);
     VectorScan {
         namespace: scope.views[index.view].id(),
@@ -170,9 +176,6 @@ fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex) -> VectorScan {
         vector: scope.resolved.target.values().to_vec(),
         limit: scope.limit,
         within: scope.resolved.index_within(),
-        filter: index
-            .filter
-            .as_ref()
-            .map(|words| words.iter().flat_map(|word| word.to_le_bytes()).take(bytes).collect()),
+        filter: filter.map(|words| words.iter().flat_map(|word| word.to_le_bytes()).take(bytes).collect()),
     }
 }

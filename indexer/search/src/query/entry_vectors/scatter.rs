@@ -2,14 +2,14 @@
 //! index is then searched on the member that ranks first for it, so the members' memory adds up. If that
 //! member fails, the index is searched here.
 
-use super::indexes::{IndexRef, SearchProgress, SearchScope};
+use super::indexes::{SearchProgress, SearchScope};
 use super::local;
 use super::neighbours::Neighbour;
 use super::request::{ResolvedVectorQuery, VectorSearchMode};
 use super::selection::Selection;
 use super::target::VectorTarget;
 use crate::gpu::GpuPool;
-use crate::view::Views;
+use crate::view::{FieldIndex, Placement, Views};
 use bytes::Bytes;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -19,9 +19,10 @@ use siltstone_runtime::cluster::{Cluster, Member, PeerError, PeerMethod, decode,
 use siltstone_runtime::peer_handler::{rejected, serve_with};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
+use siltstone_runtime::usage::{self, ReadCounts, WorkContext, leave_worker};
 use siltstone_vector::Metric;
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -61,28 +62,41 @@ struct PartResponse {
 /// Searches indexes here and, if they are spread, on other members.
 pub(super) fn search(
     scope: &SearchScope<'_>,
-    indexes: Vec<IndexRef<'_>>,
+    indexes: Vec<&FieldIndex>,
     pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
     let (context, cache) = (scope.context, scope.context.vector_indexes());
     let is_spread = || cache.stored_bytes(&context.manifest) > context.views.config().cache_bytes_max;
-    let (Some(placement), Some(recall)) =
-        (context.placement().filter(|_| is_spread()), scope.resolved.recall)
-    else {
+    let (Some(placement), Some(recall)) = (
+        context.placement().filter(|_| is_spread() && !scope.selection.has_deployments()),
+        scope.resolved.recall,
+    ) else {
         return local::search(scope, &indexes, pool, progress);
     };
+    // On a worker of the runtime, the calls would not start before the local search ends.
+    leave_worker(|| search_spread(scope, (placement, recall), indexes, pool, progress))
+}
+
+fn search_spread(
+    scope: &SearchScope<'_>,
+    (placement, recall): (&Placement, f32),
+    indexes: Vec<&FieldIndex>,
+    pool: &GpuPool,
+    progress: &mut SearchProgress,
+) -> Result<(), ReadError> {
+    let context = scope.context;
     let (members, mut here, mut parts) =
         (placement.cluster.members(Role::Search), Vec::new(), BTreeMap::<Epoch, (Member, Vec<_>)>::new());
     for index in indexes {
-        match first_for(&members, index.1.id.0).filter(|member| !placement.cluster.is_me(member)) {
+        match first_for(&members, index.record.id.0).filter(|member| !placement.cluster.is_me(member)) {
             Some(peer) => parts.entry(peer.id).or_insert_with(|| (peer.clone(), Vec::new())).1.push(index),
             None => here.push(index),
         }
     }
     // Half of the query's remaining time is left for searching here instead.
     let wait_max = WorkContext::current().time_left().map_or(PEER_TIMEOUT, |left| PEER_TIMEOUT.min(left / 2));
-    let call = |(peer, indexes): &(Member, Vec<IndexRef<'_>>)| {
+    let call = |(peer, indexes): &(Member, Vec<&FieldIndex>)| {
         let (cluster, peer, request) =
             (placement.cluster.clone(), peer.clone(), encode(&request_of(scope, indexes, recall)));
         async move {
@@ -110,7 +124,7 @@ pub(super) fn search(
         response
             .rows
             .into_iter()
-            .for_each(|row| progress.rows.offer(Neighbour { view: indexes[row.view].0, ..row }));
+            .for_each(|row| progress.rows.offer(Neighbour { view: indexes[row.view].view, ..row }));
         progress.searched.extend(response.searched);
         progress.degraded.extend(response.degraded);
         progress.used_gpu |= response.used_gpu;
@@ -118,12 +132,12 @@ pub(super) fn search(
     Ok(())
 }
 
-fn request_of(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>], recall: f32) -> PartRequest {
+fn request_of(scope: &SearchScope<'_>, indexes: &[&FieldIndex], recall: f32) -> PartRequest {
     let ResolvedVectorQuery { target, distances, way, .. } = scope.resolved;
     PartRequest {
         version: scope.context.manifest.version,
-        indexes: indexes.iter().map(|(view, record)| (scope.views[*view].id(), record.id)).collect(),
-        selection: scope.selection.part(indexes.iter().copied()),
+        indexes: indexes.iter().map(|index| (scope.views[index.view].id(), index.record.id)).collect(),
+        selection: scope.selection.part(indexes.iter().map(|index| (index.view, &*index.record))),
         vector: target.values().to_vec(),
         metric: METRICS.iter().position(|metric| *metric == target.metric()).unwrap_or_default(),
         distances: *distances,
@@ -134,15 +148,15 @@ fn request_of(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>], recall: f32) ->
 }
 
 /// Whether a response has only matching rows of the requested indexes (NS-2).
-fn is_valid(scope: &SearchScope<'_>, indexes: &[IndexRef<'_>], response: &PartResponse) -> bool {
+fn is_valid(scope: &SearchScope<'_>, indexes: &[&FieldIndex], response: &PartResponse) -> bool {
     let is_requested = |row: &Neighbour| {
-        indexes.get(row.view).is_some_and(|(view, record)| {
+        indexes.get(row.view).is_some_and(|FieldIndex { view, record, .. }| {
             let (chunk, offset) = (row.address.chunk(), row.address.offset() as u16);
             record.chunks.iter().any(|other| other == chunk)
                 && scope.selection.offsets(*view, chunk).is_some_and(|rows| rows.contains(offset))
         })
     };
-    let mut requested = indexes.iter().map(|(_, record)| record.id);
+    let mut requested = indexes.iter().map(|index| index.record.id);
     response.searched.iter().all(|id| requested.any(|other| other == *id))
         && response.rows.iter().all(|row| !row.distance.is_nan() && is_requested(row))
 }
@@ -199,12 +213,13 @@ async fn serve(views: Views, pool: GpuPool, request: Bytes) -> Result<Bytes, Pee
                 limit,
             };
             let mut progress = scope.begin();
-            local::search(
-                &scope,
-                &records.iter().map(AsRef::as_ref).enumerate().collect::<Vec<_>>(),
-                &pool,
-                &mut progress,
-            )?;
+            let index_of = |(view, record): (_, &Arc<_>)| FieldIndex {
+                view,
+                record: Arc::clone(record),
+                opened: OnceLock::new(),
+            };
+            let indexes: Vec<_> = records.iter().enumerate().map(index_of).collect();
+            local::search(&scope, &Vec::from_iter(&indexes), &pool, &mut progress)?;
             let SearchProgress { rows, searched, degraded, used_gpu } = progress;
             let searched =
                 records.iter().map(|record| record.id).filter(|id| searched.contains(id)).collect();

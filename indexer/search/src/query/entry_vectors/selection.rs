@@ -1,16 +1,31 @@
 //! The rows that pass the filter of a vector search, as bitmaps.
+//!
+//! An approximate search takes time ranges from the manifest, and leaves conditions on the deployment to the
+//! labels of its indexes, so that the usual filters open no segment.
 
 use crate::executor::execute_on;
 use crate::plan::{Bitmaps, ChunkBitmap, Plan, RowFilter};
 use crate::query::QueryError;
 use crate::view::NamespaceView;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::{BLOCK_WORDS, Block};
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::addresses::AddressRuns;
 use siltstone_format::manifest::{DeletedRows, VectorIndexRecord};
-use siltstone_query::{Expr, TimeRange};
+use siltstone_query::{Expr, Field, TimeRange};
+use siltstone_runtime::read::ReadError;
+use siltstone_runtime::usage::leave_worker;
+
+/// The number of chunks whose timestamps are read concurrently. More than this is not a short query.
+const CONCURRENT_CHUNKS: usize = 64;
+
+/// Walking the bitmaps of more chunks than this is not a short query.
+const SHORT_BITMAPS_MAX: usize = 256;
+
+/// The most rows without an index whose deployments are read from their chunks instead of from segments.
+const UNINDEXED_ROWS_MAX: u64 = 8_192;
 
 /// The matches of the namespaces of a view.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -21,6 +36,10 @@ pub(super) struct Selection {
     bitmaps: Vec<ChunkBitmap>,
     /// For each namespace of the view. The bitmaps already lack these rows.
     deleted: Vec<DeletedRows>,
+    /// For each namespace of the view, a condition on the deployment that the bitmaps do not include. A
+    /// selection that has one is not sent to peers.
+    #[serde(skip)]
+    deployments: Vec<Option<Box<Expr>>>,
 }
 
 /// Which rows of a namespace match.
@@ -38,32 +57,66 @@ impl Selection {
     /// Evaluates the filter, and the prefixes of the selected index, in the namespaces that have a vector
     /// field.
     pub(super) fn of(views: &[NamespaceView], filter: &RowFilter, field: &str) -> Result<Self, QueryError> {
+        Self::evaluate(views, filter, field, false)
+    }
+
+    /// Like [`of`](Self::of), but the caller must also apply [`deployments`](Self::deployments).
+    pub(super) fn without_deployments(
+        views: &[NamespaceView],
+        filter: &RowFilter,
+        field: &str,
+    ) -> Result<Self, QueryError> {
+        Self::evaluate(views, filter, field, true)
+    }
+
+    fn evaluate<'v>(
+        views: &'v [NamespaceView],
+        filter: &RowFilter,
+        field: &str,
+        uses_tags: bool,
+    ) -> Result<Self, QueryError> {
         let is_unfiltered = filter.expr == Expr::All && filter.range == TimeRange::ALL;
-        let rows_of = |view: &NamespaceView| match view.vector_dimension(field) {
-            None => SelectedRows::None,
-            Some(_) if is_unfiltered && !view.has_partial_index() => SelectedRows::All,
-            Some(_) => match filter.for_namespace(view.name()).split_time() {
-                (Expr::Nothing, _) => SelectedRows::None,
-                (Expr::All, range)
-                    if !view.has_partial_index()
-                        && view.leaves().iter().all(|leaf| range.covers(leaf.bounds_ns)) =>
-                {
-                    SelectedRows::All
+        let mut deployments = vec![None; views.len()];
+        let mut timed = Vec::new();
+        let mut filtered = FxHashSet::<NamespaceId>::default();
+        let has_field = |view: &NamespaceView| view.vector_dimension(field).is_some();
+        let all_have_field = NamespaceView::with_distinct_vector_fields(views).iter().all(has_field);
+        let rows_of = |(view, deployment): (&'v NamespaceView, &mut Option<Box<Expr>>)| {
+            if !(all_have_field || has_field(view)) {
+                return SelectedRows::None;
+            }
+            if is_unfiltered && !view.has_partial_index() {
+                return SelectedRows::All;
+            }
+            let (expr, range) = filter.for_namespace(view.name()).split_time();
+            let is_covered =
+                || range == TimeRange::ALL || view.chunk_bounds().all(|(_, bounds)| range.covers(bounds));
+            let is_on_tags = uses_tags
+                && view.index().is_none()
+                && is_on_deployment(&expr)
+                && (expr == Expr::All || has_labels(view, field));
+            match expr {
+                Expr::Nothing => return SelectedRows::None,
+                Expr::All if !view.has_partial_index() && is_covered() => return SelectedRows::All,
+                Expr::All if is_on_tags => timed.push((view, range)),
+                expr if is_on_tags => {
+                    *deployment = Some(Box::new(expr));
+                    if is_covered() {
+                        return SelectedRows::All;
+                    }
+                    timed.push((view, range));
                 }
-                _ => SelectedRows::Some,
-            },
+                _ => _ = filtered.insert(view.id()),
+            }
+            SelectedRows::Some
         };
-        let namespaces: Vec<_> = views.iter().map(rows_of).collect();
-        let filtered = views.iter().zip(&namespaces).filter(|(_, rows)| **rows == SelectedRows::Some);
-        let filtered: FxHashSet<NamespaceId> = filtered.map(|(view, _)| view.id()).collect();
+        let namespaces: Vec<_> = views.iter().zip(&mut deployments).map(rows_of).collect();
         let deleted = views.iter().map(|view| view.manifest().deleted.clone()).collect();
-        if filtered.is_empty() {
-            return Ok(Self { namespaces, bitmaps: Vec::new(), deleted });
+        let mut bitmaps = time_bitmaps(&timed)?;
+        if !filtered.is_empty() {
+            let plan = Plan { filter: filter.clone(), collector: Bitmaps };
+            bitmaps.extend(execute_on(views, plan, &|view, _| filtered.contains(&view.id()))?);
         }
-        let mut bitmaps =
-            execute_on(views, Plan { filter: filter.clone(), collector: Bitmaps }, &|view, _| {
-                filtered.contains(&view.id())
-            })?;
         if !bitmaps.is_sorted_by_key(|bitmap| bitmap.chunk) {
             bitmaps.sort_by_cached_key(|bitmap| bitmap.chunk);
         }
@@ -73,7 +126,25 @@ impl Selection {
             }
             later.chunk == first.chunk
         });
-        Ok(Self { namespaces, bitmaps, deleted })
+        Ok(Self { namespaces, bitmaps, deleted, deployments })
+    }
+
+    /// Returns the test of a namespace's deployments that the bitmaps do not include.
+    pub(super) fn deployments(&self, view: usize) -> Option<impl Fn(&str) -> bool> {
+        let expr = self.deployments.get(view)?.as_deref()?;
+        Some(|deployment: &str| matches_deployment(expr, deployment))
+    }
+
+    pub(super) const fn is_short(&self) -> bool {
+        self.bitmaps.len() <= SHORT_BITMAPS_MAX
+    }
+
+    pub(super) fn has_deployments(&self) -> bool {
+        self.deployments.iter().any(Option::is_some)
+    }
+
+    pub(super) fn deleted(&self, view: usize) -> Option<&DeletedRows> {
+        self.deleted.get(view).filter(|deleted| !deleted.is_empty())
     }
 
     fn bitmap(&self, chunk: ChunkId) -> Option<&ChunkBitmap> {
@@ -142,6 +213,75 @@ impl Selection {
     }
 }
 
+/// Whether an expression depends on nothing but the deployment.
+pub(super) fn is_on_deployment(expr: &Expr) -> bool {
+    match expr {
+        Expr::All | Expr::Field(Field::Deployment, _) => true,
+        Expr::And(_) | Expr::Or(_) | Expr::Not(_) => expr.parts().iter().all(is_on_deployment),
+        _ => false,
+    }
+}
+
+/// Evaluates an expression for which [`is_on_deployment`] holds. An empty tag counts as absent.
+fn matches_deployment(expr: &Expr, deployment: &str) -> bool {
+    let matches = |part| matches_deployment(part, deployment);
+    match expr {
+        Expr::Field(_, predicate) => !deployment.is_empty() && predicate.matches_text(deployment),
+        Expr::Or(parts) => parts.iter().any(matches),
+        Expr::Not(part) => !matches(part),
+        _ => expr.parts().iter().all(matches),
+    }
+}
+
+/// Whether nearly all rows are in indexes that are open and have labels. A bitmap avoids opening those
+/// without a match.
+fn has_labels(view: &NamespaceView, field: &str) -> bool {
+    let labelled = |record: &VectorIndexRecord| {
+        view.context
+            .vector_indexes()
+            .get(view.id(), record)?
+            .clustered()?
+            .labels()
+            .map(|_| u64::from(record.vectors))
+    };
+    let rows: Option<u64> = view.vector_index_records(field).map(labelled).sum();
+    rows.is_some_and(|rows| view.manifest().totals.rows <= rows + UNINDEXED_ROWS_MAX)
+}
+
+/// Returns the rows of namespaces that are within a time range and not deleted. Only the chunks at the ends
+/// of a range are read.
+fn time_bitmaps(namespaces: &[(&NamespaceView, TimeRange)]) -> Result<Vec<ChunkBitmap>, ReadError> {
+    let bitmap = |view: &NamespaceView, chunk, offsets: &Block| ChunkBitmap {
+        chunk,
+        words: view.manifest().deleted.subtract_from(chunk, offsets).0,
+    };
+    let mut bitmaps = Vec::new();
+    let mut partial = Vec::new();
+    for &(view, range) in namespaces {
+        for (chunk, bounds) in view.chunk_bounds().filter(|(_, bounds)| range.overlaps(*bounds)) {
+            if range.covers(bounds) {
+                bitmaps.push(bitmap(view, chunk, &Block::FULL));
+            } else if view.is_live(chunk) {
+                let offsets =
+                    view.offsets_where(chunk, &|rows, row| range.contains(rows.timestamps_ns[row]))?;
+                bitmaps.push(bitmap(view, chunk, &offsets));
+            } else {
+                partial.push((view, range, chunk));
+            }
+        }
+    }
+    if let Some((first, ..)) = partial.first() {
+        let reads = partial.iter().map(|&(view, range, chunk)| async move {
+            Ok(bitmap(view, chunk, &view.sealed_offsets_within(chunk, range).await?))
+        });
+        let read =
+            || first.context.wait(stream::iter(reads).buffered(CONCURRENT_CHUNKS).try_collect::<Vec<_>>());
+        bitmaps.extend(if partial.len() > CONCURRENT_CHUNKS { leave_worker(read) } else { read() }?);
+    }
+    bitmaps.retain(|bitmap| !Block(bitmap.words).is_empty());
+    Ok(bitmaps)
+}
+
 /// Copies bits to a range of `target` that is zero.
 fn copy_bits(
     source: &[u64; BLOCK_WORDS],
@@ -183,7 +323,7 @@ mod tests {
             };
             let bitmaps =
                 [0, 1].map(|chunk| ChunkBitmap { chunk: ChunkId(chunk), words: offsets(chunk).0 }).into();
-            let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, deleted: Vec::new() };
+            let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
             let words =
                 selection.index_bitmap(0, &AddressRuns::new(&addresses), addresses.len() as u32).unwrap();
             for (row, address) in addresses.iter().enumerate() {

@@ -1,0 +1,97 @@
+//! The filter of an index, and the lists that it leaves.
+
+use super::head::ClusteredIndex;
+use std::ops::Range;
+
+/// A bitmap that has at least 1/N of the rows excludes too few lists to be worth walking.
+const DENSE_SHARE: u64 = 2;
+
+/// An index in a search.
+#[derive(Clone, Copy)]
+pub struct SearchedIndex<'a> {
+    /// Identifies it in a [`SharedRouter`](super::SharedRouter).
+    pub id: u64,
+    pub index: &'a ClusteredIndex,
+    /// One bit for each row that may be returned, or `None` for all rows.
+    pub filter: Option<&'a [u64]>,
+    /// For each of the index's [labels](ClusteredIndex::labels), whether its rows may be returned. `None`
+    /// selects all.
+    pub labels: Option<&'a [bool]>,
+}
+
+impl SearchedIndex<'_> {
+    #[inline]
+    pub(super) fn has_label(&self, row: u32) -> bool {
+        self.labels
+            .is_none_or(|selected| self.index.labels().is_some_and(|all| all.is_selected(selected, row)))
+    }
+}
+
+/// The lists of an index that may have a matching row.
+pub(super) struct EligibleLists {
+    /// Empty if all may have one.
+    flags: Vec<bool>,
+    pub(super) count: usize,
+    /// An estimate for a dense bitmap together with labels, and otherwise exact.
+    pub(super) matching_rows: u64,
+    /// The rows of these lists, matching or not.
+    pub(super) rows: u64,
+    /// Contains all matching rows. A time range makes it short, because rows are nearly in time order.
+    pub(super) span: Range<u32>,
+}
+
+impl EligibleLists {
+    pub(super) fn of(searched: &SearchedIndex<'_>) -> Self {
+        let SearchedIndex { index, filter, labels, .. } = searched;
+        let rows = u64::from(index.rows());
+        let count_bits = |words: &[u64]| words.iter().map(|word| u64::from(word.count_ones())).sum::<u64>();
+        let in_bitmap = filter.map_or(rows, count_bits).min(rows);
+        let sparse = filter.filter(|_| in_bitmap * DENSE_SHARE < rows);
+        let span_of = |words: &[u64]| {
+            let first = words.iter().position(|word| *word != 0).unwrap_or(0);
+            let end = words.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1);
+            64 * first as u32..64 * end as u32
+        };
+        let span = sparse.map_or(0..index.rows(), span_of);
+        if sparse.is_none() && labels.is_none() {
+            return Self {
+                flags: Vec::new(),
+                count: index.lists.len(),
+                matching_rows: in_bitmap,
+                rows,
+                span,
+            };
+        }
+        let mut flags = vec![false; index.lists.len()];
+        let mut matching_rows = 0;
+        if let Some(words) = sparse {
+            for ((mut word, lists), first) in
+                words.iter().copied().zip(index.list_of_row.chunks(64)).zip((0..).step_by(64))
+            {
+                while let Some(list) = lists.get(word.trailing_zeros() as usize) {
+                    if searched.has_label(first + word.trailing_zeros()) {
+                        flags[usize::from(*list)] = true;
+                        matching_rows += 1;
+                    }
+                    word &= word - 1;
+                }
+            }
+        } else if let (Some(selected), Some(all)) = (labels, index.labels()) {
+            for (label_rows, lists) in all.selected(selected) {
+                lists.iter().for_each(|list| flags[usize::from(*list)] = true);
+                matching_rows += (u64::from(label_rows) * in_bitmap).div_ceil(rows);
+            }
+        }
+        let sizes = flags
+            .iter()
+            .zip(&index.lists)
+            .filter(|(is_eligible, _)| **is_eligible)
+            .map(|(_, list)| u64::from(list.rows));
+        Self { count: sizes.clone().count(), rows: sizes.sum(), matching_rows, flags, span }
+    }
+
+    #[inline]
+    pub(super) fn contains(&self, list: u32) -> bool {
+        self.flags.get(list as usize).is_none_or(|is_eligible| *is_eligible)
+    }
+}

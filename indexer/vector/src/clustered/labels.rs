@@ -1,0 +1,123 @@
+//! One label for each row of an index, such as its deployment. A filter on labels needs no bitmap: it selects
+//! lists through an inverted index, and is tested only for candidates.
+
+use crate::error::VectorError;
+use crate::format::Cursor;
+use std::collections::HashMap;
+
+/// The names of an index may take this many bytes, because they stay in memory.
+const NAME_BYTES_MAX: usize = 1 << 20;
+
+/// Collects the labels of consecutive rows.
+#[derive(Default)]
+pub(super) struct LabelsBuilder {
+    numbers: HashMap<String, u16>,
+    names: Vec<String>,
+    name_bytes: usize,
+    of_row: Vec<u16>,
+    is_full: bool,
+}
+
+impl LabelsBuilder {
+    pub(super) fn push(&mut self, name: &str) {
+        if let Some(number) = self.numbers.get(name) {
+            return self.of_row.push(*number);
+        }
+        self.name_bytes = self.name_bytes.saturating_add(name.len());
+        match u16::try_from(self.names.len()).ok().filter(|_| self.name_bytes <= NAME_BYTES_MAX) {
+            Some(number) => {
+                self.numbers.insert(name.to_owned(), number);
+                self.names.push(name.to_owned());
+                self.of_row.push(number);
+            }
+            None => self.is_full = true,
+        }
+    }
+
+    /// Returns `None` if some row has no label, or there are too many.
+    pub(super) fn finish(self, list_of_row: &[u16]) -> Option<RowLabels> {
+        (!self.is_full && self.of_row.len() == list_of_row.len())
+            .then(|| RowLabels::new(self.names, self.of_row, list_of_row))
+    }
+}
+
+/// The labels of an index. A label's number is the position of its name.
+#[derive(Debug)]
+pub struct RowLabels {
+    names: Vec<String>,
+    of_row: Vec<u16>,
+    /// The number of rows of each label.
+    rows: Vec<u32>,
+    /// The lists that have a row of each label.
+    lists: Vec<Vec<u16>>,
+}
+
+impl RowLabels {
+    /// All numbers in `of_row` must have a name.
+    fn new(names: Vec<String>, of_row: Vec<u16>, list_of_row: &[u16]) -> Self {
+        let mut rows = vec![0; names.len()];
+        let mut lists = vec![Vec::new(); names.len()];
+        // Most rows of a list share their label, so this removes nearly all duplicates.
+        let mut last_of_list = vec![None; list_of_row.iter().max().map_or(0, |list| usize::from(*list) + 1)];
+        for (label, list) in of_row.iter().zip(list_of_row) {
+            rows[usize::from(*label)] += 1;
+            if last_of_list[usize::from(*list)].replace(*label) != Some(*label) {
+                lists[usize::from(*label)].push(*list);
+            }
+        }
+        for lists in &mut lists {
+            lists.sort_unstable();
+            lists.dedup();
+            lists.shrink_to_fit();
+        }
+        Self { names, of_row, rows, lists }
+    }
+
+    /// The names, by number.
+    #[must_use]
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Whether a row has one of the selected labels, given a flag for each name.
+    #[inline]
+    #[must_use]
+    pub fn is_selected(&self, selected: &[bool], row: u32) -> bool {
+        self.of_row.get(row as usize).and_then(|label| selected.get(usize::from(*label))) == Some(&true)
+    }
+
+    /// Returns the number of rows and the lists of each selected label.
+    pub(super) fn selected(&self, selected: &[bool]) -> impl Iterator<Item = (u32, &[u16])> {
+        let all = self.rows.iter().zip(&self.lists).zip(selected);
+        all.filter(|(_, is_selected)| **is_selected).map(|((rows, lists), _)| (*rows, lists.as_slice()))
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        let labels = self.names.iter().zip(&self.lists);
+        2 * self.of_row.len() + labels.map(|(name, lists)| 64 + name.len() + 2 * lists.len()).sum::<usize>()
+    }
+
+    pub(super) fn encode(&self, bytes: &mut Vec<u8>) {
+        bytes.extend((self.names.len() as u32).to_le_bytes());
+        for name in &self.names {
+            bytes.extend((name.len() as u32).to_le_bytes());
+            bytes.extend_from_slice(name.as_bytes());
+        }
+        bytes.extend(self.of_row.iter().flat_map(|label| label.to_le_bytes()));
+    }
+
+    pub(super) fn decode(cursor: &mut Cursor<'_>, list_of_row: &[u16]) -> Result<Self, VectorError> {
+        let mut names = Vec::new();
+        for _ in 0..cursor.u32()? {
+            let length = cursor.u32()? as usize;
+            let name = std::str::from_utf8(cursor.take(length)?);
+            names.push(name.map_err(|_| cursor.corrupt("a label is not valid UTF-8"))?.to_owned());
+        }
+        let stored = cursor.take(2 * list_of_row.len())?.as_chunks::<2>().0;
+        let of_row: Vec<u16> = stored.iter().map(|bytes| u16::from_le_bytes(*bytes)).collect();
+        if of_row.iter().copied().max().is_some_and(|label| usize::from(label) >= names.len()) {
+            return Err(cursor.corrupt("a row has an unknown label"));
+        }
+        Ok(Self::new(names, of_row, list_of_row))
+    }
+}

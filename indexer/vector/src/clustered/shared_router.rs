@@ -1,0 +1,98 @@
+//! Orders the lists of many indexes together, where entering each one's graph would cost more than the
+//! search.
+//!
+//! The centres are clustered into groups that are contiguous in memory. A search ranks all groups, and
+//! compares the centres of the nearest ones. That reads more centres than a graph would, but sequentially,
+//! and the groups take seconds to build where a graph takes minutes.
+
+use super::head::{ClusteredIndex, centre_codes};
+use super::kmeans::ByteRows;
+use super::rotation::padded;
+use super::router::FLAT_LISTS_MAX;
+use crate::codes::Codes;
+use crate::threads::Threads;
+use rustc_hash::FxHashMap;
+use std::ops::Range;
+
+/// The intended number of centres in a group is the square root of their total, divided by this.
+const GROUP_DIVISOR: usize = 8;
+
+/// The centres of many indexes. It is derived, and never stored.
+///
+/// It only orders lists. Those of indexes that are not part of a search are skipped and do not count as
+/// effort.
+pub struct SharedRouter {
+    pub(super) groups: Codes,
+    /// The first centre of each group, and the end of the last.
+    starts: Vec<u32>,
+    /// Group by group.
+    pub(super) centres: Codes,
+    /// The member and the list of each centre.
+    pub(super) lists: Vec<(u32, u32)>,
+    pub(super) members: FxHashMap<u64, usize>,
+}
+
+impl SharedRouter {
+    /// The memory that a router over this many lists needs. Building it takes as much.
+    #[must_use]
+    pub const fn bytes_for(lists: usize, dimension: usize) -> usize {
+        lists * (padded(dimension) * 9 / 8 + 48)
+    }
+
+    /// Builds a router over indexes of one dimension, each with its id. Returns `None` if they have few
+    /// lists.
+    #[must_use]
+    pub fn build(indexes: &[(u64, &ClusteredIndex)], threads: Threads) -> Option<Self> {
+        let padded = indexes.first()?.1.padded();
+        let of_member = |(member, (_, index)): (u32, &(u64, &ClusteredIndex))| {
+            (0..index.lists.len() as u32).map(move |list| (member, list))
+        };
+        let all: Vec<(u32, u32)> = (0..).zip(indexes).flat_map(of_member).collect();
+        if all.len() <= FLAT_LISTS_MAX {
+            return None;
+        }
+        let centres_of = |member: u32| &indexes[member as usize].1.centres;
+        let mut bytes = Vec::with_capacity(all.len() * padded);
+        for lanes in all.iter().flat_map(|(member, list)| centres_of(*member).row(*list)) {
+            bytes.extend(lanes.0.map(|element| element.cast_unsigned() ^ 0x80));
+        }
+        let group_rows = (all.len().isqrt() / GROUP_DIVISOR).max(16);
+        let clusters = ByteRows { bytes: &bytes, dimension: padded }.cluster(group_rows, threads);
+        drop(bytes);
+
+        let means =
+            clusters.iter().flat_map(|cluster| &cluster.centre).map(|element| element.cast_unsigned());
+        let mut router = Self {
+            groups: centre_codes(&means.collect::<Vec<_>>(), padded),
+            starts: vec![0],
+            centres: Codes::new(padded),
+            lists: Vec::with_capacity(all.len()),
+            members: indexes.iter().enumerate().map(|(member, (id, _))| (*id, member)).collect(),
+        };
+        router.centres.reserve(all.len());
+        for cluster in &clusters {
+            for (member, list) in cluster.rows.iter().map(|row| all[*row as usize]) {
+                router.centres.push_row(centres_of(member), list);
+                router.lists.push((member, list));
+            }
+            router.starts.push(router.lists.len() as u32);
+        }
+        Some(router)
+    }
+
+    /// Whether the router has the lists of an index.
+    #[must_use]
+    pub fn covers(&self, id: u64) -> bool {
+        self.members.contains_key(&id)
+    }
+
+    /// Returns the number of its lists.
+    #[must_use]
+    pub const fn list_count(&self) -> usize {
+        self.lists.len()
+    }
+
+    pub(super) fn centres_of(&self, group: u32) -> Range<u32> {
+        self.starts[group as usize]..self.starts[group as usize + 1]
+    }
+}

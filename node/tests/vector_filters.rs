@@ -1,0 +1,128 @@
+//! Vector searches with filters on deployment and time, over sealed, replaced and live rows, compared with
+//! brute force.
+
+use crate::vector_search::{WRITER_ROLES, cosine_distance, vector_of};
+use siltstone_core::{Entry, EntryVector};
+use siltstone_disk::RealDisk;
+use siltstone_format::manifest::StorageVersion;
+use siltstone_ingest::IncomingEntry;
+use siltstone_node::CacheDirectory;
+use siltstone_search::native::{QueryRequest, RowsRequest};
+use siltstone_search::query::{EntryVectorQuery, VectorSource};
+use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, query_in};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// Long enough for slots and row pages.
+const DIMENSION: usize = 128;
+
+/// Three chunks, and some live rows.
+const SEALED: usize = 4_500;
+const ROWS: usize = SEALED + 60;
+
+const DEPLOYMENTS: [&str; 4] = ["web", "worker", "db", ""];
+
+/// A query, and the deployments that it matches.
+const FILTERS: [(&str, &[&str]); 6] = [
+    ("*", &DEPLOYMENTS),
+    ("deployment:db", &["db"]),
+    ("deployment:w*", &["web", "worker"]),
+    ("-deployment:web", &["worker", "db", ""]),
+    ("deployment:db OR -deployment:*", &["db", ""]),
+    ("deployment:other", &[]),
+];
+
+const fn is_replaced(row: usize) -> bool {
+    row < SEALED && row % 50 == 7
+}
+
+/// A replacement has another deployment, but nearly the same vector, so both versions are candidates.
+fn entry_of(row: usize, is_replacement: bool) -> Entry {
+    let mut values = vector_of(row, DIMENSION);
+    values[0] += 0.1 * f32::from(is_replacement);
+    Entry {
+        namespace: "shop".to_owned(),
+        deployment: DEPLOYMENTS[(row + usize::from(is_replacement)) % DEPLOYMENTS.len()].to_owned(),
+        body: format!("shard {row} {is_replacement}").into_bytes(),
+        timestamp_ns: Some(MONDAY_NS + row as i64),
+        vectors: vec![EntryVector { field: "text".into(), values }],
+        ..Entry::default()
+    }
+}
+
+fn incoming(row: usize, is_replacement: bool) -> IncomingEntry {
+    let id = if is_replaced(row) { row.to_string() } else { String::new() };
+    IncomingEntry { id, ..entry_of(row, is_replacement).into() }
+}
+
+fn request(query: &str, times: &Range<usize>, like: usize) -> QueryRequest {
+    let bound = |row: usize| (*times != (0..ROWS)).then_some(MONDAY_NS + row as i64);
+    QueryRequest {
+        start_ns: bound(times.start),
+        end_ns: bound(times.end),
+        entry_vectors: Some(EntryVectorQuery::nearest(VectorSource::Vector(vector_of(like, DIMENSION)))),
+        ..query_in(&["shop"], query)
+    }
+}
+
+/// With so few rows, the results must be exact.
+async fn check(indexer: &TestIndexer) {
+    let entries: Vec<_> = (0..ROWS).map(|row| entry_of(row, is_replaced(row))).collect();
+    for like in [2_057, SEALED + 2] {
+        let vector = vector_of(like, DIMENSION);
+        let distances: Vec<_> =
+            entries.iter().map(|entry| cosine_distance(&vector, &entry.vectors[0].values)).collect();
+        let mut nearest: Vec<_> = (0..ROWS).collect();
+        nearest.sort_by(|left, right| distances[*left].total_cmp(&distances[*right]));
+        for times in [0..ROWS, 0..ROWS + 1, 2_000..2_100, 100..SEALED + 30] {
+            for (query, deployments) in FILTERS {
+                let is_match =
+                    |row: &&usize| times.contains(row) && deployments.contains(&&*entries[**row].deployment);
+                let shown = |entry: &Entry| {
+                    (
+                        String::from_utf8_lossy(&entry.body).into_owned(),
+                        entry.deployment.clone(),
+                        entry.timestamp_ns,
+                    )
+                };
+                let expected: Vec<_> =
+                    nearest.iter().filter(is_match).take(10).map(|row| shown(&entries[*row])).collect();
+                let response =
+                    indexer.search(RowsRequest { limit: 10, ..request(query, &times, like).into() }).await;
+                let found: Vec<_> = response.found.iter().map(|row| shown(&row.entry)).collect();
+                assert_eq!((found, response.info.degraded), (expected, Vec::new()), "{query}, {times:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version_3() {
+    for version in [StorageVersion::V2, StorageVersion::V3] {
+        let cache = tempfile::tempdir().unwrap();
+        let directory = CacheDirectory { disk: Arc::new(RealDisk), path: cache.path().to_owned() };
+        let cluster = TestCluster::default().with_config(|config| config.upgrade.version_max = version);
+        let indexer = cluster.start_with(WRITER_ROLES, None, Some(directory)).await;
+        indexer.write((0..SEALED).map(|row| incoming(row, false))).await;
+        indexer.compact().await;
+        indexer.write((0..SEALED).filter(|row| is_replaced(*row)).map(|row| incoming(row, true))).await;
+        indexer.write((SEALED..ROWS).map(|row| incoming(row, false))).await;
+        check(&indexer).await;
+
+        let analyzed = indexer.engine.analyze(&admin(), request("deployment:db", &(100..3_000), 0)).await;
+        let has_bitmaps = analyzed.unwrap().found.stages.iter().any(|stage| stage.name == "filter bitmaps");
+        assert_eq!(has_bitmaps, version == StorageVersion::V2);
+
+        // Slots are read from the disk cache without its checksums.
+        let files: Vec<_> =
+            std::fs::read_dir(cache.path()).unwrap().map(|file| file.unwrap().path()).collect();
+        assert!(!files.is_empty());
+        for path in files {
+            if let Ok(mut bytes) = std::fs::read(&path) {
+                bytes.iter_mut().step_by(100).for_each(|byte| *byte ^= 1);
+                std::fs::write(&path, bytes).unwrap();
+            }
+        }
+        check(&indexer).await;
+    }
+}
