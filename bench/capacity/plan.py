@@ -20,7 +20,8 @@ REPLACEMENTS_PER_MONTH = 4
 def print_workloads(memory: str, measured: dict[str, Any]) -> None:
     print(
         f"\n`--memory {memory}`: peak RSS {measured['peak_rss_bytes'] / 1e9:.1f} GB, "
-        f"warm after {measured['warm_up_s']:.0f} s, {measured['cold_device_reads']:.1f} device reads when cold\n"
+        f"warm after {measured['warm_up_s']:.0f} s, "
+        f"{measured['cold_device_reads']:.1f} device reads when cold\n"
     )
     print(
         "| Queries | Recall | Per CPU second | Sent per second | p99, ms | Failed |\n|---" + "|--:" * 5 + "|"
@@ -30,8 +31,8 @@ def print_workloads(memory: str, measured: dict[str, Any]) -> None:
         for key, suffix in (("once", ""), ("arriving", ", while shards arrive")):
             if load := result.get(key):
                 print(
-                    f"| {name.capitalize()}{suffix} | {recall} | {1 / load['cpu_s']:,.0f} | {load['rate']:.0f} "
-                    f"| {load['p99_ms']:.0f} | {load['failed']} |"
+                    f"| {name.capitalize()}{suffix} | {recall} | {1 / load['cpu_s']:,.0f} "
+                    f"| {load['rate']:.0f} | {load['p99_ms']:.0f} | {load['failed']} |"
                 )
 
 
