@@ -111,6 +111,7 @@ def counters(server: Indexer) -> dict[str, float]:
     return {
         "cpu_s": server.cpu_s(),
         "gets": server.metric("usage_get_requests_total"),
+        "query_gets": server.metric("usage_get_requests_total", 'work="query"'),
         "puts": server.metric("usage_put_requests_total"),
     }
 

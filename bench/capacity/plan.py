@@ -60,7 +60,7 @@ def monthly_cost(
         MONTH_S * written_per_s * s3["import"]["gets"] / s3["shards"]
         + pods * REPLACEMENTS_PER_MONTH * of_s3["gets"] * shards / s3["shards"]
     )
-    gets += MONTH_S * options.queries_per_s * of_s3["workloads"][MIXED]["once"]["gets"]
+    gets += MONTH_S * options.queries_per_s * of_s3["workloads"][MIXED]["once"]["query_gets"]
     puts = MONTH_S * (
         min(pods * FLUSHES_PER_S, written_per_s) + written_per_s * s3["import"]["puts"] / s3["shards"]
     )

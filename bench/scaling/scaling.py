@@ -48,7 +48,7 @@ class Indexer:
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def metric(self, name: str) -> float:
+    def metric(self, name: str, label: str = "") -> float:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             f"http://{self.metrics}/metrics", timeout=30
         ) as response:
@@ -56,7 +56,7 @@ class Indexer:
         return sum(
             float(line.split()[-1])
             for line in lines
-            if line.replace("{", " ").startswith(f"siltstone_indexer_{name} ")
+            if line.replace("{", " ").startswith(f"siltstone_indexer_{name} ") and label in line
         )
 
 

@@ -140,7 +140,7 @@ fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
 fn lists_of_deleted_rows_do_not_end_a_search_with_a_distance_threshold() {
     let request =
         ClusteredRequest { within: Some(1.0), recall: 0.5, ..request(&LARGE.queries[0].0, Metric::Cosine) };
-    let limit = LARGE.queries[0].1[ROWS / 8];
+    let limit = LARGE.queries[0].1[ROWS / 3];
     let is_deleted =
         |row: u32| distance(Metric::Cosine, request.vector, &LARGE.corpus.vectors[row as usize]) < limit;
     let indexes = [SearchedIndex { id: 0, index: &LARGE.corpus.parts[0].index, filter: None, labels: None }];
