@@ -61,7 +61,7 @@ impl Route {
         Self::Pods(receiver)
     }
 
-    fn address(&self) -> String {
+    pub(crate) fn address(&self) -> String {
         match self {
             Self::Service(door) => format!("https://127.0.0.1:{}", door.port),
             Self::Pods(addresses) => addresses.borrow().clone(),
