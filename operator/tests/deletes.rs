@@ -33,7 +33,9 @@ pub(crate) async fn check(nodes: &Nodes, server: &Server) -> Result<()> {
         .await?;
     }
     let output = replace_shard(server, &editor_token).await?;
-    ensure!(!output.status.success(), "an editor has replaced a shard: {output:?}");
+    let printed = String::from_utf8_lossy(&[output.stdout.as_slice(), &output.stderr].concat()).into_owned();
+    let is_denied = printed.contains("requires permission to delete");
+    ensure!(!output.status.success() && is_denied, "an editor's import: {output:?}");
     let deleted = delete(&eraser).await?;
     ensure!(deleted == 1, "{deleted} versions of the shard were deleted, instead of the last one");
     Ok(())
