@@ -6,6 +6,7 @@ use crate::params::Params;
 use futures::{Stream, StreamExt};
 use serde_json::{Map, Value, json};
 use siltstone_client::neighbours;
+use siltstone_core::SharedSort;
 use siltstone_proto::v1::{self, AnswerInfo, Order, QuerySpec, Row};
 use siltstone_query::{is_semantic_query, unknown_namespace_hint};
 use siltstone_render::table::table_json;
@@ -289,7 +290,7 @@ async fn explain(backend: &Backend, params: &Params) -> ApiResult {
 async fn namespaces(backend: &Backend, params: &Params) -> ApiResult {
     params.reject_unknown(&[])?;
     let mut namespaces = backend.admin().status(v1::StatusRequest {}).await?.into_inner().namespaces;
-    namespaces.sort_by_key(|namespace| std::cmp::Reverse(namespace.rows));
+    namespaces.shared_sort_by_key(|namespace| std::cmp::Reverse(namespace.rows));
     let namespaces = namespaces.iter().map(|namespace| match namespace.indexes.as_slice() {
         [] => json!({"name": namespace.name, "entries": namespace.rows}),
         indexes => json!({"name": namespace.name, "entries": namespace.rows, "indexes": indexes}),

@@ -19,6 +19,7 @@ pub mod model;
 pub mod pattern;
 pub mod scope;
 mod severity;
+mod sort;
 pub mod units;
 pub mod varint;
 
@@ -40,3 +41,4 @@ pub use scope::{
     ScopeKind, WriteScope,
 };
 pub use severity::Severity;
+pub use sort::SharedSort;

@@ -6,6 +6,7 @@ use crate::{
     Amount, GIB, GPU_POOL, HOUR_MS, Kind, METADATA_POOL, MONTH_HOURS, Micros, PodGroup, Prices, Resource,
     RowKey,
 };
+use siltstone_core::SharedSort;
 use std::collections::BTreeMap;
 
 /// The pool under which stored bytes are reported.
@@ -42,7 +43,7 @@ fn grow(sum: &mut u128, more: u128) {
 /// Returns an hour's rows from the records of all processes, and the milliseconds of that hour for which
 /// cluster usage was recorded.
 pub(crate) fn allocate(hour_ms: i64, records: &mut [Record]) -> (Vec<(RowKey, Amount)>, u64) {
-    records.sort_by_key(|record| (record.start_ms, record.end_ms));
+    records.shared_sort_by_key(|record| (record.start_ms, record.end_ms));
     let (mut charges, mut recorded_until_ms, mut recorded_ms) = (Charges::default(), hour_ms, 0);
     for Record { start_ms, end_ms, prices, pool, own_pod, work, index_busy_ns, cluster } in &*records {
         let span_ms = end_ms.abs_diff(*start_ms);

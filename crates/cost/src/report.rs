@@ -3,6 +3,7 @@
 use crate::allocate::allocate;
 use crate::{DAY_MS, DayFile, HOUR_MS, Kind, Micros, Prices, floor};
 use serde::{Deserialize, Serialize};
+use siltstone_core::SharedSort;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
 
@@ -254,7 +255,7 @@ impl Report {
         let mut sums = BTreeMap::<String, Micros>::new();
         self.rows.iter().for_each(|(key, amount)| *sums.entry(name_of(key)).or_default() += amount.cost);
         let mut sums: Vec<_> = sums.into_iter().collect();
-        sums.sort_by_key(|(_, cost)| std::cmp::Reverse(*cost));
+        sums.shared_sort_by_key(|(_, cost)| std::cmp::Reverse(*cost));
         if sums.len() > SUMMARY_LINES_MAX {
             let rest = sums.drain(SUMMARY_LINES_MAX - 1..).map(|(_, cost)| cost).sum();
             sums.push(("(others)".to_owned(), rest));

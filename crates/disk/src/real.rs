@@ -4,6 +4,7 @@ use crate::{DirEntry, Disk, DiskFile, is_out_of_descriptors};
 use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
+use siltstone_core::SharedSort;
 use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -95,7 +96,7 @@ impl Disk for RealDisk {
                 Err(error) => return Err(error),
             }
         }
-        entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+        entries.shared_sort_by(|a, b| a.name.cmp(&b.name));
         Ok(entries)
     }
 

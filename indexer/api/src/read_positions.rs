@@ -1,7 +1,7 @@
 //! Read positions and producer state for importers. Each caller sees only its own.
 
 use super::status::status_of;
-use siltstone_core::{CommitIndex, Principal};
+use siltstone_core::{CommitIndex, Principal, SharedSort};
 use siltstone_format::manifest::{
     Manifest, ProducerKey, ProducerState, READ_POSITION_KEY_PREFIX, READ_POSITION_LEN_MAX,
     READ_POSITIONS_MAX, SEQUENCE_WINDOW, SettingRecord, StorageVersion, read_position_prefix,
@@ -38,7 +38,7 @@ pub(super) async fn get(
     let prefix = prefix_of(principal, &request.source)?;
     let manifest = newest(metadata).await?;
     let mut settings: Vec<&SettingRecord> = manifest.read_positions(&prefix).map(AsRef::as_ref).collect();
-    settings.sort_by_key(|setting| std::cmp::Reverse(setting.changed_at));
+    settings.shared_sort_by_key(|setting| std::cmp::Reverse(setting.changed_at));
     settings.truncate(RETURNED_POSITIONS_MAX);
     let wire_position = |setting: &SettingRecord| ReadPosition {
         file: setting.key[prefix.len()..].to_owned(),

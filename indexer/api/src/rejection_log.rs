@@ -7,7 +7,7 @@
 
 use axum::http::{HeaderMap, header};
 use parking_lot::Mutex;
-use siltstone_core::{AdministerScope, Clock, Principal, ReadScope};
+use siltstone_core::{AdministerScope, Clock, Principal, ReadScope, SharedSort};
 use siltstone_format::manifest::is_namespace_name;
 use siltstone_ingest::RejectedEntry;
 use siltstone_proto::v1::RefusedEntries;
@@ -178,7 +178,7 @@ impl RejectionLog {
 
 /// Adds up the rejections that several indexers have in common, and sorts them, newest first.
 pub(super) fn merged(mut all: Vec<RefusedEntries>) -> Vec<RefusedEntries> {
-    all.sort_by_key(|summary| Reverse(summary.last_at_ms));
+    all.shared_sort_by_key(|summary| Reverse(summary.last_at_ms));
     let mut positions = BTreeMap::new();
     let mut merged: Vec<RefusedEntries> = Vec::new();
     for summary in &all {

@@ -3,6 +3,7 @@
 use super::caller::{AuthenticatedCaller, status_of_auth};
 use super::status::status_of;
 use siltstone_access::AccessTarget;
+use siltstone_core::SharedSort;
 use siltstone_format::manifest::{
     DEFAULT_INDEX, IndexName, LimitLevel, LimitOwner, LimitPolicy, LimitTarget, Manifest, OWNED_INDEXES_MAX,
     WriteLimit,
@@ -27,7 +28,7 @@ impl WriteLimitCall<'_> {
     pub(super) async fn list(self) -> Result<v1::ListWriteLimitsResponse, Status> {
         let manifest = self.metadata.manifest();
         let mut limits: Vec<_> = manifest.write_limits().collect();
-        limits.sort_by(|(left, _), (right, _)| left.cmp(right));
+        limits.shared_sort_by(|(left, _), (right, _)| left.cmp(right));
         let names: BTreeSet<String> = limits
             .iter()
             .map(|(target, _)| target.namespace.clone())

@@ -4,17 +4,19 @@ use crate::balance::{BalancedChannel, Resolver, Servers, are_several, system_res
 use crate::dial::Dialler;
 use crate::error::ClientError;
 use crate::token::Token;
+use futures::future::BoxFuture;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::costs_client::CostsClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
+use siltstone_proto::v1::{WriteRequest, WriteResponse};
 use siltstone_tls::Authorities;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 
 /// Long enough for a loaded machine, short enough that a wrong address is noticed.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -142,6 +144,16 @@ impl Client {
     #[must_use]
     pub fn ingest(&self) -> IngestClient<AuthorizedChannel> {
         IngestClient::with_interceptor(self.channel.clone(), self.authorization.clone())
+    }
+
+    /// Sends a copy of the request. The future is boxed so that this crate, which is optimized for speed,
+    /// contains the encoder.
+    pub fn write(
+        &self,
+        request: &WriteRequest,
+    ) -> BoxFuture<'static, Result<Response<WriteResponse>, Status>> {
+        let (mut ingest, request) = (self.ingest(), request.clone());
+        Box::pin(async move { ingest.write(request).await })
     }
 
     /// Returns the client for cost reports and prices.

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use siltstone_core::{BatchId, ErrorKind, NamespaceId};
+use siltstone_core::{BatchId, ErrorKind, NamespaceId, SharedSort};
 use siltstone_format::batch::decode_slice;
 use siltstone_format::command::CommitBatch;
 use siltstone_format::manifest::CheckedRange;
@@ -89,7 +89,7 @@ impl SlicePusher {
                 .filter_map(|role| candidates(&self.cluster, role, namespace).into_iter().next()),
         );
         readers.retain(|reader| !self.cluster.is_me(reader));
-        readers.sort_unstable_by_key(|reader| reader.id);
+        readers.shared_sort_by_key(|reader| reader.id);
         readers.dedup();
         readers
     }

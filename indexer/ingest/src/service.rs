@@ -19,7 +19,7 @@ use crate::limits::LimitError;
 use crate::memory::WriteMemory;
 use crate::metrics::IngestMetrics;
 use rustc_hash::{FxHashMap, FxHashSet};
-use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId};
+use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId, SharedSort};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
 use siltstone_format::manifest::{
     Manifest, ProducerKey, Retention, SEQUENCE_WINDOW, StorageVersion, is_namespace_name,
@@ -310,7 +310,7 @@ impl Ingest {
         check_known()?;
         let (batches, known) = self.without_known_duplicates(batches);
         if batches.is_empty() {
-            rejections.sort_by_key(|rejection| rejection.index);
+            rejections.shared_sort_by_key(|rejection| rejection.index);
             return Ok(WriteReceipt {
                 token: known.as_ref().map(|known| known.token),
                 accepted: 0,
@@ -346,7 +346,7 @@ impl Ingest {
             };
             rejections.extend(part.positions.iter().map(rejection));
         }
-        rejections.sort_by_key(|rejection| rejection.index);
+        rejections.shared_sort_by_key(|rejection| rejection.index);
         parts.retain(|part| written.namespaces.contains(&part.namespace));
         let parts = parts.into_iter().map(|part| part.accepted).collect();
         Ok(WriteReceipt {

@@ -4,7 +4,7 @@
 //! The attribute [`CUT`] lists what was truncated. Excess attributes are moved into [`OVERFLOW`] as JSON
 //! text. Not handled here: the size limit of a whole message (`siltstone-api`).
 
-use siltstone_core::{Entry, Value};
+use siltstone_core::{Entry, SharedSort, Value};
 use std::fmt::Write;
 
 /// The maximum body size. An entry must fit into a client batch and a gRPC message (4 MiB by default), and
@@ -94,7 +94,7 @@ fn bytes_of((name, value): &(String, Value)) -> usize {
 /// `responseObject.spec.template.metadata.name`.
 fn take_overflow(attributes: &mut Vec<(String, Value)>) -> Vec<(String, Value)> {
     let mut places: Vec<usize> = (0..attributes.len()).collect();
-    places.sort_by_key(|place| attributes[*place].0.bytes().filter(|byte| *byte == b'.').count());
+    places.shared_sort_by_key(|place| attributes[*place].0.bytes().filter(|byte| *byte == b'.').count());
     let (mut count, mut bytes) = (0, 0);
     let mut stays = vec![false; attributes.len()];
     for place in places {

@@ -3,7 +3,7 @@
 
 use super::draft::invalid;
 use super::parts;
-use siltstone_core::{ChunkId, ObjectId};
+use siltstone_core::{ChunkId, ObjectId, SharedSort};
 use siltstone_format::{
     command::{CommitMerge, NamespaceMerge, Rejection, Reply},
     manifest::{Manifest, ManifestTotals, NamespaceManifest, PackChunk, PackRecord, SegmentRecord},
@@ -44,7 +44,7 @@ fn replace_packs(
     }
     let sorted = |chunks: &mut dyn Iterator<Item = PackChunk>| {
         let mut chunks: Vec<_> = chunks.collect();
-        chunks.sort_unstable_by_key(|chunk| chunk.chunk);
+        chunks.shared_sort_by_key(|chunk| chunk.chunk);
         chunks
     };
     let before = sorted(&mut gone.iter().flat_map(|pack| pack.chunks.iter()));

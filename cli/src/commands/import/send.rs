@@ -402,10 +402,7 @@ async fn deliver(
     pacer: &RequestPacer,
     request: WriteRequest,
 ) -> Result<WriteResponse, Failure> {
-    let call = || {
-        let (mut ingest, request) = (client.ingest(), request.clone());
-        async move { ingest.write(request).await }
-    };
+    let call = || client.write(&request);
     let mut over_quota_since = None;
     let outcome = loop {
         pacer.turn().await;

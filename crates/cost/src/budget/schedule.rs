@@ -8,6 +8,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use serde::{Deserialize, Serialize};
+use siltstone_core::SharedSort;
 use std::ops::Range;
 
 /// Two for each day of the week.
@@ -105,7 +106,7 @@ impl Schedule {
             }));
         }
         spans.retain(|span| span.end > now_ms);
-        spans.sort_by_key(|span| span.start);
+        spans.shared_sort_by_key(|span| span.start);
         let joined = spans.into_iter().reduce(|first, next| {
             if next.start <= first.end { first.start..first.end.max(next.end) } else { first }
         });

@@ -19,7 +19,7 @@ use crate::manifest::{
 };
 use crate::vectors::DIMENSION_MAX;
 use siltstone_core::{
-    BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, SegmentId,
+    BatchId, CHUNK_ROWS_MAX, ChunkId, CommitIndex, Epoch, NamespaceId, ObjectId, SegmentId, SharedSort,
     address::CHUNK_ID_MAX,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,7 +48,7 @@ pub fn assemble<'a>(
     }
     // Load the records that namespaces reference first. Decode one shard at a time, because decoding all
     // together fragments the heap.
-    checked.sort_by_key(|(reference, _)| {
+    checked.shared_sort_by_key(|(reference, _)| {
         !matches!(reference.content, ShardContent::Batches | ShardContent::Objects | ShardContent::Models)
     });
     let mut described = BTreeMap::new();

@@ -13,7 +13,7 @@ use crate::manifest::{
     BatchState, DeleteRequest, IdBlocks, IndexCatalog, Manifest, ModelRecord, NamespaceManifest, ObjectState,
     RecentRequest, RetiredBatch, RetiredBatches, RowChanges, SettingRecord,
 };
-use siltstone_core::NamespaceId;
+use siltstone_core::{NamespaceId, SharedSort};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -112,8 +112,8 @@ fn encode_shards(
     }
     references.extend(described);
     shards.extend(directories);
-    references.sort_by_key(|reference| reference.content);
-    shards.sort_by_key(|shard| shard.reference.content);
+    references.shared_sort_by_key(|reference| reference.content);
+    shards.shared_sort_by_key(|shard| shard.reference.content);
     let stored = StoredRoot {
         storage_version: manifest.storage_version,
         incarnation: manifest.incarnation,

@@ -24,6 +24,7 @@ use crate::reader::{LineReader, ReadItem};
 use crate::source::{ImportSource, LineSourceParts};
 use crate::splitter::Splitter;
 use content::{ContentAt, LogOrigin, begin_of};
+use siltstone_core::SharedSort;
 use siltstone_format::manifest::{FileFingerprint, ReadPosition};
 use std::cmp::Reverse;
 use std::io::{self, Cursor, Read};
@@ -234,7 +235,7 @@ impl LogSource {
             (0..known.len()).filter(|&index| fits(&known[index].0, &self.sample, &self.date)).collect();
         // Files with the same head are distinguished by the bytes before the position, so the furthest
         // matching position wins.
-        fitting.sort_by_key(|&index| {
+        fitting.shared_sort_by_key(|&index| {
             Reverse(known[index].1.read_to.map_or(known[index].0.offset, |(offset, _)| offset))
         });
         for &index in &fitting {

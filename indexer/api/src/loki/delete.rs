@@ -11,7 +11,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Value, json};
 use siltstone_access::AccessTarget;
-use siltstone_core::ErrorKind;
+use siltstone_core::{ErrorKind, SharedSort};
 use siltstone_logql::{Selector, TextTest};
 use siltstone_search::native::DeleteStatus;
 use std::collections::BTreeSet;
@@ -41,7 +41,7 @@ pub(super) async fn create(State(loki): State<Loki>, call: LokiRequest) -> Resul
     // Start with the namespaces that the caller may not delete in, so that the request fails before it
     // deletes anything.
     let mut namespaces = Vec::from_iter(namespaces);
-    namespaces.sort_by_key(|name| scope.may_delete(name));
+    namespaces.shared_sort_by_key(|name| scope.may_delete(name));
     let (mut ids, mut entries) = (Vec::new(), 0);
     for namespace in &namespaces {
         let outcome = loki
@@ -69,7 +69,7 @@ pub(super) async fn list(State(loki): State<Loki>, call: LokiRequest) -> LokiRes
         are_namespaces &= exists && (administers.may_administer(tenant) || may_delete.may_delete(tenant));
     }
     deletes.retain(|delete| !are_namespaces || tenants.contains(&delete.namespace));
-    deletes.sort_by_key(|delete| delete.requested_at_ms);
+    deletes.shared_sort_by_key(|delete| delete.requested_at_ms);
     Ok(Json(deletes.iter().map(json_of).collect()))
 }
 

@@ -5,6 +5,7 @@ use super::error::LokiError;
 use super::shape::{QueryData, SuccessEnvelope, query_response};
 use super::{Loki, LokiResult};
 use axum::extract::State;
+use siltstone_core::SharedSort;
 use siltstone_logql::{Direction, Labels, Matcher, MetricResult, Query, Selector, Series, TextTest, parse};
 use siltstone_search::logql::{LogQlOptions, LogQlResult};
 use std::cmp::Reverse;
@@ -82,7 +83,7 @@ pub(super) async fn total(
         request.series_of(&labels).into_iter().for_each(|labels| *sums.entry(labels).or_default() += bytes);
     }
     let mut volumes: Vec<_> = sums.into_iter().collect();
-    volumes.sort_by_key(|(_, bytes)| Reverse(*bytes));
+    volumes.shared_sort_by_key(|(_, bytes)| Reverse(*bytes));
     volumes.truncate(request.limit);
     Ok(query_response(QueryData::of_volumes(volumes, end_ns, begun.elapsed()), &engine))
 }

@@ -7,6 +7,7 @@
 
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// The most deferred requests of one queue, and of one namespace in it.
 const QUEUE_REQUESTS_MAX: usize = 800;
@@ -15,8 +16,19 @@ const NAMESPACE_REQUESTS_MAX: usize = 600;
 /// The most deferred namespaces in all requests, which bounds the memory.
 const RECORDS_MAX: usize = 1 << 16;
 
-/// A request that is not retried for this long is forgotten. The longest suggested delay is 30 s.
+/// The longest delay that is suggested to a sender.
+const DELAY_MAX: Duration = Duration::from_secs(30);
+
+/// A request that is not retried for this long is forgotten.
 const KEPT_MS: i64 = 5 * 60_000;
+
+/// Returns the delay for one of `waiting` requests. Only one of them passes after `first`, so their retries
+/// are spread out by their digests.
+pub(crate) fn retry_delay(first: Duration, waiting: usize, digest: u128) -> Duration {
+    let first = first.min(DELAY_MAX);
+    let last = first.saturating_mul(waiting as u32).clamp(first, DELAY_MAX);
+    first + (last - first).mul_f64(f64::from(digest as u16) / f64::from(u16::MAX))
+}
 
 /// Identifies a request across its retries.
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +109,18 @@ impl DeferredRequests {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn retries_of_a_long_backlog_are_spread_evenly() {
+        let second = Duration::from_secs(1);
+        let mut retries = [0; 31];
+        for digest in (0..65_535).step_by(113) {
+            retries[retry_delay(second, 580, digest).as_secs() as usize] += 1;
+        }
+        assert!(retries[1..30].iter().all(|count| (19..=21).contains(count)), "{retries:?}");
+        assert_eq!(retry_delay(second, 1, 40_000), second);
+        assert_eq!(retry_delay(100 * second, 2, 40_000), DELAY_MAX);
+    }
 
     #[test]
     fn queue_and_namespace_have_bounded_deferred_requests() {

@@ -30,14 +30,14 @@ use crate::decoded_size::{self, OTLP_EXPORT};
 use crate::meter::{BodyMemory, reserve_decoded};
 use axum::http::HeaderMap;
 use bytes::Bytes;
-use deferred::DeferredRequests;
+use deferred::{DeferredRequests, retry_delay};
 use failure::Encoding;
 use map::arrivals_of;
 use opentelemetry_proto::tonic::collector::logs::v1::{
     ExportLogsPartialSuccess, ExportLogsServiceRequest, ExportLogsServiceResponse,
 };
 use siltstone_access::{AccessTarget, AuthError, Authenticator};
-use siltstone_core::Principal;
+use siltstone_core::{Principal, SharedSort};
 use siltstone_ingest::{
     IncomingEntry, Ingest, LimitError, RejectReason, RejectedEntry, WriteMemory, WriteOptions, WriteReceipt,
 };
@@ -49,9 +49,6 @@ use std::time::Duration;
 /// The maximum number of reasons in a response, each with an example. The count of rejected records is always
 /// exact.
 const REASONS_MAX: usize = 5;
-
-/// The longest delay for a deferred request.
-const DEFER_MAX: Duration = Duration::from_secs(30);
 
 /// The state shared by the handlers of OTLP, Loki's push and `_bulk`.
 #[derive(Clone)]
@@ -186,11 +183,8 @@ impl OtlpReceiver {
                 (receipt.rejections.extract_if(.., |rejected| rejected.reason.limit().is_some()).collect(), 1)
             }
         };
-        // Only one of the waiting requests passes when the delay ends, so their retries are spread out.
-        let first = retried.first()?.reason.limit()?.retry_after().min(DEFER_MAX);
-        let last = first.saturating_mul(waiting as u32).clamp(first, DEFER_MAX);
-        let share = f64::from(queued.map_or(0, |request| request.digest as u16)) / f64::from(u16::MAX);
-        Some((retried, first + (last - first).mul_f64(share)))
+        let first = retried.first()?.reason.limit()?.retry_after();
+        Some((retried, retry_delay(first, waiting, queued.map_or(0, |request| request.digest))))
     }
 
     /// Records a failed request that its sender will not retry.
@@ -240,7 +234,7 @@ pub(super) fn reasons_of(rejections: &[RejectedEntry]) -> String {
         reasons.entry(rejection.reason.code()).or_insert_with(|| (0, rejection.reason.to_string())).0 += 1;
     }
     let mut reasons: Vec<_> = reasons.into_iter().collect();
-    reasons.sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
+    reasons.shared_sort_by_key(|(_, (count, _))| std::cmp::Reverse(*count));
     let parts: Vec<_> = reasons
         .iter()
         .take(REASONS_MAX)

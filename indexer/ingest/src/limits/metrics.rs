@@ -4,6 +4,7 @@ use parking_lot::Mutex;
 use prometheus::core::Collector;
 use prometheus::{CounterVec, GaugeVec, IntCounter, IntCounterVec, Opts};
 use rustc_hash::FxHashSet;
+use siltstone_core::SharedSort;
 use siltstone_format::manifest::{LimitLevel, LimitTarget, Manifest};
 use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::PREFIX;
@@ -106,7 +107,7 @@ fn quota_ratios(manifest: &Manifest, hides_names: bool) -> GaugeVec {
             );
         }
     }
-    ratios.sort_by(|(_, left), (_, right)| right.total_cmp(left));
+    ratios.shared_sort_by(|(_, left), (_, right)| right.total_cmp(left));
     if hides_names {
         ratios = ratios.first().map(|(_, ratio)| (OTHER_TARGETS, *ratio)).into_iter().collect();
     }

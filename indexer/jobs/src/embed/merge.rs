@@ -3,6 +3,7 @@
 //! A merge at least triples the size of each input, so a pattern is rewritten a logarithmic number of times.
 //! A set that needs more than a third of the memory limit is never rewritten.
 
+use siltstone_core::SharedSort;
 use siltstone_format::manifest::VectorSetRecord;
 use std::sync::Arc;
 
@@ -24,7 +25,7 @@ pub(super) fn plan(
     sets_min: usize,
     bytes_max: u64,
 ) -> Vec<Arc<VectorSetRecord>> {
-    sets.sort_by_key(|set| (memory_bytes(set), set.id));
+    sets.shared_sort_by_key(|set| (memory_bytes(set), set.id));
     sets.truncate(merge_count(sets.iter().map(|set| memory_bytes(set)), sets_min, bytes_max));
     sets
 }

@@ -18,7 +18,7 @@ use crate::job::JobSession;
 use crate::metrics::JobMetrics;
 use futures::{StreamExt, TryStreamExt, stream};
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{ErrorKind, ModelId, NamespaceId, VectorSetId};
+use siltstone_core::{ErrorKind, ModelId, NamespaceId, SharedSort, VectorSetId};
 use siltstone_embedder::{Embedder, StaticModel, TextFactorizer};
 use siltstone_format::command::NamespaceVectorChange;
 use siltstone_format::container::SectionKind;
@@ -317,7 +317,7 @@ impl EmbedJob {
         self.models.retain(|model| manifest.models.contains_key(model));
         // The serving model goes first because queries wait for it.
         let mut models: Vec<_> = manifest.models.values().collect();
-        models.sort_by_key(|model| model.state != ModelState::Serving);
+        models.shared_sort_by_key(|model| model.state != ModelState::Serving);
         let deadline = Instant::now() + Duration::from_millis(self.config.commit_ms_max);
         let check = CheckBudget { spent: Duration::ZERO, limit: check_time_max };
         let mut round = Round {

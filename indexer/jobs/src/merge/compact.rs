@@ -7,7 +7,7 @@
 use super::{MergeConfig, MergePlan};
 use crate::rewrite::runs;
 use rustc_hash::{FxHashMap, FxHashSet};
-use siltstone_core::{NamespaceId, ObjectId};
+use siltstone_core::{NamespaceId, ObjectId, SharedSort};
 use siltstone_format::manifest::Manifest;
 use siltstone_runtime::sealing::definition_version;
 use std::collections::BTreeMap;
@@ -49,8 +49,8 @@ pub(super) fn plan_compaction(
             .filter(|segment| objects.contains(&segment.object))
             .cloned()
             .collect();
-        packs.sort_by_key(|pack| pack.chunks.iter().next().map(|chunk| chunk.chunk));
-        segments.sort_by_key(|segment| segment.chunks.iter().next());
+        packs.shared_sort_by_key(|pack| pack.chunks.iter().next().map(|chunk| chunk.chunk));
+        segments.shared_sort_by_key(|segment| segment.chunks.iter().next());
         let packs = runs(packs, |pack| pack.range.len.into(), config.pack_bytes_max.saturating_mul(fan_in));
         let segments = runs(
             segments,
@@ -107,7 +107,7 @@ fn choose_objects(
         return FxHashSet::default();
     }
     objects.retain(|(_, bytes, garbage, (_, parts))| *parts > 0 && garbage * GARBAGE_SHARE > *bytes);
-    objects.sort_unstable_by_key(|(id, bytes, garbage, _)| ((bytes - garbage) * 1024 / bytes, *id));
+    objects.shared_sort_by_key(|(id, bytes, garbage, _)| ((bytes - garbage) * 1024 / bytes, *id));
     // The output is in memory until it is uploaded, like that of the largest merge of packs.
     let (mut bytes, mut parts, bytes_max) =
         (0, 0, config.pack_bytes_max.saturating_mul(config.fan_in as u64));

@@ -9,7 +9,7 @@ use crate::rewrite::{Rewriter, Step, chunks_of};
 use crate::seal::SealError;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
-use siltstone_core::SegmentId;
+use siltstone_core::{SegmentId, SharedSort};
 use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord, StorageVersion};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
@@ -54,7 +54,7 @@ impl<'m> RebuildPlan<'m> {
             .filter(is_like)
             .filter(|segment| !is_left_out(segment.id))
             .collect();
-        others.sort_unstable_by_key(|segment| Reverse(segment.id));
+        others.shared_sort_by_key(|segment| Reverse(segment.id));
         for segment in others {
             chunks += segment.chunks.len();
             if chunks > chunks_max {

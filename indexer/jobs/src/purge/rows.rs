@@ -2,7 +2,7 @@
 
 use super::{PurgeConfig, PurgeError, Purger};
 use crate::rewrite::Step;
-use siltstone_core::{ChunkId, NamespaceId, PackId};
+use siltstone_core::{ChunkId, NamespaceId, PackId, SharedSort};
 use siltstone_format::command::DELETE_CHUNKS_MAX;
 use siltstone_format::manifest::{ChunkList, DeletedRows, NamespaceManifest, PackRecord, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
@@ -38,7 +38,7 @@ impl PurgePlan {
             .values()
             .flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack)));
         let mut places: Vec<_> = places.filter(|(chunk, _)| deleted.of_chunk(*chunk).is_some()).collect();
-        places.sort_by_key(|(chunk, _)| *chunk != first);
+        places.shared_sort_by_key(|(chunk, _)| *chunk != first);
         let (mut packs, mut bytes, mut chunks) = (BTreeMap::new(), 0, Vec::new());
         for (chunk, pack) in places.into_iter().take(DELETE_CHUNKS_MAX) {
             if !packs.contains_key(&pack.id)

@@ -1,7 +1,7 @@
 //! Turns the steps of a rewrite into outputs that each fit the memory grant. Pure functions.
 
 use rustc_hash::FxHashSet;
-use siltstone_core::{ChunkId, NamespaceId, ObjectId};
+use siltstone_core::{ChunkId, NamespaceId, ObjectId, SharedSort};
 use siltstone_format::command::NamespaceMerge;
 use siltstone_format::manifest::{
     ByteRange, Manifest, NamespaceManifest, PackChunk, PackRecord, SegmentRecord,
@@ -154,7 +154,7 @@ impl RewritePlan {
         }
         // A builder's memory is released before its output is copied.
         plan.memory_bytes = plan.memory_bytes.max(plan.memory_bytes / COPIES + builder_bytes);
-        plan.outputs.sort_by_key(|(_, output)| output.copied().map(|(object, _)| object));
+        plan.outputs.shared_sort_by_key(|(_, output)| output.copied().map(|(object, _)| object));
         for (object, range) in plan.outputs.iter().filter_map(|(_, output)| output.copied()) {
             let span = plan.copied.entry(object).or_insert(range.offset..range.end());
             *span = span.start.min(range.offset)..span.end.max(range.end());
@@ -171,7 +171,7 @@ fn sides(
     split_ns: Option<i64>,
 ) -> impl Iterator<Item = Vec<PlacedChunk>> + use<> {
     chunks.retain(|(chunk, _)| !emptied.contains(&chunk.chunk));
-    chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
+    chunks.shared_sort_by_key(|(chunk, _)| chunk.chunk);
     let (old, young): (Vec<_>, Vec<_>) = chunks
         .into_iter()
         .partition(|(chunk, _)| split_ns.is_some_and(|split_ns| chunk.timestamp_max_ns < split_ns));
@@ -191,7 +191,7 @@ pub(crate) fn chunks_of<'a>(
         segments.into_iter().flat_map(|segment| segment.chunks.iter()).collect();
     let mut chunks: Vec<_> =
         placed(namespace.packs.values()).filter(|(chunk, _)| covered.contains(&chunk.chunk)).collect();
-    chunks.sort_unstable_by_key(|(chunk, _)| chunk.chunk);
+    chunks.shared_sort_by_key(|(chunk, _)| chunk.chunk);
     chunks
 }
 

@@ -5,7 +5,7 @@
 //! logarithmic number of times, and a namespace has few indexes. Fewer, larger indexes need less effort for
 //! the same recall.
 
-use siltstone_core::{ChunkId, VectorIndexId};
+use siltstone_core::{ChunkId, SharedSort, VectorIndexId};
 use siltstone_format::manifest::{
     Manifest, NamespaceManifest, PackRecord, StorageVersion, VectorFieldRecord, VectorIndexRecord,
     VectorIndexRole, VectorLayout, VectorVariant,
@@ -200,7 +200,7 @@ impl IndexPlan {
         if rows < rows_min && !(all && indexes.len() > 1) {
             return None;
         }
-        indexes.sort_by_key(|index| (index.vectors, index.id));
+        indexes.shared_sort_by_key(|index| (index.vectors, index.id));
         let mut replaced = Vec::new();
         for index in indexes {
             let vectors = u64::from(index.vectors);

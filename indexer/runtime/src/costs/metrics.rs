@@ -5,6 +5,7 @@ use super::{CostTracker, older_members, settings, stored_bytes};
 use crate::metrics::PREFIX;
 use prometheus::core::Collector;
 use prometheus::{GaugeVec, Opts};
+use siltstone_core::SharedSort;
 use siltstone_cost::{GIB, GPU_POOL, MONTH_HOURS};
 use siltstone_metrics::MetricFamily;
 
@@ -36,7 +37,7 @@ impl CostTracker {
         let storage =
             gauges("storage_dollars_per_hour", "Hourly cost of stored data.", &["log_namespace", "team"]);
         let mut stored = if is_first { stored_bytes(&manifest) } else { Vec::new() };
-        stored.sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+        stored.shared_sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
         for (rank, (namespace, bytes)) in stored.into_iter().enumerate() {
             let namespace = if rank < self.0.usage.metric_namespaces_max() { namespace } else { "" };
             let dollars = prices.storage_gib_month.dollars() * bytes as f64 / (GIB * MONTH_HOURS) as f64;

@@ -5,6 +5,7 @@ use super::{LimitError, NamespaceUsage, Resource, UsageTracker};
 use crate::metrics::PREFIX;
 use prometheus::core::Collector;
 use prometheus::{CounterVec, Opts};
+use siltstone_core::SharedSort;
 use siltstone_metrics::{MetricFamilies, MetricFamily};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +88,7 @@ fn busiest(accounts: &[NamespaceUsage], count: usize) -> BTreeSet<&str> {
         *cpu_ns.entry(&account.namespace).or_default() += u128::from(account.cost[Resource::CpuNs]);
     }
     let mut ranked: Vec<_> = cpu_ns.into_iter().collect();
-    ranked.sort_by_key(|(_, cpu_ns)| Reverse(*cpu_ns));
+    ranked.shared_sort_by_key(|(_, cpu_ns)| Reverse(*cpu_ns));
     ranked.into_iter().take(count).map(|(name, _)| name).collect()
 }
 

@@ -4,6 +4,7 @@ use super::evidence::{Finding, having};
 use super::shares::{STRONG, Share};
 use super::steps::SteppedSample;
 use rustc_hash::{FxHashMap, FxHashSet};
+use siltstone_core::SharedSort;
 use siltstone_query::Field;
 use std::collections::BTreeMap;
 
@@ -65,6 +66,6 @@ pub(super) fn distinguishing_values(sample: &SteppedSample, finding: &Finding) -
         ))
     });
     let mut values: Vec<_> = values.collect();
-    values.sort_by(|left, right| right.0.total_cmp(&left.0));
+    values.shared_sort_by(|left, right| right.0.total_cmp(&left.0));
     values.into_iter().map(|(_, value)| value).collect()
 }

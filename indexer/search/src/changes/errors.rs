@@ -8,6 +8,7 @@ use super::periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
 use super::shares::{EARLY_PARTS, Rise, Shares};
 use super::steps::SteppedSample;
 use super::variants::GroupTemplate;
+use siltstone_core::SharedSort;
 use siltstone_core::pattern::PatternHash;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -73,7 +74,7 @@ pub(crate) fn risen_errors(
             group.series[rise.parts.start.max(BASELINE_PARTS)..rise.parts.end].iter().sum::<u64>()
         };
         members.retain(|group| in_window(group) > 0);
-        members.sort_by_key(|group| Reverse(in_window(group)));
+        members.shared_sort_by_key(|group| Reverse(in_window(group)));
         let Some(first) = members.first() else { return };
         let template =
             |group: &ErrorGroup<'_>| GroupTemplate::of(group.patterns.iter().map(|(_, bytes)| *bytes));

@@ -9,6 +9,7 @@ use super::sample::{NumberSource, NumberUnit};
 use super::shares::{Rise, Shares};
 use super::steps::SteppedSample;
 use rustc_hash::FxHashMap;
+use siltstone_core::SharedSort;
 use siltstone_query::{Expr, Field, Number, Predicate, QuantityRange};
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -70,7 +71,7 @@ impl Shift {
             .copied()
             .filter(|(line, value)| is_bad(*value) && rise.parts.contains(&part(line)))
             .collect();
-        bad.sort_by(|left, right| right.1.total_cmp(&left.1));
+        bad.shared_sort_by(|left, right| right.1.total_cmp(&left.1));
         let median = bad.get(bad.len() / 2)?.1;
         // Latencies have heavy tails, in which a value that is r times larger is about r times rarer. That
         // makes a few huge delays significant.

@@ -9,6 +9,7 @@ use super::shares::{STRONG, SURPRISE_MIN};
 use super::shifts::number_findings;
 use super::steps::SteppedSample;
 use rustc_hash::FxHashMap;
+use siltstone_core::SharedSort;
 use std::collections::BTreeMap;
 
 const SUSPECTS_MAX: usize = 10;
@@ -192,7 +193,7 @@ pub(crate) fn diagnose(
 ) -> Diagnosis {
     let mut findings: Vec<_> =
         errors.into_iter().chain(number_findings(sample)).chain(request_findings(sample)).collect();
-    findings.sort_by(|left, right| {
+    findings.shared_sort_by(|left, right| {
         let [left_key, right_key] = [left, right]
             .map(|Finding { evidence, .. }| (&evidence.workload, &evidence.message, &evidence.query));
         right.strength.total_cmp(&left.strength).then(left_key.cmp(&right_key))
@@ -218,7 +219,9 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
             workloads.entry(partner).or_default().push((finding.strength * PARTNER_WEIGHT, finding))
         });
     }
-    workloads.values_mut().for_each(|findings| findings.sort_by(|left, right| right.0.total_cmp(&left.0)));
+    workloads
+        .values_mut()
+        .for_each(|findings| findings.shared_sort_by(|left, right| right.0.total_cmp(&left.0)));
     let without_warnings = |findings: &Vec<(f64, &Finding)>| {
         total(findings.iter().filter(|(_, found)| !found.is_warning).map(|found| found.0))
     };
@@ -234,11 +237,11 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
             rollout_before(rollouts, candidate.workload, candidate.onset()).map_or(1.0, |_| ROLLOUT_WEIGHT);
     }
     candidates.retain(|candidate| candidate.score >= STRONG);
-    candidates.sort_by(|left, right| right.score.total_cmp(&left.score));
+    candidates.shared_sort_by(|left, right| right.score.total_cmp(&left.score));
     candidates.truncate(CANDIDATES_MAX);
     let mut suspects: Vec<_> =
         candidates.iter().map(|candidate| candidate.to_suspect(sample, &candidates, rollouts)).collect();
-    suspects.sort_by(|left, right| right.score.total_cmp(&left.score));
+    suspects.shared_sort_by(|left, right| right.score.total_cmp(&left.score));
     // A release can break its callers without any symptom of its own.
     let (began_ns, bucket_ns) = (
         suspects.first().map(|first| first.at_ns),

@@ -3,6 +3,7 @@
 
 use crate::changes::words::{MANY_VALUES_MIN, VALUES_MIN, Word, words};
 use rustc_hash::FxHashMap;
+use siltstone_core::SharedSort;
 use siltstone_core::pattern::{PatternPiece, SLOT_BYTE, pieces};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -195,7 +196,7 @@ impl GroupTemplate {
         });
         let mut phrases: Vec<&str> =
             phrases.filter(|phrase| phrase.chars().any(char::is_alphabetic)).collect();
-        phrases.sort_by_key(|phrase| std::cmp::Reverse(phrase.len()));
+        phrases.shared_sort_by_key(|phrase| std::cmp::Reverse(phrase.len()));
         phrases
     }
 }

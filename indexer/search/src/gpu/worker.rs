@@ -4,7 +4,7 @@
 use super::GpuBatcher;
 use super::message::ScanRequest;
 use bytes::Bytes;
-use siltstone_core::ErrorKind;
+use siltstone_core::{ErrorKind, SharedSort};
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::Runtime;
 use siltstone_runtime::cluster::{Cluster, PeerError, PeerMethod, decode, encode};
@@ -74,7 +74,7 @@ impl GpuWorker {
             .flat_map(|of| of.vector_indexes.values().map(move |record| (of, record)))
             .collect();
         records.retain(|(_, record)| record.role.declared().is_none());
-        records.sort_by_key(|(_, record)| std::cmp::Reverse(record.vectors));
+        records.shared_sort_by_key(|(_, record)| std::cmp::Reverse(record.vectors));
         for (namespace, record) in records {
             let held = self.indexes.held();
             if held.bytes < held.bytes_max / 2 && cluster.is_first(Role::Gpu, record.id.0) {

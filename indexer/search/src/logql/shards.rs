@@ -12,6 +12,7 @@ use crate::gpu::GpuPool;
 use crate::plan::logql::labels::StreamInterner;
 use crate::plan::rank::ByTime;
 use crate::query::{self, EntryVectorQuery, Hit, QueryError, RowFilter, VectorSource};
+use siltstone_core::SharedSort;
 use siltstone_logql::{Direction, LogLine, LogQuery, Matcher};
 use siltstone_query::{Expr, Field, Literal, Number, Predicate, TimeRange};
 use siltstone_segment::TimeOrder;
@@ -106,7 +107,7 @@ impl LogQlContext {
                 self.ranked_lines(&query.rest, &self.nearest(&example, &shards, CANDIDATES_MAX)?, limit)?;
         }
         // Clients expect the lines of a stream in time order.
-        lines.sort_by_key(|line| line.timestamp_ns);
+        lines.shared_sort_by_key(|line| line.timestamp_ns);
         if direction == Direction::Backward {
             lines.reverse();
         }

@@ -8,8 +8,8 @@ use super::shards::is_shard;
 use super::{LogPattern, LogQlError, LogStats};
 use crate::plan::logql::labels::LEVEL;
 use crate::query;
-use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
+use siltstone_core::{CHUNK_ROWS_MAX, SharedSort};
 use siltstone_logql::{Labels, PushdownFilters, Selector, Steps};
 use siltstone_query::{Expr, TimeRange};
 use std::cmp::Reverse;
@@ -127,7 +127,7 @@ impl LogQlContext {
         }
         let mut ranked: Vec<(u64, PatternHash)> =
             totals.into_iter().map(|(pattern, count)| (count, pattern)).collect();
-        ranked.sort_by_key(|(count, _)| Reverse(*count));
+        ranked.shared_sort_by_key(|(count, _)| Reverse(*count));
         ranked.truncate(STORED_PATTERNS_MAX);
         if ranked.is_empty() {
             return Ok(Vec::new());
@@ -144,7 +144,7 @@ impl LogQlContext {
             patterns.push(pattern);
         }
         let mut ranked: Vec<_> = by_text.into_iter().collect();
-        ranked.sort_by_key(|(_, (count, _))| Reverse(*count));
+        ranked.shared_sort_by_key(|(_, (count, _))| Reverse(*count));
         ranked.truncate(PATTERNS_MAX);
 
         let ranks: BTreeMap<PatternHash, usize> = ranked

@@ -5,6 +5,7 @@ use super::LogQlError;
 use super::context::LogQlContext;
 use super::groups::{GroupBy, LabelGroupCounts};
 use crate::plan::logql::labels::NAMESPACE;
+use siltstone_core::SharedSort;
 use siltstone_logql::{Labels, Matcher, PushdownFilters, Selector, TextTest};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_segment::TimeOrder;
@@ -95,7 +96,7 @@ impl LogQlContext {
             *volumes.entry(labels).or_default() += (mean_bytes * size.entries as f64).round() as u64;
         }
         let mut volumes: Vec<(Labels, u64)> = volumes.into_iter().collect();
-        volumes.sort_by_key(|(_, bytes)| Reverse(*bytes));
+        volumes.shared_sort_by_key(|(_, bytes)| Reverse(*bytes));
         Ok(volumes)
     }
 
@@ -128,7 +129,7 @@ fn sample_reads(
     lines_max: usize,
 ) -> Vec<(Selector, TimeRange, usize)> {
     let mut largest: Vec<_> = sizes.iter().collect();
-    largest.sort_by_key(|(_, size)| Reverse(size.entries));
+    largest.shared_sort_by_key(|(_, size)| Reverse(size.entries));
     largest.truncate(lines_max / RUN_LINES);
     let runs = (lines_max / RUN_LINES / largest.len().max(1)).min(RUNS_MAX) as i128;
     let cut_ns = |run: i128| {

@@ -17,7 +17,7 @@ use crate::view::NamespaceView;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{Entry, Severity};
+use siltstone_core::{Entry, Severity, SharedSort};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{StoredColumn, TimeOrder};
@@ -108,14 +108,14 @@ pub(crate) fn changes(
             let (rows, ranked, risen) = ranked.inspect_err(|_| waiting.lock().clear())?;
             let (found, best, errors) = &mut *ranking.lock();
             errors.extend(risen);
-            errors.sort_by(|left: &RisenErrors, right| {
+            errors.shared_sort_by(|left: &RisenErrors, right| {
                 right.strength().total_cmp(&left.strength()).then(left.workload.cmp(&right.workload))
             });
             errors.truncate(ERRORS_MAX);
             found.rows_total += rows;
             found.changes_total += ranked.len() as u64;
             best.extend(ranked);
-            best.sort_by(|left: &RankedChangeGroup, right| {
+            best.shared_sort_by(|left: &RankedChangeGroup, right| {
                 right.0.total_cmp(&left.0).then(left.2.namespace.cmp(&right.2.namespace))
             });
             best.truncate(limit);
@@ -265,7 +265,7 @@ fn groups_of(
     let mut groups = Vec::new();
     for ((deployment, severity), mut patterns) in workloads {
         usage::check()?;
-        patterns.sort_unstable_by_key(|(hash, ..)| *hash);
+        patterns.shared_sort_by_key(|(hash, ..)| *hash);
         for members in group_variants(
             &patterns.iter().map(|(_, bytes, _)| &***bytes).collect::<Vec<_>>(),
             severity >= Severity::ERROR,

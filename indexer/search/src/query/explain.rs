@@ -6,6 +6,7 @@ use crate::plan::Plan;
 use crate::plan::schema::Explain;
 use crate::view::{LeafRef, NamespaceView};
 use rustc_hash::FxHashSet;
+use siltstone_core::SharedSort;
 use siltstone_query::Expr;
 use std::cmp::Reverse;
 use std::fmt::Write;
@@ -25,7 +26,7 @@ pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, Qu
             .filter(|leaf| range.overlaps(leaf.bounds_ns))
             .map(|leaf| (leaf.rows, key(view, leaf)))
             .collect();
-        leaves.sort_by_key(|(rows, _)| Reverse(*rows));
+        leaves.shared_sort_by_key(|(rows, _)| Reverse(*rows));
         leaves
     };
     let largest: FxHashSet<_> = views
@@ -36,7 +37,7 @@ pub fn explain(views: &[NamespaceView], filter: &RowFilter) -> Result<String, Qu
     let mut plans = execute_on(views, Plan { filter: filter.clone(), collector: Explain }, &|view, leaf| {
         largest.contains(&key(view, leaf))
     })?;
-    plans.sort_by(|left, right| right.1.cmp(&left.1).then_with(|| left.2.cmp(&right.2)));
+    plans.shared_sort_by(|left, right| right.1.cmp(&left.1).then_with(|| left.2.cmp(&right.2)));
 
     let mut text = String::new();
     let mut line = |line: String| writeln!(text, "{line}").expect("writing to a String cannot fail");

@@ -6,6 +6,7 @@ use crate::plan::Plan;
 use crate::plan::patterns::{PatternMessages, PatternTotal, PatternTotals};
 use crate::view::NamespaceView;
 use rustc_hash::{FxHashMap, FxHashSet};
+use siltstone_core::SharedSort;
 use siltstone_core::pattern::PatternHash;
 use siltstone_grouping::{VaryingWords, phrases};
 use siltstone_query::{Expr, ParseOptions};
@@ -142,7 +143,7 @@ impl GroupDescriber<'_> {
         if can_list && missing.len() + extra.len() >= members.len() {
             return Ok(None);
         }
-        extra.sort_unstable_by_key(|hash| (std::cmp::Reverse(rows(&found, hash)), *hash));
+        extra.shared_sort_by_key(|hash| (std::cmp::Reverse(rows(&found, hash)), *hash));
         missing.truncate(IDS_MAX);
         extra.truncate(IDS_MAX - missing.len());
         if !extra.is_empty() {

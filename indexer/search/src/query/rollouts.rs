@@ -7,6 +7,7 @@ use crate::changes::{
     BASELINE_PARTS, ComparisonPeriods, PodSeries, Rollout, VERSION_ATTRIBUTES, having, may_have_rollout,
 };
 use crate::view::NamespaceView;
+use siltstone_core::SharedSort;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_segment::{StoredColumn, TimeOrder};
 use std::collections::BTreeMap;
@@ -64,7 +65,7 @@ pub fn rollouts(views: &[NamespaceView], periods: &ComparisonPeriods) -> Result<
             }
         }
     }
-    found.rollouts.sort_by_key(|rollout| rollout.at_ns);
+    found.rollouts.shared_sort_by_key(|rollout| rollout.at_ns);
     Ok(found)
 }
 

@@ -5,6 +5,7 @@ use crate::remote::error::FollowError;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use siltstone_core::SharedSort;
 use siltstone_proto::metadata::MESSAGE_BYTES_MAX;
 use siltstone_proto::metadata::v1::group_client::GroupClient;
 use std::collections::BTreeMap;
@@ -121,7 +122,7 @@ impl MemberConnections {
         let mut order = self.config.addresses.clone();
         let first = state.random.random_range(0..order.len());
         order.rotate_left(first);
-        order.sort_by_key(|address| state.former_leader.as_ref() == Some(address));
+        order.shared_sort_by_key(|address| state.former_leader.as_ref() == Some(address));
         if let Some(leader) = state.leader.clone().filter(|_| lane == ConnectionKind::Calls) {
             order.retain(|address| *address != leader);
             order.insert(0, leader);

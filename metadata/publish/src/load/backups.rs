@@ -4,7 +4,7 @@
 use super::roots::{read_root, roots, shard_path};
 use super::{LoadError, NEWEST_TRIES, RootKey, read_checked};
 use crate::copy::is_copy;
-use siltstone_core::{CommitIndex, Epoch, Incarnation};
+use siltstone_core::{CommitIndex, Epoch, Incarnation, SharedSort};
 use siltstone_format::manifest::{BackupRoot, Manifest};
 use siltstone_format::snapshot::ShardContent;
 use siltstone_store::ObjectStore;
@@ -95,7 +95,7 @@ async fn backups_in_roots(store: &dyn ObjectStore, roots: &[RootKey]) -> Result<
         // own root lists them all.
         backups.extend(loaded.into_iter().filter(|backup| backup.incarnation == life));
     }
-    backups.sort_by_key(BackupInfo::root);
+    backups.shared_sort_by_key(BackupInfo::root);
     Ok(backups)
 }
 

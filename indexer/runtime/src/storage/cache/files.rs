@@ -9,6 +9,7 @@ use super::index::BlockIndex;
 use super::layout::{self, CacheFileName, allocated_bytes};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use siltstone_core::SharedSort;
 use siltstone_disk::{Disk, PageCacheReader};
 use std::io;
 use std::ops::Range;
@@ -109,7 +110,7 @@ impl BlockFiles {
                 None => {}
             }
         }
-        found.sort_unstable_by_key(|(number, _)| *number);
+        found.shared_sort_by_key(|(number, _)| *number);
         let (numbers, blocks): (Vec<_>, Vec<_>) = found.into_iter().unzip();
         let selected = select(&blocks);
         let mut state = self.state.lock();
