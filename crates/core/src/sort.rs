@@ -1,7 +1,7 @@
 //! Stable sorting for short or rarely sorted lists.
 //!
-//! The standard library compiles about 12 KB of code for each call of a sort with a closure. These methods
-//! share one instance, at the price of an allocation and an indirect call for each comparison.
+//! The standard library compiles about 12 KB of code for each call site of a sort with a closure. These
+//! methods share one instance. That costs two allocations per sort, and an indirect call per comparison.
 
 use std::cmp::Ordering;
 
@@ -18,9 +18,9 @@ pub trait SharedSort<T> {
 
 impl<T> SharedSort<T> for [T] {
     fn shared_sort_by(&mut self, mut compare: impl FnMut(&T, &T) -> Ordering) {
-        let others = sorting_swaps(self.len(), &mut |left, right| compare(&self[left], &self[right]));
-        for (position, other) in others.into_iter().enumerate() {
-            self.swap(position, other);
+        let targets = sorting_swaps(self.len(), &mut |left, right| compare(&self[left], &self[right]));
+        for (position, target) in targets.into_iter().enumerate() {
+            self.swap(position, target);
         }
     }
 }

@@ -87,11 +87,11 @@ impl WriteLoad {
             .clone()
             .try_acquire_many_owned(self.batch_bytes)
             .map(|room| (room, self.next_request(now_ns)));
-        let mut ingest = client.ingest();
+        let client = client.clone();
         async move {
             let (_room, request) =
                 request.map_err(|_| Status::resource_exhausted("too many write bytes in flight"))?;
-            let rejection = ingest.write(request).await?.into_inner().refusals.pop();
+            let rejection = client.write(&request).await?.into_inner().refusals.pop();
             rejection.map_or(Ok(()), |rejection| Err(Status::invalid_argument(rejection.message)))
         }
     }

@@ -22,8 +22,8 @@ const DELAY_MAX: Duration = Duration::from_secs(30);
 /// A request that is not retried for this long is forgotten.
 const KEPT_MS: i64 = 5 * 60_000;
 
-/// Returns the delay for one of `waiting` requests. Only one of them passes after `first`, so their retries
-/// are spread out by their digests.
+/// Returns the delay for one of `waiting` requests. The limit admits only one of them after `first`, so
+/// their retries are spread out by their digests.
 pub(crate) fn retry_delay(first: Duration, waiting: usize, digest: u128) -> Duration {
     let first = first.min(DELAY_MAX);
     let last = first.saturating_mul(waiting as u32).clamp(first, DELAY_MAX);
@@ -119,6 +119,7 @@ mod tests {
         }
         assert!(retries[1..30].iter().all(|count| (19..=21).contains(count)), "{retries:?}");
         assert_eq!(retry_delay(second, 1, 40_000), second);
+        assert_eq!(retry_delay(second, 5, 65_535), 5 * second);
         assert_eq!(retry_delay(100 * second, 2, 40_000), DELAY_MAX);
     }
 

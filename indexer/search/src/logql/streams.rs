@@ -127,7 +127,7 @@ impl LogQlContext {
         }
         let mut ranked: Vec<(u64, PatternHash)> =
             totals.into_iter().map(|(pattern, count)| (count, pattern)).collect();
-        ranked.shared_sort_by_key(|(count, _)| Reverse(*count));
+        ranked.sort_by_key(|(count, _)| Reverse(*count));
         ranked.truncate(STORED_PATTERNS_MAX);
         if ranked.is_empty() {
             return Ok(Vec::new());

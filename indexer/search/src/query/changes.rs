@@ -265,7 +265,7 @@ fn groups_of(
     let mut groups = Vec::new();
     for ((deployment, severity), mut patterns) in workloads {
         usage::check()?;
-        patterns.shared_sort_by_key(|(hash, ..)| *hash);
+        patterns.sort_unstable_by_key(|(hash, ..)| *hash);
         for members in group_variants(
             &patterns.iter().map(|(_, bytes, _)| &***bytes).collect::<Vec<_>>(),
             severity >= Severity::ERROR,

@@ -17,8 +17,8 @@ use crate::plan::patterns::{PatternTotal, PatternTotals, PatternsOfRows};
 use crate::plan::rank::{Statistics, TopK};
 use crate::view::{LeafRef, NamespaceView};
 use rustc_hash::{FxHashMap, FxHashSet};
+use siltstone_core::ModelId;
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{ModelId, SharedSort};
 use siltstone_format::vectors::QueryVector;
 use siltstone_query::Expr;
 use siltstone_runtime::read::VectorSet;
@@ -131,7 +131,7 @@ pub fn search_near(
         }
         best.extend(rows.into_iter().map(|(row, ranks)| (at, row, ranks)));
     }
-    best.shared_sort_by(|(_, left, _), (_, right, _)| left.best_first(right));
+    best.sort_unstable_by(|(_, left, _), (_, right, _)| left.best_first(right));
     best.truncate(limit);
     result.rows = best
         .into_iter()

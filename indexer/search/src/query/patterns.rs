@@ -14,7 +14,6 @@ use crate::plan::Plan;
 use crate::plan::patterns::{PatternDetails, PatternTexts, PatternTotals};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
-use siltstone_core::SharedSort;
 use siltstone_core::pattern::PatternHash;
 use siltstone_query::Expr;
 use siltstone_segment::PatternCount;
@@ -131,7 +130,7 @@ pub fn patterns(
             )
         })
         .collect();
-    groups.shared_sort_by(|(left, _), (right, _)| best_first(left, right));
+    groups.sort_unstable_by(|(left, _), (right, _)| best_first(left, right));
     groups.truncate(limit);
 
     let chosen = of_patterns(filter, groups.iter().flat_map(|(_, group)| group).copied());

@@ -7,7 +7,7 @@ use crate::plan::count::Probe;
 use crate::plan::rank::{ByTime, Statistics, TopK};
 use crate::plan::sort::Sort;
 use crate::view::NamespaceView;
-use siltstone_core::{Entry, EntryFlags, RowAddress, SharedSort};
+use siltstone_core::{Entry, EntryFlags, RowAddress};
 use siltstone_query::{EntryField, Expr, SortKey};
 use siltstone_segment::{Leaf, RowPosition, ScoringTerms, TimeOrder};
 
@@ -261,7 +261,7 @@ pub fn rows_of(view: &NamespaceView, leaf: &dyn Leaf, expr: &Expr) -> Result<Vec
         leaf.rows(expr).map_err(|source| QueryError::Source { namespace: view.name().to_owned(), source })?;
     let mut rows =
         matches.iter().map(|address| found_row(view, address, 0.0)).collect::<Result<Vec<_>, _>>()?;
-    rows.shared_sort_by_key(|row| (row.entry.timestamp_ns, row.address));
+    rows.sort_by_key(|row| (row.entry.timestamp_ns, row.address));
     Ok(rows)
 }
 

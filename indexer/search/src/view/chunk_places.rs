@@ -2,7 +2,7 @@
 //! built only after many lookups.
 
 use rustc_hash::FxHashMap;
-use siltstone_core::{ChunkId, SharedSort};
+use siltstone_core::ChunkId;
 use siltstone_format::manifest::{NamespaceManifest, PackRecord};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -27,7 +27,7 @@ impl ChunkPlaces {
                 .values()
                 .filter_map(|pack| Some((pack.chunks.iter().next()?.chunk, pack.clone())))
                 .collect();
-            packs.shared_sort_by_key(|(first, _)| *first);
+            packs.sort_unstable_by_key(|(first, _)| *first);
             packs
         });
         // The chunk ranges of packs seldom overlap, so the first pack that is tried usually has the chunk.
