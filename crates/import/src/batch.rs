@@ -4,7 +4,7 @@ use crate::kind::LineKind;
 use crate::limits::{REJECTION_DETAIL_BYTES_MAX, REJECTION_SAMPLES_MAX};
 use crate::log::{BatchEnd, RejectionCounts};
 use siltstone_core::Entry;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 /// A contiguous part of a source. Its boundaries depend only on the content.
@@ -33,6 +33,16 @@ pub struct Batch {
     pub end: BatchEnd,
     /// What follows the batch.
     pub behind: AfterBatch,
+}
+
+impl Batch {
+    /// Returns the namespaces of the entries.
+    #[must_use]
+    pub fn namespaces(&self) -> BTreeSet<&str> {
+        let mut namespaces = BTreeSet::new();
+        namespaces.extend(self.entries.iter().map(|entry| entry.namespace.as_str()));
+        namespaces
+    }
 }
 
 /// What follows a batch.

@@ -17,7 +17,7 @@ mod streams;
 pub(crate) use args::ImportArgs;
 pub(crate) use progress::ImportProgress;
 pub(crate) use retry::{ImportRetryPolicy, StopSignal};
-pub(crate) use send::{SendOptions, SourceResult, WriteTotals, send_source, wire_entry};
+pub(crate) use send::{SendOptions, SourceResult, WriteTotals, send_source};
 pub(crate) use shards::ImportCommand;
 
 use crate::args::ServerArgs;

@@ -113,11 +113,7 @@ impl PositionWriter {
         let mut is_new = false;
         for batch in batches {
             is_new |= self.ledger.read(batch);
-            for entry in &batch.entries {
-                if !self.namespaces.contains(&entry.namespace) {
-                    self.namespaces.insert(entry.namespace.clone());
-                }
-            }
+            self.namespaces.extend(batch.namespaces().into_iter().map(str::to_owned));
         }
         if is_new {
             self.write(client, retry_policy, self.ledger.encode()).await

@@ -6,10 +6,11 @@ use super::positions::{PositionWrite, PositionWriter};
 use super::retry::{ImportRetryPolicy, StopSignal};
 use crate::client::Client;
 use crate::failure::Failure;
+use siltstone_client::wire_entries;
+use siltstone_core::Entry;
 use siltstone_core::entry::SHARD_URI_ATTRIBUTE;
-use siltstone_core::{Entry, Value};
 use siltstone_import::{AfterBatch, Batch, ImportError, ImportSource, RejectionCounts, SourceSummary};
-use siltstone_proto::v1::{self, Attribute, LogEntry, WriteRequest, WriteResponse};
+use siltstone_proto::v1::{WriteRequest, WriteResponse};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -271,13 +272,10 @@ impl Sender<'_> {
 
     fn send(&mut self, batch: Batch, last: Option<u64>) {
         let sequence = batch.sequence;
-        let id_of =
-            |entry: &Entry| self.way.replaces_shards.then(|| shard_uri(entry)).flatten().unwrap_or_default();
-        let entries = batch
-            .entries
-            .into_iter()
-            .map(|entry| LogEntry { id: id_of(&entry), ..wire_entry(entry) })
-            .collect();
+        let replaced = batch.entries.iter().take_while(|_| self.way.replaces_shards);
+        let ids: Vec<_> = replaced.map(shard_uri).collect();
+        let mut entries = wire_entries(batch.entries);
+        entries.iter_mut().zip(ids).for_each(|(entry, id)| entry.id = id.unwrap_or_default());
         let request = WriteRequest {
             producer: self.producer.clone(),
             sequence,
@@ -428,35 +426,6 @@ async fn deliver(
             failure.message
         ))
     })
-}
-
-pub(crate) fn wire_entry(entry: Entry) -> LogEntry {
-    let attribute = |(name, value): (String, Value)| {
-        use v1::value::Kind;
-        let kind = match value {
-            Value::Str(text) => Kind::StringValue(text),
-            Value::Int(number) => Kind::IntValue(number),
-            Value::Float(number) => Kind::DoubleValue(number),
-            Value::Bool(truth) => Kind::BoolValue(truth),
-        };
-        Attribute { name, value: Some(v1::Value { kind: Some(kind) }) }
-    };
-    LogEntry {
-        namespace: entry.namespace,
-        deployment: entry.deployment,
-        pod: entry.pod,
-        container: entry.container,
-        timestamp_ns: entry.timestamp_ns,
-        severity_number: u32::from(entry.severity.number()),
-        body: entry.body.into(),
-        attributes: entry.attributes.into_iter().map(attribute).collect(),
-        vectors: entry
-            .vectors
-            .into_iter()
-            .map(|vector| v1::Vector { field: vector.field, values: vector.values })
-            .collect(),
-        id: String::new(),
-    }
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! The entries of a load test: the beginning of a file, sent repeatedly.
 
 use crate::client::Client;
-use crate::commands::import::wire_entry;
 use crate::failure::Failure;
+use siltstone_client::wire_entries;
 use siltstone_import::{ImportOptions, ImportSource, Input, VectorsFile};
 use siltstone_proto::v1::{LogEntry, WriteRequest};
 use std::path::{Path, PathBuf};
@@ -62,7 +62,7 @@ impl WriteLoad {
                 .map(|vector| size_of_val(vector.values.as_slice()))
                 .sum();
             bytes += read.bytes_read + (read.entries.len() * size_of::<LogEntry>() + vector_bytes) as u64;
-            entries.extend(read.entries.into_iter().map(wire_entry));
+            entries.extend(wire_entries(read.entries));
         }
         if namespaces.is_empty() && entries.iter().any(|entry| entry.namespace == UNNAMED) {
             return Err(wrong(&"some entries have no namespace; specify one with --namespace"));
