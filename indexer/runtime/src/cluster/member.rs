@@ -47,12 +47,6 @@ pub(super) fn rank(members: &mut [Member], key: u64) {
     members.sort_by_cached_key(|member| Reverse(preference(member, key)));
 }
 
-/// Returns the member that ranks first for a key.
-#[must_use]
-pub fn first_for(members: &[Member], key: u64) -> Option<&Member> {
-    members.iter().max_by_key(|member| preference(member, key))
-}
-
 fn preference(member: &Member, key: u64) -> (u64, Epoch) {
     (xxh3_64_with_seed(member.address.as_bytes(), key), member.id)
 }

@@ -10,7 +10,7 @@ mod roster;
 mod server;
 mod upgrade;
 
-pub use member::{Member, first_for};
+pub use member::Member;
 pub use message::{PeerError, PeerMethod, decode, encode};
 pub use upgrade::{StorageUpgrade, UpgradeConfig};
 

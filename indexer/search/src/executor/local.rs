@@ -19,7 +19,7 @@ const COLD_THREADS: usize = 8;
 
 impl Round {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
-    pub(super) fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<State, QueryError> {
+    pub(super) fn search_leaves(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<State, QueryError> {
         let (context, config) = (&self.context, self.context.views.config());
         let cold =
             tasks.iter().filter(|task| context.has_disk_cache() && !context.is_open(&task.leaf)).count();

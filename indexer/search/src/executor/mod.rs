@@ -10,9 +10,11 @@ mod error;
 mod local;
 mod peer;
 mod remote;
+mod scatter;
 
 pub use error::QueryError;
 pub use peer::join;
+pub(crate) use scatter::{PlacedTask, RemoteCalls, ScatteredWork};
 
 use crate::plan::{Collector, Plan, RowFilter, StateMemory};
 use crate::view::{LeafRef, NamespaceView, ViewContext};
@@ -151,7 +153,7 @@ fn run(
         };
         let (here, remote) =
             if bytes_for_peer.is_none() { round.send_to_peers(tasks) } else { (tasks, None) };
-        let found = round.run_here(&here, &AtomicBool::new(false))?;
+        let found = round.search_leaves(&here, &AtomicBool::new(false))?;
         if std::mem::take(&mut is_empty) {
             state = found
         } else {

@@ -1,28 +1,24 @@
-//! Sends leaves to the members that hold them, with one request per member and round for all namespaces.
-//!
-//! A segment is searched on its first holder, or else on the second, or else here.
+//! Places the leaves of a round on members, and encodes one request per member for all namespaces.
 
 use super::erased::State;
+use super::scatter::{PlacedTask, RemoteCalls, ScatteredWork, run_on_query_thread};
 use super::{LeafTask, QueryError, Round};
 use crate::plan::Plan;
 use crate::plan::schema::Warm;
 use crate::view::{Placement, ViewContext, ViewSize};
 use bytes::Bytes;
-use futures::future::{BoxFuture, try_join_all};
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, Epoch, IndexId, NamespaceId, SegmentId};
 use siltstone_format::manifest::DeletedRows;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::cluster::{Member, PeerMethod, encode};
-use siltstone_runtime::read::ReadError;
 use siltstone_runtime::roles::Role;
-use siltstone_runtime::usage::{self, ReadCounts, WorkContext};
+use siltstone_runtime::usage::{ReadCounts, WorkContext};
 use siltstone_segment::WordSearch;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
-use tokio::task::JoinHandle;
 
 /// An encoded state is no larger than it is in memory, and must fit into a peer message.
 const PEER_STATE_BYTES_MAX: u64 = 96 << 20;
@@ -56,48 +52,15 @@ pub(super) struct PeerResponse<S> {
     pub(super) state: S,
 }
 
-/// A segment and the members that hold it.
-#[derive(Clone)]
-struct PlacedTask {
-    task: LeafTask,
-    holders: Vec<Member>,
-}
-
-/// The calls of one round. Dropping it cancels them, also on the peers.
-pub(super) struct RemoteCalls(JoinHandle<Result<Vec<State>, QueryError>>);
-
-impl RemoteCalls {
-    pub(super) fn wait(mut self, context: &ViewContext) -> Result<Vec<State>, QueryError> {
-        context.wait(async { Ok((&mut self.0).await?) })?
-    }
-}
-
-impl Drop for RemoteCalls {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
-}
-
-/// Stops local work whose result is no longer needed.
-struct StopOnDrop(Arc<AtomicBool>);
-
-impl Drop for StopOnDrop {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-}
-
 impl Round {
     /// Starts the calls for the leaves that are placed on other members, and returns the rest.
-    pub(super) fn send_to_peers(&self, tasks: Vec<LeafTask>) -> (Vec<LeafTask>, Option<RemoteCalls>) {
+    pub(super) fn send_to_peers(&self, tasks: Vec<LeafTask>) -> (Vec<LeafTask>, Option<RemoteCalls<State>>) {
         let Some(placement) = self.context.placement().cloned() else { return (tasks, None) };
         let (here, remote) = place(&self.warming(), &placement, tasks);
         if remote.is_empty() {
             return (here, None);
         }
-        let round = self.clone();
-        let calls = WorkContext::current().scope(async move { round.call_copy(&placement, remote, 0).await });
-        (here, Some(RemoteCalls(self.context.runtime.spawn(calls))))
+        (here, Some(RemoteCalls::start(self.clone(), placement, remote)))
     }
 
     /// Returns a round that only opens segments.
@@ -110,81 +73,25 @@ impl Round {
             range: TimeRange::ALL,
         }
     }
+}
 
-    /// Searches segments on their holders of rank `copy`.
-    fn call_copy<'a>(
-        &'a self,
-        placement: &'a Placement,
-        tasks: Vec<PlacedTask>,
-        copy: usize,
-    ) -> BoxFuture<'a, Result<Vec<State>, QueryError>> {
-        let mut by_peer: BTreeMap<Option<Epoch>, Vec<PlacedTask>> = BTreeMap::new();
-        for placed in tasks {
-            by_peer
-                .entry(
-                    placed
-                        .holders
-                        .get(copy)
-                        .filter(|member| !placement.cluster.is_me(member))
-                        .map(|peer| peer.id),
-                )
-                .or_default()
-                .push(placed);
-        }
-        let calls = by_peer
-            .into_iter()
-            .map(move |(peer, tasks)| self.call_holder(placement, peer.is_some(), tasks, copy));
-        Box::pin(async { Ok(try_join_all(calls).await?.into_iter().flatten().collect()) })
+impl ScatteredWork for Round {
+    type Task = LeafTask;
+    type Part = State;
+
+    fn context(&self) -> &ViewContext {
+        &self.context
     }
 
-    async fn call_holder(
-        &self,
-        placement: &Placement,
-        is_peer: bool,
-        placed: Vec<PlacedTask>,
-        copy: usize,
-    ) -> Result<Vec<State>, QueryError> {
-        let tasks: Vec<LeafTask> = placed.iter().map(|placed| placed.task.clone()).collect();
-        let Some(peer) =
-            placed.first().and_then(|first| first.holders.get(copy)).filter(|_| is_peer).cloned()
-        else {
-            return Ok(vec![self.run_here_async(tasks).await?]);
-        };
-        let first = async {
-            let state = self.call(placement, &peer, &tasks).await?;
-            self.context.peer_stats.lock().peers.insert(peer.id);
-            Some(vec![state])
-        };
-        let next = async {
-            self.context.peer_stats.lock().retries += 1;
-            self.call_copy(placement, placed, copy + 1).await
-        };
-        if copy == 0 {
-            let rows: u64 = tasks
-                .iter()
-                .filter(|task| self.plan.is_divisible(&task.namespace.expr))
-                .map(|task| task.leaf.rows)
-                .sum();
-            return placement
-                .hedges
-                .race(Duration::from_nanos(rows.saturating_mul(SCAN_NS_PER_ROW)), first, next)
-                .await;
-        }
-        // If both copies are slow, a third that must first be read is no faster.
-        match first.await {
-            Some(states) => Ok(states),
-            None => next.await,
-        }
+    fn expected_time(&self, tasks: &[LeafTask]) -> Duration {
+        let scanned = tasks.iter().filter(|task| self.plan.is_divisible(&task.namespace.expr));
+        Duration::from_nanos(scanned.map(|task| task.leaf.rows).sum::<u64>().saturating_mul(SCAN_NS_PER_ROW))
     }
 
-    async fn run_here_async(&self, tasks: Vec<LeafTask>) -> Result<State, QueryError> {
-        let (round, guard) = (self.clone(), StopOnDrop(Arc::default()));
-        let stop = Arc::clone(&guard.0);
-        usage::spawn_blocking(move || round.run_here(&tasks, &stop)).await.map_err(ReadError::from)?
+    fn run_here(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<State, QueryError> {
+        self.search_leaves(tasks, stop)
     }
 
-    /// Returns `None` if the peer fails, or runs a version without this collector. A lasting error occurs
-    /// again when the leaves are searched here.
     async fn call(&self, placement: &Placement, peer: &Member, tasks: &[LeafTask]) -> Option<State> {
         let plan = self.plan.encode(self.range)?;
         let body = request(placement, peer, &self.context, tasks, self.plan.name(), plan).await?;
@@ -237,7 +144,7 @@ fn place(
     warming: &Round,
     placement: &Arc<Placement>,
     tasks: Vec<LeafTask>,
-) -> (Vec<LeafTask>, Vec<PlacedTask>) {
+) -> (Vec<LeafTask>, Vec<PlacedTask<LeafTask>>) {
     let (context, cluster) = (&warming.context, &placement.cluster);
     let (mut here, mut remote, mut to_warm) =
         (Vec::new(), Vec::new(), BTreeMap::<Option<Epoch>, (Option<Member>, Vec<LeafTask>)>::new());
@@ -288,7 +195,7 @@ fn place(
             let shares = tasks.iter().map(|task| (task.namespace.name.to_string(), task.leaf.rows)).collect();
             match peer {
                 Some(peer) => drop(round.call(&placement, &peer, &tasks).await),
-                None => drop(placement.usage.run_part(shares, round.run_here_async(tasks)).await),
+                None => drop(placement.usage.run_part(shares, run_on_query_thread(round, tasks)).await),
             }
         });
     }

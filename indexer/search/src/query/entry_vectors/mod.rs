@@ -1,7 +1,7 @@
 //! Search and count by entry vectors.
 //!
 //! A search evaluates its filter to bitmaps (`selection`), searches the indexes of all its namespaces at once
-//! (`scatter`, `local`), and scans the rows that no usable index covers. Every returned distance is computed
+//! (`parts`, `local`), and scans the rows that no usable index covers. Every returned distance is computed
 //! from the full vector by `target`, so it does not depend on where a row is stored or how it was found
 //! (RK-1). A count compares every vector that passes the filter. Not handled here: pattern vectors (`near`).
 
@@ -11,16 +11,16 @@ mod explain;
 mod indexes;
 mod local;
 mod neighbours;
+mod parts;
 mod request;
 mod routing;
 mod row_index;
-mod scatter;
 mod selection;
 mod target;
 
 pub use explain::explain_entry_vectors;
+pub use parts::serve_vector_searches;
 pub use request::{EntryVectorQuery, VectorSearchMode, VectorSource};
-pub use scatter::serve_vector_searches;
 
 use super::search::Hit;
 use super::{Counts, QueryError, RowFilter};
@@ -70,7 +70,7 @@ pub fn search_entry_vectors(
     let (indexes, mut progress) = (scope.matching(&all), scope.begin());
     let wanted = indexes.len();
     let unindexed = &all.unindexed;
-    let search = || scatter::search(&scope, indexes, pool, &mut progress);
+    let search = || parts::search(&scope, indexes, pool, &mut progress);
     if selection.is_short() { search() } else { leave_worker(search) }?;
     let SearchProgress { mut rows, searched, mut degraded, used_gpu } = progress;
     let mut scan_rest = || {

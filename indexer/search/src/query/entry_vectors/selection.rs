@@ -73,7 +73,7 @@ impl Selection {
         views: &'v [NamespaceView],
         filter: &RowFilter,
         field: &str,
-        uses_tags: bool,
+        uses_labels: bool,
     ) -> Result<Self, QueryError> {
         let is_unfiltered = filter.expr == Expr::All && filter.range == TimeRange::ALL;
         let mut deployments = vec![None; views.len()];
@@ -91,15 +91,15 @@ impl Selection {
             let (expr, range) = filter.for_namespace(view.name()).split_time();
             let is_covered =
                 || range == TimeRange::ALL || view.chunk_bounds().all(|(_, bounds)| range.covers(bounds));
-            let is_on_tags = uses_tags
+            let is_on_labels = uses_labels
                 && view.index().is_none()
                 && is_on_deployment(&expr)
                 && (expr == Expr::All || has_labels(view, field));
             match expr {
                 Expr::Nothing => return SelectedRows::None,
                 Expr::All if !view.has_partial_index() && is_covered() => return SelectedRows::All,
-                Expr::All if is_on_tags => timed.push((view, range)),
-                expr if is_on_tags => {
+                Expr::All if is_on_labels => timed.push((view, range)),
+                expr if is_on_labels => {
                     *deployment = Some(Box::new(expr));
                     if is_covered() {
                         return SelectedRows::All;
