@@ -5,6 +5,7 @@
 
 use crate::error::{StoreFault, StoreOperation};
 use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -17,6 +18,8 @@ const DENIALS_MAX: u32 = 3;
 pub(super) struct AccessBreaker {
     pause: Duration,
     states: Mutex<[State; StoreOperation::ALL.len()]>,
+    /// Until the first denial, requests take no lock.
+    was_denied: AtomicBool,
 }
 
 #[derive(Default)]
@@ -34,11 +37,14 @@ struct Open {
 
 impl AccessBreaker {
     pub(super) fn new(pause: Duration) -> Self {
-        Self { pause, states: Mutex::default() }
+        Self { pause, states: Mutex::default(), was_denied: AtomicBool::new(false) }
     }
 
     /// Whether a request may be sent.
     pub(super) fn check(&self, operation: StoreOperation) -> Result<(), StoreFault> {
+        if !self.was_denied.load(Ordering::Relaxed) {
+            return Ok(());
+        }
         let now = Instant::now();
         match &mut self.states.lock()[operation as usize].open {
             Some(open) if now < open.next_try => Err(open.denied.clone()),
@@ -56,6 +62,11 @@ impl AccessBreaker {
         operation: StoreOperation,
         outcome: Result<(), &StoreFault>,
     ) -> Option<BreakerTransition> {
+        if matches!(outcome, Err(StoreFault::AccessDenied { .. })) {
+            self.was_denied.store(true, Ordering::Relaxed);
+        } else if !self.was_denied.load(Ordering::Relaxed) {
+            return None;
+        }
         let state = &mut self.states.lock()[operation as usize];
         match outcome {
             Err(denied @ StoreFault::AccessDenied { .. }) => {

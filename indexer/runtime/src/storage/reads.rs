@@ -5,10 +5,10 @@
 use super::StorageHealth;
 use async_trait::async_trait;
 use bytes::Bytes;
-use parking_lot::Mutex;
 use siltstone_store::{ListPage, ObjectKey, ObjectStore, StoreError, StoreFault, StoreOperation};
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,14 +22,27 @@ const READ_WAIT_MIN: Duration = Duration::from_millis(700);
 pub struct ReadStore {
     store: Arc<dyn ObjectStore>,
     health: StorageHealth,
-    /// When a read last succeeded. A store that still serves some reads is only busy, and abandoned reads
-    /// would be retried and add to its load.
-    responded_at: Mutex<Instant>,
+    started: Instant,
+    /// When a read last succeeded, counted from `started`. A store that still serves some reads is only busy,
+    /// and abandoned reads would be retried and add to its load.
+    responded_ms: AtomicU64,
 }
 
 impl ReadStore {
     pub fn new(store: Arc<dyn ObjectStore>, health: StorageHealth) -> Self {
-        Self { store, health, responded_at: Mutex::new(Instant::now()) }
+        Self { store, health, started: Instant::now(), responded_ms: AtomicU64::new(0) }
+    }
+
+    fn responded_at(&self) -> Instant {
+        self.started + Duration::from_millis(self.responded_ms.load(Ordering::Relaxed))
+    }
+
+    fn note_response(&self) {
+        let now_ms = self.started.elapsed().as_millis() as u64;
+        // Most reads do not write to the shared cache line.
+        if self.responded_ms.load(Ordering::Relaxed) < now_ms {
+            self.responded_ms.fetch_max(now_ms, Ordering::Relaxed);
+        }
     }
 
     async fn bounded<T, R>(
@@ -45,7 +58,7 @@ impl ReadStore {
         let unavailable = async {
             loop {
                 let unavailable = self.health.gone().await;
-                let responded_at = *self.responded_at.lock();
+                let responded_at = self.responded_at();
                 tokio::time::sleep_until(
                     (unavailable.since.max(responded_at) + READS_WAIT).max(begun + READ_WAIT_MIN),
                 )
@@ -53,7 +66,7 @@ impl ReadStore {
                 // The store may have recovered and failed again in the meantime.
                 if let Err(still) = self.health.check()
                     && still.since == unavailable.since
-                    && *self.responded_at.lock() == responded_at
+                    && self.responded_at() == responded_at
                 {
                     return still;
                 }
@@ -61,7 +74,7 @@ impl ReadStore {
         };
         tokio::select! {
             biased;
-            read = read => read.inspect(|_| *self.responded_at.lock() = Instant::now()),
+            read = read => read.inspect(|_| self.note_response()),
             unavailable = unavailable => Err(StoreFault::Unreachable { place: self.store.place(),
                 detail: unavailable.to_string() }.at(operation, &key)),
         }
