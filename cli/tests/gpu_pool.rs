@@ -8,6 +8,7 @@ use crate::support::{Signal, WAIT_TIMEOUT, cli_with, siltstone, text, wait_until
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::{AnswerInfo, ExplainRequest, QuerySpec, SearchWay};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 256;
@@ -138,6 +139,25 @@ async fn expensive_searches_use_pool_at_peak_until_cap() {
 #[tokio::test]
 async fn expensive_graph_searches_move_to_pool_and_back() {
     check_day("graph").await;
+}
+
+#[tokio::test]
+async fn cuda_worker_with_mock_driver_returns_the_results_of_the_cpu() {
+    let drivers = tempfile::tempdir().unwrap();
+    let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../indexer/vector/cuda/build");
+    let driver = drivers.path().join("libcuda.so.1");
+    assert!(Command::new(build).args(["--check", "--emulator"]).arg(driver).status().unwrap().success());
+    let mut cluster = GpuCluster::start("clustered").await;
+    let mut questions = Vec::new();
+    for first_row in [0, 1, 3_333, 6_900] {
+        questions.push(cluster.question(first_row, SearchWay::Exact).await);
+    }
+    cluster.set(ALL_DAY, CAP, 0);
+    let library_path = ("LD_LIBRARY_PATH", drivers.path().to_str().unwrap());
+    cluster.indexers.add_with(&["--roles", "gpu", "--gpu-backend", "cuda"], &[library_path]);
+    for question in &questions {
+        cluster.until(question, "gpu.").await;
+    }
 }
 
 async fn check_day(layout: &str) {

@@ -42,11 +42,17 @@ impl Indexers {
     /// Starts another indexer on an empty directory, with only these flags. Returns its number once it is
     /// ready.
     pub(crate) fn add(&mut self, flags: &[&str]) -> usize {
+        self.add_with(flags, &[])
+    }
+
+    /// Like [`add`](Self::add), with further environment variables.
+    pub(crate) fn add_with(&mut self, flags: &[&str], variables: &[(&str, &str)]) -> usize {
         let number = self.servers.len();
         let mut command =
             siltstone(&["indexer", "--listen", "127.0.0.1:0", "--listen-metrics", "127.0.0.1:0"]);
         command.args(["--group", &self.group.addresses(), "--store", &self.store]);
         command.arg("--data").arg(self.dir.path().join(format!("indexer-{number}")));
+        command.envs(variables.iter().copied());
         self.servers.push(Some(Server::spawn(command.args(flags).envs(self.variables.clone()))));
         number
     }
