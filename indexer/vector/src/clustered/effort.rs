@@ -46,7 +46,8 @@ impl Effort {
         // A filter moves the nearest matches away, like a larger limit does.
         let depth =
             (limit.max(10) as f64 / 10.0 * size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.4);
-        let factor = strictness.powf(0.9) * depth;
+        // Low targets are missed mostly by distant queries, whose recall falls faster with the effort.
+        let factor = strictness.powf(if strictness < 1.0 { 0.7 } else { 0.9 }) * depth;
         Self {
             lists: size.lists,
             lists_min: if is_thorough || !is_routable {
@@ -56,7 +57,6 @@ impl Effort {
             },
             base: factor * 0.5 * lists.powf(0.4),
             per_distance: factor * 1.9 * lists.powf(0.76),
-
             deviations: if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 },
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
         }
