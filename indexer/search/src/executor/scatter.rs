@@ -116,7 +116,7 @@ async fn call_holder<W: ScatteredWork>(
     }
 }
 
-/// Runs tasks here. Dropping the future stops them.
+/// Runs tasks here. Dropping the future sets their `stop` flag.
 pub(super) async fn run_on_query_thread<W: ScatteredWork>(
     work: W,
     tasks: Vec<W::Task>,

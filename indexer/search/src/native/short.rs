@@ -41,3 +41,24 @@ impl ShortQueries {
             && self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::thread::current;
+
+    async fn runs_here(queries: &ShortQueries, is_short: bool) -> bool {
+        queries.run(is_short, || Ok(current().id())).await.unwrap() == current().id()
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+    async fn short_queries_leave_a_worker_free_and_release_theirs_after_a_panic() {
+        let queries = ShortQueries::default();
+        assert!(runs_here(&queries, true).await && !runs_here(&queries, false).await);
+        assert!(queries.try_start() && queries.try_start());
+        assert!(queries.run::<(), _>(true, || panic!("a bug")).await.is_err());
+        assert!(runs_here(&queries, true).await, "the third worker is free again");
+        assert!(queries.try_start());
+        assert!(!runs_here(&queries, true).await, "the last worker stays free");
+    }
+}

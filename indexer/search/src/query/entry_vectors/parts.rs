@@ -28,8 +28,8 @@ use tokio::time::timeout;
 /// How long a member waits for the sender's manifest version.
 const VERSION_WAIT: Duration = Duration::from_millis(200);
 
-/// A second member is called late, because it would fill its memory with the first one's indexes.
-const PEER_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long the sender waits for a member.
+const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
 const METRICS: [Metric; 3] = [Metric::Cosine, Metric::L2, Metric::InnerProduct];
 
@@ -87,10 +87,9 @@ pub(super) fn search(
 ) -> Result<(), QueryError> {
     let context = scope.context;
     let is_spread = || {
-        scope.resolved.recall.is_some()
+        context.vector_indexes().stored_bytes(&context.manifest) > context.views.config().cache_bytes_max
+            && scope.resolved.recall.is_some()
             && !scope.selection.has_deployments()
-            && context.vector_indexes().stored_bytes(&context.manifest)
-                > context.views.config().cache_bytes_max
     };
     let Some(placement) = context.placement().filter(|_| is_spread()) else {
         return Ok(local::search(scope, &indexes, pool, progress)?);
@@ -105,6 +104,9 @@ pub(super) fn search(
             let task = IndexTask { view: index.view, index: (namespace, Arc::clone(&index.record)) };
             remote.push(PlacedTask { task, holders });
         }
+    }
+    if remote.is_empty() {
+        return Ok(local::search(scope, &here, pool, progress)?);
     }
     let work = ScatteredSearch {
         context: Arc::clone(&scope.views[0].context),
@@ -135,9 +137,9 @@ impl ScatteredWork for ScatteredSearch {
         &self.context
     }
 
-    /// Half of the query's remaining time is left for another member.
+    /// Calls are not hedged, because the second holder would fill its memory with the first one's indexes.
     fn expected_time(&self, _: &[IndexTask]) -> Duration {
-        WorkContext::current().time_left().map_or(PEER_TIME_MAX, |left| PEER_TIME_MAX.min(left / 2))
+        PEER_TIMEOUT
     }
 
     async fn call(&self, placement: &Placement, peer: &Member, tasks: &[IndexTask]) -> Option<PartResponse> {
@@ -153,8 +155,13 @@ impl ScatteredWork for ScatteredSearch {
             way: *way,
             limit: self.limit,
         };
-        let response = placement.cluster.call(peer, PeerMethod::VectorSearch, encode(&request).ok()?).await;
-        let body = response
+        // Half of the query's remaining time is left for the next attempt.
+        let wait_max =
+            WorkContext::current().time_left().map_or(PEER_TIMEOUT, |left| PEER_TIMEOUT.min(left / 2));
+        let call = placement.cluster.call(peer, PeerMethod::VectorSearch, encode(&request).ok()?);
+        let body = timeout(wait_max, call)
+            .await
+            .ok()?
             .inspect_err(
                 |error| tracing::debug!(%error, "vector search part failed; retrying on another indexer"),
             )

@@ -222,7 +222,7 @@ pub(super) fn is_on_deployment(expr: &Expr) -> bool {
     }
 }
 
-/// Evaluates an expression for which [`is_on_deployment`] holds. An empty tag counts as absent.
+/// Evaluates an expression for which [`is_on_deployment`] holds. An empty deployment counts as absent.
 fn matches_deployment(expr: &Expr, deployment: &str) -> bool {
     let matches = |part| matches_deployment(part, deployment);
     match expr {
