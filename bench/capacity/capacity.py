@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Measures the reference load on one server, and projects the size and cost of a cluster. docs/capacity.md
-explains the model.
+"""Measures the reference load on one server and on a small cluster, and projects the size and cost of a large
+one. docs/capacity.md explains the model.
 
-`measure` needs Linux and numpy; SILTSTONE_PROGRAM names the binary. `plan` needs only what `measure` printed.
+`measure` and `cluster` need Linux and numpy; SILTSTONE_PROGRAM names the binary. `plan` needs only what they
+printed.
 """
 
 import argparse
@@ -11,21 +12,23 @@ import os
 import signal
 import sys
 from pathlib import Path
+from typing import Any
 
 HERE = Path(__file__).resolve().parent
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(HERE.parent / "scaling"))
+sys.path[:0] = [str(HERE.parent / "scaling"), str(HERE.parent / "peers")]
 # Two processes generate data, with one thread each.
 os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 
 def run_measure(options: argparse.Namespace) -> None:
+    from cluster import measure_cluster
     from measure import measure
 
     for number in (signal.SIGALRM, signal.SIGTERM):
         signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
     signal.alarm(options.timeout_s)
-    print(json.dumps(measure(options), indent=1))
+    print(json.dumps((measure_cluster if options.is_cluster else measure)(options), indent=1))
 
 
 def run_plan(options: argparse.Namespace) -> None:
@@ -34,11 +37,11 @@ def run_plan(options: argparse.Namespace) -> None:
     plan(options)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    commands = parser.add_subparsers(required=True)
-    command = commands.add_parser("measure", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    command.set_defaults(run=run_measure)
+def add_measure_command(commands: Any, name: str, shards: int, step_s: int) -> argparse.ArgumentParser:
+    command: argparse.ArgumentParser = commands.add_parser(
+        name, formatter_class=argparse.ArgumentDefaultsHelpFormatter
+    )
+    command.set_defaults(run=run_measure, is_cluster=name == "cluster")
     shared = Path(os.environ.get("SILTSTONE_SHARED", HERE.parents[2] / "shared"))
     command.add_argument(
         "work", type=Path, help="a directory for the store; the import is skipped if it has a finished one"
@@ -46,9 +49,21 @@ def main() -> None:
     command.add_argument(
         "--data", type=Path, default=shared / "data", help="the directory with the real vectors"
     )
-    command.add_argument("--shards", type=int, default=42_000_000)
+    command.add_argument("--shards", type=int, default=shards)
     command.add_argument("--namespaces", type=int, default=500)
     command.add_argument("--seed", type=int, default=1)
+    command.add_argument("--step-s", type=int, default=step_s, help="the duration of each load")
+    command.add_argument("--timeout-s", type=int, default=7_200)
+    return command
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    commands = parser.add_subparsers(required=True)
+    command = add_measure_command(commands, "cluster", 3_000_000, 20)
+    command.add_argument("--cores", type=float, default=0.5, help="the CPU limit of each indexer")
+    command.add_argument("--memory", default="5GiB", help="the memory limit of each indexer")
+    command = add_measure_command(commands, "measure", 42_000_000, 5)
     command.add_argument(
         "--memory",
         nargs="+",
@@ -63,25 +78,19 @@ def main() -> None:
         action="store_true",
         help="import no further shards, so that the store can be measured again",
     )
-    command.add_argument("--step-s", type=int, default=5, help="the duration of each load")
-    command.add_argument("--timeout-s", type=int, default=7_200)
     command = commands.add_parser("plan", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     command.set_defaults(run=run_plan)
     command.add_argument("measured", type=Path, help="the output of measure")
-    command.add_argument("measured_s3", type=Path, help="the output of measure --s3, for the request counts")
+    command.add_argument("small", type=Path, help="the output of measure at the size of the next two")
+    command.add_argument("s3", type=Path, help="the output of measure --s3")
+    command.add_argument("cluster", type=Path, help="the output of cluster")
     command.add_argument("--queries-per-s", type=int, default=12_500, help="day and night")
     command.add_argument("--utilization", type=float, default=0.5, help="of the cores")
     command.add_argument(
-        "--cluster-overhead",
-        type=float,
-        default=1.25,
-        help="a factor on CPU time, for TLS and calls between indexers",
-    )
-    command.add_argument(
         "--retention-days", type=float, default=30, help="all shards are replaced in this time"
     )
-    command.add_argument("--pod-cores", type=int, default=24, help="of an indexer")
-    command.add_argument("--pod-memory-gib", type=int, default=48, help="of an indexer")
+    command.add_argument("--pod-cores", type=int, default=16, help="of an indexer")
+    command.add_argument("--pod-memory-gib", type=int, default=96, help="of an indexer")
     command.add_argument(
         "--prices", type=Path, help="the output of siltstone cost --settings, in place of the built-in prices"
     )

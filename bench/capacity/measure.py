@@ -12,13 +12,14 @@ import threading
 import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from functools import cache
 from itertools import count, islice
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+import page_cache
 from scaling import ANY_PORT, ENVIRONMENT, Indexer, run, serving
 from seaweed import CREDENTIALS, s3_server
 from shard_vectors import HOUR_MS, HOURS, Floats, Shards, World, table_lines
@@ -229,9 +230,11 @@ def load(
         "-o",
         "json",
     ]
+    device_reads = page_cache.device_reads(options.work)
     step = json.loads(run("load", *flags, check=False))["steps"][0]["reads"]
     return used_since(server, before, step["requests"] - step["failed"]) | {
         "rate": rate,
+        "device_reads": (page_cache.device_reads(options.work) - device_reads) / step["requests"],
         "p99_ms": step["p99_ms"],
         "failed": step["failed"],
     }
@@ -273,7 +276,16 @@ def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
     wait_until_idle(server)
 
 
-def unseen_reads(world: World, seconds: int) -> dict[str, list[Read]]:
+def wait_for_pattern_check(server: Indexer) -> None:
+    """After a start, the embed job reads every segment's patterns once. This is not a query cost."""
+    gets = -1.0
+    while gets != (gets := server.metric("usage_get_requests_total", 'work="embed"')):
+        # A status request ends the job's pauses.
+        status_of(server)
+        time.sleep(2)
+
+
+def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dict[str, list[Read]]:
     """Returns the queries of each load, and of the mixed one. No shard is a query twice."""
     unseen = islice(world.shard_queries(1 << 30), SHARD_QUERIES, None)
 
@@ -283,20 +295,8 @@ def unseen_reads(world: World, seconds: int) -> dict[str, list[Read]]:
 
     mixed = [read for workload in WORKLOADS for read in reads(workload, MIXED_RATE * workload.share)]
     random.Random(1).shuffle(mixed)
-    return {workload.name: reads(workload, workload.rate) for workload in WORKLOADS} | {MIXED: mixed}
-
-
-def cold_device_reads(options: argparse.Namespace, server: Indexer, reads: list[Read]) -> float:
-    """Returns the device reads of a query whose rows are not in the page cache."""
-    os.sync()
-    for path in filter(Path.is_file, (options.work / "data").rglob("*")):
-        with suppress(FileNotFoundError), path.open("rb") as file:
-            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    device = options.work.stat().st_dev
-    stat = Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-    before = int(stat.read_text().split()[0])
-    load(options, server, reads, COLD_RATE, options.step_s)
-    return (int(stat.read_text().split()[0]) - before) / (COLD_RATE * options.step_s)
+    single = [] if is_mixed_only else WORKLOADS
+    return {workload.name: reads(workload, workload.rate) for workload in single} | {MIXED: mixed}
 
 
 def measure_queries(
@@ -310,7 +310,8 @@ def measure_queries(
     unseen = unseen_reads(world, options.step_s)
     results: dict[str, dict[str, Any]] = {MIXED: {}}
     rates = {workload.name: workload.rate / 2 for workload in WORKLOADS} | {MIXED: MIXED_RATE / 2}
-    shutil.rmtree(options.work / "data/cache", ignore_errors=True)
+    data, pages = options.work / "data", {}
+    shutil.rmtree(data / "cache", ignore_errors=True)
     with server_of(options, memory, store) as server:
         warm_up(server, known)
         for workload, reads, best in zip(WORKLOADS, known, truth, strict=True):
@@ -321,16 +322,22 @@ def measure_queries(
             # Half of the target, unless that would need more than one core.
             cpu_s = load(options, server, reads, rates[name] / 5, 1)["cpu_s"]
             rates[name] = min(rates[name], 1 / max(cpu_s, 1e-4))
+            page_cache.evict(data)
             load(options, server, reads, rates[name], options.step_s)
+            pages[name] = page_cache.resident(data)
         first_gets = counters(server)["gets"]
     started = time.monotonic()
     with server_of(options, memory, store) as server:
         warm_up(server, known)
         measured = {"warm_up_s": time.monotonic() - started, "gets": first_gets, "workloads": results}
+        wait_for_pattern_check(server)
         for name, reads in unseen.items():
+            page_cache.read(pages[name])
             results[name]["once"] = load(options, server, reads, rates[name], options.step_s)
             note(f"{name}: recall {results[name].get('recall')}, {json.dumps(results[name]['once'])}")
-        measured["cold_device_reads"] = cold_device_reads(options, server, unseen[WORKLOADS[0].name])
+        page_cache.evict(data)
+        cold = load(options, server, unseen[WORKLOADS[0].name], COLD_RATE, options.step_s)
+        measured["cold_device_reads"] = cold["device_reads"]
         # Last, because new shards change the exact results.
         if memory == options.memory[-1] and not options.no_arrivals:
             load(options, server, unseen[MIXED], rates[MIXED], options.step_s)

@@ -52,9 +52,7 @@ def monthly_cost(
         measured["import"]["stored_bytes"] / GIB,
     )
     written_per_s = shards / (options.retention_days * 86_400)
-    cores = (
-        options.queries_per_s * query_cpu_s + written_per_s * measured["import"]["cpu_s"] / shards
-    ) * options.cluster_overhead
+    cores = options.queries_per_s * query_cpu_s + written_per_s * measured["import"]["cpu_s"] / shards
     pods = max(PODS_MIN, math.ceil(cores / options.utilization / options.pod_cores))
     gets = (
         MONTH_S * written_per_s * s3["import"]["gets"] / s3["shards"]
@@ -81,8 +79,13 @@ def monthly_cost(
     }
 
 
+def mixed_cpu_s(measured: dict[str, Any], load: str = "once") -> float:
+    return float(list(measured["memory"].values())[-1]["workloads"][MIXED][load]["cpu_s"])
+
+
 def plan(options: argparse.Namespace) -> None:
-    measured, s3 = (json.loads(path.read_text()) for path in (options.measured, options.measured_s3))
+    paths = (options.measured, options.small, options.s3, options.cluster)
+    measured, small, s3, cluster = (json.loads(path.read_text()) for path in paths)
     print(f"measured: import of {measured['shards']:,} shards: {json.dumps(measured['import'])}")
     for memory, of_memory in measured["memory"].items():
         print_workloads(memory, of_memory)
@@ -91,8 +94,12 @@ def plan(options: argparse.Namespace) -> None:
         "\nhard queries in the mixed load: "
         f"{', '.join(f'{hard_share(workloads, ms):.1%} at {ms} ms' for ms in (50, 10, 1))}"
     )
+    s3_factor = mixed_cpu_s(s3) / mixed_cpu_s(small)
+    # Both repeat their queries while shards arrive. A cluster is cheaper only by noise or by its higher rate.
+    cluster_factor = max(1.0, cluster["best"]["cpu_s"] / mixed_cpu_s(small, "arriving"))
+    print(f"CPU time compared with one server on a directory: {s3_factor=:.2f}, {cluster_factor=:.2f}")
     for name in (MIXED, next(workload.name for workload in WORKLOADS if workload.is_global)):
-        cpu_s = workloads[name]["once"]["cpu_s"]
+        cpu_s = workloads[name]["once"]["cpu_s"] * s3_factor * cluster_factor
         rows = monthly_cost(options, measured, s3, cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "

@@ -26,8 +26,16 @@ const WRONG: [(&str, &str); 4] = [
 ];
 
 /// The samples that are not part of the quickstart, and the namespace to apply them in.
-const SAMPLES: [&str; 7] =
-    ["s3.yaml", "gcs.yaml", "azure.yaml", "team-access.yaml", "backup.yaml", "grafana.yaml", "indexes.yaml"];
+const SAMPLES: [&str; 8] = [
+    "s3.yaml",
+    "gcs.yaml",
+    "azure.yaml",
+    "team-access.yaml",
+    "backup.yaml",
+    "grafana.yaml",
+    "indexes.yaml",
+    "reference-load.yaml",
+];
 const SAMPLES_NAMESPACE: &str = "samples";
 
 /// Checks the chart.
