@@ -46,7 +46,7 @@ impl Effort {
         // A filter moves the nearest matches away, like a larger limit does.
         let depth =
             (limit.max(10) as f64 / 10.0 * size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.4);
-        // Low targets are missed mostly by distant queries, whose recall falls faster with the effort.
+        // With an exponent of 0.9, questions over all namespaces missed a target of 0.95.
         let factor = strictness.powf(if strictness < 1.0 { 0.7 } else { 0.9 }) * depth;
         Self {
             lists: size.lists,
