@@ -346,3 +346,29 @@ fn shape_of(pattern: &[u8]) -> Option<Vec<u8>> {
     }
     (shape.iter().filter(|byte| byte.is_ascii_digit()).count() == slots).then_some(shape)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cut_counts_only_the_slots_since_the_previous_cut() {
+        // A count from the start of the shape would not see this offset.
+        let cutter = TemplateCutter { shape: b"0=0 0=0 0=0", last: Cell::new((4, 1_002)) };
+        let first_slots = [8..9, 10..11, 6..7].map(|place| cutter.template(place).first_slot);
+        assert_eq!(first_slots, [1_004, 1_005, 1_003]);
+    }
+
+    #[test]
+    fn field_is_found_among_ten_thousand_keys_of_one_shape() {
+        let members: Vec<_> = (0..10_000).map(|key| format!(r#""k{key}":{}"#, 3 * key)).collect();
+        let line = format!("{{{}}}", members.join(","));
+        let mut parts = Split::default();
+        split(line.as_bytes(), &mut parts);
+        let variables: Vec<_> = parts.variables(line.as_bytes()).collect();
+        let PatternField::Varying(template) = FieldName::new("k2000").in_pattern(parts.pattern()) else {
+            panic!("the keys are variables");
+        };
+        assert_eq!(template.value(&|slot| variables[slot as usize]), Some(Value::Int(6_000)));
+    }
+}
