@@ -55,7 +55,7 @@ fn invalid_json_in_object_is_text() {
         ("low", text("-Infinity")),
         ("id", text("12ab")),
         ("zip", text("01234")),
-        ("big", text("1e16")),
+        ("big", Value::Float(1e16)),
         ("small", Value::Float(1e-7)),
         ("bad", text("\\q \u{fffd}!")),
         ("tab", text("a\tb")),

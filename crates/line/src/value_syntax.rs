@@ -35,8 +35,7 @@ impl ValueSyntax {
     /// Decodes a value. `raw` excludes the quotes. Returns `None` for null.
     ///
     /// Unquoted JSON numbers become numbers. Values that only look like numbers, as ids often do, stay
-    /// verbatim strings: leading zeros, integers beyond 64 bits, and `1e16` without an exponent sign. Invalid
-    /// UTF-8 is replaced.
+    /// verbatim strings: leading zeros and integers beyond 64 bits. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn value(self, raw: &[u8]) -> Option<Value> {
         let text = String::from_utf8_lossy(raw);
@@ -91,9 +90,7 @@ fn number(text: &str) -> Option<Value> {
         let is_number = digits.len() == 1 || !digits.starts_with('0');
         return if is_number { text.parse().ok().map(Value::Int) } else { None };
     }
-    // A fraction, or an exponent with its sign.
-    let number = if digits.contains(['.', '+', '-']) { text.parse().ok() } else { None };
-    number.filter(|number: &f64| number.is_finite()).map(Value::Float)
+    text.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Float)
 }
 
 /// Decodes JSON and Go escapes. Invalid escapes are left unchanged.

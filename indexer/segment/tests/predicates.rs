@@ -10,7 +10,7 @@ use siltstone_query::{Expr, ParseOptions, parse};
 use siltstone_segment::Leaf;
 
 /// Values as JSON.
-const VALUES: [&str; 27] = [
+const VALUES: [&str; 28] = [
     r#""1.5s""#,
     r#""250ms""#,
     r#""2m30s""#,
@@ -38,10 +38,11 @@ const VALUES: [&str; 27] = [
     r#"[{"sku":"A1","n":7},{"sku":["B2"]}]"#,
     r#"[{"sku":"\u00411"}]"#,
     "[]",
+    "5e2",
 ];
 
 /// Queries on the field `v`, and the indexes of the values that match.
-const QUERIES: [(&str, &[usize]); 26] = [
+const QUERIES: [(&str, &[usize]); 27] = [
     ("v>1s", &[0, 2, 3, 23]),
     ("v:[250ms TO 1.5s}", &[1, 3]),
     ("v>=10MB", &[4, 7]),
@@ -59,6 +60,7 @@ const QUERIES: [(&str, &[usize]); 26] = [
     ("v:prod", &[21]),
     ("v:pro*", &[21]),
     ("v:503", &[6, 9, 22]),
+    ("v:500", &[27]),
     ("v:[100 TO 300]", &[22]),
     ("v:true", &[10, 23]),
     ("v:A1", &[]),
