@@ -1,7 +1,7 @@
 //! Builds the workspace with clippy as the compiler. A separate `cargo clippy` would process every dependency
 //! a second time.
 
-use crate::steps::cargo;
+use crate::steps::{cargo, root};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use std::io::{BufRead, BufReader};
@@ -14,7 +14,7 @@ pub(crate) const WORKSPACE: [&str; 3] = ["--workspace", "--features", "siltstone
 /// A cargo command that compiles workspace crates with clippy.
 pub(crate) fn linting_cargo(arguments: &[&str]) -> Command {
     let mut command = cargo(arguments);
-    command.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver");
+    command.env("RUSTC_WORKSPACE_WRAPPER", root().join("xtask/scripts/rustc.sh"));
     command
 }
 

@@ -24,14 +24,14 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     steps.step("generated docs", || docs::run_with_built(docs::Mode::Check))?;
     let demo_build = Background::start("demo", &linting_cargo(&["build", "--locked", "--quiet"]))?;
     steps.step("run tests", || check::run_tests(built))?;
+    // It mostly waits for pods, so the background commands finish meanwhile.
+    steps.step("kubernetes", || programs::run_shown(&on_nodes))?;
     steps.step("demo", || demo_build.wait().and_then(|()| demo::run(&messages)))?;
     steps.step("simulation", || {
         steps::run(cargo_of_simulation(&["fmt", "--check"]))
             .context("run `cargo fmt` in metadata/sim to fix it")?;
         simulation.wait()
     })?;
-    // It has deadlines, so only rustdoc may still be running: one thread, at the lowest priority.
-    steps.step("kubernetes", || programs::run_shown(&on_nodes))?;
     steps.step("rustdoc", || rustdoc.wait())
 }
 

@@ -1,0 +1,11 @@
+#!/bin/sh
+# Compiles workspace crates with clippy, and with two settings that a profile cannot express.
+
+# Optimizing a crate's tests takes several times as long as it saves them.
+case " $* " in *" --test "*) set -- "$@" -C opt-level=0 ;; esac
+
+# A crate without debug assertions and unsafe code would only pay for the standard library's pointer checks.
+grep -rqs --include='*.rs' 'debug_assert\|unsafe ' "${CARGO_MANIFEST_DIR:-/dev/null}" ||
+    set -- "$@" -C debug-assertions=off -C overflow-checks=on
+
+exec clippy-driver "$@"
