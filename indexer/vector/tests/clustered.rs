@@ -4,7 +4,7 @@ use crate::common::clustered::{Access, Corpus, LIMIT, Source, Stored, request, w
 use crate::common::{distance, space};
 use siltstone_testkit::Rng;
 use siltstone_vector::clustered::{
-    ClusteredBuilder, ClusteredRequest, ClusteredSearch, SearchedIndex, SharedRouter,
+    ClusteredBuilder, ClusteredRequest, ClusteredSearch, RouterGroups, SearchedIndex, SharedRouter,
 };
 use siltstone_vector::kernels::{KernelLevel, force_level};
 use siltstone_vector::{Metric, Threads, VectorError};
@@ -188,15 +188,17 @@ fn the_candidates_do_not_depend_on_what_is_in_memory() {
 #[test]
 fn many_small_indexes_have_the_recall_of_a_large_one() {
     let (mut corpus, large) = (Corpus::new(LARGE.corpus.vectors.clone(), 24), measure(&LARGE.corpus, 0.98).0);
-    // The last router lacks two indexes, as it does after an import.
-    for members in [0, 24, 22] {
-        let indexes: Vec<_> = (0..members).zip(&corpus.parts).map(|(id, part)| (id, &part.index)).collect();
-        corpus.router = SharedRouter::build(&indexes, Threads::new(2));
-        assert_eq!(corpus.router.is_some(), members > 0);
+    let mut groups = RouterGroups::default();
+    // No router, a new one that lacks four indexes, and one that gains those and loses another.
+    for members in [0..0, 0..20, 1..24] {
+        let indexes: Vec<_> = members.clone().map(|id| (id as u64, &corpus.parts[id].index)).collect();
+        let (router, next) = SharedRouter::build(&indexes, &groups, Threads::new(2)).unzip();
+        assert_eq!(router.is_some(), !members.is_empty());
+        (corpus.router, groups) = (router, next.unwrap_or_default());
         let (recall, rows, _) = measure(&corpus, 0.98);
         assert!(
             recall >= RECALL_MIN.max(large - 0.015) && rows < ROWS / 2,
-            "router over {members}: recall {recall} from {rows} rows"
+            "router over {members:?}: recall {recall} from {rows} rows"
         );
         assert_access_does_not_matter(&corpus);
 

@@ -8,7 +8,7 @@ use crate::usage::{self, WorkContext};
 use parking_lot::Mutex;
 use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_vector::Threads;
-use siltstone_vector::clustered::SharedRouter;
+use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -40,6 +40,8 @@ struct HeldRouter {
 #[derive(Default)]
 struct State {
     routers: BTreeMap<FieldKey, HeldRouter>,
+    /// Of each field's last router, even if that was dropped.
+    groups: BTreeMap<FieldKey, RouterGroups>,
     is_building: bool,
     paused_until: Option<Instant>,
 }
@@ -100,13 +102,15 @@ impl RouterCache {
         router
     }
 
-    /// Drops the routers that hold the list centres of a purged index.
+    /// Drops the routers that hold the list centres of a purged index. The next search rebuilds them from
+    /// their groups.
     pub(super) fn forget(&self, is_purged: impl Fn(NamespaceId, VectorIndexId) -> bool) {
         let mut state = self.state.lock();
         let has_purged = |_: &FieldKey, held: &mut HeldRouter| {
             held.indexes.iter().any(|(namespace, index)| is_purged(*namespace, *index))
         };
         let bytes = state.routers.extract_if(.., has_purged).map(|(_, held)| held.bytes).sum();
+        state.paused_until.take_if(|_| bytes > 0);
         self.memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
     }
 
@@ -120,9 +124,10 @@ impl RouterCache {
             Instant::now(),
             indexes.iter().filter_map(|opened| Some((opened.record.id.0, opened.clustered()?))),
         );
-        let router = SharedRouter::build(&members.collect::<Vec<_>>(), threads);
+        let earlier = self.state.lock().groups.remove(&field).unwrap_or_default();
+        let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, threads);
         let (mut state, elapsed) = (self.state.lock(), begun.elapsed());
-        let released = router.map_or(bytes, |router| {
+        let released = built.map_or(bytes, |(router, groups)| {
             tracing::info!(
                 field = field.0,
                 indexes = indexes.len(),
@@ -132,6 +137,7 @@ impl RouterCache {
             );
             let indexes =
                 indexes.iter().map(|opened| (opened.space().namespace(), opened.record.id)).collect();
+            state.groups.insert(field.clone(), groups);
             state
                 .routers
                 .insert(

@@ -165,12 +165,37 @@ impl ByteRows<'_> {
             .collect()
     }
 
+    fn with_centres(&self, groups: Vec<Vec<u32>>, threads: Threads) -> Vec<Cluster> {
+        threads.map(groups.into_iter(), |rows, (): &mut ()| Cluster { centre: self.mean(&rows), rows })
+    }
+
+    /// Adds rows to the groups with the nearest means. There must be a group, and none may be empty.
+    pub(super) fn extend(&self, groups: Vec<Vec<u32>>, added: &[u32], threads: Threads) -> Vec<Cluster> {
+        let clusters = self.with_centres(groups, threads);
+        let (panels, kernels) = (panels_of(&clusters, self.dimension), kernels::active());
+        let nearest = threads.map(added.chunks(PANEL_ROWS), |some, (): &mut ()| {
+            let rows = std::array::from_fn(|at| self.row(some[at.min(some.len() - 1)]));
+            let mut nearest = [(i32::MIN, 0); PANEL_ROWS];
+            for (first, panel) in (0..).step_by(PANEL_CENTRES).zip(&panels) {
+                for (nearest, scores) in nearest.iter_mut().zip(panel.scores(kernels, rows)) {
+                    *nearest = scores.into_iter().zip(first..clusters.len()).fold(*nearest, Ord::max);
+                }
+            }
+            nearest
+        });
+        let mut groups: Vec<_> = clusters.into_iter().map(|cluster| cluster.rows).collect();
+        for (row, (_, group)) in added.iter().zip(nearest.as_flattened()) {
+            groups[*group].push(*row);
+        }
+        groups.iter_mut().for_each(|rows| rows.sort());
+        self.with_centres(groups, threads)
+    }
+
     /// Groups at least one row. Lists with near centres are mostly adjacent.
     pub(super) fn cluster(&self, list_rows: usize, threads: Threads) -> Vec<Cluster> {
         let leaves =
             self.leaves((0..(self.bytes.len() / self.dimension) as u32).collect(), list_rows, 0, threads);
-        let mut clusters =
-            threads.map(leaves.into_iter(), |rows, (): &mut ()| Cluster { centre: self.mean(&rows), rows });
+        let mut clusters = self.with_centres(leaves, threads);
         let mut nearby = Vec::new();
         for pass in 0..if clusters.len() > 1 { PASSES } else { 0 } {
             if pass % 2 == 0 {
@@ -201,13 +226,15 @@ impl ByteRows<'_> {
     }
 }
 
+fn panels_of(clusters: &[Cluster], dimension: usize) -> Vec<Panel> {
+    let panel = |some: &[Cluster]| Panel::new(dimension, some.iter().map(|one| one.centre.as_slice()));
+    clusters.chunks(PANEL_CENTRES).map(panel).collect()
+}
+
 /// Returns the lists with the nearest centres for each list. The list itself comes last, so that it wins ties
 /// and equal rows stay where they are.
 fn nearby_lists(clusters: &[Cluster], dimension: usize, threads: Threads) -> Vec<Vec<usize>> {
-    let panels: Vec<Panel> = clusters
-        .chunks(PANEL_CENTRES)
-        .map(|some| Panel::new(dimension, some.iter().map(|one| one.centre.as_slice())))
-        .collect();
+    let panels = panels_of(clusters, dimension);
     let (kernels, count) = (kernels::active(), clusters.len().min(PANEL_CENTRES) - 1);
     let nearby = threads.map(
         clusters.chunks(PANEL_ROWS).enumerate(),

@@ -32,4 +32,4 @@ pub use head::ClusteredIndex;
 pub use labels::RowLabels;
 pub use search::{ClusteredRequest, ClusteredSearch, ClusteredWork, SearchEstimate};
 pub use sections::{Section, SectionSource};
-pub use shared_router::SharedRouter;
+pub use shared_router::{RouterGroups, SharedRouter};

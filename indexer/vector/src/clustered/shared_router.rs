@@ -17,6 +17,20 @@ use std::ops::Range;
 /// The intended number of centres in a group is the square root of their total, divided by this.
 const GROUP_DIVISOR: usize = 8;
 
+/// Centres join the earlier groups until those added since the clustering are 1/N of all.
+const ADDED_SHARE: usize = 4;
+
+/// The grouping of a router's lists, from which the next one is built. It has no vector data, so it may
+/// outlive a purge.
+#[derive(Default)]
+pub struct RouterGroups {
+    /// The group of each list, by index.
+    of_index: FxHashMap<u64, Vec<u32>>,
+    count: usize,
+    /// The number of lists that joined after the groups were clustered.
+    added: usize,
+}
+
 /// The centres of many indexes. It is derived, and never stored.
 ///
 /// It only orders lists. Those of indexes that are not part of a search are skipped and do not count as
@@ -36,18 +50,22 @@ impl SharedRouter {
     /// The memory that a router over this many lists needs. Building it takes as much.
     #[must_use]
     pub const fn bytes_for(lists: usize, dimension: usize) -> usize {
-        lists * (padded(dimension) * 9 / 8 + 48)
+        lists * (padded(dimension) * 9 / 8 + 52)
     }
 
     /// Builds a router over indexes of one dimension, each with its id. Returns `None` if they have few
-    /// lists.
+    /// lists. If `earlier` has most of them, only the others are assigned to a group.
     #[must_use]
-    pub fn build(indexes: &[(u64, &ClusteredIndex)], threads: Threads) -> Option<Self> {
+    pub fn build(
+        indexes: &[(u64, &ClusteredIndex)],
+        earlier: &RouterGroups,
+        threads: Threads,
+    ) -> Option<(Self, RouterGroups)> {
         let padded = indexes.first()?.1.padded();
-        let of_member = |(member, (_, index)): (u32, &(u64, &ClusteredIndex))| {
+        let lists_of = |(member, (_, index)): (u32, &(u64, &ClusteredIndex))| {
             (0..index.lists.len() as u32).map(move |list| (member, list))
         };
-        let all: Vec<(u32, u32)> = (0..).zip(indexes).flat_map(of_member).collect();
+        let all: Vec<(u32, u32)> = (0..).zip(indexes).flat_map(lists_of).collect();
         if all.len() <= FLAT_LISTS_MAX {
             return None;
         }
@@ -56,8 +74,18 @@ impl SharedRouter {
         for lanes in all.iter().flat_map(|(member, list)| centres_of(*member).row(*list)) {
             bytes.extend(lanes.0.map(|element| element.cast_unsigned() ^ 0x80));
         }
-        let group_rows = (all.len().isqrt() / GROUP_DIVISOR).max(16);
-        let clusters = ByteRows { bytes: &bytes, dimension: padded }.cluster(group_rows, threads);
+        let (mut kept, mut new) = (vec![Vec::new(); earlier.count], Vec::new());
+        for (row, (member, list)) in (0..).zip(&all) {
+            let groups = earlier.of_index.get(&indexes[*member as usize].0);
+            let group = groups.and_then(|groups| groups.get(*list as usize));
+            group.map_or(&mut new, |group| &mut kept[*group as usize]).push(row);
+        }
+        kept.retain(|rows| !rows.is_empty());
+        let rows = ByteRows { bytes: &bytes, dimension: padded };
+        let (clusters, added) = match earlier.added + new.len() {
+            added if added * ADDED_SHARE <= all.len() => (rows.extend(kept, &new, threads), added),
+            _ => (rows.cluster((all.len().isqrt() / GROUP_DIVISOR).max(16), threads), 0),
+        };
         drop(bytes);
 
         let means =
@@ -70,14 +98,17 @@ impl SharedRouter {
             members: indexes.iter().enumerate().map(|(member, (id, _))| (*id, member)).collect(),
         };
         router.centres.reserve(all.len());
-        for cluster in &clusters {
+        let mut of_member: Vec<_> = indexes.iter().map(|(_, index)| vec![0; index.lists.len()]).collect();
+        for (group, cluster) in (0..).zip(&clusters) {
             for (member, list) in cluster.rows.iter().map(|row| all[*row as usize]) {
                 router.centres.push_row(centres_of(member), list);
                 router.lists.push((member, list));
+                of_member[member as usize][list as usize] = group;
             }
             router.starts.push(router.lists.len() as u32);
         }
-        Some(router)
+        let of_index = indexes.iter().map(|(id, _)| *id).zip(of_member).collect();
+        Some((router, RouterGroups { of_index, count: clusters.len(), added }))
     }
 
     /// Whether the router has the lists of an index.
