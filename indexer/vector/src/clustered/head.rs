@@ -10,7 +10,7 @@ use crate::format::{
     encode_lists,
 };
 use crate::graph::{DEGREE_MAX, Graph, LEVELS_MAX, Layer};
-use crate::kernels::BLOCK_ROWS;
+use crate::kernels::{BLOCK_ROWS, prefetch};
 use crate::space::{Metric, VectorSpace};
 use siltstone_core::NamespaceId;
 
@@ -148,6 +148,13 @@ impl ClusteredIndex {
             + 4 * self.list_of_row.len()
             + self.labels.as_ref().map_or(0, RowLabels::memory_bytes)
             + graph
+    }
+
+    /// Prefetches what a search reads to locate and scan a list.
+    #[inline]
+    pub(super) fn prefetch_list(&self, list: u32) {
+        prefetch(std::slice::from_ref(&self.lists[list as usize]));
+        prefetch(std::slice::from_ref(self.centres.term(list)));
     }
 
     pub(super) const fn padded(&self) -> usize {

@@ -76,6 +76,7 @@ struct GroupWalk<'a> {
 /// A walk over the lists of a search.
 pub(super) struct ListWalk<'a> {
     query: &'a PreparedQuery,
+    indexes: &'a [SearchedIndex<'a>],
     eligible: &'a [EligibleLists],
     sets: Vec<CentreSet<'a>>,
     shared: Option<GroupWalk<'a>>,
@@ -90,7 +91,7 @@ pub(super) struct ListWalk<'a> {
 impl<'a> ListWalk<'a> {
     pub(super) fn new(
         query: &'a PreparedQuery,
-        indexes: &[SearchedIndex<'a>],
+        indexes: &'a [SearchedIndex<'a>],
         eligible: &'a [EligibleLists],
         router: Option<&'a SharedRouter>,
     ) -> Self {
@@ -133,8 +134,18 @@ impl<'a> ListWalk<'a> {
             }
         }
         let (seen, (frontier, ready)) = (vec![0; (first as usize).div_ceil(64)], Default::default());
-        let mut walk =
-            Self { query, eligible, sets, shared, seen, frontier, ready, yielded: 0, centres_compared: 0 };
+        let mut walk = Self {
+            query,
+            indexes,
+            eligible,
+            sets,
+            shared,
+            seen,
+            frontier,
+            ready,
+            yielded: 0,
+            centres_compared: 0,
+        };
         let mut nodes = Vec::new();
         (0..walk.sets.len()).for_each(|set| walk.seed(set, &mut nodes));
         walk.frontier = nodes.into();
@@ -239,6 +250,7 @@ impl<'a> ListWalk<'a> {
                 (index, _) => (index, list),
             };
             if let Some(index) = index.filter(|index| self.eligible[*index as usize].contains(list)) {
+                self.indexes[index as usize].index.prefetch_list(list);
                 self.ready.push((nearest, index, list));
             }
         }

@@ -322,7 +322,8 @@ impl<'a> ClusteredSearch<'a> {
                 if high < pool.threshold {
                     continue;
                 }
-                if is_deleted(row) {
+                // Refinement drops most rows, so a row is tested here only if it affects the scan.
+                if (low > pool.threshold || outcome == ListOutcome::Excluded) && is_deleted(row) {
                     has_deleted = true;
                     continue;
                 }
@@ -378,7 +379,9 @@ impl<'a> ClusteredSearch<'a> {
                 let [low, high] = self
                     .query
                     .scores([cosine - margin, cosine + margin], || index_of(row.index).norms.of(row.row));
-                pool.offer(BoundedRow { high, ..*row }, low);
+                if high >= pool.threshold && !source.is_deleted(row.index as usize, row.row) {
+                    pool.offer(BoundedRow { high, ..*row }, low);
+                }
                 work.rows_refined += 1;
             }
         }
