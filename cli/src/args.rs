@@ -336,7 +336,7 @@ pub(crate) struct VectorArgs {
     #[arg(long, value_enum)]
     pub metric: Option<MetricArg>,
     /// Vector search method: exact scan or approximate graph search. Default: chosen by the query planner
-    /// (explain shows the choice and the reason).
+    /// (explain shows the choice).
     #[arg(long, value_enum)]
     pub vector_search: Option<VectorSearchArg>,
 }
@@ -346,7 +346,7 @@ pub(crate) struct VectorArgs {
 pub(crate) enum VectorSearchArg {
     /// Compare every vector that passes the filter.
     Exact,
-    /// Use the graph of an index over rows, even if a scan would be faster.
+    /// Use the layout's graph over rows under any filter, and wait for it to be built.
     Graph,
 }
 

@@ -11,7 +11,6 @@ use std::path::Path;
 
 const DIMENSION: usize = 12;
 const ROWS: usize = 5_000;
-const GRAPH: [&str; 2] = ["--vector-layout", "graph"];
 
 /// A row as it is imported.
 struct Entry {
@@ -124,25 +123,8 @@ fn check(server: &Server, entries: &[Entry], vector: &Path, query: &[f32]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_nearest_entries_are_found_live_and_sealed_with_every_filter() {
-    check_live_and_sealed(
-        &[],
-        &["5000 vectors, ", " matching lists are scanned", "the filter leaves 1250 rows"],
-    )
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_graph_layout_finds_the_nearest_entries_live_and_sealed_with_every_filter() {
-    check_live_and_sealed(
-        &GRAPH,
-        &["5000 vectors, no graph", "exact on the filtered rows: there is no graph: 1250 of 5000 rows"],
-    )
-    .await;
-}
-
-async fn check_live_and_sealed(flags: &[&str], plan_parts: &[&str]) {
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let server = Server::start(data.path(), flags);
+    let server = Server::start(data.path(), &[]);
     let entries = entries();
     let query: Vec<f32> = numbers(77).take(DIMENSION).collect();
     let vector = folder.path().join("query.npy");
@@ -157,6 +139,7 @@ async fn check_live_and_sealed(flags: &[&str], plan_parts: &[&str]) {
     check(&server, &entries, &vector, &query);
     let after = search(&server, &["--vector", vector.to_str().unwrap(), "--limit", "200", "--with-vectors"]);
     let plan = server.ok(&["explain", "-n", "shop", "deployment:db", "--vector", vector.to_str().unwrap()]);
+    let plan_parts = ["5000 vectors, ", " matching lists are scanned", "the filter leaves 1250 rows"];
     assert!(plan_parts.iter().all(|part| plan.contains(part)), "{plan}");
     let exact = [
         "--vector",
@@ -192,7 +175,7 @@ async fn check_live_and_sealed(flags: &[&str], plan_parts: &[&str]) {
     assert!(like[..2].iter().any(|found| found["address"] == address["address"]));
     let restarted = {
         drop(server);
-        Server::start(data.path(), flags)
+        Server::start(data.path(), &[])
     };
     assert_eq!(
         search(&restarted, &["--vector", vector.to_str().unwrap(), "--limit", "200", "--with-vectors"]),
@@ -357,14 +340,9 @@ fn objects(folder: &Path, found: &mut Vec<std::path::PathBuf>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_index_still_returns_results_with_warning() {
     // Codes of 1 and 4 bits for 64 padded dimensions.
-    check_damaged_index(&[], 8 + 32).await;
-    // Codes of 8 bits, their parameters, and full vectors.
-    check_damaged_index(&GRAPH, 64 + 12 + 4 * DIMENSION as u64).await;
-}
-
-async fn check_damaged_index(flags: &[&str], row_bytes_min: u64) {
+    let row_bytes_min = 8 + 32;
     let (data, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let server = Server::start(data.path(), flags);
+    let server = Server::start(data.path(), &[]);
     import(&server, folder.path(), &entries()[..500], 0);
     settle(&server).await;
     let vector = folder.path().join("query.npy");
@@ -394,7 +372,7 @@ async fn check_damaged_index(flags: &[&str], row_bytes_min: u64) {
         }
     }
     assert_eq!(damaged, 1, "the index lies in an object of its own");
-    let server = Server::start(data.path(), flags);
+    let server = Server::start(data.path(), &[]);
     let output = server.cli(&args);
     let printed = String::from_utf8(output.stderr).unwrap();
     assert_eq!(

@@ -241,7 +241,7 @@ async fn measure(search: &mut SearchClient<Channel>, corpus: &Corpus, filter: &F
         spec: Some(filter.spec(&corpus.queries[0], SearchWay::Unspecified)),
     };
     let plan = search.explain(request).await.unwrap().into_inner().plan;
-    let chosen: Vec<&str> = plan.lines().filter(|line| line.contains("µs)")).map(str::trim).collect();
+    let chosen: Vec<&str> = plan.lines().filter(|line| line.contains(" vectors, ")).map(str::trim).collect();
     for (name, way) in
         [("planned", SearchWay::Unspecified), ("graph", SearchWay::Graph), ("exact", SearchWay::Exact)]
     {

@@ -12,8 +12,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 const DIMENSION: usize = 256;
-/// Enough rows that the cost model estimates over a millisecond for an exact search, but so few that every
-/// layout scans them all.
+/// Enough rows that the cost model estimates over a millisecond for an exact search, but so few that an
+/// approximate one scans them all.
 const INDEXED: usize = 7_000;
 const LIVE: usize = 300;
 /// Later rows repeat these vectors, so that there are ties.
@@ -47,8 +47,8 @@ struct GpuCluster {
 }
 
 impl GpuCluster {
-    async fn start(layout: &str) -> Self {
-        let indexers = Indexers::start(2, &["--vector-layout", layout]);
+    async fn start() -> Self {
+        let indexers = Indexers::start(2, &[]);
         let dataset = Dataset::load(&indexers[0], INDEXED, LIVE, entry).await;
         let all = (INDEXED + LIVE).to_string();
         wait_until("the other indexer has all rows", || {
@@ -132,22 +132,12 @@ impl GpuCluster {
 }
 
 #[tokio::test]
-async fn expensive_searches_use_pool_at_peak_until_cap() {
-    check_day("clustered").await;
-}
-
-#[tokio::test]
-async fn expensive_graph_searches_move_to_pool_and_back() {
-    check_day("graph").await;
-}
-
-#[tokio::test]
 async fn cuda_worker_with_mock_driver_returns_the_results_of_the_cpu() {
     let drivers = tempfile::tempdir().unwrap();
     let build = concat!(env!("CARGO_MANIFEST_DIR"), "/../indexer/vector/cuda/build");
     let driver = drivers.path().join("libcuda.so.1");
     assert!(Command::new(build).args(["--check", "--emulator"]).arg(driver).status().unwrap().success());
-    let mut cluster = GpuCluster::start("clustered").await;
+    let mut cluster = GpuCluster::start().await;
     let mut questions = Vec::new();
     for first_row in [0, 1, 3_333, 6_900] {
         questions.push(cluster.question(first_row, SearchWay::Exact).await);
@@ -160,8 +150,9 @@ async fn cuda_worker_with_mock_driver_returns_the_results_of_the_cpu() {
     }
 }
 
-async fn check_day(layout: &str) {
-    let mut cluster = GpuCluster::start(layout).await;
+#[tokio::test]
+async fn expensive_searches_use_pool_at_peak_until_cap() {
+    let mut cluster = GpuCluster::start().await;
     let hard = cluster.question(0, SearchWay::Exact).await;
     let easy = cluster.question(6_990, SearchWay::Exact).await;
     let planned = cluster.question(0, SearchWay::default()).await;

@@ -1,4 +1,4 @@
-//! Kills processes while they build vector indexes: during graph construction, during the upload, between
+//! Kills processes while they build vector indexes: during clustering, during the upload, between
 //! upload and commit, and during ingestion. No data is lost, every row stays searchable, and the index is
 //! eventually completed. `SILTSTONE_INDEX_LIVES` sets the number of kills; `cargo xtask soak index-kills` is
 //! the long run.
@@ -9,6 +9,8 @@ use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::{CountRequest, SearchWay, StatusRequest};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::fs::File;
+use std::io::Read;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,24 +19,18 @@ use std::time::{Duration, Instant};
 use tonic::Code;
 
 const DIMENSION: usize = 12;
-/// Enough rows to build an index with a graph.
 const ROWS: usize = 10_000;
 const K: usize = 10;
 const QUERIES: u64 = 8;
-/// Any larger file in the store is an index, because packs with this many rows are smaller.
-const INDEX_BYTES_MIN: u64 = 900_000;
 /// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
 /// Seal immediately and never merge, so that any object written while everything is sealed is an index.
-/// The graph layout has the longest builds, and only its indexes can be distinguished from packs by their
-/// size.
-const TUNING: [&str; 6] = [
+const TUNING: [&str; 5] = [
     "--flush-interval-ms=5",
     "--chunk-age-ms-max=50",
     "--seal-wait-ms-max=5",
     "--merge-fan-in=1000",
     "--gc-keep-ms-min=86400000",
-    "--vector-layout=graph",
 ];
 /// A build starts this long after the last seal (`IndexConfig::pause_ms`).
 const PAUSE: Duration = Duration::from_secs(1);
@@ -99,24 +95,24 @@ impl Corpus {
         write_import(folder, &lines, &self.vectors[first..].iter().map(Vec::as_slice).collect::<Vec<_>>())
     }
 
-    /// Returns the nearest distances for each query, in ascending order.
-    fn truth(&self) -> Vec<Vec<f64>> {
+    /// Returns each query with its nearest distances, in ascending order.
+    fn truth(&self) -> Vec<(Vec<f32>, Vec<f64>)> {
         let of = |query: &Vec<f32>| {
             let mut distances: Vec<f64> =
                 self.vectors.iter().map(|vector| distance("cosine", query, vector)).collect();
             distances.sort_unstable_by(f64::total_cmp);
             distances.truncate(K);
-            distances
+            (query.clone(), distances)
         };
         self.queries.iter().map(of).collect()
     }
 }
 
-/// Runs every query once. Returns the number of true nearest neighbours found, or the server's error.
+/// Runs the queries of `truth`. Returns the number of true nearest neighbours found, or the server's error.
 async fn run_queries(
     server: SocketAddr,
     corpus: &Corpus,
-    truth: &[Vec<f64>],
+    truth: &[(Vec<f32>, Vec<f64>)],
     way: SearchWay,
 ) -> Result<usize, tonic::Status> {
     let connect = siltstone_proto::v1::search_client::SearchClient::connect(format!("http://{server}")).await;
@@ -125,7 +121,7 @@ async fn run_queries(
     let request = CountRequest { spec: Some(spec(&["shop"], "*", &corpus.queries[0], way)) };
     let count = search.count(request).await?.into_inner().count;
     assert_eq!(count, corpus.vectors.len() as u64, "AK-1, AK-2: every row with its vector, once");
-    for (query, truth) in corpus.queries.iter().zip(truth) {
+    for (query, truth) in truth {
         let response = nearest(&mut search, spec(&["shop"], "*", query, way), K as u32).await?;
         assert_eq!(response.info.unwrap().degraded, Vec::<String>::new(), "a kill damages nothing");
         let rows: BTreeSet<usize> = response.rows.iter().map(number_of).collect();
@@ -142,7 +138,7 @@ async fn run_queries(
     Ok(hits)
 }
 
-/// Checks that every result is exact, or meets the recall required of a graph.
+/// Checks that every result is exact, or meets the default recall.
 async fn check(server: &Server, corpus: &Corpus, when: &str) {
     let (truth, all) = (corpus.truth(), corpus.queries.len() * K);
     assert_eq!(
@@ -154,8 +150,8 @@ async fn check(server: &Server, corpus: &Corpus, when: &str) {
     assert!(hits as f64 >= 0.98 * all as f64, "{when}: {hits} of {all}");
 }
 
-/// Lists the store's objects and temporary files that are as large as an index.
-fn large_files(data: &Path) -> BTreeSet<PathBuf> {
+/// Lists the store's objects and temporary files that contain an index.
+fn index_files(data: &Path) -> BTreeSet<PathBuf> {
     let mut found = BTreeSet::new();
     let mut folders = vec![data.join("objects")];
     while let Some(folder) = folders.pop() {
@@ -164,12 +160,20 @@ fn large_files(data: &Path) -> BTreeSet<PathBuf> {
             let Ok(about) = entry.metadata() else { continue };
             if about.is_dir() {
                 folders.push(entry.path());
-            } else if about.len() >= INDEX_BYTES_MIN {
+            } else if has_index(&entry.path()) {
                 found.insert(entry.path());
             }
         }
     }
     found
+}
+
+/// An index follows the addresses of its rows, which take about a byte each of the more than 50 per row.
+fn has_index(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let read =
+        File::open(path).and_then(|file| (&file).take(file.metadata()?.len() / 32).read_to_end(&mut start));
+    read.is_ok() && String::from_utf8_lossy(&start).contains("SLTVECTR")
 }
 
 fn is_temporary(path: &Path) -> bool {
@@ -188,8 +192,8 @@ fn wait_for(
     loop {
         let has_come = match moment {
             Moment::Building(part) => begun.elapsed() >= PAUSE + build.mul_f64(part),
-            Moment::Putting => large_files(data).iter().any(|path| !before.contains(path)),
-            Moment::Put => large_files(data).iter().any(|path| !before.contains(path) && !is_temporary(path)),
+            Moment::Putting => index_files(data).iter().any(|path| !before.contains(path)),
+            Moment::Put => index_files(data).iter().any(|path| !before.contains(path) && !is_temporary(path)),
             Moment::Importing(_) => unreachable!("handled before"),
         };
         if has_come || is_indexed.load(Ordering::SeqCst) {
@@ -213,25 +217,24 @@ struct QueryTally {
 async fn query_until_killed(
     addr: SocketAddr,
     corpus: Corpus,
+    truth: Vec<(Vec<f32>, Vec<f64>)>,
     is_killed: Arc<AtomicBool>,
     is_indexed: Arc<AtomicBool>,
 ) -> QueryTally {
-    let (truth, all) = (corpus.truth(), corpus.queries.len() * K);
     let mut admin = AdminClient::connect(format!("http://{addr}")).await.unwrap();
     let (mut rounds, mut hits) = (0, 0);
     loop {
         let begun = Instant::now();
         let status = status_of(&mut admin, "shop").await;
         is_indexed.store(status.is_ok_and(|status| status.vectors_indexed == status.rows), Ordering::SeqCst);
-        let results = match run_queries(addr, &corpus, &truth, SearchWay::Unspecified).await {
-            Ok(found) => {
-                run_queries(addr, &corpus, &truth, SearchWay::Exact).await.map(|exact| (found, exact))
-            }
+        let one = &truth[rounds % truth.len()..][..1];
+        let results = match run_queries(addr, &corpus, one, SearchWay::Unspecified).await {
+            Ok(found) => run_queries(addr, &corpus, one, SearchWay::Exact).await.map(|exact| (found, exact)),
             Err(error) => Err(error),
         };
         match results {
             Ok((found, exact)) => {
-                assert_eq!(exact, all, "brute force");
+                assert_eq!(exact, K, "brute force");
                 (rounds, hits) = (rounds + 1, hits + found);
                 // Leave three quarters of the CPU time to the build.
                 tokio::time::sleep(3 * begun.elapsed()).await;
@@ -265,10 +268,13 @@ async fn index_build_completes_without_loss_despite_kills() {
     let mut pending: Option<Vec<String>> = None;
     let (mut in_build, mut in_put, mut all_rounds) = (0, 0, 0);
     let lives = std::env::var("SILTSTONE_INDEX_LIVES").map_or(LIVES, |lives| lives.parse().unwrap());
-    for (life, moment) in MOMENTS.into_iter().cycle().take(lives).enumerate() {
-        let before = large_files(data.path());
+    for (life, moment) in MOMENTS.into_iter().cycle().take(lives + 2 * MOMENTS.len()).enumerate() {
+        // A build is short, so a kill can miss it.
+        if life >= lives && in_build + in_put > 0 && all_rounds > 0 {
+            break;
+        }
+        let before = index_files(data.path());
         let server = Server::start(data.path(), &TUNING);
-        let begun = Instant::now();
         let mut admin = AdminClient::connect(format!("http://{}", server.grpc)).await.unwrap();
         if let Some(args) = pending.take() {
             run(&server, &args);
@@ -291,9 +297,16 @@ async fn index_build_completes_without_loss_despite_kills() {
         {
             run(&server, &corpus.grow(folder.path()));
         }
+        let begun = Instant::now();
         let (is_killed, is_indexed) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-        let querying =
-            tokio::spawn(query_until_killed(server.grpc, corpus, is_killed.clone(), is_indexed.clone()));
+        let truth = corpus.truth();
+        let querying = tokio::spawn(query_until_killed(
+            server.grpc,
+            corpus,
+            truth,
+            is_killed.clone(),
+            is_indexed.clone(),
+        ));
         let (path, indexed, known) = (data.path().to_owned(), is_indexed.clone(), before.clone());
         let has_come = tokio::task::spawn_blocking(move || wait_for(moment, &path, &known, build, &indexed))
             .await
@@ -301,16 +314,11 @@ async fn index_build_completes_without_loss_despite_kills() {
         is_killed.store(true, Ordering::SeqCst);
         server.kill();
         let lasted = begun.elapsed();
-        let after = large_files(data.path());
+        let after = index_files(data.path());
         let new: Vec<&PathBuf> = after.difference(&before).collect();
         let tally = querying.await.unwrap();
         corpus = tally.corpus;
-        assert!(
-            tally.hits as f64 >= 0.98 * (tally.rounds * corpus.queries.len() * K) as f64,
-            "{} hits in {} rounds",
-            tally.hits,
-            tally.rounds
-        );
+        assert!(tally.hits >= tally.rounds * K * 98 / 100, "{} hits in {} rounds", tally.hits, tally.rounds);
         if matches!(moment, Moment::Put) && has_come {
             build = lasted.saturating_sub(PAUSE);
         }
@@ -352,7 +360,7 @@ async fn index_build_completes_without_loss_despite_kills() {
     // garbage collected once its epoch was fenced.
     let between = seen.iter().filter(|path| !path.exists()).count();
     println!(
-        "{} rows, {all_rounds} rounds; kills while the graph grew: {in_build}, in a put: {in_put}, between put and commit: {between}",
+        "{} rows, {all_rounds} rounds; kills during a build: {in_build}, in a put: {in_put}, between put and commit: {between}",
         corpus.vectors.len()
     );
     // The exact timing of a kill is random, so a short run need not hit every kind of moment.

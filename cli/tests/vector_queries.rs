@@ -253,7 +253,7 @@ async fn only_the_cosine_is_approximate_without_a_recall_target() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn changing_the_layout_rebuilds_the_index() {
+async fn every_layout_searches_the_same_stored_index() {
     // Enough rows for a graph.
     let mut cli = VectorCli::start("graph", 10_100, 0).await;
     let mut indexes = BTreeSet::new();
@@ -270,7 +270,8 @@ async fn changing_the_layout_rebuilds_the_index() {
                 .to_owned();
             line.contains(description)
         });
-        assert!(indexes.insert(line.split(':').next().unwrap().to_owned()), "{layout}: {line}");
+        indexes.insert(line.split(':').next().unwrap().to_owned());
+        assert_eq!(indexes.len(), 1, "{layout}: {line}");
         for filter in FILTERS {
             let truth = cli.truth("cosine", filter);
             for flags in ["--limit 50", "--limit 50 --vector-search graph"] {
@@ -287,4 +288,10 @@ async fn changing_the_layout_rebuilds_the_index() {
             cli.check("*", &format!("--metric {metric}"), &cli.truth(metric, ALL));
         }
     }
+    let nearest = |cli: &VectorCli| {
+        cli.search("*", "--limit 2 --vector-search graph").iter().map(row_of).collect::<Vec<_>>()
+    };
+    let before = nearest(&cli);
+    cli.server.ok(&["delete", "-n", "shop", &format!("row:{}", before[0]), "--yes"]);
+    assert_eq!(nearest(&cli)[0], before[1], "a graph returns no deleted row (DL-1)");
 }

@@ -18,15 +18,13 @@ use siltstone_store::paths::ObjectPath;
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::{TestCluster, TestIndexer, until};
 use siltstone_vector::clustered::{ClusteredIndex, Section};
-use siltstone_vector::{GRAPH_ROWS_MIN, IndexLayout};
 use std::ops::Range;
 use std::sync::Arc;
 
 const DIMENSION: usize = 4;
 const LIMIT: usize = 12;
-const LAYOUTS: [IndexLayout; 2] = [IndexLayout::Clustered, IndexLayout::Graph];
 
-/// Memory limits. With little memory, full vectors are fetched only for the rows that are scored.
+/// Memory limits. With little memory, lists are fetched by each search.
 const WHOLE: u64 = 1 << 30;
 const LITTLE: u64 = 1;
 
@@ -90,8 +88,8 @@ struct IndexedShop {
 
 impl IndexedShop {
     /// Writes and indexes the same vectors in each namespace.
-    async fn new(layout: IndexLayout, namespaces: &[&str], rows: usize) -> Self {
-        let cluster = TestCluster::default().with_config(|config| config.view.vector_layout = layout);
+    async fn new(namespaces: &[&str], rows: usize) -> Self {
+        let cluster = TestCluster::default();
         let indexer = cluster.start_as("metadata,ingest,build,search").await;
         for namespace in namespaces {
             let mut random = Rng::new(0);
@@ -172,115 +170,50 @@ async fn explain(views: &Views) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn row_index_corruption_and_truncation_are_detected_or_harmless() {
-    let shop = IndexedShop::new(IndexLayout::Graph, &["shop"], 60).await;
-    let stored = &shop.stored;
-    assert_eq!((shop.sound.0.len(), &shop.sound), (LIMIT, &shop.exact), "an index without a graph is exact");
-    let is_read = |at: usize| stored.ranges().iter().any(|range| range.contains(&at));
-    let (mut noticed, mut harmless) = (0, 0);
-    for at in 0..stored.bytes.len() {
-        for memory in [WHOLE, LITTLE] {
-            let is = shop.is_noticed(stored.flipped(at), memory, &format!("byte {at}")).await;
-            assert_eq!(is, is_read(at), "byte {at} of the object: all that is read is covered by a checksum");
-            *(if is { &mut noticed } else { &mut harmless }) += 1;
-        }
-    }
-    let end = stored.ranges().map(|range| range.end).into_iter().max().unwrap();
-    for length in 0..stored.bytes.len() {
-        let is = shop.is_noticed(stored.bytes.slice(..length), WHOLE, &format!("cut to {length}")).await;
-        assert_eq!(is, length < end, "cut to {length} of {} bytes", stored.bytes.len());
-    }
-    println!(
-        "{} bytes; flips: {noticed} noticed, {harmless} of bytes that no search reads",
-        stored.bytes.len()
-    );
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn graph_corruption_is_detected_or_harmless() {
-    let shop = IndexedShop::new(IndexLayout::Graph, &["shop"], GRAPH_ROWS_MIN + 100).await;
-    let stored = &shop.stored;
-    let plan = explain(&cold_views(&shop.cluster, WHOLE)).await;
-    assert!(plan.contains("a graph") && shop.sound.0.len() == LIMIT && shop.sound.1.is_empty(), "{plan}");
-    let [addresses, index] = stored.ranges();
-    // Every byte of the header and of the section ends, and two thousand of the others.
-    let head =
-        u32::from_le_bytes(stored.bytes[index.start + 12..index.start + 16].try_into().unwrap()) as usize;
-    let mut places: Vec<usize> = (index.start..index.start + head).collect();
-    places.extend([addresses.start, addresses.end - 1, index.start + head, index.end - 1]);
-    let mut random = Rng::new(5);
-    places.extend((0..2_000).map(|_| addresses.start + random.index(index.end - addresses.start)));
-    let (mut noticed, mut harmless) = (0, 0);
-    for (turn, at) in places.into_iter().enumerate() {
-        let memory = if turn % 4 == 0 { LITTLE } else { WHOLE };
-        let is = shop.is_noticed(stored.flipped(at), memory, &format!("byte {at}")).await;
-        assert!(is || memory == LITTLE, "byte {at}: an index that is read whole is checked whole");
-        *(if is { &mut noticed } else { &mut harmless }) += 1;
-    }
-    for _ in 0..100 {
-        let length = random.index(index.end);
-        assert!(shop.is_noticed(stored.bytes.slice(..length), WHOLE, &format!("cut to {length}")).await);
-    }
-    println!(
-        "{} bytes, {head} of the head; flips: {noticed} noticed, {harmless} of blocks that the search did \
-         not read",
-        stored.bytes.len()
-    );
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn swapped_or_missing_index_is_never_used_ns_1() {
-    for layout in LAYOUTS {
-        let shop = IndexedShop::new(layout, &["shop", "bank"], 60).await;
-        let stored = &shop.stored;
-        let other = Stored::read(&shop.cluster, "bank").await;
-        assert!(shop.is_noticed(other.bytes.clone(), WHOLE, "the other namespace's object").await);
-        // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header
-        // differs.
-        let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
-        assert_eq!(own.len(), foreign.len());
-        let mut mixed = stored.bytes.to_vec();
-        mixed[own].copy_from_slice(&other.bytes[foreign]);
-        assert!(shop.is_noticed(mixed.into(), WHOLE, "the other namespace's index").await);
-        shop.cluster.store.delete(&stored.key).await.unwrap();
-        let (rows, degraded) = search(&cold_views(&shop.cluster, WHOLE), VectorSearchMode::Planned).await;
-        assert!(
-            rows == shop.exact.0 && degraded[0].contains(stored.key.as_str()),
-            "an object that is gone: {degraded:?}"
-        );
-        let plan = explain(&cold_views(&shop.cluster, WHOLE)).await;
-        assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
-    }
+    let shop = IndexedShop::new(&["shop", "bank"], 60).await;
+    let stored = &shop.stored;
+    let other = Stored::read(&shop.cluster, "bank").await;
+    assert!(shop.is_noticed(other.bytes.clone(), WHOLE, "the other namespace's object").await);
+    // NS-1: an intact index with the same rows, field and dimension. Only the namespace in its header
+    // differs.
+    let ([_, own], [_, foreign]) = (stored.ranges(), other.ranges());
+    assert_eq!(own.len(), foreign.len());
+    let mut mixed = stored.bytes.to_vec();
+    mixed[own].copy_from_slice(&other.bytes[foreign]);
+    assert!(shop.is_noticed(mixed.into(), WHOLE, "the other namespace's index").await);
+    shop.cluster.store.delete(&stored.key).await.unwrap();
+    let (rows, degraded) = search(&cold_views(&shop.cluster, WHOLE), VectorSearchMode::Planned).await;
+    assert!(
+        rows == shop.exact.0 && degraded[0].contains(stored.key.as_str()),
+        "an object that is gone: {degraded:?}"
+    );
+    let plan = explain(&cold_views(&shop.cluster, WHOLE)).await;
+    assert!(plan.contains("damaged: ") && plan.contains("60 rows without a usable index"), "{plan}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn corruption_of_open_index_is_detected_on_read() {
-    for layout in LAYOUTS {
-        let shop = IndexedShop::new(layout, &["shop"], 60).await;
-        let stored = &shop.stored;
-        let views = cold_views(&shop.cluster, LITTLE);
-        let exact = search(&views, VectorSearchMode::Exact).await;
-        assert_eq!(search(&views, VectorSearchMode::Planned).await, exact);
-        // Lists are fetched for each query, and so are the full vectors at the end of an index over rows.
-        let at = if layout == IndexLayout::Clustered {
-            stored.clustered_parts()[2].start
-        } else {
-            stored.ranges()[1].end - 1
-        };
-        shop.replace_index(stored.flipped(at)).await;
-        for _ in 0..2 {
-            let (rows, degraded) = search(&views, VectorSearchMode::Planned).await;
-            assert!(
-                rows == exact.0 && degraded.len() == 1 && degraded[0].contains(stored.key.as_str()),
-                "{degraded:?}"
-            );
-        }
+    let shop = IndexedShop::new(&["shop"], 60).await;
+    let stored = &shop.stored;
+    let views = cold_views(&shop.cluster, LITTLE);
+    let exact = search(&views, VectorSearchMode::Exact).await;
+    assert_eq!(search(&views, VectorSearchMode::Planned).await, exact);
+    // Lists are fetched for each query.
+    let at = stored.clustered_parts()[2].start;
+    shop.replace_index(stored.flipped(at)).await;
+    for _ in 0..2 {
+        let (rows, degraded) = search(&views, VectorSearchMode::Planned).await;
+        assert!(
+            rows == exact.0 && degraded.len() == 1 && degraded[0].contains(stored.key.as_str()),
+            "{degraded:?}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn clustered_index_corruption_is_detected_or_harmless() {
-    let shop = IndexedShop::new(IndexLayout::Clustered, &["shop"], 60).await;
+    let shop = IndexedShop::new(&["shop"], 60).await;
     let stored = &shop.stored;
     assert_eq!(
         (shop.sound.0.len(), &shop.sound),
@@ -309,21 +242,26 @@ async fn clustered_index_corruption_is_detected_or_harmless() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_damaged_index_over_rows_is_reported_and_rebuilt() {
-    let shop = IndexedShop::new(IndexLayout::Graph, &["shop"], 60).await;
-    let stored = &shop.stored;
-    check_rebuild(&shop, stored.flipped(stored.ranges()[1].start + 40)).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_clustered_index_with_any_part_damaged_is_reported_and_rebuilt() {
     for part in 0..4 {
-        let shop = IndexedShop::new(IndexLayout::Clustered, &["shop"], 60).await;
+        let shop = IndexedShop::new(&["shop"], 60).await;
         let stored = &shop.stored;
         let mut damaged = stored.bytes.to_vec();
         damaged[stored.clustered_parts()[part].clone()].iter_mut().for_each(|byte| *byte ^= 0x55);
         check_rebuild(&shop, damaged.into()).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn index_that_exceeds_the_memory_is_rebuilt_in_parts() {
+    let IndexedShop { cluster, indexer, stored, exact, .. } = IndexedShop::new(&["shop"], 5_000).await;
+    drop(indexer);
+    cluster.store.put(&stored.key, stored.flipped(stored.ranges()[1].start + 40)).await.unwrap();
+    let small = cluster.with_config(|config| config.index.bytes_max = 1).start_as("build,search").await;
+    assert_eq!(search(small.views(), VectorSearchMode::Planned).await.1.len(), 1);
+    let indexes = || cluster.group.manifest().namespace_by_name("shop").unwrap().vector_indexes.size();
+    until("each chunk has an index", || indexes() == 3).await;
+    assert_eq!(search(small.views(), VectorSearchMode::Planned).await, exact);
 }
 
 async fn check_rebuild(shop: &IndexedShop, damaged: Bytes) {
@@ -347,25 +285,23 @@ async fn check_rebuild(shop: &IndexedShop, damaged: Bytes) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn newer_index_version_is_skipped_and_preserved() {
-    for layout in LAYOUTS {
-        let shop = IndexedShop::new(layout, &["shop"], 60).await;
-        let stored = &shop.stored;
-        let views = shop.indexer.views();
-        let exact = search(views, VectorSearchMode::Exact).await;
-        // The version follows the magic number.
-        let mut later = stored.bytes.to_vec();
-        later[stored.ranges()[1].start + 8] = 4;
-        shop.replace_index(later.into()).await;
-        for _ in 0..2 {
-            let (rows, degraded) = search(views, VectorSearchMode::Planned).await;
-            assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
-            assert!(
-                degraded[0].contains("version 4: this binary supports versions up to 3")
-                    && !degraded[0].contains("rebuilt"),
-                "{degraded:?}"
-            );
-            shop.indexer.compact().await;
-        }
-        assert_eq!(Stored::read(&shop.cluster, "shop").await.record.id, stored.record.id);
+    let shop = IndexedShop::new(&["shop"], 60).await;
+    let stored = &shop.stored;
+    let views = shop.indexer.views();
+    let exact = search(views, VectorSearchMode::Exact).await;
+    // The version follows the magic number.
+    let mut later = stored.bytes.to_vec();
+    later[stored.ranges()[1].start + 8] = 4;
+    shop.replace_index(later.into()).await;
+    for _ in 0..2 {
+        let (rows, degraded) = search(views, VectorSearchMode::Planned).await;
+        assert!(rows == exact.0 && degraded.len() == 1, "{degraded:?}");
+        assert!(
+            degraded[0].contains("version 4: this binary supports versions up to 3")
+                && !degraded[0].contains("rebuilt"),
+            "{degraded:?}"
+        );
+        shop.indexer.compact().await;
     }
+    assert_eq!(Stored::read(&shop.cluster, "shop").await.record.id, stored.record.id);
 }

@@ -12,7 +12,8 @@ use siltstone_query::DistanceRange;
 use siltstone_search::native::{QueryRequest, QueryResponse, RowsRequest};
 use siltstone_search::query::{EntryVectorQuery, VectorSearchMode, VectorSource};
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, query_in, until};
-use siltstone_vector::{GRAPH_ROWS_MIN, IndexLayout, Metric};
+use siltstone_vector::row_graph::GRAPH_ROWS_MIN;
+use siltstone_vector::{IndexLayout, Metric};
 use std::ops::Range;
 
 const DIMENSION: usize = 8;
@@ -158,7 +159,7 @@ fn by_distance(metric: VectorMetric, rows: &[usize], like: usize) -> Vec<(usize,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_metric_and_layout_matches_brute_force_before_and_after_the_backfill() {
+async fn every_metric_and_layout_matches_brute_force_without_a_backfill() {
     let cluster = TestCluster::default();
     let first = cluster.start_as(WRITER_ROLES).await;
     put(&cluster, "whole", Some(("shop/", VectorMetric::L2, VectorLayout::Clustered))).await;
@@ -172,37 +173,16 @@ async fn every_metric_and_layout_matches_brute_force_before_and_after_the_backfi
     for (metric, layout) in variants() {
         let name = name_of(metric, layout);
         put(&cluster, &name, Some(("shop/web/", metric, layout))).await;
-        let is_shared = layout == VectorLayout::Clustered;
-        assert_eq!(status(&cluster, &name).queued_entries, if is_shared { 0 } else { 300 }, "{name}");
+        let status = status(&cluster, &name);
+        assert_eq!((status.queued_entries, status.fields.vector, status.bytes), (0, 300, 0), "{name}");
         let plan = explained(&searcher, &name).await;
-        assert!(
-            plan.contains(if is_shared { " 0 rows without a usable" } else { " 200 rows without a usable" }),
-            "{plan}"
-        );
+        assert!(plan.contains(" 0 rows without a usable"), "{plan}");
         let info = searcher.search(request(&["shop"], &name, near(3))).await.info;
-        assert_eq!(
-            (info.unindexed_entries, info.degraded.len()),
-            if is_shared { (0, 0) } else { (300, 1) },
-            "{name}"
-        );
+        assert_eq!((info.unindexed_entries, info.degraded.len()), (0, 0), "{name}");
         check(&searcher, &name, metric, &Vec::from_iter((0..300).filter(|row| is_web(*row)))).await;
     }
 
     let writer = cluster.start_as(WRITER_ROLES).await;
-    until("the backfill ends without a request", || {
-        variants().all(|(metric, layout)| status(&cluster, &name_of(metric, layout)).queued_entries == 0)
-    })
-    .await;
-    assert_eq!(vector_indexes(&cluster,), 1 + 6, "every clustered variant is the default index");
-    for (metric, layout) in variants() {
-        let name = name_of(metric, layout);
-        let is_shared = layout == VectorLayout::Clustered;
-        let plan = explained(&writer, &name).await;
-        let status = status(&cluster, &name);
-        assert!(plan.contains(" 0 rows without a usable") && plan.contains(" lists") == is_shared, "{plan}");
-        assert_eq!((status.fields.vector, status.bytes == 0), (300, is_shared), "{name}");
-    }
-
     // Live rows first, then merged indexes.
     write(&writer, "shop", 300..400, &["image"]).await;
     for _ in 0..2 {
@@ -219,11 +199,7 @@ async fn every_metric_and_layout_matches_brute_force_before_and_after_the_backfi
         check(&writer, "default", VectorMetric::Cosine, &Vec::from_iter(0..400)).await;
         writer.compact().await;
     }
-    assert_eq!(vector_indexes(&cluster,), 1 + 6);
-    for (metric, layout) in variants() {
-        put(&cluster, &name_of(metric, layout), None).await;
-    }
-    assert_eq!(vector_indexes(&cluster,), 1);
+    assert_eq!(vector_indexes(&cluster), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -241,12 +217,6 @@ async fn declared_graphs_find_the_nearest_rows_by_their_metric() {
     for (metric, layout) in declared {
         let name = name_of(metric, layout);
         let mut hits = 0;
-        let plan = explained(&indexer, &name).await;
-        assert_eq!(
-            plan.contains("vectors, a graph"),
-            layout == VectorLayout::Graph || IndexLayout::HAS_USEARCH,
-            "{plan}"
-        );
         for like in (0..30).step_by(3) {
             let truth = by_distance(metric, &rows, like);
             let found = nearest(
@@ -260,7 +230,24 @@ async fn declared_graphs_find_the_nearest_rows_by_their_metric() {
                 found.iter().filter(|(row, ..)| truth[..LIMIT].iter().any(|(other, _)| other == row)).count();
         }
         assert!(hits >= 95, "{name}: {hits} of 100");
+        let plan = explained(&indexer, &name).await;
+        let has_graph = layout == VectorLayout::Graph || IndexLayout::HAS_USEARCH;
+        assert_eq!(plan.contains("vectors, a graph"), has_graph, "{plan}");
     }
+
+    let graph_bytes = IndexLayout::Graph.graph_bytes(GRAPH_ROWS_MIN, DIMENSION).unwrap() as u64;
+    let small =
+        cluster.with_config(|config| config.view.cache_bytes_max = graph_bytes).start_as("search").await;
+    let name = name_of(VectorMetric::InnerProduct, VectorLayout::Graph);
+    let forced = request(&["shop"], &name, EntryVectorQuery { way: VectorSearchMode::Graph, ..near(0) });
+    let plan = small.engine.explain(&admin(), forced).await.unwrap().found.plan;
+    assert!(plan.contains(" lists, "), "a graph that does not fit is not built: {plan}");
+
+    let held = || indexer.views().readers().indexes.held().bytes;
+    assert!(held() >= graph_bytes);
+    write(&indexer, "shop", 0..1, &["image"]).await;
+    indexer.compact().await;
+    until("the graphs of a replaced index are dropped", || held() < graph_bytes).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

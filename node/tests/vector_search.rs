@@ -240,7 +240,7 @@ async fn indexes_exceeding_cache_are_distributed_and_tolerate_indexer_loss() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_index_of_version_1_is_read_until_it_is_rebuilt_as_a_clustered_one() {
+async fn vectors_are_scanned_until_the_storage_version_allows_an_index() {
     let cluster = TestCluster::default();
     let data = VectorData::uniform(300);
     let older = cluster
@@ -249,17 +249,12 @@ async fn an_index_of_version_1_is_read_until_it_is_rebuilt_as_a_clustered_one() 
         .await;
     data.fill(&older, 1).await;
     assert!(
-        data.plan(&older).await.contains("300 vectors, no graph"),
+        data.plan(&older).await.contains(" 300 rows without a usable index"),
         "SV-1: no clustered index before the storage version is raised"
     );
     drop(older);
 
     let searcher = cluster.start_as("search").await;
-    let plan = data.plan(&searcher).await;
-    assert!(
-        plan.contains("300 vectors, no graph") && plan.contains(" 0 rows without a usable index"),
-        "{plan}"
-    );
     data.check_exact(&searcher, 0..1, "declined", 7).await;
 
     let ids = || {
@@ -275,7 +270,7 @@ async fn an_index_of_version_1_is_read_until_it_is_rebuilt_as_a_clustered_one() 
     };
     let before = ids();
     let _builder = cluster.start_as(WRITER_ROLES).await;
-    until("the index is rebuilt without a request", || ids() != before).await;
+    until("the index is built without a request", || ids() != before).await;
     let plan = data.plan(&searcher).await;
     assert!(
         plan.contains(" matching lists are scanned") && plan.contains(" 0 rows without a usable index"),

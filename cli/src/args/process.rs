@@ -125,8 +125,8 @@ pub(crate) struct PortArgs {
     #[arg(long, env = "SILTSTONE_CACHE_BYTES", value_name = "BYTES",
         value_parser = siltstone_node::parse_bytes)]
     pub cache_bytes: Option<u64>,
-    /// Layout of vector indexes: clustered, graph (HNSW over all rows) or usearch (HNSW built in memory by
-    /// usearch). Existing indexes are rebuilt. Must be the same on all indexers.
+    /// How vector indexes are searched: clustered, graph (HNSW over all rows, built in memory) or usearch
+    /// (the same, built by usearch).
     #[arg(long, env = "SILTSTONE_VECTOR_LAYOUT", value_name = "NAME", default_value = "clustered")]
     pub vector_layout: IndexLayout,
     /// Time from a delete until its bytes must be gone, such as 72h. A longer deadline lets deletes share one

@@ -8,7 +8,7 @@ use super::descriptors::unhex;
 use super::fixtures::{is_first, unpack};
 use super::http;
 use crate::support::Process;
-use crate::support::rows;
+use crate::support::{rows, wait_until};
 use serde_json::Value as Json;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -56,7 +56,7 @@ fn entries(dir: &Path) -> Vec<LogEntry> {
         }
     };
     let exported = std::fs::read_to_string(dir.join("entries.ndjson")).unwrap();
-    // Shard references are searched by vector, which this test does not cover.
+    // Shard references are searched by vector.
     let is_covered = |entry: &LogEntry| !["shards", "archive"].contains(&entry.namespace.as_str());
     exported.lines().enumerate().map(entry).filter(is_covered).collect()
 }
@@ -107,6 +107,20 @@ fn merge_commits(server: &Process) -> u64 {
     sample.expect("the merge job has a commit counter").parse().unwrap()
 }
 
+/// Before 38cc4de5, the stored index has version 1, and must be rebuilt without a request.
+fn check_vector_index(binary: &Binary, dir: &Path, server: &str) {
+    let run = |command: &[&str]| {
+        binary.ok(dir, server, &[command, &["-n", "shards", "*", "--vector", "query.json"]].concat())
+    };
+    let first = run(&["search", "-o", "json"]);
+    wait_until("all vectors are in clustered indexes", || {
+        run(&["explain"]).contains(" 0 rows without a usable")
+    });
+    assert!(!first.is_empty());
+    assert_eq!(run(&["search", "-o", "json"]), first);
+    assert_eq!(run(&["search", "-o", "json", "--vector-search", "exact"]), first);
+}
+
 /// Compares the search results of a released data directory with those of a fresh import.
 pub async fn matches_fresh_import(binary: &Binary, release: &Path) {
     let dir = unpack(release, "data");
@@ -132,6 +146,7 @@ pub async fn matches_fresh_import(binary: &Binary, release: &Path) {
     drop(server);
 
     let server = binary.dev(dir.path(), &["--rebuild-chunks-max", "0"]);
+    check_vector_index(binary, dir.path(), server.address("grpc="));
     let mut searcher = Searcher::new(&server, &entries).await;
     for (query, expected) in queries.iter().zip(&expected) {
         assert_eq!(&searcher.find(query).await, expected, "{query} before the rebuild");

@@ -207,11 +207,11 @@ impl Metric {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SearchWay {
-    /// The planner chooses. Explain shows the choice and the reason.
+    /// The planner chooses. Explain shows the choice.
     Unspecified = 0,
     /// Compares every vector that passes the filter.
     Exact = 1,
-    /// Uses the graph of an index over rows even if a scan would be faster. A clustered index is searched as usual.
+    /// Uses the layout's graph over rows under any filter, and waits for it to be built. The clustered layout has none.
     Graph = 2,
 }
 impl SearchWay {

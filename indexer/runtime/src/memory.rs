@@ -158,7 +158,8 @@ impl MemoryPool {
     /// The largest reservation that stays within the memory limit, by borrowing or by emptying the cache.
     #[must_use]
     pub fn single_bytes_max(&self, purpose: MemoryUse) -> u64 {
-        self.shares[purpose].saturating_add(self.shares[purpose].max(self.cache_bytes))
+        let evictable = self.cache_bytes.saturating_sub(self.cache.set_aside_bytes());
+        self.shares[purpose].saturating_add(self.shares[purpose].max(evictable))
     }
 
     /// Whether a reservation of this use is waiting.

@@ -8,7 +8,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use siltstone_core::NamespaceId;
 use siltstone_vector::gpu::{Backend, BackendKind, CpuBackend, GpuError};
-use siltstone_vector::{Metric, Shortlist, VectorSpace, Vectors};
+use siltstone_vector::{CodeSet, Metric, Shortlist, VectorSpace};
 use std::error::Error;
 use std::time::{Duration, Instant};
 
@@ -22,10 +22,11 @@ fn main() -> Result<(), Box<dyn Error>> {
         (backend.parse::<BackendKind>()?.open()?, rows.parse()?, indexes.parse()?);
     let mut rng = StdRng::seed_from_u64(1);
     let mut vector = || (0..DIMENSION).map(|_| rng.random_range(-1.0..1.0)).collect::<Vec<f32>>();
-    let mut set = Vectors::new(VectorSpace::new(NamespaceId(1), "text", DIMENSION, Metric::Cosine)?);
-    (0..rows).try_for_each(|_| set.push(&vector()).map(drop))?;
+    let mut set =
+        CodeSet::new(VectorSpace::new(NamespaceId(1), "text", DIMENSION, Metric::Cosine)?, rows as usize);
+    (0..rows).try_for_each(|_| set.extend(&vector()))?;
     // An empty batch copies a table to the device.
-    (0..indexes).try_for_each(|key| backend.search(key, set.code_table(), &mut []))?;
+    (0..indexes).try_for_each(|key| backend.search(key, set.table(), &mut []))?;
     println!("batch  queries/s  GB/s of codes");
     for batch in [1, 16, 64, 128] {
         let queries = (0..batch)
@@ -54,9 +55,9 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn search(
     backend: &mut dyn Backend,
     key: u64,
-    set: &Vectors,
+    set: &CodeSet,
     mut queries: Vec<Shortlist>,
 ) -> Result<Vec<Vec<(u32, f32)>>, GpuError> {
-    backend.search(key, set.code_table(), &mut queries)?;
+    backend.search(key, set.table(), &mut queries)?;
     Ok(queries.into_iter().map(Shortlist::finish).collect())
 }

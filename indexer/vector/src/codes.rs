@@ -1,21 +1,17 @@
 //! Int8 quantization: each vector is stored as signed bytes (codes) with its own scale, and a bound on the
-//! error of keys estimated from them.
+//! error of keys estimated from them. A *key* orders like the distance but is cheaper: −cosine, −inner
+//! product, or the squared distance.
 //!
 //! A vector is scaled so that its largest magnitude becomes 127, then rounded; for cosine it is normalized
 //! first. No code is −128. A per-vector scale preserves four more bits than a global one, because the largest
 //! of 384 elements of a unit vector is only about 0.2.
 
-use crate::kernels::{CODE_LANES, Kernels, LANES, Lanes};
+use crate::error::VectorError;
+use crate::kernels::{CODE_LANES, Kernels, Lanes};
 use crate::space::{Metric, VectorSpace};
 
-/// The stored size of a row's scale, length and error.
-pub(crate) const TERM_BYTES: usize = 12;
-
-/// Returns twice the worst-case rounding error of a key, relative to the product of the lengths: one step for
-/// each product in a lane of a sum, plus one for each lane fold and each factor.
-fn rounding(dimension: usize) -> f32 {
-    (dimension.div_ceil(LANES) + 16) as f32 * f32::EPSILON
-}
+/// Bounds the rounding error of a key, relative to the product of the lengths.
+const ROUNDING: f32 = 32.0 * f32::EPSILON;
 
 /// Returns the number of registers in a row of codes. The last is zero-padded.
 pub(crate) const fn lanes(dimension: usize) -> usize {
@@ -31,30 +27,6 @@ pub(crate) struct QuantizationParams {
     pub(crate) length: f32,
     /// The length of the quantization error.
     pub(crate) error: f32,
-}
-
-impl QuantizationParams {
-    pub(crate) fn to_bytes(self) -> [u8; TERM_BYTES] {
-        let mut bytes = [0; TERM_BYTES];
-        for (value, place) in
-            [self.scale, self.length, self.error].into_iter().zip(bytes.as_chunks_mut::<4>().0)
-        {
-            *place = value.to_le_bytes();
-        }
-        bytes
-    }
-
-    /// Returns `None` for invalid values.
-    pub(crate) fn from_bytes(bytes: &[u8; TERM_BYTES], metric: Metric) -> Option<Self> {
-        let at = |index: usize| f32::from_le_bytes(bytes.as_chunks::<4>().0[index]);
-        let term = Self { scale: at(0), length: at(1), error: at(2) };
-        let is_sound = |value: f32| value.is_finite() && value >= 0.0;
-        (is_sound(term.scale)
-            && is_sound(term.length)
-            && is_sound(term.error)
-            && (metric != Metric::Cosine || term.length > 0.0))
-            .then_some(term)
-    }
 }
 
 /// Quantizes a vector of this length into `codes`, which has [`lanes`] elements.
@@ -77,29 +49,23 @@ pub(crate) fn encode(metric: Metric, vector: &[f32], length: f32, codes: &mut [L
     QuantizationParams { scale, length, error: lost.sqrt() as f32 * (1.0 + f32::EPSILON) }
 }
 
-/// A query vector, both quantized and at full precision.
+/// A quantized query vector.
 #[derive(Clone, Debug)]
 pub(crate) struct CodedQuery {
     pub(crate) metric: Metric,
-    /// The original vector, normalized for cosine.
-    pub(crate) vector: Vec<f32>,
     pub(crate) codes: Vec<Lanes>,
     pub(crate) term: QuantizationParams,
     /// Its length, or 1 for cosine.
     length: f32,
-    rounding: f32,
 }
 
 impl CodedQuery {
-    pub(crate) fn new(space: &VectorSpace, vector: &[f32], length: f32) -> Self {
+    pub(crate) fn new(space: &VectorSpace, vector: &[f32]) -> Result<Self, VectorError> {
+        let length = space.check(vector).map_err(|reason| VectorError::Query { reason })?;
         let metric = space.metric();
         let mut codes = vec![Lanes::ZERO; lanes(vector.len())];
         let term = encode(metric, vector, length, &mut codes);
-        let unit = if metric == Metric::Cosine { 1.0 / f64::from(length) } else { 1.0 };
-        let length = if metric == Metric::Cosine { 1.0 } else { length };
-        let vector: Vec<f32> = vector.iter().map(|element| (f64::from(*element) * unit) as f32).collect();
-        let rounding = rounding(vector.len());
-        Self { metric, vector, codes, term, length, rounding }
+        Ok(Self { metric, codes, term, length: if metric == Metric::Cosine { 1.0 } else { length } })
     }
 
     /// Estimates the key from the dot product of the codes.
@@ -119,8 +85,8 @@ impl CodedQuery {
         let length = if self.metric == Metric::Cosine { 1.0 } else { row.length };
         let dot = self.length * row.error + self.term.error * (length + row.error);
         match self.metric {
-            Metric::Cosine | Metric::InnerProduct => dot + self.rounding * self.length * length,
-            Metric::L2 => 2.0 * dot + 4.0 * self.rounding * (self.length * self.length + length * length),
+            Metric::Cosine | Metric::InnerProduct => dot + ROUNDING * self.length * length,
+            Metric::L2 => 2.0 * dot + 4.0 * ROUNDING * (self.length * self.length + length * length),
         }
     }
 }
@@ -165,11 +131,6 @@ impl Codes {
     pub(crate) fn push_row(&mut self, other: &Self, row: u32) {
         self.codes.extend_from_slice(other.row(row));
         self.terms.push(*other.term(row));
-    }
-
-    pub(crate) fn clear(&mut self) {
-        self.codes.clear();
-        self.terms.clear();
     }
 
     #[inline]

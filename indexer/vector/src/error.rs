@@ -25,14 +25,6 @@ pub enum VectorError {
         /// Why it is invalid.
         reason: &'static str,
     },
-    /// Vectors from different spaces, such as two models, must not be mixed.
-    #[error("cannot merge vectors of {left} with vectors of {right}: they belong to different vector spaces")]
-    Spaces {
-        /// The first input's space.
-        left: String,
-        /// The other input's space.
-        right: String,
-    },
     /// There are more vectors than local row numbers.
     #[error("failed to add vector {row}: an index holds at most {limit} vectors")]
     TooMany {
@@ -56,12 +48,6 @@ pub enum VectorError {
         version: u32,
         /// The newest version that this binary supports.
         known: u32,
-    },
-    /// The caller of a staged search supplied different bytes than were requested.
-    #[error("invalid fetched bytes: {reason}")]
-    Fetched {
-        /// Why they are invalid.
-        reason: &'static str,
     },
     /// This index cannot serve the request.
     #[error("failed to search vectors: {reason}")]
@@ -124,7 +110,7 @@ impl VectorError {
             | Self::Space { .. }
             | Self::Request { .. }
             | Self::Layout { .. } => ErrorKind::InvalidInput,
-            Self::Spaces { .. } | Self::Fetched { .. } | Self::Usearch { .. } => ErrorKind::Internal,
+            Self::Usearch { .. } => ErrorKind::Internal,
             Self::TooMany { .. } => ErrorKind::Exhausted,
             Self::Corrupt { .. } => ErrorKind::Corrupt,
             Self::Version { .. } | Self::LevelMissing { .. } => ErrorKind::Unsupported,

@@ -2,7 +2,6 @@
 
 use crate::error::{InvalidVectorReason, VectorError};
 use siltstone_core::NamespaceId;
-use std::fmt;
 
 /// The maximum dimension. It is far above any model's, and keeps a row within a few blocks.
 pub const DIMENSION_MAX: usize = 8_192;
@@ -12,28 +11,16 @@ pub const SOURCE_BYTES_MAX: usize = 255;
 
 /// The distance metric. A smaller distance means higher similarity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-#[repr(u8)]
 pub enum Metric {
     /// 1 − cosine: 0 for the same direction, 2 for opposite directions. Undefined for a zero vector.
-    Cosine = 1,
+    Cosine,
     /// The inner product, negated.
-    InnerProduct = 2,
+    InnerProduct,
     /// The Euclidean distance (not squared).
-    L2 = 3,
+    L2,
 }
 
 impl Metric {
-    /// Decodes a stored metric number.
-    #[must_use]
-    pub const fn from_u8(number: u8) -> Option<Self> {
-        match number {
-            1 => Some(Self::Cosine),
-            2 => Some(Self::InnerProduct),
-            3 => Some(Self::L2),
-            _ => None,
-        }
-    }
-
     /// Returns the name used in configuration and output.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
@@ -41,32 +28,6 @@ impl Metric {
             Self::Cosine => "cosine",
             Self::InnerProduct => "inner_product",
             Self::L2 => "l2",
-        }
-    }
-
-    /// Converts a key to a distance. A *key* has the same order as the distance but is cheaper: −cosine,
-    /// −inner product, or the squared distance.
-    pub(crate) fn distance(self, key: f32) -> f32 {
-        match self {
-            Self::Cosine => 1.0 + key,
-            Self::InnerProduct => key,
-            Self::L2 => key.max(0.0).sqrt(),
-        }
-    }
-
-    /// Returns the smallest key whose distance is at least `distance`, up to rounding; [`Metric::distance`]
-    /// is authoritative.
-    pub(crate) fn key(self, distance: f32) -> f32 {
-        match self {
-            Self::Cosine => distance - 1.0,
-            Self::InnerProduct => distance,
-            Self::L2 => {
-                if distance <= 0.0 {
-                    0.0
-                } else {
-                    distance * distance
-                }
-            }
         }
     }
 }
@@ -167,18 +128,5 @@ impl VectorSpace {
             }
         }
         Ok(squared.sqrt() as f32)
-    }
-}
-
-impl fmt::Display for VectorSpace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{:?} of namespace {} ({}, {} elements)",
-            self.source,
-            self.namespace,
-            self.metric.as_str(),
-            self.dimension
-        )
     }
 }

@@ -6,7 +6,7 @@ use crate::common::{fuzzing, log_vectors};
 use siltstone_core::ErrorKind;
 use siltstone_testkit::Rng;
 use siltstone_vector::clustered::{ClusteredIndex, ClusteredRequest, Section};
-use siltstone_vector::{Metric, Residency, Threads, VectorError, open_bytes};
+use siltstone_vector::{Metric, Threads, VectorError};
 
 const ROWS: usize = 50;
 const QUERY: [f32; 5] = [0.5, -0.5, 0.25, 1.0, 0.0];
@@ -75,8 +75,9 @@ fn every_truncation_is_detected() {
 }
 
 #[test]
-fn the_reader_of_version_1_rejects_a_clustered_index() {
-    assert!(open_bytes(&sample().into(), Residency::ALL).is_err());
+fn version_1_is_not_read_as_a_clustered_index() {
+    let bytes = include_bytes!("golden/exact-v1.bin");
+    assert_eq!(ClusteredIndex::open(bytes, bytes.len() as u64).unwrap_err().kind(), ErrorKind::Corrupt);
 }
 
 #[test]

@@ -1,13 +1,10 @@
-//! Golden indexes of each kind and format version. Later binaries must read them and return the same results.
+//! Golden indexes of each clustered version. Later binaries must read them and return the same results.
 
 use crate::common::clustered::{Access, Corpus, Stored, request, write, write_labelled};
-use crate::common::{log_vectors, run_search, set, space};
+use crate::common::{log_vectors, space};
 use bytes::Bytes;
 use siltstone_testkit::Rng;
-use siltstone_vector::{
-    BuildOptions, IndexKind, Metric, Precision, Residency, Strategy, Threads, VectorIndexRequest, Vectors,
-    open_bytes, write_exact, write_hnsw,
-};
+use siltstone_vector::{Metric, Threads};
 use std::path::PathBuf;
 
 const DIMENSION: usize = 20;
@@ -23,41 +20,6 @@ fn read(name: &str, written: &[u8]) -> Bytes {
         std::fs::write(&path, written).expect("write the golden file");
     }
     std::fs::read(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display())).into()
-}
-
-fn check(bytes: &Bytes, set: &Vectors, kind: IndexKind) {
-    let index = open_bytes(bytes, Residency::HEAD).expect("an index");
-    assert_eq!(
-        (index.space(), index.rows(), index.kind(), index.precision()),
-        (set.space(), 150, kind, Precision::Single)
-    );
-    for row in [0, 77, 149] {
-        let fetched =
-            index.vector_range(row).map(|range| bytes.slice(range.start as usize..range.end as usize));
-        assert_eq!(Some(index.vector(row, fetched.as_ref()).expect("a vector")), set.vector(row));
-        let query = set.vector(row).expect("a vector");
-        let request = VectorIndexRequest::nearest(&query, 5);
-        let expected = set.search(&request).expect("an answer");
-        assert_eq!(run_search(index.as_ref(), bytes, &request).expect("an answer").hits, expected.hits);
-        if kind == IndexKind::Hnsw {
-            let forced = VectorIndexRequest { strategy: Some(Strategy::GraphUnderBitmap), ..request };
-            assert_eq!(run_search(index.as_ref(), bytes, &forced).expect("an answer").hits, expected.hits);
-        }
-    }
-}
-
-#[test]
-fn version_1_indexes_are_read_and_written_unchanged() {
-    let set = set(DIMENSION, Metric::Cosine, &vectors());
-    let exact = write_exact(&set);
-    let golden = read("exact-v1.bin", &exact);
-    check(&golden, &set, IndexKind::Exact);
-    assert_eq!(golden, exact, "a writer gives the same bytes on every machine");
-
-    let hnsw = write_hnsw(&set, &BuildOptions { degree: 4, effort: 40, ..BuildOptions::default() });
-    let golden = read("hnsw-v1.bin", &hnsw);
-    check(&golden, &set, IndexKind::Hnsw);
-    assert_eq!(golden, hnsw, "a builder gives the same graph on every machine");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use siltstone_core::NamespaceId;
 use siltstone_vector::gpu::{Backend, CpuBackend, CudaBackend, GpuError};
-use siltstone_vector::{Metric, Shortlist, VectorSpace, Vectors};
+use siltstone_vector::{CodeSet, Metric, Shortlist, VectorSpace};
 use std::process::Command;
 use std::sync::LazyLock;
 
@@ -26,11 +26,12 @@ fn random(rng: &mut StdRng, count: usize, dimension: usize) -> Vec<Vec<f32>> {
     (0..count).map(|_| (0..dimension).map(|_| rng.random_range(-1.0..1.0)).collect()).collect()
 }
 
-fn coded(rows: &[Vec<f32>], dimension: usize) -> Vectors {
-    let mut set = Vectors::new(VectorSpace::new(NamespaceId(1), "text", dimension, Metric::Cosine).unwrap());
-    for row in rows {
-        set.push(row).unwrap();
-    }
+fn coded(rows: &[Vec<f32>], dimension: usize) -> CodeSet {
+    let mut set = CodeSet::new(
+        VectorSpace::new(NamespaceId(1), "text", dimension, Metric::Cosine).unwrap(),
+        rows.len(),
+    );
+    set.extend(&rows.concat()).unwrap();
     set
 }
 
@@ -42,10 +43,10 @@ fn distance(left: &[f32], right: &[f32]) -> f32 {
 }
 
 /// Returns the shortlists, on which both backends must agree.
-fn search(cuda: &mut CudaBackend, key: u64, set: &Vectors, queries: &[Shortlist]) -> Vec<Vec<u32>> {
+fn search(cuda: &mut CudaBackend, key: u64, set: &CodeSet, queries: &[Shortlist]) -> Vec<Vec<u32>> {
     let [on_cuda, on_cpu] = [cuda as &mut dyn Backend, &mut CpuBackend].map(|backend| {
         let mut queries = queries.to_vec();
-        backend.search(key, set.code_table(), &mut queries).unwrap();
+        backend.search(key, set.table(), &mut queries).unwrap();
         queries.into_iter().map(Shortlist::finish).collect::<Vec<_>>()
     });
     assert!(on_cuda == on_cpu, "the backends differ on table {key}");
@@ -103,10 +104,11 @@ fn equal_rows_are_kept_despite_match_buffer_overflow() {
 #[test]
 fn tables_are_swapped_when_device_memory_is_short() {
     let (mut cuda, mut rng) = (CudaBackend::open(&DRIVER).unwrap(), StdRng::seed_from_u64(2));
-    let sets = [(); 3].map(|()| coded(&random(&mut rng, 120_000, 8), 8));
+    let rows = [(); 3].map(|()| random(&mut rng, 120_000, 8));
+    let sets = rows.each_ref().map(|rows| coded(rows, 8));
     for key in [0, 1, 0, 2, 1, 0] {
         let set = &sets[key as usize];
-        let query = Shortlist::new(set.space(), &set.vector(77_777).unwrap(), 1, None, None).unwrap();
+        let query = Shortlist::new(set.space(), &rows[key as usize][77_777], 1, None, None).unwrap();
         assert!(search(&mut cuda, key, set, &[query])[0].contains(&77_777));
     }
 }

@@ -5,10 +5,6 @@
 mod clustered;
 mod clustered_damage;
 mod common;
-mod damage;
-mod exact;
 mod golden;
 mod gpu;
-mod merge;
-mod recall;
-mod row_filters;
+mod row_graph;

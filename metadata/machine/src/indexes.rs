@@ -2,7 +2,7 @@
 //! index per field and declared variant, and a merge never loses a chunk.
 
 use super::draft::{TouchedNamespaces, invalid};
-use super::{delete, parts, purge};
+use super::{delete, parts, purge, retire};
 use siltstone_core::{ChunkId, CommitIndex, NamespaceId, ObjectId};
 use siltstone_format::{
     command::{CommitIndexes, NamespaceIndexChange, Rejection, Reply},
@@ -83,6 +83,19 @@ pub(super) fn remove_undeclared(
             released.push(index.object);
         }
     }
+}
+
+/// Removes the vector indexes of all declared variants, which no indexer of storage version 3 reads.
+pub(super) fn remove_variants(draft: &mut Manifest) -> Result<(), Rejection> {
+    let (mut touched, mut released) = (TouchedNamespaces::default(), Vec::new());
+    for before in draft.namespaces.values() {
+        if before.vector_indexes.values().any(|index| index.role.declared().is_some()) {
+            remove_undeclared(touched.namespace(draft, before.id)?, &IndexCatalog::default(), &mut released);
+        }
+    }
+    touched.put_back(draft);
+    released.into_iter().for_each(|object| retire::release_object(draft, object));
+    Ok(())
 }
 
 /// A field and its declared variant. The indexes of a series do not overlap.

@@ -175,6 +175,9 @@ fn apply(draft: &mut Manifest, body: &CommandBody) -> Result<Reply, Rejection> {
         // The Raft layer enforces which command versions the log may contain.
         CommandBody::RaiseVersion { version } => {
             draft.storage_version = draft.storage_version.max(StorageVersion::enabled_by(*version));
+            if draft.storage_version >= StorageVersion::V3 {
+                indexes::remove_variants(draft)?;
+            }
             Ok(Reply::Done)
         }
         CommandBody::CommitExpiry(commit) => expiry::commit(draft, commit),

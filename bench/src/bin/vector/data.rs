@@ -62,12 +62,8 @@ impl Data {
             })
         };
         let vectors = read("vectors.f16")?;
-        let inverse_norm = |vector: &HalfVector| {
-            siltstone_vector::kernels::active()
-                .dot_f16(&to_floats(std::slice::from_ref(vector)), vector)
-                .sqrt()
-                .recip()
-        };
+        let inverse_norm =
+            |vector: &HalfVector| dot(&to_floats(std::slice::from_ref(vector)), vector).sqrt().recip();
         Ok(Self {
             inverse_norms: vectors.as_chunks().0.iter().map(inverse_norm).collect(),
             vectors,
@@ -100,4 +96,16 @@ pub(crate) fn to_floats(vectors: &[HalfVector]) -> Vec<f32> {
         .map(f16::from_le_bytes)
         .collect::<Vec<_>>()
         .to_f32_vec()
+}
+
+/// The dot product, summed in lanes so that it vectorizes.
+pub(crate) fn dot(query: &[f32], vector: &HalfVector) -> f32 {
+    let mut sums = [0.0; 16];
+    let mut row = [0.0; DIMENSION];
+    let halves: [f16; DIMENSION] = std::array::from_fn(|at| f16::from_le_bytes(vector.as_chunks().0[at]));
+    halves.convert_to_f32_slice(&mut row);
+    for (left, right) in query.as_chunks::<16>().0.iter().zip(row.as_chunks::<16>().0) {
+        sums = std::array::from_fn(|lane| sums[lane] + left[lane] * right[lane]);
+    }
+    sums.iter().sum()
 }

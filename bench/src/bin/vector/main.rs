@@ -7,14 +7,12 @@
 //! `bench/peers/bench-peers.sh` installs the Python libraries, and `SILTSTONE_SHARED` names the test data
 //! directory.
 //!
-//! The argument is the number of vectors (default: 1,000,000), or `threshold` to compare the row-level graph
-//! with an exact scan instead.
+//! The argument is the number of vectors (default: 1,000,000).
 
 mod data;
 mod ours;
 mod peers;
 mod table;
-mod threshold;
 
 use anyhow::{Context, ensure};
 use data::Data;
@@ -28,8 +26,7 @@ const ROWS_MIN: usize = 20_000;
 
 fn main() -> anyhow::Result<()> {
     let rows = match std::env::args().nth(1).as_deref() {
-        Some("threshold") => return threshold::measure(),
-        Some(rows) => rows.parse().context("expected a number of vectors, or `threshold`")?,
+        Some(rows) => rows.parse().context("expected a number of vectors")?,
         None => 1_000_000,
     };
     ensure!(rows >= ROWS_MIN, "the benchmark needs at least {ROWS_MIN} vectors");

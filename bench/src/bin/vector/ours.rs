@@ -1,6 +1,6 @@
 //! Measures Siltstone's clustered index.
 
-use crate::data::{DIMENSION, Data, HalfVector, LIMIT, RECALL, ROUNDS, SHARES, Workload, to_floats};
+use crate::data::{DIMENSION, Data, HalfVector, LIMIT, RECALL, ROUNDS, SHARES, Workload, dot, to_floats};
 use crate::table::{Engine, Point};
 use bytes::Bytes;
 use cpu_time::ThreadTime;
@@ -52,9 +52,8 @@ impl<'a> MemoryIndex<'a> {
         let indexes = [SearchedIndex { id: 0, index: &self.index, filter, labels: None }];
         let request = ClusteredRequest { vector, metric: Metric::Cosine, limit: LIMIT, within: None, recall };
         let (candidates, _) = ClusteredSearch::new(&indexes, None, &request)?.run(&mut &*self)?;
-        let (kernels, vectors) = (kernels::active(), self.data.vectors());
-        let distance =
-            |row: usize| 1.0 - kernels.dot_f16(vector, &vectors[row]) * self.data.inverse_norms[row];
+        let vectors = self.data.vectors();
+        let distance = |row: usize| 1.0 - dot(vector, &vectors[row]) * self.data.inverse_norms[row];
         let mut distances: Vec<f32> =
             candidates.iter().map(|candidate| distance(candidate.row as usize)).collect();
         distances.sort_unstable_by(f32::total_cmp);
@@ -154,7 +153,7 @@ impl SectionSource for &MemoryIndex<'_> {
     }
 
     fn fetch(&mut self, _: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
-        Err(VectorError::Fetched { reason: "unexpected fetch" })
+        Err(VectorError::Request { reason: "unexpected fetch" })
     }
 
     fn is_remote(&self) -> bool {

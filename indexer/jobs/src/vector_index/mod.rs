@@ -9,10 +9,11 @@ mod build;
 mod pause;
 mod plan;
 
-pub use plan::{IndexConfig, IndexPlan, IndexTarget};
+pub use plan::{IndexConfig, IndexPlan};
 
 use crate::commit::{CommitError, Committer};
 use crate::job::JobSession;
+use build::BuiltIndex;
 use parking_lot::Mutex as SyncMutex;
 use pause::PauseTracker;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -20,15 +21,17 @@ use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, ErrorKind, NamespaceId, VectorInde
 use siltstone_format::addresses::encode_addresses;
 use siltstone_format::command::NamespaceIndexChange;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{ChunkList, Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{
+    ChunkList, Manifest, NamespaceManifest, StorageVersion, VectorIndexRecord, VectorIndexRole,
+};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{PackCache, ReadError, VectorIndexCache};
 use siltstone_runtime::usage;
 use siltstone_store::ObjectStore;
-use siltstone_vector::{IndexLayout, VectorError};
-use std::collections::hash_map::Entry;
+use siltstone_vector::VectorError;
+use siltstone_vector::clustered::ClusteredBuilder;
 use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -78,12 +81,9 @@ pub struct VectorIndexer {
 #[derive(Default)]
 struct RoundState {
     pauses: PauseTracker,
-    /// The position of the target that a namespace tries first. Targets take turns, so that steady writes do
+    /// The position of the field that a namespace tries first. Fields take turns, so that steady writes do
     /// not starve the later ones.
-    next_targets: FxHashMap<NamespaceId, usize>,
-    /// The layout of each default index, or `None` if its version is unreadable. Older records do not have
-    /// it.
-    layouts: FxHashMap<VectorIndexId, Option<IndexLayout>>,
+    next_fields: FxHashMap<NamespaceId, usize>,
 }
 
 /// The outcome of a round.
@@ -151,45 +151,25 @@ impl VectorIndexer {
     async fn index_one(&self, assignment: &Assignment, all: bool) -> Result<IndexProgress, IndexError> {
         let mut state = self.round.lock().await;
         let manifest = self.job.metadata().manifest();
+        // Indexers of storage version 1 cannot read clustered indexes (SV-1).
+        if manifest.storage_version() < StorageVersion::V2 {
+            return Ok(IndexProgress::Idle(None));
+        }
         let damaged = self.indexes.damaged();
         damaged.retain_existing(&manifest);
         let (mut failed, mut next_due) = (Ok(()), None::<Instant>);
         for namespace in manifest.namespaces.values() {
-            let targets = if namespace.vector_fields.is_empty() {
-                Vec::new()
-            } else {
-                IndexTarget::all(&manifest, namespace, self.indexes.layout())
-            };
-            let is_assigned = !namespace.vector_fields.is_empty() && assignment.contains(namespace.id);
-            if is_assigned {
-                failed = failed.and(self.read_layouts(&manifest, namespace, &mut state).await);
-            }
+            let fields: Vec<_> = namespace.vector_fields.values().collect();
+            let is_assigned = !fields.is_empty() && assignment.contains(namespace.id);
             let mut is_waiting = false;
-            let first = state.next_targets.remove(&namespace.id).unwrap_or(0);
-            for (at, target) in targets.iter().enumerate().cycle().skip(first).take(targets.len()) {
-                let (field, layout) = (&target.field, target.layout);
+            let first = state.next_fields.remove(&namespace.id).unwrap_or(0);
+            for (at, field) in fields.iter().enumerate().cycle().skip(first).take(fields.len()) {
                 let is_barren =
                     |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
-                // An index keeps its layout if the other one needs more memory than a build has.
-                let vectors_max = self.config.vectors_in_memory(field.dimension, target.is_clustered())
-                    + CHUNK_ROWS_MAX as u64;
-                let fits = |index| {
-                    namespace
-                        .vector_indexes
-                        .get(&index)
-                        .is_some_and(|record| u64::from(record.vectors) <= vectors_max)
-                };
-                let has_other_layout = |index| {
-                    state.layouts.get(&index).copied().flatten().is_some_and(|built| !layout.accepts(built))
-                        && fits(index)
-                };
-                // The member that found a corrupt index rebuilds it, because the namespace's owner may never
-                // read that index.
-                let plan = IndexPlan::rebuilt(namespace, target, &|index| {
-                    damaged.must_be_rebuilt(index) || (is_assigned && has_other_layout(index))
-                });
+                let is_damaged = |index| damaged.must_be_rebuilt(index);
+                let plan = IndexPlan::rebuilt(namespace, field, &is_damaged, is_assigned);
                 let plan = plan.or_else(|| {
-                    is_assigned.then(|| IndexPlan::of(namespace, target, &is_barren, &self.config, all))?
+                    is_assigned.then(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all))?
                 });
                 let Some(plan) = plan else { continue };
                 let due = state.pauses.due_at(
@@ -202,14 +182,13 @@ impl VectorIndexer {
                     (is_waiting, next_due) = (true, Some(next_due.map_or(due, |next| next.min(due))));
                     continue;
                 }
-                plan.replaced.iter().for_each(|index| _ = state.layouts.remove(&index.id));
                 match usage::charge(&namespace.name, self.index(&manifest, namespace, plan)).await {
                     Ok(()) => {
-                        // The later targets of the namespace stay due.
-                        if at + 1 == targets.len() {
+                        // The later fields of the namespace stay due.
+                        if at + 1 == fields.len() {
                             state.pauses.forget(namespace.id);
                         }
-                        state.next_targets.insert(namespace.id, at + 1);
+                        state.next_fields.insert(namespace.id, at + 1);
                         return Ok(IndexProgress::Built);
                     }
                     // Unreadable vectors must not block other fields.
@@ -223,25 +202,6 @@ impl VectorIndexer {
         failed.map(|()| IndexProgress::Idle(next_due))
     }
 
-    async fn read_layouts(
-        &self,
-        manifest: &Manifest,
-        namespace: &NamespaceManifest,
-        state: &mut RoundState,
-    ) -> Result<(), IndexError> {
-        for record in namespace.vector_indexes.values().filter(|record| record.role.declared().is_none()) {
-            if let Entry::Vacant(unknown) = state.layouts.entry(record.id) {
-                unknown.insert(match self.indexes.layout_of(manifest, record).await {
-                    Ok(layout) => Some(layout),
-                    // A query reports such an index.
-                    Err(error) if matches!(error.kind(), ErrorKind::Corrupt | ErrorKind::Unsupported) => None,
-                    Err(error) => return Err(error.into()),
-                });
-            }
-        }
-        Ok(())
-    }
-
     /// Losing the compare-and-swap to a concurrent commit is not an error.
     async fn index(
         &self,
@@ -249,39 +209,36 @@ impl VectorIndexer {
         namespace: &NamespaceManifest,
         plan: IndexPlan,
     ) -> Result<(), IndexError> {
-        let chunk_bytes = CHUNK_ROWS_MAX as u64
-            * plan::building_bytes(plan.target.field.dimension, plan.target.is_clustered());
+        let chunk_bytes = (CHUNK_ROWS_MAX * ClusteredBuilder::row_bytes(plan.field.dimension.into())) as u64;
         let memory_bytes = (plan.chunks.len() as u64 * chunk_bytes).min(self.config.bytes_max);
         let _memory = self.job.memory().reserve(MemoryUse::Jobs, memory_bytes).await;
-        let Some((addresses, bytes)) = build::build(&self.packs, manifest, namespace.id, &plan).await? else {
-            let chunks =
-                plan.chunks.keys().map(|chunk| (namespace.id, plan.target.field.name.clone(), *chunk));
+        let part_vectors = self.config.part_vectors(&plan) as usize;
+        let built = build::build(&self.packs, manifest, namespace.id, &plan, part_vectors).await?;
+        if built.is_empty() {
+            let chunks = plan.chunks.keys().map(|chunk| (namespace.id, plan.field.name.clone(), *chunk));
             self.barren.lock().extend(chunks);
             return Ok(());
-        };
-        let vectors = addresses.len() as u32;
-        let mut object = self.committer.begin(1).await?;
-        let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
-        let stored_index = object.add(SectionKind::VectorIndex, &bytes);
-        drop(bytes);
-        let chunks: Vec<ChunkId> = plan.chunks.keys().copied().collect();
-        let index = VectorIndexRecord {
-            id: VectorIndexId(object.next_id()),
-            object: object.id(),
-            field: plan.target.field.name.clone(),
-            dimension: plan.target.field.dimension,
-            role: plan.target.role,
-            vectors,
-            addresses: stored_addresses,
-            range: stored_index.range(),
-            chunks: ChunkList::new(&chunks).map_err(|error| IndexError::Record(error.to_string()))?,
-        };
+        }
+        let mut object = self.committer.begin(built.len()).await?;
+        let mut indexes_out = Vec::new();
+        for BuiltIndex { chunks, addresses, bytes } in built {
+            let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
+            let stored_index = object.add(SectionKind::VectorIndex, &bytes);
+            indexes_out.push(VectorIndexRecord {
+                id: VectorIndexId(object.next_id()),
+                object: object.id(),
+                field: plan.field.name.clone(),
+                dimension: plan.field.dimension,
+                role: VectorIndexRole::CLUSTERED,
+                vectors: addresses.len() as u32,
+                addresses: stored_addresses,
+                range: stored_index.range(),
+                chunks: ChunkList::new(&chunks).map_err(|error| IndexError::Record(error.to_string()))?,
+            });
+        }
         let replaced: Vec<VectorIndexId> = plan.replaced.iter().map(|index| index.id).collect();
-        let part = NamespaceIndexChange {
-            namespace: namespace.id,
-            indexes_in: replaced.clone(),
-            indexes_out: vec![index],
-        };
+        let part =
+            NamespaceIndexChange { namespace: namespace.id, indexes_in: replaced.clone(), indexes_out };
         if self.committer.commit(manifest, object, vec![part]).await? {
             self.indexes.forget(&replaced);
         }

@@ -5,12 +5,10 @@
 //! logarithmic number of times, and a namespace has few indexes. Fewer, larger indexes need less effort for
 //! the same recall.
 
-use siltstone_core::{ChunkId, SharedSort, VectorIndexId};
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, SharedSort, VectorIndexId};
 use siltstone_format::manifest::{
-    Manifest, NamespaceManifest, PackRecord, StorageVersion, VectorFieldRecord, VectorIndexRecord,
-    VectorIndexRole, VectorLayout, VectorVariant,
+    NamespaceManifest, PackRecord, VectorFieldRecord, VectorIndexRecord, VectorIndexRole,
 };
-use siltstone_vector::IndexLayout;
 use siltstone_vector::clustered::ClusteredBuilder;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,8 +16,6 @@ use std::sync::Arc;
 /// Vector indexing configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct IndexConfig {
-    /// The minimum number of unindexed rows for an index over rows. Below this, a scan is as fast as a graph.
-    pub rows_min: u64,
     /// The maximum number of vectors per index.
     pub vectors_max: u64,
     /// The memory of a build. It also keeps an index well below the object size limit.
@@ -35,97 +31,29 @@ pub struct IndexConfig {
 
 impl IndexConfig {
     /// The number of vectors that a build has memory for.
-    pub(super) fn vectors_in_memory(&self, dimension: u16, is_clustered: bool) -> u64 {
-        (self.bytes_max / building_bytes(dimension, is_clustered)).max(1)
+    fn vectors_in_memory(&self, dimension: u16) -> u64 {
+        (self.bytes_max / ClusteredBuilder::row_bytes(dimension.into()) as u64).max(1)
     }
-}
 
-/// The memory of a build for each vector.
-pub(super) fn building_bytes(dimension: u16, is_clustered: bool) -> u64 {
-    let dimension = usize::from(dimension);
-    // An index over rows holds codes and full vectors, and a serialized copy of both.
-    (if is_clustered { ClusteredBuilder::row_bytes(dimension) } else { 10 * dimension + 1_024 }) as u64
+    /// The number of vectors after which a build starts another index. Only a rebuilt index can exceed the
+    /// memory. Half of it is then left for the finished parts.
+    pub(super) fn part_vectors(&self, plan: &IndexPlan) -> u64 {
+        let fitting = self.vectors_in_memory(plan.field.dimension);
+        if plan.vectors <= fitting + CHUNK_ROWS_MAX as u64 { plan.vectors } else { fitting.div_ceil(2) }
+    }
 }
 
 impl Default for IndexConfig {
     fn default() -> Self {
-        Self {
-            rows_min: siltstone_vector::GRAPH_ROWS_MIN as u64,
-            vectors_max: 1 << 20,
-            bytes_max: 1_600 << 20,
-            growth: 2,
-            pause_ms: 1_000,
-            wait_ms_max: 15_000,
-        }
-    }
-}
-
-/// A field, and what its indexes are built for.
-#[derive(Clone, Debug)]
-pub struct IndexTarget {
-    /// The field.
-    pub field: Arc<VectorFieldRecord>,
-    /// The role of new indexes.
-    pub role: VectorIndexRole,
-    /// Their layout.
-    pub layout: IndexLayout,
-}
-
-impl IndexTarget {
-    /// Returns the fields of the default index, whose layout is `configured`, and then the declared variants.
-    #[must_use]
-    pub fn all(manifest: &Manifest, namespace: &NamespaceManifest, configured: IndexLayout) -> Vec<Self> {
-        let (role, layout) = match configured {
-            IndexLayout::Usearch if manifest.storage_version() < StorageVersion::V2 => {
-                (VectorIndexRole::Unlabelled, configured)
-            }
-            _ if manifest.storage_version() < StorageVersion::V2 => {
-                (VectorIndexRole::Unlabelled, IndexLayout::Graph)
-            }
-            IndexLayout::Clustered => (VectorIndexRole::Default(VectorLayout::Clustered), configured),
-            IndexLayout::Graph => (VectorIndexRole::Default(VectorLayout::Graph), configured),
-            IndexLayout::Usearch => (VectorIndexRole::Default(VectorLayout::Usearch), configured),
-        };
-        let declared =
-            namespace.declared_variants(&manifest.indexes).into_iter().filter_map(|(field, variant)| {
-                let will_be_shared = role.variant() == Some(variant)
-                    && namespace.vector_indexes_of(field, None).next().is_none();
-                Some(Self::declared(namespace.vector_fields.get(field).filter(|_| !will_be_shared)?, variant))
-            });
-        namespace
-            .vector_fields
-            .values()
-            .map(|field| Self { field: field.clone(), role, layout })
-            .chain(declared)
-            .collect()
-    }
-
-    fn declared(field: &Arc<VectorFieldRecord>, variant: VectorVariant) -> Self {
-        let layout = match variant.layout() {
-            VectorLayout::Clustered => IndexLayout::Clustered,
-            VectorLayout::Graph => IndexLayout::Graph,
-            VectorLayout::Usearch => IndexLayout::Usearch,
-        };
-        Self { field: field.clone(), role: VectorIndexRole::Declared(variant), layout }
-    }
-
-    pub(super) fn is_clustered(&self) -> bool {
-        self.layout == IndexLayout::Clustered
-    }
-
-    fn indexes<'a>(
-        &'a self,
-        namespace: &'a NamespaceManifest,
-    ) -> impl Iterator<Item = &'a Arc<VectorIndexRecord>> {
-        namespace.vector_indexes_of(&self.field.name, self.role.declared())
+        Self { vectors_max: 1 << 20, bytes_max: 1_600 << 20, growth: 2, pause_ms: 1_000, wait_ms_max: 15_000 }
     }
 }
 
 /// The inputs of one index.
 #[derive(Clone, Debug)]
 pub struct IndexPlan {
-    /// What it is built for.
-    pub target: IndexTarget,
+    /// The field.
+    pub field: Arc<VectorFieldRecord>,
     /// The chunks and the pack of each.
     pub chunks: BTreeMap<ChunkId, Arc<PackRecord>>,
     /// Indexes that it replaces.
@@ -137,14 +65,19 @@ pub struct IndexPlan {
 }
 
 impl IndexPlan {
-    /// Plans to rebuild an index that is corrupt or has another layout, from the same chunks.
+    /// Plans to rebuild an index that is corrupt or not clustered, from the same chunks.
     #[must_use]
     pub fn rebuilt(
         namespace: &NamespaceManifest,
-        target: &IndexTarget,
+        field: &Arc<VectorFieldRecord>,
         is_damaged: &dyn Fn(VectorIndexId) -> bool,
+        is_assigned: bool,
     ) -> Option<Self> {
-        let index = target.indexes(namespace).find(|index| is_damaged(index.id))?;
+        // The member that found a corrupt index rebuilds it, because the assigned one may never read it.
+        let index = namespace.vector_indexes_of(&field.name).find(|index| {
+            let is_outdated = index.role != VectorIndexRole::CLUSTERED;
+            is_damaged(index.id) || (is_assigned && is_outdated)
+        })?;
         let chunks: BTreeSet<ChunkId> = index.chunks.iter().collect();
         let places = namespace
             .packs
@@ -152,7 +85,7 @@ impl IndexPlan {
             .flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack.clone())));
         let chunks = places.filter(|(chunk, _)| chunks.contains(chunk)).collect();
         Some(Self {
-            target: target.clone(),
+            field: field.clone(),
             chunks,
             replaced: vec![index.clone()],
             vectors: index.vectors.into(),
@@ -165,14 +98,13 @@ impl IndexPlan {
     #[must_use]
     pub fn of(
         namespace: &NamespaceManifest,
-        target: &IndexTarget,
+        field: &Arc<VectorFieldRecord>,
         is_barren: &dyn Fn(ChunkId) -> bool,
         config: &IndexConfig,
         all: bool,
     ) -> Option<Self> {
-        let vectors_max =
-            config.vectors_max.min(config.vectors_in_memory(target.field.dimension, target.is_clustered()));
-        let mut indexes: Vec<_> = target.indexes(namespace).collect();
+        let vectors_max = config.vectors_max.min(config.vectors_in_memory(field.dimension));
+        let mut indexes: Vec<_> = namespace.vector_indexes_of(&field.name).collect();
         if !all
             && indexes.iter().map(|index| index.chunks.len() as u64).sum::<u64>()
                 == namespace.totals.chunks_sealed
@@ -193,11 +125,8 @@ impl IndexPlan {
                 }
             }
         }
-        // The queue of a named index must become empty.
-        let is_eager = target.is_clustered() || target.role.declared().is_some();
-        let (rows_min, is_full) =
-            (if is_eager || all { 1 } else { config.rows_min.min(vectors_max) }, rows >= vectors_max);
-        if rows < rows_min && !(all && indexes.len() > 1) {
+        let is_full = rows >= vectors_max;
+        if rows == 0 && !(all && indexes.len() > 1) {
             return None;
         }
         indexes.shared_sort_by_key(|index| (index.vectors, index.id));
@@ -216,7 +145,7 @@ impl IndexPlan {
         }
         // Replacing one index with itself gains nothing.
         let is_gain = replaced.len() > 1 || chunks.keys().any(|chunk| !covered.contains(chunk));
-        is_gain.then(|| Self { target: target.clone(), chunks, replaced, vectors: rows, is_full })
+        is_gain.then(|| Self { field: field.clone(), chunks, replaced, vectors: rows, is_full })
     }
 }
 

@@ -2,21 +2,11 @@ use super::*;
 use siltstone_core::{NamespaceId, ObjectId, PackId, VectorIndexId};
 use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList, PackChunk, PackChunks};
 
-const CONFIG: IndexConfig = IndexConfig {
-    rows_min: 100,
-    vectors_max: 1_000,
-    bytes_max: 1 << 30,
-    growth: 2,
-    pause_ms: 0,
-    wait_ms_max: 0,
-};
+const CONFIG: IndexConfig =
+    IndexConfig { vectors_max: 1_000, bytes_max: 1 << 30, growth: 2, pause_ms: 0, wait_ms_max: 0 };
 
-fn target(layout: IndexLayout) -> IndexTarget {
-    IndexTarget {
-        field: Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 }),
-        role: VectorIndexRole::Unlabelled,
-        layout,
-    }
+fn field() -> Arc<VectorFieldRecord> {
+    Arc::new(VectorFieldRecord { name: "text".into(), dimension: 8 })
 }
 
 /// A namespace with one pack, whose chunks have these row counts and ids from 1, and with indexes over the
@@ -61,13 +51,7 @@ fn namespace(rows: &[u16], indexes: &[&[u64]]) -> NamespaceManifest {
 
 /// The chunks of a plan and the ids of the indexes that it replaces.
 fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec<u64>, Vec<u64>)> {
-    let plan = IndexPlan::of(
-        namespace,
-        &target(IndexLayout::Graph),
-        &|chunk| barren.contains(&chunk.0),
-        &CONFIG,
-        all,
-    )?;
+    let plan = IndexPlan::of(namespace, &field(), &|chunk| barren.contains(&chunk.0), &CONFIG, all)?;
     Some((
         plan.chunks.keys().map(|chunk| chunk.0).collect(),
         plan.replaced.iter().map(|index| index.id.0).collect(),
@@ -78,7 +62,7 @@ fn plan(namespace: &NamespaceManifest, all: bool, barren: &[u64]) -> Option<(Vec
 fn a_build_stays_within_its_memory() {
     let namespace = namespace(&[100, 100, 100, 100], &[]);
     let config = IndexConfig { bytes_max: ClusteredBuilder::row_bytes(8) as u64 * 150, ..CONFIG };
-    let plan = IndexPlan::of(&namespace, &target(IndexLayout::Clustered), &|_| false, &config, true).unwrap();
+    let plan = IndexPlan::of(&namespace, &field(), &|_| false, &config, true).unwrap();
     assert_eq!(
         plan.chunks.keys().map(|chunk| chunk.0).collect::<Vec<_>>(),
         [1, 2],
@@ -87,8 +71,7 @@ fn a_build_stays_within_its_memory() {
 }
 
 #[test]
-fn indexing_waits_for_enough_rows() {
-    assert_eq!(plan(&namespace(&[50, 49], &[]), false, &[]), None);
+fn chunks_with_vectors_are_indexed() {
     assert_eq!(plan(&namespace(&[50, 50], &[]), false, &[]), Some((vec![1, 2], vec![])));
     assert_eq!(plan(&namespace(&[50, 49], &[]), true, &[]), Some((vec![1, 2], vec![])));
     assert_eq!(
@@ -119,4 +102,11 @@ fn full_merge_is_capped_at_maximum_size() {
         Some((vec![1, 2], vec![50, 51]))
     );
     assert_eq!(plan(&namespace(&[600, 900], &[&[1], &[2]]), true, &[]), None, "no two fit into one");
+}
+
+#[test]
+fn only_the_assigned_member_rebuilds_an_old_index() {
+    let namespace = namespace(&[10, 10], &[&[1, 2]]);
+    let rebuilt = |is_assigned| IndexPlan::rebuilt(&namespace, &field(), &|_| false, is_assigned);
+    assert!(rebuilt(true).is_some_and(|plan| plan.chunks.len() == 2) && rebuilt(false).is_none());
 }

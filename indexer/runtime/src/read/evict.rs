@@ -33,6 +33,7 @@ impl Readers {
                 }
             })
         });
+        self.indexes.graphs.retain(|index| parts.contains(&index.0));
         let purged: FxHashSet<_> =
             manifest.delete_requests.values().map(|request| request.namespace).collect();
         self.indexes

@@ -95,6 +95,8 @@ pub struct MemoryCache {
     bytes_max: u64,
     /// The part of the budget that is used outside the cache.
     given_up: Mutex<u64>,
+    /// The part of that which cannot be evicted.
+    set_aside: AtomicU64,
     /// By [`CacheKind`].
     usage: [Arc<AtomicU64>; 4],
 }
@@ -116,7 +118,7 @@ impl MemoryCache {
             Default::default(),
             Default::default(),
         );
-        Self { items, bytes_max, given_up: Mutex::new(0), usage: Default::default() }
+        Self { items, bytes_max, given_up: Mutex::new(0), set_aside: 0.into(), usage: Default::default() }
     }
 
     /// Returns the usage of one kind. Its limit is the whole budget.
@@ -128,7 +130,12 @@ impl MemoryCache {
     /// rebuild after an eviction.
     pub(super) fn set_aside(&self, kind: CacheKind, before: u64, after: u64) {
         self.usage[kind as usize].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
+        self.set_aside.fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
         self.give_up(before, after);
+    }
+
+    pub(crate) fn set_aside_bytes(&self) -> u64 {
+        self.set_aside.load(Ordering::Relaxed)
     }
 
     /// Changes a part of the budget that is used outside the cache, and evicts items to fit into the rest.

@@ -12,6 +12,7 @@ mod parts;
 mod pattern_vectors;
 mod read_ahead;
 mod segments;
+mod vector_graphs;
 mod vector_indexes;
 mod vector_routers;
 mod vector_sections;
@@ -25,7 +26,8 @@ pub use packs::{ChunkVectors, CopiedChunk, PackCache, PackedChunk};
 pub use parts::{PartReader, ReadSize};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
 pub use segments::SegmentCache;
-pub use vector_indexes::{IndexData, OpenedIndex, VectorIndexCache, metric_of, stored_metric};
+pub use vector_graphs::GraphSlot;
+pub use vector_indexes::{OpenedIndex, VectorIndexCache};
 
 use crate::usage::{WorkContext, leave_worker};
 use futures::FutureExt;

@@ -7,10 +7,11 @@ use super::{PackCache, PackedChunk, ReadError, ReadSize};
 use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
 use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
-use siltstone_format::manifest::{ByteRange, Manifest, PackRecord};
+use siltstone_format::manifest::{ByteRange, Manifest, NamespaceManifest, PackRecord, VectorIndexRecord};
 use siltstone_format::pack::{PackColumn, RowSlot, VectorLayout};
 use siltstone_format::{TagColumn, VectorColumn};
 use siltstone_store::ObjectKey;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The number of chunks that a build reads concurrently.
@@ -214,6 +215,25 @@ impl PackCache {
         let range = entry.range(PackColumn::Meta).range();
         let bytes = self.read(&opened.key, at.pack.range, what, range, ReadSize::Blocks).await?;
         opened.reader.decode_deployments(entry, &bytes).map_err(self.corrupt(&opened.key, what))
+    }
+
+    /// Reads the vectors of an index's rows, in order.
+    pub(super) fn index_vectors<'a>(
+        &'a self,
+        manifest: &'a Manifest,
+        namespace: &NamespaceManifest,
+        record: &'a VectorIndexRecord,
+    ) -> impl Stream<Item = Result<FieldVectors, ReadError>> + Send + use<'a> {
+        let wanted: BTreeSet<ChunkId> = record.chunks.iter().collect();
+        let chunks = namespace
+            .packs
+            .values()
+            .flat_map(|pack| pack.chunks.iter().map(move |chunk| (chunk.chunk, pack)));
+        let chunks: BTreeMap<_, _> = chunks
+            .filter(|(chunk, _)| wanted.contains(chunk))
+            .map(|(chunk, pack)| (chunk, pack.clone()))
+            .collect();
+        self.field_vectors(manifest, namespace.id, (&record.field, record.dimension), Vec::from_iter(chunks))
     }
 
     /// Reads the vectors of a field from some chunks, in order, without adding them to the cache.

@@ -4,10 +4,10 @@
 
 use super::OpenedIndex;
 use super::memory::{CacheKind, MemoryCache};
-use crate::usage::{self, WorkContext};
+use super::vector_graphs::background_threads;
+use crate::usage::WorkContext;
 use parking_lot::Mutex;
 use siltstone_core::{NamespaceId, VectorIndexId};
-use siltstone_vector::Threads;
 use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,10 +56,10 @@ impl RouterCache {
         Self { memory, state: Mutex::default() }
     }
 
-    /// `indexes` must be clustered and of one field.
+    /// `indexes` must be of one field.
     pub(super) fn get(self: &Arc<Self>, indexes: &[&Arc<OpenedIndex>]) -> Option<Arc<SharedRouter>> {
         let record = &indexes.first().filter(|_| indexes.len() >= MISSING_INDEXES_MIN)?.record;
-        let lists_of = |opened: &&Arc<OpenedIndex>| opened.clustered().map_or(0, |index| index.list_count());
+        let lists_of = |opened: &&Arc<OpenedIndex>| opened.index.list_count();
         let (field, lists, now) = (
             (record.field.clone(), record.dimension),
             indexes.iter().map(lists_of).sum::<usize>(),
@@ -115,17 +115,10 @@ impl RouterCache {
     }
 
     fn build(&self, field: FieldKey, indexes: &[Arc<OpenedIndex>], bytes: u64) {
-        // Half of the cores are left to the queries that wait for it.
-        let threads = Threads {
-            count: std::thread::available_parallelism().map_or(1, usize::from).div_ceil(2),
-            run: usage::on_threads,
-        };
-        let (begun, members) = (
-            Instant::now(),
-            indexes.iter().filter_map(|opened| Some((opened.record.id.0, opened.clustered()?))),
-        );
+        let (begun, members) =
+            (Instant::now(), indexes.iter().map(|opened| (opened.record.id.0, &opened.index)));
         let earlier = self.state.lock().groups.remove(&field).unwrap_or_default();
-        let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, threads);
+        let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, background_threads());
         let (mut state, elapsed) = (self.state.lock(), begun.elapsed());
         let released = built.map_or(bytes, |(router, groups)| {
             tracing::info!(
@@ -136,7 +129,7 @@ impl RouterCache {
                 "built the shared vector router"
             );
             let indexes =
-                indexes.iter().map(|opened| (opened.space().namespace(), opened.record.id)).collect();
+                indexes.iter().map(|opened| (opened.index.space().namespace(), opened.record.id)).collect();
             state.groups.insert(field.clone(), groups);
             state
                 .routers

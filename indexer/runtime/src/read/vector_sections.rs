@@ -82,6 +82,7 @@ impl VectorIndexCache {
                 let current: rustc_hash::FxHashSet<_> = indexes().map(|index| index.id).collect();
                 self.memory
                     .forget(|key| matches!(key, CacheKey::VectorSection(id, _) if !current.contains(id)));
+                self.graphs.retain(|id| current.contains(&id));
                 self.sections.admitted_at.lock().retain(|(id, _), _| current.contains(id));
             }
         }
@@ -102,7 +103,7 @@ impl VectorIndexCache {
         {
             return Some(loaded.bytes.clone());
         }
-        let range = opened.clustered()?.section_range(section);
+        let range = opened.index.section_range(section);
         let reservation = self.admit(manifest, opened.record.id, section, range.end - range.start)?;
         let (cache, opened, manifest) = (self.clone(), opened.clone(), manifest.clone());
         runtime.spawn(WorkContext::current().detached().scope(async move {
@@ -147,7 +148,7 @@ impl VectorIndexCache {
         reservation: SectionReservation,
     ) -> Result<(), ReadError> {
         let _permit = self.sections.loads.acquire().await;
-        let Some(range) = opened.clustered().map(|index| index.section_range(section)) else { return Ok(()) };
+        let range = opened.index.section_range(section);
         let read = async {
             // The disk cache is for what is not in memory, unless it has room for everything.
             let size =
@@ -162,10 +163,7 @@ impl VectorIndexCache {
                 .await?;
             let opened = opened.clone();
             usage::spawn_blocking(move || {
-                opened
-                    .clustered()
-                    .map_or(Ok(()), |index| index.check_section(section, &bytes))
-                    .map_err(|error| opened.error(error))?;
+                opened.index.check_section(section, &bytes).map_err(|error| opened.error(error))?;
                 // A small range may be a slice of a whole block of the disk cache.
                 let bytes = if bytes.is_unique() { bytes } else { Bytes::copy_from_slice(&bytes) };
                 let length = bytes.len();

@@ -3,7 +3,7 @@
 use super::SearchEngine;
 use rustc_hash::FxHashSet;
 use siltstone_core::{AdministerScope, CHUNK_ROWS_MAX, CommitToken, NamespaceId, ReadScope};
-use siltstone_format::manifest::{IndexStatus, Manifest, NamespaceManifest, Retention};
+use siltstone_format::manifest::{IndexStatus, Manifest, NamespaceManifest, Retention, VectorIndexRole};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -159,7 +159,10 @@ fn status_of_namespace(manifest: &Manifest, namespace: &NamespaceManifest) -> Na
         chunks_sealed: totals.chunks_sealed,
         segments: totals.segments,
         vector_indexes: defaults().count() as u64,
-        vectors_indexed: defaults().map(|index| u64::from(index.vectors)).sum(),
+        vectors_indexed: defaults()
+            .filter(|index| index.role == VectorIndexRole::CLUSTERED)
+            .map(|index| u64::from(index.vectors))
+            .sum(),
         vector_index_bytes: namespace.vector_index_bytes(),
         fill_ratio: if room == 0 { 1.0 } else { totals.rows as f64 / room as f64 },
         retention: manifest.retention_of(&namespace.name),

@@ -132,9 +132,7 @@ impl ValidatedRequest {
         if self.parsed.query.pipeline.is_some() && !self.uses_pipeline {
             hints.push("the stages after | are ignored: they apply only to search and export".to_owned());
         }
-        let queued_vectors =
-            self.entry_vectors.as_ref().map_or(0, |query| view.queued_vectors(query.field.as_deref()));
-        let unindexed_entries = view.unindexed_entries().max(queued_vectors);
+        let unindexed_entries = view.unindexed_entries();
         ResponseInfo {
             unindexed_entries,
             view: view.token,

@@ -1,35 +1,24 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
-use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, View};
+use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, ViewContext};
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
-use siltstone_format::manifest::{VectorIndexRecord, VectorLayout, VectorMetric, VectorVariant};
+use siltstone_format::manifest::{VectorIndexRecord, VectorLayout, VectorMetric};
 use siltstone_format::{Rows, VectorColumn};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::read::ReadError;
+use siltstone_runtime::read::{GraphSlot, OpenedIndex, ReadError};
+use siltstone_vector::{IndexLayout, Metric};
 use std::sync::{Arc, OnceLock};
 
-impl View {
-    /// The number of vectors that a search in a field, or in the declared one, scans because the backfill has
-    /// not reached them.
-    pub(crate) fn queued_vectors(&self, field: Option<&str>) -> u64 {
-        let of_view = |view: &NamespaceView| {
-            let fields = view.vector_fields().filter(|name| field.is_none_or(|field| field == *name));
-            fields.map(|name| view.manifest().queued_vectors(name, view.vector_variant(name))).sum::<u64>()
-        };
-        self.namespaces.iter().filter(|view| view.index().is_some()).map(of_view).sum()
-    }
-}
-
 impl FieldIndexes {
-    /// Returns the indexes of a field, in the variant that the selected index declares.
+    /// Returns the indexes of a field.
     pub(crate) fn of(views: &[NamespaceView], field: &str) -> Arc<Self> {
         let list = || {
             let mut list = Self { field: field.to_owned(), indexes: Vec::new(), unindexed: Vec::new() };
             for (at, view) in views.iter().enumerate() {
                 let mut unindexed = view.manifest().totals.rows;
-                for record in view.manifest().vector_indexes_of(field, view.vector_variant(field)) {
+                for record in view.manifest().clustered_indexes(field) {
                     unindexed = unindexed.saturating_sub(record.vectors.into());
                     list.indexes.push(FieldIndex {
                         view: at,
@@ -75,13 +64,20 @@ impl NamespaceView {
     }
 
     /// The metric and layout of a vector field, if the selected index declares it.
-    pub(crate) fn declared_vector_field(&self, field: &str) -> Option<(VectorMetric, VectorLayout)> {
-        self.index()?
-            .record()
-            .definition
-            .vector_fields()
-            .find(|(name, ..)| *name == field)
-            .map(|(_, metric, layout)| (metric, layout))
+    pub(crate) fn declared_vector_field(&self, field: &str) -> Option<(Metric, IndexLayout)> {
+        let (_, metric, layout) =
+            self.index()?.record().definition.vector_fields().find(|(name, ..)| *name == field)?;
+        let metric = match metric {
+            VectorMetric::Cosine => Metric::Cosine,
+            VectorMetric::InnerProduct => Metric::InnerProduct,
+            VectorMetric::L2 => Metric::L2,
+        };
+        let layout = match layout {
+            VectorLayout::Clustered => IndexLayout::Clustered,
+            VectorLayout::Graph => IndexLayout::Graph,
+            VectorLayout::Usearch => IndexLayout::Usearch,
+        };
+        Some((metric, layout))
     }
 
     /// Whether the selected index has only some entries of the namespace. Vector indexes have all of them.
@@ -128,15 +124,22 @@ impl NamespaceView {
         Ok(self.chunks().row_vectors(address, Some(field)).await?.pop().map(|vector| vector.values))
     }
 
-    /// The manifest records of a field's indexes, in the variant that the selected index declares.
+    /// The manifest records of a field's indexes.
     pub(crate) fn vector_index_records(&self, field: &str) -> impl Iterator<Item = &VectorIndexRecord> {
-        self.manifest().vector_indexes_of(field, self.vector_variant(field)).map(AsRef::as_ref)
+        self.manifest().clustered_indexes(field).map(AsRef::as_ref)
     }
 
-    /// `None` if the field uses the vector indexes of the default index.
-    fn vector_variant(&self, field: &str) -> Option<VectorVariant> {
-        let (metric, layout) = self.declared_vector_field(field)?;
-        self.manifest().unshared_variant(field, VectorVariant::new(metric, layout))
+    /// Returns the graph over an index's rows, if the field's layout has one for this metric.
+    pub(crate) fn row_graph(&self, opened: &Arc<OpenedIndex>, metric: Metric) -> Option<Arc<GraphSlot>> {
+        let ViewContext { views, runtime, manifest, .. } = &*self.context;
+        let configured = (Metric::Cosine, views.config().vector_layout);
+        let (graph_metric, layout) = self.declared_vector_field(&opened.record.field).unwrap_or(configured);
+        if layout == IndexLayout::Clustered || graph_metric != metric {
+            return None;
+        }
+        // A search on an old view must not bring purged vectors back into memory (DL-2).
+        views.metadata().manifest().namespace(self.id())?.vector_indexes.get(&opened.record.id)?;
+        views.inner.indexes.graph(runtime, &views.inner.packs, manifest, opened, layout, metric)
     }
 
     /// Returns the chunks that no used index of a field covers, each with its number of rows.

@@ -86,7 +86,7 @@ pub struct ViewConfig {
     pub split_rows: u64,
     /// Bytes of one thread's aggregation state. A larger aggregation uses sketches, and then several passes.
     pub state_bytes_max: u64,
-    /// How vector indexes are built and opened.
+    /// How the vector indexes of undeclared fields are searched.
     pub vector_layout: IndexLayout,
 }
 
@@ -223,7 +223,7 @@ impl Views {
         let pool = MemoryPool::new(shares, memory.clone());
         let store = cache.map_or(store, |cache| Arc::new(cache));
         let vector_sets = Arc::new(VectorSetCache::new(store, memory.clone()));
-        let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone(), config.vector_layout));
+        let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone()));
         let (segments, packs) = (
             Arc::new(SegmentCache::new(reader.clone(), memory.clone())),
             Arc::new(PackCache::new(reader, memory)),

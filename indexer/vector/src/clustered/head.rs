@@ -223,16 +223,13 @@ impl ClusteredIndex {
     /// [`VectorError::Corrupt`] or [`VectorError::Version`] for unreadable data.
     pub fn open(start: &[u8], length: u64) -> Result<Self, VectorError> {
         let (prefix, corrupt) = (IndexPrefix::parse(start)?, |reason| VectorError::corrupt(BLOCK, reason));
-        let head = start
-            .get(..prefix.head_bytes as usize)
-            .filter(|_| prefix.is_clustered)
-            .and_then(<[u8]>::split_last_chunk::<4>);
-        let (content, checksum) = head.ok_or_else(|| corrupt("not the header of a clustered index"))?;
+        let head = start.get(..prefix.head_bytes as usize).and_then(<[u8]>::split_last_chunk::<4>);
+        let (content, checksum) = head.ok_or_else(|| corrupt("invalid header length"))?;
         if crc32c::crc32c(content) != u32::from_le_bytes(*checksum) {
             return Err(corrupt("checksum mismatch"));
         }
         let mut cursor = Cursor::new(BLOCK, content);
-        cursor.take(IndexPrefix::BYTES as usize)?;
+        cursor.take(IndexPrefix::BYTES)?;
         let (namespace, entry, min, max) =
             (cursor.u32()?, cursor.u32()?, f32::from_bits(cursor.u32()?), f32::from_bits(cursor.u32()?));
         let mut size = || cursor.u32().map(|size| size as usize);

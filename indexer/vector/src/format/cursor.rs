@@ -25,17 +25,13 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
-    pub(crate) fn u8(&mut self) -> Result<u8, VectorError> {
-        Ok(self.take(1)?[0])
-    }
-
     pub(crate) fn u32(&mut self) -> Result<u32, VectorError> {
         let mut word = [0; 4];
         word.copy_from_slice(self.take(4)?);
         Ok(u32::from_le_bytes(word))
     }
 
-    /// Reads a varint of up to 32 bits, accepting padded encodings as format version 1 does.
+    /// Reads a varint of up to 32 bits, accepting padded encodings.
     #[inline]
     pub(crate) fn varint(&mut self) -> Result<u32, VectorError> {
         let value = varint::take_padded(&mut self.rest).map_err(|error| self.corrupt(error.what()))?;

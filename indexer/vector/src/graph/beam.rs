@@ -3,7 +3,6 @@
 use super::Layer;
 use super::scratch::Scratch;
 use crate::codes::Codes;
-use crate::filter::ResolvedFilter;
 use crate::kernels::prefetch;
 use crate::top::{Scored, TopScoredRows};
 use std::cmp::Reverse;
@@ -46,7 +45,6 @@ where
     let mut fresh = std::mem::take(&mut scratch.fresh);
     fresh.clear();
     fresh.extend(layer.links(slot).iter().copied().filter(|slot| scratch.see(*slot)));
-    scratch.visited += fresh.len() as u64;
     for slot in fresh.iter().take(AHEAD) {
         prefetch(codes.row(layer.row(*slot)));
     }
@@ -67,7 +65,6 @@ where
 {
     scratch.begin(layer.slots());
     scratch.see(start);
-    scratch.visited += 1;
     scratch.keep(key(layer.row(start)), start, effort);
     // All candidates before this index are expanded.
     let mut next = 0;
@@ -95,18 +92,17 @@ pub(super) fn filtered<K>(
     key: &K,
     start: u32,
     effort: usize,
-    selection: &ResolvedFilter,
-    scratch: &mut Scratch,
+    is_selected: impl Fn(u32) -> bool,
 ) -> Vec<Scored>
 where
     K: Fn(u32) -> f32,
 {
+    let scratch = &mut Scratch::default();
     scratch.begin(layer.slots());
     scratch.see(start);
-    scratch.visited += 1;
     let mut best = TopScoredRows::new(effort);
     let first = Scored { key: key(start), row: start };
-    if selection.contains(start) {
+    if is_selected(start) {
         best.offer(first);
     }
     let mut ahead = BinaryHeap::from([Reverse(first)]);
@@ -117,7 +113,7 @@ where
         expand(layer, codes, key, nearest.row, scratch, |_, row, key| {
             if key < best.bound() {
                 ahead.push(Reverse(Scored { key, row }));
-                if selection.contains(row) {
+                if is_selected(row) {
                     best.offer(Scored { key, row });
                 }
             }

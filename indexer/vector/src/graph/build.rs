@@ -16,25 +16,16 @@ use crate::top::Scored;
 
 /// Options for building a graph.
 #[derive(Clone, Copy, Debug)]
-pub struct BuildOptions {
+pub(crate) struct BuildOptions {
     /// The number of neighbors per row above level 0; level 0 has twice as many. From 4 to
     /// [`super::DEGREE_MAX`].
-    pub degree: usize,
+    pub(crate) degree: usize,
     /// The beam width of the neighbor search.
-    pub effort: usize,
+    pub(crate) effort: usize,
     /// The neighbor diversity factor; see `Pruner::spread`.
-    pub spread: f32,
+    pub(crate) spread: f32,
     /// The threads to use.
-    pub threads: Threads,
-}
-
-impl Default for BuildOptions {
-    /// The smallest settings that reach a recall@10 of 0.98 on real lines with [`crate::plan::effort`]. Logs
-    /// form clusters of hundreds of nearly identical lines, and with fewer candidates or neighbors all of a
-    /// cluster's links stay inside it.
-    fn default() -> Self {
-        Self { degree: 32, effort: 400, spread: 1.4, threads: Threads::new(1) }
-    }
+    pub(crate) threads: Threads,
 }
 
 /// A batch is at most the inserted rows divided by this, because rows of one batch do not see each other.

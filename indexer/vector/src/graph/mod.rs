@@ -14,26 +14,20 @@ mod prune;
 mod reach;
 mod scratch;
 
-pub use build::BuildOptions;
-pub(crate) use build::build;
-pub(crate) use scratch::Scratch;
+pub(crate) use build::{BuildOptions, build};
 
 use crate::codes::{CodedQuery, Codes};
-use crate::filter::ResolvedFilter;
-use crate::kernels::Kernels;
+use crate::kernels;
 use crate::top::Scored;
 
 /// The marker that ends a neighbor list.
 pub(crate) const NONE: u32 = u32::MAX;
 
 /// The largest degree of the levels above 0; level 0 has twice as many.
-pub const DEGREE_MAX: usize = 256;
+pub(crate) const DEGREE_MAX: usize = 256;
 
 /// The maximum number of levels. With a degree of 2, level 31 has one row in 2^31.
 pub(crate) const LEVELS_MAX: usize = 32;
-
-/// The largest effort for which candidates are kept in a sorted list.
-const LIST_EFFORT_MAX: usize = 1_024;
 
 /// The neighbor lists of one level.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -93,32 +87,17 @@ pub(crate) struct Graph {
 }
 
 impl Graph {
-    /// Returns the `effort` best rows that a search finds, best first, restricted to `selection` if given.
+    /// Returns the `effort` best selected rows that a search finds, best first.
     pub(crate) fn search(
         &self,
         codes: &Codes,
-        kernels: &Kernels,
         query: &CodedQuery,
         effort: usize,
-        selection: Option<&ResolvedFilter>,
-        scratch: &mut Scratch,
+        is_selected: impl Fn(u32) -> bool,
     ) -> Vec<Scored> {
+        let kernels = kernels::active();
         let key = |row: u32| codes.estimate(kernels, query, row);
-        let start = self.descend(codes, &key, 0);
-        match selection {
-            // A sorted list is faster than two heaps only while it is short.
-            None if effort > LIST_EFFORT_MAX => {
-                let all = ResolvedFilter::All { rows: self.layers[0].slots() as u32 };
-                beam::filtered(&self.layers[0], codes, &key, start, effort, &all, scratch)
-            }
-            None => {
-                beam::all(&self.layers[0], codes, &key, start, effort, scratch);
-                scratch.pool.iter().map(|found| found.scored()).collect()
-            }
-            Some(selection) => {
-                beam::filtered(&self.layers[0], codes, &key, start, effort, selection, scratch)
-            }
-        }
+        beam::filtered(&self.layers[0], codes, &key, self.descend(codes, &key, 0), effort, is_selected)
     }
 
     /// Descends greedily from the entry point to `level` and returns the slot there.

@@ -63,17 +63,20 @@ fn spread(graph: &Graph, reached: &mut [bool], open: &mut Vec<u32>) {
 mod tests {
     use super::*;
     use crate::graph::{BuildOptions, build};
-    use crate::{VectorSpace, Vectors, kernels};
+    use crate::{CodeSet, Threads, VectorSpace, kernels};
     use siltstone_core::NamespaceId;
 
+    const OPTIONS: BuildOptions =
+        BuildOptions { degree: 8, effort: 40, spread: 1.4, threads: Threads::new(1) };
+
     /// Groups of equal vectors, in which every row shadows the others.
-    fn groups() -> Vectors {
-        let mut set = Vectors::new(VectorSpace::new(NamespaceId(1), "m", 16, Metric::Cosine).unwrap());
+    fn groups() -> CodeSet {
+        let mut set = CodeSet::new(VectorSpace::new(NamespaceId(1), "m", 16, Metric::Cosine).unwrap(), 0);
         for row in 0..3_000_u32 {
             let group = row % 7;
             let vector: Vec<f32> =
                 (0..16_u32).map(|element| ((element * 31 + group * 17) % 13) as f32 - 5.5).collect();
-            set.push(&vector).unwrap();
+            set.extend(&vector).unwrap();
         }
         set
     }
@@ -82,12 +85,8 @@ mod tests {
     fn every_row_of_a_built_graph_can_be_reached() {
         let set = groups();
         for degree in [4, 16] {
-            let graph = build(
-                set.codes(),
-                Metric::Cosine,
-                &BuildOptions { degree, effort: 40, ..BuildOptions::default() },
-            );
-            let mut reached = vec![false; set.len()];
+            let graph = build(set.table().0, Metric::Cosine, &BuildOptions { degree, ..OPTIONS });
+            let mut reached = vec![false; 3_000];
             reached[graph.entry as usize] = true;
             spread(&graph, &mut reached, &mut vec![graph.entry]);
             assert_eq!(reached.iter().filter(|reached| !**reached).count(), 0);
@@ -97,18 +96,14 @@ mod tests {
     #[test]
     fn row_without_incoming_edges_is_linked() {
         let set = groups();
-        let mut graph = build(
-            set.codes(),
-            Metric::Cosine,
-            &BuildOptions { degree: 8, effort: 40, ..BuildOptions::default() },
-        );
+        let mut graph = build(set.table().0, Metric::Cosine, &OPTIONS);
         let lost = (graph.entry + 1) % 3_000;
         for slot in 0..3_000 {
             let kept: Vec<u32> =
                 graph.layers[0].links(slot).iter().copied().filter(|link| *link != lost).collect();
             graph.layers[0].set_links(slot, &kept);
         }
-        connect(&mut graph, set.codes(), kernels::active(), Metric::Cosine);
+        connect(&mut graph, set.table().0, kernels::active(), Metric::Cosine);
         assert!((0..3_000).any(|slot| graph.layers[0].links(slot).contains(&lost)));
     }
 
@@ -116,16 +111,7 @@ mod tests {
     fn graph_is_independent_of_thread_count() {
         let set = groups();
         let of = |threads| {
-            build(
-                set.codes(),
-                Metric::Cosine,
-                &BuildOptions {
-                    degree: 8,
-                    effort: 40,
-                    threads: crate::Threads::new(threads),
-                    ..BuildOptions::default()
-                },
-            )
+            build(set.table().0, Metric::Cosine, &BuildOptions { threads: Threads::new(threads), ..OPTIONS })
         };
         assert_eq!(of(1), of(3));
     }

@@ -1,19 +1,11 @@
 //! Reusable per-search buffers.
 
-use crate::top::Scored;
-
 /// A candidate in the search pool.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BeamCandidate {
     pub(crate) key: f32,
     pub(crate) slot: u32,
     pub(crate) is_expanded: bool,
-}
-
-impl BeamCandidate {
-    pub(crate) const fn scored(self) -> Scored {
-        Scored { key: self.key, row: self.slot }
-    }
 }
 
 /// Scratch space for a search.
@@ -28,8 +20,6 @@ pub(crate) struct Scratch {
     pub(crate) pool: Vec<BeamCandidate>,
     /// The neighbors to visit.
     pub(crate) fresh: Vec<u32>,
-    /// The number of slots visited.
-    pub(crate) visited: u64,
 }
 
 impl Scratch {

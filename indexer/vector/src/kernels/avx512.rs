@@ -1,37 +1,24 @@
-//! Kernels for AVX-512. The lanes of a sum span four registers; with VNNI, a register holds 64 codes.
+//! Kernels for AVX-512.
 
 use super::avx2::{interleave_sums, panel_dots};
 use super::blocks::{
     BLOCK_ROWS, GROUP_BYTES, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms, SignTable, scan_with,
 };
-use super::{KernelLevel, Kernels, LANES, Lanes, reduce};
+use super::{KernelLevel, Kernels, Lanes};
 use std::arch::x86_64::*;
 
-pub(super) static KERNELS: Kernels = Kernels {
-    level: KernelLevel::Avx512,
-    dot_codes,
-    dot_f32,
-    dot_f16,
-    l2_f32,
-    l2_f16,
-    scan_block,
-    panel_dots,
-};
+pub(super) static KERNELS: Kernels =
+    Kernels { level: KernelLevel::Avx512, dot_codes, scan_block, panel_dots };
 
 pub(super) static KERNELS_VNNI: Kernels = Kernels {
     level: KernelLevel::Avx512Vnni,
     dot_codes: dot_codes_vnni,
-    dot_f32,
-    dot_f16,
-    l2_f32,
-    l2_f16,
     scan_block,
     panel_dots: panel_dots_vnni,
 };
 
 /// Elements per register.
 const WIDTH: usize = 16;
-const REGISTERS: usize = LANES / WIDTH;
 
 #[target_feature(enable = "avx512f,avx512bw")]
 fn load_i16(codes: &[i8; 32]) -> __m512i {
@@ -72,74 +59,6 @@ fn dot_codes_vnni(a: &[Lanes], b: &[Lanes]) -> i32 {
     let shifted = _mm512_add_epi32(sums[0], sums[1]);
     _mm512_reduce_add_epi32(_mm512_sub_epi32(shifted, _mm512_add_epi32(shifts[0], shifts[1])))
 }
-
-#[target_feature(enable = "avx512f")]
-fn load_query(query: &[f32; WIDTH]) -> __m512 {
-    // SAFETY: sixteen elements are 64 bytes; the load needs no alignment.
-    unsafe { _mm512_loadu_ps(query.as_ptr()) }
-}
-
-#[target_feature(enable = "avx512f")]
-fn load_f32(row: &[u8; WIDTH * 4]) -> __m512 {
-    // SAFETY: sixteen elements are 64 bytes; the load needs no alignment.
-    unsafe { _mm512_loadu_ps(row.as_ptr().cast()) }
-}
-
-#[target_feature(enable = "avx512f")]
-fn load_f16(row: &[u8; WIDTH * 2]) -> __m512 {
-    // SAFETY: sixteen elements are 32 bytes; the load needs no alignment.
-    _mm512_cvtph_ps(unsafe { _mm256_loadu_si256(row.as_ptr().cast()) })
-}
-
-#[target_feature(enable = "avx512f")]
-fn finish(sums: [__m512; REGISTERS]) -> f32 {
-    let mut lanes = [0.0_f32; LANES];
-    for (sum, lanes) in sums.into_iter().zip(lanes.as_chunks_mut::<WIDTH>().0) {
-        // SAFETY: sixteen lanes are 64 bytes; the store needs no alignment.
-        unsafe { _mm512_storeu_ps(lanes.as_mut_ptr(), sum) };
-    }
-    reduce(lanes)
-}
-
-macro_rules! sum {
-    ($name:ident, $bytes:literal, $load:ident, |$a:ident, $b:ident, $sum:ident| $step:expr) => {
-        #[target_feature(enable = "avx512f")]
-        fn $name(query: &[f32], row: &[u8]) -> f32 {
-            let mut sums = [_mm512_setzero_ps(); REGISTERS];
-            let (queries, query_tail) = query.as_chunks::<LANES>();
-            let (rows, row_tail) = row.as_chunks::<{ LANES * $bytes }>();
-            let mut add = |query: &[f32; LANES], row: &[u8; LANES * $bytes]| {
-                let parts = query.as_chunks::<WIDTH>().0.iter().zip(row.as_chunks::<{ WIDTH * $bytes }>().0);
-                for ($sum, (query, row)) in sums.iter_mut().zip(parts) {
-                    let ($a, $b) = (load_query(query), $load(row));
-                    *$sum = $step;
-                }
-            };
-            for (query, row) in queries.iter().zip(rows) {
-                add(query, row);
-            }
-            if !query_tail.is_empty() {
-                let (mut query, mut row) = ([0.0; LANES], [0; LANES * $bytes]);
-                query[..query_tail.len()].copy_from_slice(query_tail);
-                row[..row_tail.len()].copy_from_slice(row_tail);
-                add(&query, &row);
-            }
-            finish(sums)
-        }
-    };
-}
-
-macro_rules! difference {
-    ($a:ident, $b:ident, $sum:ident) => {{
-        let difference = _mm512_sub_ps($a, $b);
-        _mm512_fmadd_ps(difference, difference, *$sum)
-    }};
-}
-
-sum!(dot_f32, 4, load_f32, |a, b, sum| _mm512_fmadd_ps(a, b, *sum));
-sum!(dot_f16, 2, load_f16, |a, b, sum| _mm512_fmadd_ps(a, b, *sum));
-sum!(l2_f32, 4, load_f32, |a, b, sum| difference!(a, b, sum));
-sum!(l2_f16, 2, load_f16, |a, b, sum| difference!(a, b, sum));
 
 /// Runs inlined code with these instructions enabled.
 #[target_feature(enable = "avx512f,avx512bw")]

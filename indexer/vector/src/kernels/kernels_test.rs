@@ -2,13 +2,11 @@
 
 use super::{
     BLOCK_ROWS, CODE_LANES, GROUP_BYTES, KernelLevel, Kernels, Lanes, PANEL_CENTRES, PANEL_ROWS, PanelStep,
-    ScanTerms, SignTable, force_level, half_of,
+    ScanTerms, SignTable, force_level,
 };
 use crate::random::split_mix;
 use proptest::collection::vec;
 use proptest::prelude::*;
-
-type Sum = fn(&Kernels, &[f32], &[u8]) -> f32;
 
 fn plain() -> &'static Kernels {
     Kernels::at(KernelLevel::Scalar).expect("plain kernels run anywhere")
@@ -22,7 +20,6 @@ fn dimension() -> impl Strategy<Value = usize> {
     prop_oneof![1..200_usize, Just(384), Just(64), Just(63), Just(65)]
 }
 
-/// Generates values that are exact in both f16 and f32.
 fn pair() -> impl Strategy<Value = (Vec<f32>, Vec<f32>)> {
     let element = || (-2_000..2_000_i32).prop_map(|step| step as f32 / 1_024.0);
     dimension().prop_flat_map(move |dimension| (vec(element(), dimension), vec(element(), dimension)))
@@ -222,37 +219,5 @@ proptest! {
                 kernels.level()
             );
         }
-    }
-
-    #[test]
-    fn full_vectors_have_the_same_bits_at_every_level((query, row) in pair()) {
-        let singles: Vec<u8> = row.iter().flat_map(|element| element.to_le_bytes()).collect();
-        let halves: Vec<u8> =
-            row.iter().filter_map(|element| half_of(*element)).flat_map(u16::to_le_bytes).collect();
-        let sums: [(&str, Sum, &[u8]); 4] = [
-            ("dot_f32", Kernels::dot_f32, &singles),
-            ("dot_f16", Kernels::dot_f16, &halves),
-            ("l2_f32", Kernels::l2_f32, &singles),
-            ("l2_f16", Kernels::l2_f16, &halves),
-        ];
-        for (name, sum, bytes) in sums {
-            for kernels in every() {
-                let (got, expected) = (sum(kernels, &query, bytes), sum(plain(), &query, bytes));
-                prop_assert_eq!(
-                    got.to_bits() & 0x7fff_ffff,
-                    expected.to_bits() & 0x7fff_ffff,
-                    "{} at {:?}: {} {}",
-                    name,
-                    kernels.level(),
-                    got,
-                    expected
-                );
-            }
-        }
-        let exact: f64 = query.iter().zip(&row).map(|(a, b)| f64::from(*a) * f64::from(*b)).sum();
-        prop_assert!(
-            (f64::from(plain().dot_f16(&query, &halves)) - exact).abs()
-                <= 1e-5 * (1.0 + exact.abs()) * query.len() as f64
-        );
     }
 }

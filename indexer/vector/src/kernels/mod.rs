@@ -1,9 +1,7 @@
 //! The inner loops over vectors, implemented per instruction set and selected at run time.
 //!
 //! Codes are bytes, with each row zero-padded to [`CODE_LANES`]. Their dot products are integers and
-//! identical at every level. Full vectors are little-endian bytes as stored in the file. Their sums use
-//! [`LANES`] lanes (element `i` goes to lane `i % LANES`, each step is one fused multiply-add, and lanes are
-//! added as in `reduce`), so a score is bit-identical on every CPU (RK-1).
+//! identical at every level.
 //!
 //! Not handled here: metrics, scales and rows. A kernel only sees two slices.
 
@@ -12,7 +10,6 @@ mod avx2;
 #[cfg(target_arch = "x86_64")]
 mod avx512;
 mod blocks;
-mod half;
 #[cfg(target_arch = "aarch64")]
 mod neon;
 mod scalar;
@@ -25,7 +22,6 @@ pub use blocks::{
     BLOCK_ROWS, BLOCK_TAIL_BYTES, GROUP_BYTES, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms,
     SignTable,
 };
-pub(crate) use half::{half_of, single_of};
 
 use crate::error::VectorError;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -43,10 +39,6 @@ impl Lanes {
     /// All zero.
     pub const ZERO: Self = Self([0; CODE_LANES]);
 }
-
-/// The number of lanes in a sum over a full vector: four AVX-512 registers, so that no step waits for the
-/// previous one.
-pub const LANES: usize = 64;
 
 /// An instruction set with kernels, ordered from the most basic to the best.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -132,10 +124,6 @@ impl KernelLevel {
 pub struct Kernels {
     level: KernelLevel,
     dot_codes: unsafe fn(&[Lanes], &[Lanes]) -> i32,
-    dot_f32: unsafe fn(&[f32], &[u8]) -> f32,
-    dot_f16: unsafe fn(&[f32], &[u8]) -> f32,
-    l2_f32: unsafe fn(&[f32], &[u8]) -> f32,
-    l2_f16: unsafe fn(&[f32], &[u8]) -> f32,
     scan_block: unsafe fn(&[u8], &[SignTable], &ScanTerms, &mut [f32; BLOCK_ROWS]) -> u16,
     panel_dots: PanelKernel,
 }
@@ -200,54 +188,6 @@ impl Kernels {
         unsafe { (self.dot_codes)(a, b) }
     }
 
-    /// The dot product of a query and a row of little-endian f32.
-    ///
-    /// # Panics
-    /// If the dimensions differ.
-    #[inline]
-    #[must_use]
-    pub fn dot_f32(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 4, "the row must have the query's dimension");
-        // SAFETY: as in `dot_codes`.
-        unsafe { (self.dot_f32)(query, row) }
-    }
-
-    /// The dot product of a query and a row of little-endian f16.
-    ///
-    /// # Panics
-    /// If the dimensions differ.
-    #[inline]
-    #[must_use]
-    pub fn dot_f16(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 2, "the row must have the query's dimension");
-        // SAFETY: as in `dot_codes`.
-        unsafe { (self.dot_f16)(query, row) }
-    }
-
-    /// The squared Euclidean distance of a query and a row of little-endian f32.
-    ///
-    /// # Panics
-    /// If the dimensions differ.
-    #[inline]
-    #[must_use]
-    pub fn l2_f32(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 4, "the row must have the query's dimension");
-        // SAFETY: as in `dot_codes`.
-        unsafe { (self.l2_f32)(query, row) }
-    }
-
-    /// The squared Euclidean distance of a query and a row of little-endian f16.
-    ///
-    /// # Panics
-    /// If the dimensions differ.
-    #[inline]
-    #[must_use]
-    pub fn l2_f16(&self, query: &[f32], row: &[u8]) -> f32 {
-        assert!(row.len() == query.len() * 2, "the row must have the query's dimension");
-        // SAFETY: as in `dot_codes`.
-        unsafe { (self.l2_f16)(query, row) }
-    }
-
     /// Computes a bound for each row of a block from its sign bits. Returns one bit for each row whose bound
     /// reaches the threshold.
     #[inline]
@@ -286,19 +226,6 @@ impl Kernels {
             _ => work(),
         }
     }
-}
-
-/// Sums all lanes by repeatedly adding the upper half to the lower half.
-#[inline]
-fn reduce(mut lanes: [f32; LANES]) -> f32 {
-    let mut width = LANES / 2;
-    while width > 0 {
-        for lane in 0..width {
-            lanes[lane] += lanes[lane + width];
-        }
-        width /= 2;
-    }
-    lanes[0]
 }
 
 /// Prefetches items into the CPU cache. Does not affect results.

@@ -1,13 +1,11 @@
-//! Kernels for NEON. The compiler vectorizes the portable sums, because NEON and its fused multiply-add are
-//! part of every 64-bit Arm CPU.
+//! Kernels for NEON. The compiler vectorizes portable code, because NEON is part of every 64-bit Arm CPU.
 
 use super::blocks::{BLOCK_ROWS, GROUP_BYTES, ScanTerms, SignTable, scan_with};
-use super::scalar::{dot_f16, dot_f32, l2_f16, l2_f32, panel_dots};
+use super::scalar::panel_dots;
 use super::{KernelLevel, Kernels, Lanes};
 use std::arch::aarch64::*;
 
-pub(super) static KERNELS: Kernels =
-    Kernels { level: KernelLevel::Neon, dot_codes, dot_f32, dot_f16, l2_f32, l2_f16, scan_block, panel_dots };
+pub(super) static KERNELS: Kernels = Kernels { level: KernelLevel::Neon, dot_codes, scan_block, panel_dots };
 
 #[target_feature(enable = "neon")]
 fn load(bytes: &[u8; 16]) -> uint8x16_t {

@@ -2,24 +2,12 @@
 
 pub(crate) mod clustered;
 
-use bytes::Bytes;
 use siltstone_core::NamespaceId;
 use siltstone_testkit::Rng;
-use siltstone_vector::{
-    ByteRange, Filter, Metric, VectorError, VectorIndex, VectorIndexRequest, VectorSearchResult, VectorSpace,
-    Vectors, run,
-};
+use siltstone_vector::{Metric, VectorSpace};
 
 pub(crate) fn space(dimension: usize, metric: Metric) -> VectorSpace {
     VectorSpace::new(NamespaceId(7), "test-model+p1", dimension, metric).expect("a space")
-}
-
-pub(crate) fn set(dimension: usize, metric: Metric, vectors: &[Vec<f32>]) -> Vectors {
-    let mut set = Vectors::new(space(dimension, metric));
-    for vector in vectors {
-        set.push(vector).expect("a vector");
-    }
-    set
 }
 
 /// Generates clustered vectors, some equal and some nearly equal, as in real logs.
@@ -44,28 +32,6 @@ pub(crate) fn distance(metric: Metric, a: &[f32], b: &[f32]) -> f64 {
         Metric::InnerProduct => -sum(|a, b| a * b),
         Metric::L2 => sum(|a, b| (a - b) * (a - b)).sqrt(),
     }
-}
-
-/// Runs a search over the object's bytes.
-pub(crate) fn run_search(
-    index: &dyn VectorIndex,
-    bytes: &Bytes,
-    request: &VectorIndexRequest<'_>,
-) -> Result<VectorSearchResult, VectorError> {
-    run(index.search(request)?.as_mut(), |range: &ByteRange| {
-        Ok(bytes.slice(range.start as usize..range.end as usize))
-    })
-}
-
-pub(crate) fn rows_where<F>(rows: u32, keep: F) -> Vec<u32>
-where
-    F: Fn(u32) -> bool,
-{
-    (0..rows).filter(|row| keep(*row)).collect()
-}
-
-pub(crate) fn filter(rows: Option<&[u32]>) -> Filter<'_> {
-    rows.map_or(Filter::All, Filter::Rows)
 }
 
 /// Returns the generator and the number of rounds for a fuzz test. Like property tests, it takes both from

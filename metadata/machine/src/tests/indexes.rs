@@ -217,15 +217,22 @@ fn a_declared_variant_exists_while_an_index_declares_it_and_the_default_index_la
     assert!(is_retired(&group, of_cosine), "the default index has this variant");
     let manifest = group.machine.manifest();
     let statuses = manifest.indexes.iter().map(|index| manifest.index_status(index, |_| true));
-    assert!(statuses.map(|status| (status.queued_entries, status.fields.vector, status.bytes)).eq([
-        (5, 5, 550),
-        (5, 5, 550),
-        (0, 10, 0)
-    ]));
+    assert!(
+        statuses
+            .map(|status| (status.queued_entries, status.fields.vector, status.bytes))
+            .eq([(0, 10, 0); 3])
+    );
 
     group.put_vector_index("a", None);
     assert!(!is_retired(&group, of_l2), "another index declares it");
     group.put_vector_index("b", Some((VectorMetric::InnerProduct, VectorLayout::Graph)));
     group.put_vector_index("c", None);
     assert!(is_retired(&group, of_l2) && !is_retired(&group, default));
+
+    group.put_vector_index("a", Some(l2));
+    let of_l2 = group.commit_role(job, shop, one, declared(l2)).1;
+    group.apply(CommandBody::RaiseVersion { version: 4 });
+    assert!(!is_retired(&group, of_l2));
+    group.apply(CommandBody::RaiseVersion { version: 5 });
+    assert!(is_retired(&group, of_l2) && !is_retired(&group, default), "no indexer reads variants any more");
 }

@@ -1,6 +1,6 @@
-//! The vector indexes of declared vector fields. They cover whole namespaces and belong to no single named
-//! index, so that all indexes which declare the same variant share them. A search applies the prefixes as a
-//! filter.
+//! The roles of vector indexes. All named indexes search the clustered ones of the default index, with their
+//! prefixes as a filter. Up to 38cc4de5, each declared variant had its own, which the state machine still
+//! accepts because logs and rolling upgrades have such commands.
 
 use super::coverage::IndexStatus;
 use super::definition::{FieldKind, IndexDefinition, VectorLayout, VectorMetric};
@@ -21,18 +21,6 @@ impl VectorVariant {
     pub fn new(metric: VectorMetric, layout: VectorLayout) -> Self {
         Self { metric: if layout == VectorLayout::Clustered { VectorMetric::Cosine } else { metric }, layout }
     }
-
-    /// The metric of the stored index.
-    #[must_use]
-    pub const fn metric(self) -> VectorMetric {
-        self.metric
-    }
-
-    /// The layout of the stored index.
-    #[must_use]
-    pub const fn layout(self) -> VectorLayout {
-        self.layout
-    }
 }
 
 /// Why a vector index exists.
@@ -41,14 +29,16 @@ pub enum VectorIndexRole {
     /// It belongs to the default index, and was built before storage version 2, which records the layout.
     #[default]
     Unlabelled,
-    /// It belongs to the default index, whose metric is the cosine. The indexers' configuration selects the
-    /// layout.
+    /// It belongs to the default index, whose metric is the cosine.
     Default(VectorLayout),
     /// Named indexes declare it.
     Declared(VectorVariant),
 }
 
 impl VectorIndexRole {
+    /// The only role whose indexes are built and searched.
+    pub const CLUSTERED: Self = Self::Default(VectorLayout::Clustered);
+
     /// The declared variant, or `None` for the default index.
     #[must_use]
     pub const fn declared(self) -> Option<VectorVariant> {
@@ -98,23 +88,18 @@ impl IndexDefinition {
 }
 
 impl NamespaceManifest {
-    /// Iterates over the vector indexes of a field that were built for a declared variant or, given `None`,
-    /// for the default index. A chunk is in at most one of them.
-    pub fn vector_indexes_of(
-        &self,
-        field: &str,
-        declared: Option<VectorVariant>,
-    ) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
+    /// Iterates over the vector indexes of a field that were built for the default index. A chunk is in at
+    /// most one of them.
+    pub fn vector_indexes_of(&self, field: &str) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
         self.vector_indexes
             .values()
-            .filter(move |index| index.role.declared() == declared && index.field == field)
+            .filter(move |index| index.role.declared().is_none() && index.field == field)
     }
 
     /// Returns `None` if the default index has this variant of a field, whose vector indexes are then shared.
     /// Otherwise returns the variant.
-    #[must_use]
-    pub fn unshared_variant(&self, field: &str, variant: VectorVariant) -> Option<VectorVariant> {
-        let mut defaults = self.vector_indexes_of(field, None).peekable();
+    fn unshared_variant(&self, field: &str, variant: VectorVariant) -> Option<VectorVariant> {
+        let mut defaults = self.vector_indexes_of(field).peekable();
         let is_shared =
             defaults.peek().is_some() && defaults.all(|index| index.role.variant() == Some(variant));
         (!is_shared).then_some(variant)
@@ -133,33 +118,17 @@ impl NamespaceManifest {
             .collect()
     }
 
-    /// Returns how many indexed vectors of the default index a variant lacks. Chunks cannot be counted
-    /// instead: the manifest does not record which ones have no vectors, and those may never be covered.
-    #[must_use]
-    pub fn queued_vectors(&self, field: &str, declared: Option<VectorVariant>) -> u64 {
-        self.indexed_vectors(field, None).saturating_sub(self.indexed_vectors(field, declared))
-    }
-
-    fn indexed_vectors(&self, field: &str, declared: Option<VectorVariant>) -> u64 {
-        self.vector_indexes_of(field, declared).map(|index| u64::from(index.vectors)).sum()
+    /// Iterates over the searchable vector indexes of a field.
+    pub fn clustered_indexes(&self, field: &str) -> impl Iterator<Item = &Arc<VectorIndexRecord>> {
+        self.vector_indexes_of(field).filter(|index| index.role == VectorIndexRole::CLUSTERED)
     }
 }
 
 impl IndexStatus {
-    /// Vector indexes that are shared with the default index add no bytes.
     pub(super) fn add_vector_fields(&mut self, definition: &IndexDefinition, namespace: &NamespaceManifest) {
-        for (field, metric, layout) in definition.vector_fields() {
-            let declared = namespace.unshared_variant(field, VectorVariant::new(metric, layout));
-            let vectors = namespace.indexed_vectors(field, declared);
-            self.queued_entries =
-                self.queued_entries.saturating_add(namespace.queued_vectors(field, declared));
-            self.examined_entries = self.examined_entries.saturating_add(vectors);
-            self.fields.vector = self.fields.vector.saturating_add(vectors);
-            self.bytes += namespace
-                .vector_indexes_of(field, declared)
-                .filter(|_| declared.is_some())
-                .map(|index| index.bytes())
-                .sum::<u64>();
+        for index in definition.vector_fields().flat_map(|(field, ..)| namespace.vector_indexes_of(field)) {
+            self.examined_entries = self.examined_entries.saturating_add(index.vectors.into());
+            self.fields.vector = self.fields.vector.saturating_add(index.vectors.into());
         }
     }
 }

@@ -27,7 +27,6 @@ const SHORT_NS_MAX: f64 = 20e6;
 const FAR_DISTANCE: f32 = 0.5;
 
 /// Returns rows that include the nearest ones, or `None` if too many rows are nearer than the lower bound.
-/// All indexes must be clustered.
 pub(super) fn search(
     scope: &SearchScope<'_>,
     indexes: &[FilteredIndex],
@@ -79,7 +78,7 @@ fn prepared<T>(
     for FilteredIndex { opened, filter, labels, .. } in indexes {
         searched.push(SearchedIndex {
             id: opened.record.id.0,
-            index: opened.clustered().ok_or_else(|| opened.mismatch())?,
+            index: &opened.index,
             filter: filter.as_deref(),
             labels: labels.as_deref(),
         });

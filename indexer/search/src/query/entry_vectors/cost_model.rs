@@ -1,10 +1,10 @@
 //! Estimates the time of a search on the CPU and on the GPU pool. Pure functions.
 
-use siltstone_vector::plan::scan_ns;
 use std::time::Duration;
 
-/// Full vectors are four times the size of codes, and their cosine needs two sums.
-const FULL_VECTORS_FACTOR: f64 = 8.0;
+/// The time to compare a full vector, with AVX-512.
+const SCAN_ROW_NS: f64 = 64.0;
+const SCAN_ELEMENT_NS: f64 = 0.4;
 
 /// The time allowed to a worker per index, and its minimum rate of reading codes. A CPU core reaches this
 /// rate; a GPU is far faster.
@@ -28,11 +28,9 @@ impl SearchCost {
         self.bytes += rows as u64 * dimension as u64;
     }
 
-    /// Adds the comparison of some rows, by their full vectors or by their 8-bit codes.
-    pub(super) fn add_scan(&mut self, rows: u64, dimension: usize, is_of_full_vectors: bool) {
-        self.add_cpu_ns(
-            scan_ns(rows, dimension) * if is_of_full_vectors { FULL_VECTORS_FACTOR } else { 1.0 },
-        );
+    /// Adds the comparison of some rows by their full vectors.
+    pub(super) fn add_scan(&mut self, rows: u64, dimension: usize) {
+        self.add_cpu_ns(rows as f64 * (SCAN_ROW_NS + SCAN_ELEMENT_NS * dimension as f64));
     }
 
     pub(super) const fn add_cpu_ns(&mut self, ns: f64) {
@@ -59,14 +57,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_dimension_exactness_and_queue_raise_scan_cost() {
-        let is_hard = |rows, dimension, is_exact, queries_per_core| {
+    fn rows_dimension_and_queue_raise_scan_cost() {
+        let is_hard = |rows, dimension, queries_per_core| {
             let mut cost = SearchCost::default();
-            cost.add_scan(rows, dimension, is_exact);
+            cost.add_scan(rows, dimension);
             cost.is_hard(queries_per_core, 50)
         };
-        assert!(!is_hard(500_000, 384, false, 0.5) && !SearchCost::default().is_hard(1.0, 0));
-        assert!(is_hard(4_000_000, 384, false, 0.5) && is_hard(500_000, 3_072, false, 0.5));
-        assert!(is_hard(500_000, 384, true, 0.5) && is_hard(500_000, 384, false, 4.0));
+        assert!(!is_hard(62_500, 384, 0.5) && !SearchCost::default().is_hard(1.0, 0));
+        assert!(is_hard(500_000, 384, 0.5) && is_hard(62_500, 3_072, 0.5));
+        assert!(is_hard(62_500, 384, 4.0));
     }
 }

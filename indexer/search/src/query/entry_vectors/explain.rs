@@ -3,13 +3,11 @@
 use super::cost_model::SearchCost;
 use super::indexes::{FilteredIndex, SearchScope};
 use super::selection::{SelectedRows, Selection};
-use super::{EntryVectorQuery, clustered, local, routing, row_index};
+use super::{EntryVectorQuery, clustered, routing, row_graph};
 use crate::gpu::GpuPool;
 use crate::query::{QueryError, RowFilter};
 use crate::view::{FieldIndexes, NamespaceView};
 use siltstone_cost::budget::Money;
-use siltstone_runtime::read::IndexData;
-use siltstone_vector::IndexKind;
 
 /// Formats the plan with one line per step.
 pub fn explain_entry_vectors(
@@ -35,10 +33,12 @@ pub fn explain_entry_vectors(
         };
         let all = FieldIndexes::of(views, &resolved.field);
         let (indexes, mut damaged) = (scope.matching(&all), Vec::new());
-        let (clustered, over_rows) = local::by_layout(
-            &scope,
-            scope.open(if resolved.recall.is_some() { &indexes } else { &[] }, &mut damaged)?,
-        );
+        let (mut clustered, mut walked) = (Vec::new(), Vec::new());
+        for index in scope.open(if resolved.recall.is_some() { &indexes } else { &[] }, &mut damaged)? {
+            let indexes =
+                if row_graph::plan(&scope, &index)?.is_some() { &mut walked } else { &mut clustered };
+            indexes.push(index);
+        }
         if let Some(recall) = resolved.recall.filter(|_| !clustered.is_empty()) {
             let estimate = clustered::estimate(&scope, &clustered, recall)?;
             lines.push(format!(
@@ -47,18 +47,16 @@ pub fn explain_entry_vectors(
             ));
         }
         let cost = match resolved.recall {
-            Some(_) => routing::approximate_cost(&scope, &clustered, &over_rows)?,
+            Some(_) => routing::approximate_cost(&scope, &clustered)?,
             None => routing::exact_cost(&scope, &indexes),
         };
         lines.push(explain_cost(&scope, &cost, pool));
         lines.extend(damaged.iter().map(|text| format!("  damaged: {text}")));
+        let opened =
+            clustered.iter().map(|index| (index, false)).chain(walked.iter().map(|index| (index, true)));
         for at in 0..views.len() {
-            explain_namespace(
-                &scope,
-                at,
-                &clustered.iter().chain(&over_rows).filter(|index| index.view == at).collect::<Vec<_>>(),
-                &mut lines,
-            );
+            let of_namespace: Vec<_> = opened.clone().filter(|(index, _)| index.view == at).collect();
+            explain_namespace(&scope, at, &of_namespace, &mut lines);
         }
     }
     Ok(lines.join("\n") + "\n")
@@ -87,7 +85,7 @@ fn explain_cost(scope: &SearchScope<'_>, cost: &SearchCost, pool: &GpuPool) -> S
 fn explain_namespace(
     scope: &SearchScope<'_>,
     at: usize,
-    indexes: &[&FilteredIndex],
+    indexes: &[(&FilteredIndex, bool)],
     lines: &mut Vec<String>,
 ) {
     let (view, rows) = (&scope.views[at], scope.selection.namespaces[at]);
@@ -108,28 +106,21 @@ fn explain_namespace(
         SelectedRows::All => "all".to_owned(),
     };
     lines.push(format!("  namespace {}: the filter leaves {left} rows", view.name()));
-    for of in indexes {
+    for (of, uses_graph) in indexes {
         let record = &of.opened.record;
-        let (layout, plan) = match &of.opened.data {
-            IndexData::Clustered(index) => (format!("{} lists", index.list_count()), None),
-            IndexData::Rows(index) => {
-                let layout = if index.kind() == IndexKind::Hnsw { "a graph" } else { "no graph" };
-                (layout.to_owned(), Some(row_index::explain(scope, of, index.as_ref())))
-            }
+        let layout = if *uses_graph {
+            "a graph".to_owned()
+        } else {
+            format!("{} lists", of.opened.index.list_count())
         };
         let bytes = record.range.len / record.vectors.max(1);
         lines.push(format!(
             "    index {}: {} vectors, {layout}, {bytes} bytes per vector",
             record.id, record.vectors
         ));
-        lines.extend(
-            plan.map(|plan| {
-                format!("      {}: {} (about {} µs)", plan.strategy, plan.reason, plan.estimate_us)
-            }),
-        );
     }
     let scanned = matches(view.chunks_outside(&scope.resolved.field, |record| {
-        indexes.iter().any(|index| index.opened.record.id == record.id)
+        indexes.iter().any(|(index, _)| index.opened.record.id == record.id)
     }));
     lines.push(format!(
         "    {scanned} rows without a usable index: those with a vector are compared one by one"

@@ -33,9 +33,9 @@ pub(super) struct SearchScope<'a> {
 pub(super) struct FilteredIndex {
     pub(super) view: usize,
     pub(super) opened: Arc<OpenedIndex>,
-    /// One bit for each row, or `None` for all rows. That of a clustered index may include deleted rows.
+    /// One bit for each row, or `None` for all rows, including deleted ones.
     pub(super) filter: Option<Vec<u64>>,
-    /// For each label of a clustered index, whether it passes the filter.
+    /// For each label, whether it passes the filter.
     pub(super) labels: Option<Vec<bool>>,
 }
 
@@ -108,13 +108,13 @@ impl SearchScope<'_> {
 
     fn filtered(&self, view: usize, opened: Arc<OpenedIndex>) -> FilteredIndex {
         let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
-        let needs_bitmap = opened.clustered().is_none()
-            || self.selection.namespaces[view] != SelectedRows::All
+        let needs_bitmap = self.selection.namespaces[view] != SelectedRows::All
             || deleted * DELETED_SHARE > self.views[view].manifest().totals.rows;
         let bitmap = || self.selection.index_bitmap(view, &opened.addresses, opened.record.vectors);
-        let labels = self.selection.deployments(view).and_then(|test| {
-            Some(opened.clustered()?.labels()?.names().iter().map(|name| test(name)).collect())
-        });
+        let labels = self
+            .selection
+            .deployments(view)
+            .and_then(|test| Some(opened.index.labels()?.names().iter().map(|name| test(name)).collect()));
         FilteredIndex { view, filter: needs_bitmap.then(bitmap).flatten(), labels, opened }
     }
 
@@ -123,9 +123,7 @@ impl SearchScope<'_> {
     pub(super) fn exact_bitmap(&self, index: &FilteredIndex) -> Option<Vec<u64>> {
         let FilteredIndex { view, opened, labels, .. } = index;
         let words = self.selection.index_bitmap(*view, &opened.addresses, opened.record.vectors);
-        let Some((selected, labels)) =
-            labels.as_ref().zip(opened.clustered().and_then(|index| index.labels()))
-        else {
+        let Some((selected, labels)) = labels.as_ref().zip(opened.index.labels()) else {
             return words;
         };
         let mut exact = vec![0; (opened.record.vectors as usize).div_ceil(64)];

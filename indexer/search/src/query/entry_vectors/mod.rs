@@ -14,7 +14,7 @@ mod neighbours;
 mod parts;
 mod request;
 mod routing;
-mod row_index;
+mod row_graph;
 mod selection;
 mod target;
 

@@ -13,7 +13,7 @@ use crate::view::{FieldIndex, NamespaceView, Placement, ViewContext, Views};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{CommitIndex, ErrorKind, NamespaceId, VectorFault, VectorIndexId};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord, VectorIndexRole};
 use siltstone_query::{DistanceRange, LIMIT_MAX};
 use siltstone_runtime::cluster::{Cluster, Member, PeerError, PeerMethod, decode, encode};
 use siltstone_runtime::peer_handler::{rejected, serve_with};
@@ -261,7 +261,9 @@ async fn serve(views: Views, pool: GpuPool, request: Bytes) -> Result<Bytes, Pee
     // Each index is looked up only within its namespace (NS-1).
     let find = |(namespace, index): &(NamespaceId, VectorIndexId)| {
         let namespace = manifest.namespaces.get(namespace)?;
-        Some((namespace.clone(), namespace.vector_indexes.get(index)?.clone()))
+        let record =
+            namespace.vector_indexes.get(index).filter(|record| record.role == VectorIndexRole::CLUSTERED)?;
+        Some((namespace.clone(), record.clone()))
     };
     let indexes: Vec<NamespaceIndex> = indexes.iter().map(find).collect::<Option<_>>().ok_or_else(|| {
         rejected(ErrorKind::NotFound, &"a vector index is not known here yet, or has been replaced")

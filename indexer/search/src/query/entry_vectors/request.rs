@@ -7,7 +7,6 @@ use crate::view::NamespaceView;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{RowAddress, VectorFault};
 use siltstone_query::{DistanceRange, Expr};
-use siltstone_runtime::read::metric_of;
 use siltstone_vector::Metric;
 use siltstone_vector::clustered::RECALL_DEFAULT;
 use std::collections::BTreeSet;
@@ -41,7 +40,7 @@ pub enum VectorSearchMode {
     Planned,
     /// Compares every vector that passes the filter.
     Exact,
-    /// Uses the graph of an index over rows, even if a scan would be faster.
+    /// Uses the layout's graph over rows under any filter, and waits for it to be built.
     Graph,
 }
 
@@ -69,15 +68,14 @@ pub(super) struct ResolvedVectorQuery {
 }
 
 impl ResolvedVectorQuery {
-    /// Whether codes of single rows that were built for a metric bound the result. They select only the
-    /// nearest rows.
-    pub(super) fn is_nearest_by(&self, metric: Metric) -> bool {
-        self.target.metric() == metric && self.distances.beyond.is_none() && !self.is_farthest_first
+    /// Whether the result has the nearest rows, the only ones that graphs and GPU workers find.
+    pub(super) const fn is_nearest(&self) -> bool {
+        self.distances.beyond.is_none() && !self.is_farthest_first
     }
 
     /// The codes of GPU workers hold only directions.
     pub(super) fn can_use_gpu(&self) -> bool {
-        self.is_nearest_by(Metric::Cosine)
+        self.is_nearest() && self.target.metric() == Metric::Cosine
     }
 
     /// The upper bound for an index, which rounds differently.
@@ -174,8 +172,7 @@ impl EntryVectorQuery {
     fn metric_of_field(&self, views: &[NamespaceView], field: &str) -> Result<(Metric, bool), String> {
         let (mut first, mut is_declared) = (None, true);
         for view in views.iter().filter(|view| view.vector_dimension(field).is_some()) {
-            let (name, declared) =
-                (view.name(), view.declared_vector_field(field).map(|(metric, _)| metric_of(metric)));
+            let (name, declared) = (view.name(), view.declared_vector_field(field).map(|(metric, _)| metric));
             let metric = declared.or(self.metric).unwrap_or(Metric::Cosine);
             if let Some(requested) = self.metric.filter(|requested| *requested != metric) {
                 let (declared, requested) = (metric.as_str(), requested.as_str());

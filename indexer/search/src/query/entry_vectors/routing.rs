@@ -1,15 +1,15 @@
 //! Offloads hard searches to the GPU pool. Workers compare the codes of all rows and return candidates, which
 //! are scored here.
 
+use super::clustered;
 use super::cost_model::SearchCost;
 use super::indexes::{FilteredIndex, SearchProgress, SearchScope};
 use super::neighbours::NeighbourCollector;
 use super::request::ROUNDING;
-use super::{clustered, row_index};
 use crate::gpu::{GpuPermit, GpuPool, VectorScan};
 use crate::view::FieldIndex;
 use rustc_hash::FxHashSet;
-use siltstone_runtime::read::{IndexData, ReadError};
+use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::{self, leave_worker};
 
 /// Candidates are scored in rounds of at least this many, until none of the rest can be among the nearest.
@@ -20,32 +20,22 @@ pub(super) fn exact_cost(scope: &SearchScope<'_>, indexes: &[&FieldIndex]) -> Se
     let (mut cost, dimension) = (SearchCost::default(), scope.resolved.target.values().len());
     for FieldIndex { view, record, .. } in indexes {
         cost.add_index(record.vectors, dimension);
-        cost.add_scan(scope.selection.count_in(*view, record), dimension, true);
+        cost.add_scan(scope.selection.count_in(*view, record), dimension);
     }
     cost
 }
 
-/// Returns the cost of searching the clustered indexes, and those over rows that the CPU would scan.
+/// Returns the cost of searching the lists of indexes.
 pub(super) fn approximate_cost(
     scope: &SearchScope<'_>,
     clustered: &[FilteredIndex],
-    over_rows: &[FilteredIndex],
 ) -> Result<SearchCost, ReadError> {
     let (mut cost, dimension) = (SearchCost::default(), scope.resolved.target.values().len());
     if let Some(recall) = scope.resolved.recall.filter(|_| !clustered.is_empty()) {
         cost.add_cpu_ns(clustered::estimate(scope, clustered, recall)?.cpu_ns);
         clustered.iter().for_each(|index| cost.add_index(index.opened.record.vectors, dimension));
     }
-    for index in over_rows.iter().filter(|index| is_scanned(scope, index)) {
-        cost.add_index(index.opened.record.vectors, dimension);
-        cost.add_scan(scope.selection.count_in(index.view, &index.opened.record), dimension, false);
-    }
     Ok(cost)
-}
-
-fn is_scanned(scope: &SearchScope<'_>, of: &FilteredIndex) -> bool {
-    matches!(&of.opened.data,
-        IndexData::Rows(index) if row_index::explain(scope, of, index.as_ref()).strategy.is_exact())
 }
 
 /// Runs an exact search on the pool if it is hard and the budget allows.
@@ -66,34 +56,22 @@ pub(super) fn search_exactly(
         return Ok(());
     };
     let indexes = scope.open(indexes, &mut progress.degraded)?;
-    search(scope, permit, &indexes.iter().collect::<Vec<_>>(), progress)
+    search(scope, permit, &indexes, progress)
 }
 
-/// Like [`search_exactly`], for the clustered indexes and those over rows. Removes the indexes that the pool
-/// has searched.
+/// Like [`search_exactly`], for a search of lists. Removes the indexes that the pool has searched.
 pub(super) fn search_approximately(
     scope: &SearchScope<'_>,
-    [clustered, over_rows]: [&mut Vec<FilteredIndex>; 2],
+    clustered: &mut Vec<FilteredIndex>,
     pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
-    let views = clustered.iter().chain(&*over_rows).map(|index| index.view);
-    let Some(permit) = admit(scope, pool, views, || approximate_cost(scope, clustered, over_rows), progress)?
-    else {
+    let views = clustered.iter().map(|index| index.view);
+    let Some(permit) = admit(scope, pool, views, || approximate_cost(scope, clustered), progress)? else {
         return Ok(());
     };
-    search(
-        scope,
-        permit,
-        &clustered
-            .iter()
-            .chain(over_rows.iter().filter(|index| is_scanned(scope, index)))
-            .collect::<Vec<_>>(),
-        progress,
-    )?;
-    [clustered, over_rows]
-        .into_iter()
-        .for_each(|indexes| indexes.retain(|index| !progress.searched.contains(&index.opened.record.id)));
+    search(scope, permit, clustered, progress)?;
+    clustered.retain(|index| !progress.searched.contains(&index.opened.record.id));
     Ok(())
 }
 
@@ -116,7 +94,7 @@ fn admit<'p>(
 fn search(
     scope: &SearchScope<'_>,
     permit: GpuPermit<'_>,
-    indexes: &[&FilteredIndex],
+    indexes: &[FilteredIndex],
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
     let (filters, shortlists) = leave_worker(|| {
@@ -138,7 +116,7 @@ fn search(
             |(row, low): &(u32, f32)| *row < index.opened.record.vectors && is_wanted(*row) && !low.is_nan();
         match shortlist {
             Ok(rows) if rows.is_sorted_by(|left, right| left.0 < right.0) && rows.iter().all(is_valid) => {
-                candidates.extend(rows.into_iter().map(|(row, low)| (low, *index, row)));
+                candidates.extend(rows.into_iter().map(|(row, low)| (low, index, row)));
                 searched.push(index.opened.record.id);
             }
             Ok(_) => {

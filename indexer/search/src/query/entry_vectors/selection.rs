@@ -240,7 +240,7 @@ fn has_labels(view: &NamespaceView, field: &str) -> bool {
         view.context
             .vector_indexes()
             .get(view.id(), record)?
-            .clustered()?
+            .index
             .labels()
             .map(|_| u64::from(record.vectors))
     };

@@ -4,22 +4,25 @@
 //! The result does not depend on the order in which rows are offered, or on whether rows beyond the
 //! [`Cutoff`] are offered.
 
-use super::bounds::{CandidateCollector, DistanceThreshold};
 use crate::codes::{CodedQuery, Codes};
 use crate::error::VectorError;
 use crate::kernels::{self, Lanes};
 use crate::space::{Metric, VectorSpace};
+use crate::top::{Scored, TopScoredRows};
 use std::ops::Range;
 
 /// A generous margin for a device's rounding differences. Keys range from −2 to 2 and take only a few
 /// operations to compute.
 const DEVICE_ROUNDING: f32 = 1e-5;
 
+/// Fewer candidates than this are not pruned before the end.
+const CANDIDATES_MIN: usize = 4_096;
+
 /// The codes of all rows of an index.
 #[derive(Clone, Copy, Debug)]
 pub struct CodeTable<'a>(pub(crate) &'a Codes);
 
-/// The codes of vectors without their full values, for a worker that only compares codes.
+/// The codes of vectors without their full values.
 #[derive(Clone, Debug)]
 pub struct CodeSet {
     space: VectorSpace,
@@ -103,7 +106,12 @@ pub struct Cutoff {
 pub struct Shortlist {
     query: CodedQuery,
     filter: Option<Vec<u8>>,
-    bounds: CandidateCollector,
+    key_max: f32,
+    /// The smallest upper bounds of the rows' keys.
+    highs: TopScoredRows,
+    /// Rows with the lower bounds of their keys.
+    candidates: Vec<Scored>,
+    prune_above: usize,
 }
 
 impl Shortlist {
@@ -123,12 +131,24 @@ impl Shortlist {
         if space.metric() != Metric::Cosine {
             return Err(VectorError::Request { reason: "batch search only supports the cosine metric" });
         }
-        let bounds = CandidateCollector::new(
-            within.map(|distance| DistanceThreshold::new(Metric::Cosine, distance)),
-            false,
-            limit,
-        );
-        Ok(Self { query: crate::vectors::coded_query(space, vector)?, filter, bounds })
+        Ok(Self {
+            query: CodedQuery::new(space, vector)?,
+            filter,
+            key_max: within.map_or(f32::INFINITY, |distance| distance - 1.0 + DEVICE_ROUNDING),
+            highs: TopScoredRows::new(limit),
+            candidates: Vec::new(),
+            prune_above: CANDIDATES_MIN,
+        })
+    }
+
+    fn low_max(&self) -> f32 {
+        self.highs.bound().min(self.key_max)
+    }
+
+    fn prune(&mut self) {
+        let low_max = self.low_max();
+        self.candidates.retain(|candidate| candidate.key <= low_max);
+        self.prune_above = (2 * self.candidates.len()).max(CANDIDATES_MIN);
     }
 
     /// The query's codes.
@@ -146,7 +166,7 @@ impl Shortlist {
     /// Returns the current cutoff for relevant rows.
     #[must_use]
     pub fn cutoff(&self) -> Cutoff {
-        let least = -self.bounds.low_max() - self.query.slack(&Default::default()) - DEVICE_ROUNDING;
+        let least = -self.low_max() - self.query.slack(&Default::default()) - DEVICE_ROUNDING;
         Cutoff { scale: self.query.term.scale, error_factor: 1.0 + self.query.term.error, least }
     }
 
@@ -154,7 +174,15 @@ impl Shortlist {
     /// offered only once.
     #[inline]
     pub fn offer(&mut self, table: CodeTable<'_>, row: u32, dot: i32) {
-        self.bounds.offer(&self.query, row, dot, table.0.term(row));
+        let term = table.0.term(row);
+        let (key, slack) = (self.query.estimate(dot, term), self.query.slack(term));
+        if key - slack <= self.low_max() {
+            self.highs.offer(Scored { key: key + slack, row });
+            self.candidates.push(Scored { key: key - slack, row });
+            if self.candidates.len() > self.prune_above {
+                self.prune();
+            }
+        }
     }
 
     /// Compares and offers the rows of a range that pass the filter.
@@ -173,14 +201,9 @@ impl Shortlist {
     /// Returns the candidates to score by their full vectors in ascending order, each with a lower bound on
     /// its distance.
     #[must_use]
-    pub fn finish(self) -> Vec<(u32, f32)> {
-        let mut rows: Vec<_> = self
-            .bounds
-            .finish()
-            .0
-            .iter()
-            .map(|candidate| (candidate.row, Metric::Cosine.distance(candidate.low)))
-            .collect();
+    pub fn finish(mut self) -> Vec<(u32, f32)> {
+        self.prune();
+        let mut rows: Vec<_> = self.candidates.iter().map(|found| (found.row, 1.0 + found.key)).collect();
         rows.sort_unstable_by_key(|(row, _)| *row);
         rows
     }

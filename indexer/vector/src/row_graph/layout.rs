@@ -1,29 +1,23 @@
-//! The setting that selects how vectors are indexed.
+//! The setting that selects how vector indexes are searched.
 
 use crate::error::VectorError;
 use std::str::FromStr;
 
-/// How vectors are indexed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+/// How vector indexes are searched.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub enum IndexLayout {
-    /// Lists of residual codes, with a graph over their centres.
+    /// Through their stored lists.
     #[default]
     Clustered,
-    /// A stored HNSW graph over all rows.
+    /// Through an HNSW graph over the 8-bit codes of all rows.
     Graph,
-    /// An HNSW graph over all rows that usearch builds in memory when the index is opened.
+    /// Through usearch's HNSW graph over all full vectors.
     Usearch,
 }
 
 impl IndexLayout {
     /// Whether this binary contains usearch.
     pub const HAS_USEARCH: bool = cfg!(feature = "usearch");
-
-    /// Whether an index that was built with another layout serves this one. usearch ignores a stored graph.
-    #[must_use]
-    pub fn accepts(self, built: Self) -> bool {
-        self == built || (self, built) == (Self::Usearch, Self::Graph)
-    }
 }
 
 impl FromStr for IndexLayout {
