@@ -1,5 +1,5 @@
-//! Finds the pack of a sealed chunk. Most queries look up no chunk or a few, so a table of all chunks is
-//! built only after many lookups.
+//! Finds the pack and the time range of a sealed chunk. Most queries look up no chunk or a few, so a table of
+//! all chunks is built only after many lookups.
 
 use rustc_hash::FxHashMap;
 use siltstone_core::ChunkId;
@@ -16,10 +16,21 @@ pub(super) struct ChunkPlaces {
     packs: OnceLock<Vec<(ChunkId, Arc<PackRecord>)>>,
     searched: AtomicUsize,
     table: OnceLock<FxHashMap<ChunkId, usize>>,
+    bounds: OnceLock<Vec<ChunkBounds>>,
 }
 
+/// A chunk with its first and last timestamp.
+pub(super) type ChunkBounds = (ChunkId, (i64, i64));
+
+/// `namespace` must be the same in every call.
 impl ChunkPlaces {
-    /// `namespace` must be the same in every call.
+    pub(super) fn bounds(&self, namespace: &NamespaceManifest) -> &[ChunkBounds] {
+        self.bounds.get_or_init(|| {
+            let chunks = namespace.sealed_chunks().filter(|(_, chunk)| chunk.rows > 0);
+            chunks.map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns))).collect()
+        })
+    }
+
     pub(super) fn pack_of(&self, namespace: &NamespaceManifest, chunk: ChunkId) -> Option<&PackRecord> {
         let packs = self.packs.get_or_init(|| {
             let mut packs: Vec<_> = namespace

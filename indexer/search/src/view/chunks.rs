@@ -23,18 +23,19 @@ pub(super) struct SealedChunks {
     manifest: Arc<Manifest>,
     namespace: Arc<NamespaceManifest>,
     runtime: tokio::runtime::Handle,
-    places: ChunkPlaces,
+    pub(super) places: Arc<ChunkPlaces>,
     slots: Mutex<Vec<(RowAddress, RowSlot)>>,
 }
 
 impl SealedChunks {
     pub(super) fn new(context: &ViewContext, namespace: Arc<NamespaceManifest>) -> Self {
+        let summary = context.views.inner.resolver.summaries.get(&namespace);
         Self {
             packs: Arc::clone(&context.views.inner.packs),
             manifest: Arc::clone(&context.manifest),
             namespace,
             runtime: context.runtime.clone(),
-            places: ChunkPlaces::default(),
+            places: summary.and_then(|summary| summary.places.clone()).unwrap_or_default(),
             slots: Mutex::default(),
         }
     }
@@ -94,6 +95,15 @@ impl SealedChunks {
     pub(super) async fn offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
         let at = self.place_of(chunk)?;
         let timestamps = self.packs.chunk_timestamps(&self.manifest, at).await?;
+        // Without gaps, a row's number is its offset.
+        if at.pack.chunks.get(chunk).is_some_and(|packed| packed.rows == packed.end_offset) {
+            let mut rows = Block::EMPTY;
+            for (word, times) in rows.0.iter_mut().zip(timestamps.chunks(64)) {
+                *word =
+                    times.iter().rfold(0, |word, time_ns| word << 1 | u64::from(range.contains(*time_ns)));
+            }
+            return Ok(rows);
+        }
         let offsets = self.packs.chunk_offsets(&self.manifest, at).await?;
         let rows = offsets.iter().zip(timestamps.iter());
         Ok(rows.filter(|(_, time_ns)| range.contains(**time_ns)).map(|(offset, _)| *offset).collect())

@@ -167,11 +167,9 @@ impl NamespaceView {
 
     /// Returns every chunk with its first and last timestamp.
     pub(crate) fn chunk_bounds(&self) -> impl Iterator<Item = (ChunkId, (i64, i64))> {
-        let sealed = self.manifest().sealed_chunks().filter(|(_, chunk)| chunk.rows > 0);
+        let sealed = self.chunks().places.bounds(self.manifest()).iter().copied();
         let live = self.manifest().chunks.iter().filter(|(_, record)| record.rows > 0);
-        sealed
-            .map(|(_, chunk)| (chunk.chunk, (chunk.timestamp_min_ns, chunk.timestamp_max_ns)))
-            .chain(live.map(|(chunk, record)| (*chunk, (record.timestamp_min_ns, record.timestamp_max_ns))))
+        sealed.chain(live.map(|(chunk, record)| (*chunk, (record.timestamp_min_ns, record.timestamp_max_ns))))
     }
 
     /// Returns the offsets of a sealed chunk's rows that are within a time range.

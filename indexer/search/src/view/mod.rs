@@ -13,12 +13,12 @@ mod index;
 mod leaves;
 mod live;
 mod namespace;
+mod namespace_summaries;
 mod pins;
 mod placement;
 mod prefetch;
 mod resolved;
 mod result_memory;
-mod segment_totals;
 mod slices;
 mod streams;
 

@@ -1,7 +1,7 @@
 //! The namespaces of a request at one manifest version. Looking up hundreds of them, and their vector
 //! indexes, takes longer than a vector search, so queries with the same list share the result.
 
-use super::segment_totals::SegmentTotalsCache;
+use super::namespace_summaries::NamespaceSummaries;
 use quick_cache::sync::Cache;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use siltstone_core::CommitToken;
@@ -67,12 +67,12 @@ impl ResolvedNamespaces {
 /// Resolves names, and remembers long lists by their hash.
 pub(super) struct NamespaceResolver {
     lists: Cache<u64, (Arc<[String]>, Arc<ResolvedNamespaces>)>,
-    segment_totals: SegmentTotalsCache,
+    pub(super) summaries: NamespaceSummaries,
 }
 
 impl Default for NamespaceResolver {
     fn default() -> Self {
-        Self { lists: Cache::new(LISTS_MAX), segment_totals: SegmentTotalsCache::default() }
+        Self { lists: Cache::new(LISTS_MAX), summaries: NamespaceSummaries::default() }
     }
 }
 
@@ -97,7 +97,10 @@ impl NamespaceResolver {
         let resolved = Arc::new(ResolvedNamespaces {
             token: manifest.token(),
             resolved_at: Instant::now(),
-            segment_bytes: self.segment_totals.memory_bytes(&known),
+            segment_bytes: known
+                .iter()
+                .map(|namespace| self.summaries.resolve(namespace).segment_bytes)
+                .sum(),
             shares: known
                 .iter()
                 .map(|namespace| (namespace.name.to_string(), namespace.totals.rows))

@@ -162,8 +162,17 @@ impl Selection {
 
     /// Whether an index may have a match.
     pub(super) fn touches(&self, view: usize, index: &VectorIndexRecord) -> bool {
-        self.namespaces[view] == SelectedRows::All
-            || index.chunks.iter().any(|chunk| self.offsets(view, chunk).is_some())
+        if self.namespaces[view] != SelectedRows::Some {
+            return self.namespaces[view] == SelectedRows::All;
+        }
+        // Both are ordered by chunk, so most chunks need no search.
+        let mut rest = self.bitmaps.as_slice();
+        index.chunks.iter().any(|chunk| {
+            if rest.first().is_some_and(|next| next.chunk < chunk) {
+                rest = &rest[rest.partition_point(|bitmap| bitmap.chunk < chunk)..];
+            }
+            rest.first().is_some_and(|next| next.chunk == chunk)
+        })
     }
 
     /// Returns an upper bound on the matching vectors of an index.
