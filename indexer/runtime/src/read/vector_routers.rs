@@ -6,7 +6,7 @@ use super::OpenedIndex;
 use super::memory::{CacheKind, MemoryCache};
 use super::vector_graphs::background_threads;
 use crate::usage::WorkContext;
-use parking_lot::Mutex;
+use parking_lot::RwLock;
 use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::collections::BTreeMap;
@@ -23,6 +23,9 @@ const PAUSE_FACTOR: u32 = 10;
 
 /// A router is not replaced by a much smaller one unless no search has needed its size for this long.
 const IDLE_MAX: Duration = Duration::from_secs(600);
+
+/// Searches check this often whether a router in use must be rebuilt, which takes the write lock.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All routers together take at most 1/N of the cache.
 const MEMORY_SHARE: u64 = 3;
@@ -48,12 +51,12 @@ struct State {
 
 pub(super) struct RouterCache {
     memory: Arc<MemoryCache>,
-    state: Mutex<State>,
+    state: RwLock<State>,
 }
 
 impl RouterCache {
     pub(super) fn new(memory: Arc<MemoryCache>) -> Self {
-        Self { memory, state: Mutex::default() }
+        Self { memory, state: RwLock::default() }
     }
 
     /// `indexes` must be of one field.
@@ -65,7 +68,12 @@ impl RouterCache {
             indexes.iter().map(lists_of).sum::<usize>(),
             Instant::now(),
         );
-        let mut state = self.state.lock();
+        if let Some(held) = self.state.read().routers.get(&field)
+            && now - held.needed_at < CHECK_INTERVAL
+        {
+            return Some(held.router.clone());
+        }
+        let mut state = self.state.write();
         let held = state.routers.get_mut(&field).map(|held| {
             held.needed_at = if 2 * lists >= held.router.list_count() { now } else { held.needed_at };
             (held.router.clone(), held.needed_at == now || now - held.needed_at > IDLE_MAX)
@@ -105,7 +113,7 @@ impl RouterCache {
     /// Drops the routers that hold the list centres of a purged index. The next search rebuilds them from
     /// their groups.
     pub(super) fn forget(&self, is_purged: impl Fn(NamespaceId, VectorIndexId) -> bool) {
-        let mut state = self.state.lock();
+        let mut state = self.state.write();
         let has_purged = |_: &FieldKey, held: &mut HeldRouter| {
             held.indexes.iter().any(|(namespace, index)| is_purged(*namespace, *index))
         };
@@ -117,9 +125,9 @@ impl RouterCache {
     fn build(&self, field: FieldKey, indexes: &[Arc<OpenedIndex>], bytes: u64) {
         let (begun, members) =
             (Instant::now(), indexes.iter().map(|opened| (opened.record.id.0, &opened.index)));
-        let earlier = self.state.lock().groups.remove(&field).unwrap_or_default();
+        let earlier = self.state.write().groups.remove(&field).unwrap_or_default();
         let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, background_threads());
-        let (mut state, elapsed) = (self.state.lock(), begun.elapsed());
+        let (mut state, elapsed) = (self.state.write(), begun.elapsed());
         let released = built.map_or(bytes, |(router, groups)| {
             tracing::info!(
                 field = field.0,

@@ -8,7 +8,7 @@ use super::memory::CacheKey;
 use super::{OpenedIndex, ReadError, ReadSize, VectorIndexCache};
 use crate::usage::{self, WorkContext};
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
 use siltstone_core::{CommitIndex, VectorIndexId};
 use siltstone_format::manifest::Manifest;
@@ -37,7 +37,7 @@ pub(super) struct SectionBudget {
     admitted_at: Mutex<FxHashMap<(VectorIndexId, Section), Instant>>,
     loads: Semaphore,
     /// The last manifest version that was examined, and the size of its indexes.
-    stored: Mutex<(CommitIndex, u64)>,
+    stored: RwLock<(CommitIndex, u64)>,
 }
 
 impl Default for SectionBudget {
@@ -46,7 +46,7 @@ impl Default for SectionBudget {
             reserved: Default::default(),
             admitted_at: Mutex::default(),
             loads: Semaphore::new(CONCURRENT_LOADS),
-            stored: Mutex::default(),
+            stored: RwLock::default(),
         }
     }
 }
@@ -68,7 +68,11 @@ struct LoadedSection {
 impl VectorIndexCache {
     /// The total size of the manifest's vector indexes.
     pub fn stored_bytes(&self, manifest: &Manifest) -> u64 {
-        let mut stored = self.sections.stored.lock();
+        let (version, bytes) = *self.sections.stored.read();
+        if version >= manifest.version {
+            return bytes;
+        }
+        let mut stored = self.sections.stored.write();
         if stored.0 < manifest.version {
             let indexes =
                 || manifest.namespaces.values().flat_map(|namespace| namespace.vector_indexes.values());
@@ -124,13 +128,15 @@ impl VectorIndexCache {
     ) -> Option<SectionReservation> {
         let (stored, cache_bytes) = (self.stored_bytes(manifest), self.held().bytes_max);
         let room = cache_bytes - cache_bytes / OTHERS_SHARE - (stored / HEADS_SHARE).min(cache_bytes / 4 * 3);
-        let mut admitted_at = self.sections.admitted_at.lock();
-        let [lists, refinements] =
-            self.sections.reserved.each_ref().map(|reserved| reserved.load(Ordering::Relaxed));
-        let lists = if section == Section::Lists { lists } else { lists.max(stored / LISTS_SHARE) };
-        if lists + refinements + bytes > room
-            || admitted_at.get(&(index, section)).is_some_and(|at| at.elapsed() < RELOAD_PAUSE)
-        {
+        let has_room = || {
+            let [lists, refinements] =
+                self.sections.reserved.each_ref().map(|reserved| reserved.load(Ordering::Relaxed));
+            let lists = if section == Section::Lists { lists } else { lists.max(stored / LISTS_SHARE) };
+            lists + refinements + bytes <= room
+        };
+        // With a full cache, every search gets here for each of its indexes, and must not take the lock.
+        let mut admitted_at = has_room().then(|| self.sections.admitted_at.lock())?;
+        if !has_room() || admitted_at.get(&(index, section)).is_some_and(|at| at.elapsed() < RELOAD_PAUSE) {
             return None;
         }
         admitted_at.insert((index, section), Instant::now());
