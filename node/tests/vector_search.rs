@@ -4,6 +4,7 @@
 use siltstone_core::{Entry, EntryVector};
 use siltstone_format::manifest::StorageVersion;
 use siltstone_metadata_client::MetadataClient;
+use siltstone_runtime::cluster::PeerMethod;
 use siltstone_runtime::usage::{Resource, WorkKind};
 use siltstone_search::native::{QueryRequest, QueryResponse, RowsRequest};
 use siltstone_search::query::{EntryVectorQuery, VectorSource};
@@ -12,6 +13,7 @@ use siltstone_testkit::Rng;
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, line, until, until_async};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::time::Duration;
 
 const DIMENSION: usize = 16;
 const LIMIT: usize = 10;
@@ -237,6 +239,24 @@ async fn indexes_exceeding_cache_are_distributed_and_tolerate_indexer_loss() {
         .await;
         data.check_exact(&indexers[0], 5..NAMESPACES, "declined", 100).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn search_completes_while_the_holder_of_its_indexes_hangs() {
+    const NAMESPACES: usize = 30;
+    let cluster = TestCluster::default();
+    let data = VectorData::uniform(20);
+    let writer = cluster.start_as(WRITER_ROLES).await;
+    data.fill(&writer, NAMESPACES).await;
+    let index_bytes = writer.views().readers().indexes.stored_bytes(&cluster.group.manifest());
+    let cluster = cluster.with_config(|config| {
+        config.view.cache_bytes_max = index_bytes / 2;
+        config.usage.limits.timeout = Duration::from_secs(10);
+    });
+    let indexers = cluster.join_searchers(2).await;
+    indexers[1].cluster().serve(PeerMethod::VectorSearch, |_| Box::pin(std::future::pending()));
+    let searched = data.check_exact(&indexers[0], 0..NAMESPACES, "*", 0).await;
+    assert!(searched.indexers == 1 && searched.retries > 0, "{searched:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
