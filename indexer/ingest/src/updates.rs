@@ -64,8 +64,8 @@ pub(crate) struct IdBatch {
     pub rows: Vec<IdRow>,
 }
 
-/// The rows of each id, oldest first.
-type Versions<'a> = FxHashMap<&'a str, Vec<RowAddress>>;
+/// The rows of each id, oldest first, by whether they are shards.
+type Versions<'a> = FxHashMap<(&'a str, bool), Vec<RowAddress>>;
 
 /// Looks up ids. Cheap to clone.
 #[derive(Clone)]
@@ -195,17 +195,12 @@ impl IdResolver {
             Ok(found?.into_iter().map(|(index, address)| (ids[index], address)).collect())
         };
         for (id, address) in find(ID_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
-            versions.entry(id).or_default().push(address);
+            versions.entry((id, false)).or_default().push(address);
         }
-        ids.retain(|(id, is_shard)| *is_shard || versions.contains_key(id));
+        ids.retain(|(id, is_shard)| *is_shard || versions.contains_key(&(*id, false)));
         for (id, address) in find(SHARD_URI_ATTRIBUTE, ids.iter().map(|(id, _)| *id).collect()).await? {
-            let rows = versions.entry(id).or_default();
-            // Replacing a shard needs permission to delete, which was checked only if the entry is a shard
-            // too.
-            match ids.binary_search(&(id, true)) {
-                Ok(_) => rows.push(address),
-                Err(_) => rows.retain(|other| *other != address),
-            }
+            versions.entry((id, false)).and_modify(|rows| rows.retain(|other| *other != address));
+            versions.entry((id, true)).or_default().push(address);
         }
         Ok(versions)
     }
@@ -216,21 +211,23 @@ impl IdResolver {
 fn replaced_rows<'a>(mut versions: Versions<'a>, batches: &[(u32, &'a IdBatch)]) -> Vec<(u32, DeletedRows)> {
     let mut replaced = BTreeMap::<u32, Vec<RowAddress>>::new();
     for (slice, batch) in batches {
-        batch.rows.iter().for_each(|row| versions.entry(&row.id).or_default().push(row.address));
+        // How many of an id's rows this batch has replaced.
+        let mut counts = FxHashMap::default();
         for row in &batch.rows {
-            let Some(all) = versions
-                .get_mut(row.id.as_str())
-                .filter(|all| all.len() > 1 && all.last() == Some(&row.address))
-            else {
-                continue;
-            };
-            let earlier = ..all.len() - 1;
-            replaced.entry(*slice).or_default().extend(&all[earlier]);
-            // A batch with a key may turn out to be a duplicate, which replaces nothing. Later batches must
-            // then replace these rows.
-            if batch.key.is_none() {
-                all.drain(earlier);
+            // Replacing a shard needs permission to delete, which was checked only for shards.
+            for is_shard in std::iter::once(false).chain(row.is_shard.then_some(true)) {
+                let key = (row.id.as_str(), is_shard);
+                let Some(earlier) = versions.get(&key) else { continue };
+                for address in &earlier[counts.insert(key, earlier.len()).unwrap_or(0)..] {
+                    replaced.entry(*slice).or_default().push(*address);
+                }
             }
+            versions.entry((&row.id, row.is_shard)).or_default().push(row.address);
+        }
+        // A batch with a key may turn out to be a duplicate, which replaces nothing. Later batches must then
+        // replace these rows.
+        for (key, count) in counts.into_iter().filter(|_| batch.key.is_none()) {
+            versions.entry(key).or_default().drain(..count);
         }
     }
     replaced.into_iter().map(|(slice, rows)| (slice, rows.into_iter().collect())).collect()
@@ -246,16 +243,16 @@ mod tests {
         /// Each batch has its ids, and is without a key (`None`), accepted or a duplicate.
         #[test]
         fn the_last_accepted_version_remains_whichever_batches_are_duplicates(
-            stored in prop::collection::vec("[a-d]", 0..6),
-            flush in prop::collection::vec((prop::collection::vec("[a-e]", 1..5), any::<Option<bool>>()),
-                1..6),
+            stored in prop::collection::vec(("[a-d]", any::<bool>()), 0..6),
+            flush in prop::collection::vec((prop::collection::vec(("[a-e]", any::<bool>()), 1..5),
+                any::<Option<bool>>()), 1..6),
         ) {
             let mut addresses = (0..).map(|number| RowAddress::from_u64(number * 500));
-            let (mut versions, mut model) = (Versions::default(), BTreeMap::<&str, Vec<RowAddress>>::new());
-            for (id, address) in stored.iter().zip(&mut addresses) {
-                versions.entry(id).or_default().push(address);
-                model.entry(id).or_default().push(address);
+            let mut versions = Versions::default();
+            for ((id, is_shard), address) in stored.iter().zip(&mut addresses) {
+                versions.entry((id, *is_shard)).or_default().push(address);
             }
+            let mut model = versions.clone();
             let mut visible: BTreeSet<_> = model.values().flatten().copied().collect();
             let batches = flush.iter().map(|(ids, is_duplicate)| IdBatch {
                 namespace: NamespaceId(1),
@@ -267,7 +264,7 @@ mod tests {
                 rows: ids
                     .iter()
                     .zip(&mut addresses)
-                    .map(|(id, address)| IdRow { id: id.clone(), is_shard: false, address })
+                    .map(|((id, is_shard), address)| IdRow { id: id.clone(), is_shard: *is_shard, address })
                     .collect(),
             });
             let batches: Vec<_> = batches.collect();
@@ -279,7 +276,8 @@ mod tests {
                 .flat_map(|(_, batch)| &batch.rows)
             {
                 visible.insert(row.address);
-                model.insert(&row.id, vec![row.address]);
+                model.remove(&(row.id.as_str(), false));
+                model.insert((&row.id, row.is_shard), vec![row.address]);
             }
             for (slice, rows) in replaced_rows(versions, &(0..).zip(&batches).collect::<Vec<_>>()) {
                 visible.retain(|address| !(is_accepted(slice as usize) && rows.contains(*address)));
