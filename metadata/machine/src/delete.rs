@@ -45,8 +45,14 @@ pub(super) fn commit(draft: &mut Manifest, commit: &CommitDelete) -> Result<Repl
         }
     };
     let is_whole_namespace = commit.target == DeleteTarget::Namespace;
+    // A delete that joins a request has a later deadline than a repeated command. Even without matches, it
+    // must purge replaced rows.
+    let is_joining = draft.storage_version >= StorageVersion::V3
+        && known.as_ref().is_some_and(|known| {
+            known.requested_at_ms.saturating_add(commit.purge_within_ms) > known.deadline_ms
+        });
     let (rows, requested_at_ms) = match known {
-        Some(_) if rows == 0 && !is_whole_namespace => return Ok(Reply::Done),
+        Some(_) if rows == 0 && !is_whole_namespace && !is_joining => return Ok(Reply::Done),
         Some(known) => (known.rows.saturating_add(rows), known.requested_at_ms),
         None => make_room(draft, commit.namespace).map(|()| (rows, draft.state_time_ms))?,
     };
@@ -140,14 +146,19 @@ fn make_room(draft: &mut Manifest, namespace: NamespaceId) -> Result<(), Rejecti
     let unpurged = draft
         .delete_requests
         .values()
-        .filter(|request| request.namespace == namespace && request.state != DeleteState::Purged);
-    if unpurged.count() >= NAMESPACE_REQUESTS_MAX {
+        .filter(|request| request.namespace == namespace && request.state != DeleteState::Purged)
+        .count();
+    if unpurged >= NAMESPACE_REQUESTS_MAX {
         return Err(Rejection::TooManyDeletes);
     }
     if draft.delete_requests.size() >= DELETE_REQUESTS_MAX {
         let purged = draft.delete_requests.values().filter(|request| request.state == DeleteState::Purged);
-        let oldest = purged.min_by_key(|request| request.changed_at).ok_or(Rejection::TooManyDeletes)?.id;
-        draft.delete_requests.remove_mut(&oldest);
+        match purged.min_by_key(|request| request.changed_at).map(|request| request.id) {
+            Some(oldest) => _ = draft.delete_requests.remove_mut(&oldest),
+            // Other namespaces must not block this one. Its further deletes join this request.
+            None if unpurged == 0 && draft.storage_version >= StorageVersion::V3 => {}
+            None => return Err(Rejection::TooManyDeletes),
+        }
     }
     Ok(())
 }
@@ -192,4 +203,52 @@ fn sealed_ends(namespace: &NamespaceManifest, rows: &DeletedRows) -> BTreeMap<Ch
         );
     }
     ends
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn delete(
+        draft: &mut Manifest,
+        id: u64,
+        namespace: u32,
+        purge_within_ms: i64,
+    ) -> Result<Reply, Rejection> {
+        let target = DeleteTarget::Rows { view: draft.version, rows: DeletedRows::default() };
+        commit(draft, &CommitDelete { id, namespace: NamespaceId(namespace), purge_within_ms, target })
+    }
+
+    /// Two namespaces, the first of which has request 0.
+    fn manifest(version: StorageVersion) -> Manifest {
+        let mut draft = Manifest::default();
+        for id in [1, 2].map(NamespaceId) {
+            draft.namespaces.insert_mut(id, Arc::new(NamespaceManifest::new(id, format!("n{id}").into(), 0)));
+        }
+        draft.storage_version = version;
+        delete(&mut draft, 0, 1, 10).unwrap();
+        draft
+    }
+
+    #[test]
+    fn full_cluster_accepts_one_request_of_each_other_namespace() {
+        for (version, is_accepted) in [(StorageVersion::V2, false), (StorageVersion::V3, true)] {
+            let mut draft = manifest(version);
+            let first = draft.delete_requests[&0].clone();
+            (1..DELETE_REQUESTS_MAX as u64)
+                .for_each(|id| draft.delete_requests.insert_mut(id, first.clone()));
+            assert_eq!(delete(&mut draft, 20_000, 2, 10).is_ok(), is_accepted);
+            assert_eq!(delete(&mut draft, 20_001, 2, 10), Err(Rejection::TooManyDeletes));
+        }
+    }
+
+    #[test]
+    fn joining_delete_without_matches_restarts_the_purge_but_a_repeat_does_not() {
+        let mut draft = manifest(StorageVersion::V3);
+        Arc::make_mut(draft.delete_requests.get_mut(&0).unwrap()).state = DeleteState::Collecting;
+        for (purge_within_ms, state) in [(10, DeleteState::Collecting), (11, DeleteState::Waiting)] {
+            delete(&mut draft, 0, 1, purge_within_ms).unwrap();
+            assert_eq!(draft.delete_requests[&0].state, state);
+        }
+    }
 }
