@@ -608,3 +608,23 @@ async fn legacy_grpc_reflection_lists_services() {
     };
     assert!(list.service.iter().any(|service| service.name == "siltstone.v1.Search"), "{list:?}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn forbidden_namespace_does_not_fill_a_queue_that_stores_others() {
+    let otlp = OtlpServer::start().await;
+    let send = async |namespace: &str, number: usize| {
+        let mut request = by("agent", shop(&format!("line {number}")));
+        request.get_mut().resource_logs[0].resource.as_mut().unwrap().attributes =
+            attributes(&[("k8s.namespace.name", namespace)]);
+        request.metadata_mut().insert("siltstone-queue", "node-1".parse().unwrap());
+        let response = LogsServiceClient::new(otlp.channel()).export(request).await;
+        let partial = response.map_err(|status| status.code())?.into_inner().partial_success;
+        Ok(partial.map_or(0, |partial| partial.rejected_log_records))
+    };
+    for number in 0..=600 {
+        assert_eq!(send("bank", number).await, Err(Code::Unavailable), "no other namespace is waiting");
+    }
+    assert_eq!(send("shop", 0).await, Ok(0));
+    assert_eq!(send("bank", 600).await, Ok(1), "beyond the bound, it is dropped and counted");
+    assert_eq!(send("bank", 0).await, Err(Code::Unavailable));
+}

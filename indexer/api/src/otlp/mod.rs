@@ -124,6 +124,9 @@ impl OtlpReceiver {
         let options =
             WriteOptions { digest: origin.digest.filter(|_| has_times), memory, ..WriteOptions::default() };
         let mut receipt = self.ingest.write_with(&permissions, options, arrivals).await?;
+        if let Some(request) = origin.queued.filter(|_| receipt.accepted > 0) {
+            self.deferred.note_stored(&principal.0, request);
+        }
         if let Some((retried, delay)) = self.take_retried(principal, origin.queued, &mut receipt) {
             // The retry of a deferred request omits the other namespaces, so their rejections are final.
             if origin.queued.is_some() {
@@ -141,11 +144,18 @@ impl OtlpReceiver {
         receipt.rejections.append(&mut retried);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
-        if receipt.rejections.len() == count
-            && receipt
+        let forbidden = || {
+            receipt
                 .rejections
                 .iter()
-                .any(|rejection| matches!(rejection.reason, RejectReason::NotAllowed(_)))
+                .filter(|rejected| matches!(rejected.reason, RejectReason::NotAllowed(_)))
+        };
+        if receipt.rejections.len() == count
+            && forbidden().next().is_some()
+            && origin.queued.is_none_or(|request| {
+                let names = forbidden().map(|rejected| rejected.namespace.clone()).collect();
+                self.deferred.defer_forbidden(&principal.0, request, names, self.clock.now_ms())
+            })
         {
             return Err(RequestFailure::unavailable(format!(
                 "stored nothing: {}; retry once the permission is granted",
