@@ -218,6 +218,9 @@ async fn process_reports_waiting_for_group_and_stops_on_signal() {
         "{}",
         ready(http)
     );
+    let (status, body) = support::send(http, "GET", "/api/v1/count", "", b"");
+    let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+    assert!(status == 503 && body["code"] == "service_unavailable" && body["error"].is_string(), "{body}");
     let mut ingest = IngestClient::connect(format!("http://{grpc}")).await.unwrap();
     let error = ingest.write(WriteRequest::default()).await.unwrap_err();
     assert!(

@@ -306,15 +306,20 @@ fn queries_without_namespaces_work_on_more_than_a_thousand() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &FLAGS);
     let now_ns = SystemClock.now_ns().to_string();
-    let stream = |number| json!({"stream": {"namespace": format!("team-{number}"), "app": "x"}, "values": [[now_ns, "paid"]]});
+    let stream = |number| {
+        let values = [[&now_ns, &format!("paid request_id=req{number:08}")]];
+        json!({"stream": {"namespace": format!("team-{number}"), "app": "x"}, "values": values})
+    };
     write(
         &server,
         "/loki/api/v1/push",
         &json!({"streams": (0..1_100).map(stream).collect::<Vec<_>>()}).to_string(),
     );
     assert_eq!(count(&server, "*"), 1_100);
+    assert!(server.ok(&["trace", "req00001099", "-o", "json"]).contains("team-1099"));
     for (path, expected) in [
         ("labels", "app"),
+        ("index/volume?query=%7Bapp=%22x%22%7D", "\"x\""),
         ("label/namespace/values", "team-1099"),
         ("query?query=sum(count_over_time(%7Bapp=%22x%22%7D[1h]))", "\"1100\""),
     ] {

@@ -300,3 +300,10 @@ async fn a_large_table_is_streamed_but_not_paged() {
     }
     assert_eq!(rows, 800);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn aggregate_of_durations_has_a_hint() {
+    let server = SearchApi::start(vec![entry(0, "level=info took=900ms")]).await;
+    let hints = server.search(search_request("| stats max(took)")).await.unwrap().info.unwrap().hints;
+    assert!(hints.iter().any(|hint| hint.contains("values with a unit")), "{hints:?}");
+}

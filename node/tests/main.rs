@@ -20,6 +20,7 @@ mod forwarding;
 mod lifecycle;
 mod logql;
 mod logql_fields;
+mod memory;
 mod named_indexes;
 mod otlp;
 mod plans;

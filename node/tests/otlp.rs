@@ -534,7 +534,8 @@ async fn oversized_request_is_not_retried_forever() {
     let status = otlp.export("agent", shop(&large)).await.unwrap_err();
     assert_eq!(status.code(), Code::ResourceExhausted, "{status}");
     assert!(!String::from_utf8_lossy(status.details()).contains("RetryInfo"), "{status}");
-    let (status, head, _) = otlp.post(JSON, &json(&large)).await;
+    let (status, head, body) = otlp.post(JSON, &json(&large)).await;
+    assert!(String::from_utf8_lossy(&body).contains("10000 bytes"), "{body:?}");
     assert!(status == 413 && !head.contains("retry-after"), "{head}");
     let (status, head, _) = otlp
         .post(

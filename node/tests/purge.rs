@@ -400,3 +400,20 @@ async fn ranked_pages_skip_nothing_after_a_delete() {
     }
     assert_eq!(remaining, 10);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn purge_splits_a_segment_that_exceeds_its_memory_grant() {
+    let cluster = cluster();
+    let large = cluster.start().await;
+    for first in [0, 100] {
+        write(&large, first..first + 100).await;
+        large.compact().await;
+    }
+    drop(large);
+    let segments = || cluster.group.manifest().namespace_by_name("shop").unwrap().segments.size();
+    assert_eq!(segments(), 1);
+    let small = cluster.with_config(|config| config.rewrite.bytes_max = 1).start().await;
+    assert_eq!(delete(&engine(&small, HOUR_MS), SECRET).await, 20);
+    purged(&small).await;
+    assert_eq!((segments(), small.count(query_in(&["shop"], "*")).await), (2, 180));
+}

@@ -13,6 +13,7 @@ use siltstone_testkit::Rng;
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, line, until, until_async};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 const DIMENSION: usize = 16;
@@ -201,6 +202,15 @@ async fn check_routed_search(data: VectorData) {
             hits += data.hits(&indexer, 3..25, filter, like).await.0;
         }
         assert!(hits >= 98, "{filter}: {hits} of 100");
+    }
+
+    // Only the purge of one of its own indexes drops the router.
+    indexer.write([Entry { vectors: Vec::new(), ..entry_of("plain", 0, 0) }]).await;
+    let router = cache.shared_router(&opened).unwrap();
+    for (namespace, is_kept) in [("plain", true), ("team-0", false)] {
+        indexer.engine.delete_namespace(&admin(), namespace, false).await.unwrap();
+        indexer.views().readers().evict_unreferenced(indexer.views().metadata()).await;
+        assert_eq!(cache.shared_router(&opened).is_some_and(|other| Arc::ptr_eq(&other, &router)), is_kept);
     }
 }
 

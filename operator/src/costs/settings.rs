@@ -57,7 +57,9 @@ async fn apply_settings(
     {
         return None;
     }
-    let wanted = wanted(cluster, &pods, &team_sources(cluster, &context.watched));
+    let WatchCaches { kubernetes_namespaces, namespaces, .. } = &context.watched;
+    let wanted =
+        wanted(cluster, &pods, &team_sources(cluster, &kubernetes_namespaces.state(), &namespaces.state()));
     if before.as_ref().is_some_and(|(settings, at)| *settings == wanted && at.elapsed() < KEPT) {
         return before;
     }
@@ -88,16 +90,18 @@ async fn apply(group: &GroupAdmin, wanted: &CostSettings) -> Result<(), AdminErr
 }
 
 /// The labels from which teams are read, by namespace.
-fn team_sources(cluster: &SearchCluster, watched: &WatchCaches) -> Vec<(String, BTreeMap<String, String>)> {
+fn team_sources(
+    cluster: &SearchCluster,
+    namespaces: &[Arc<impl ResourceExt>],
+    log_namespaces: &[Arc<impl ResourceExt>],
+) -> Vec<(String, BTreeMap<String, String>)> {
     if cluster.spec.costs.as_ref().is_some_and(|costs| costs.team_from_namespace == Some(true)) {
-        let namespaces = watched.kubernetes_namespaces.state();
         return namespaces
             .iter()
             .map(|namespace| (namespace.name_any(), namespace.labels().clone()))
             .collect();
     }
-    let namespaces = watched.namespaces.state();
-    namespaces
+    log_namespaces
         .iter()
         .filter_map(|namespace| Some((namespace.namespace()?, namespace.labels().clone())))
         .collect()
@@ -206,6 +210,21 @@ mod tests {
             wanted(&serde_json::from_value(cluster).unwrap(), &[], &namespaces).teams.len()
         });
         assert_eq!(teams, [2, 1]);
+    }
+
+    #[test]
+    fn team_is_read_from_the_namespace_on_request() {
+        let labelled = |team: &str| {
+            let metadata = json!({"name": "shop", "namespace": "shop", "labels": {"team": team}});
+            [Arc::new(serde_json::from_value::<Pod>(json!({"metadata": metadata})).unwrap())]
+        };
+        for (costs, team) in [(json!({}), "claimed"), (json!({"teamFromNamespace": true}), "assigned")] {
+            let cluster = json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
+                "metadata": {"name": "logs"}, "spec": {"store": {"bucket": "b"}, "costs": costs}});
+            let cluster = serde_json::from_value(cluster).unwrap();
+            let sources = team_sources(&cluster, &labelled("assigned"), &labelled("claimed"));
+            assert_eq!(wanted(&cluster, &[], &sources).teams["shop"], team);
+        }
     }
 
     #[test]
