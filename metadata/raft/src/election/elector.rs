@@ -165,14 +165,14 @@ impl Elector {
         (self.leads_since, self.silent_until) = (None, None);
         self.note_quorum("this member lost its quorum and is no longer the leader");
         inner.contacts.set_silent(false);
-        let (now, was_asked) = (Instant::now(), inner.is_campaign_requested.swap(false, Ordering::AcqRel));
+        let (now, is_requested) = (Instant::now(), inner.is_campaign_requested.swap(false, Ordering::AcqRel));
         // A leader repeats its transfer request. Campaigning again would discard the votes in flight, which
         // take long on slow disks.
         let is_standing = self.stood.is_some_and(|stood| now - stood < inner.config.election_timeout_min());
-        let was_asked = was_asked && !is_standing;
+        let is_requested = is_requested && !is_standing;
         let silence = inner.contacts.leader_silence();
         let is_due =
-            was_asked || (silence >= self.timeout && now >= self.next_attempt && !self.is_excused(now));
+            is_requested || (silence >= self.timeout && now >= self.next_attempt && !self.is_excused(now));
         if !is_due
             || inner.is_stalled.load(Ordering::Acquire)
             || inner.is_transferring_lead.load(Ordering::Acquire)
@@ -186,13 +186,13 @@ impl Elector {
             return;
         }
         self.timeout = self.draw_timeout(inner);
-        let is_granted = was_asked || self.run_pre_vote(inner, &membership).await;
+        let is_granted = is_requested || self.run_pre_vote(inner, &membership).await;
         // A vote in progress takes precedence. Its candidate may have timed out, but only if the disk stalls.
         let gate = tokio::time::timeout(inner.config.pre_vote_timeout(), inner.contacts.vote_gate()).await;
         let can_stand = gate.is_ok() && !inner.is_stalled.load(Ordering::Acquire);
         // Another leader may have been elected in the meantime.
         let is_wanted =
-            can_stand && (was_asked || (is_granted && inner.contacts.leader_silence() >= silence));
+            can_stand && (is_requested || (is_granted && inner.contacts.leader_silence() >= silence));
         // Wait a full timeout before the next attempt, so that a failed election is not repeated immediately.
         self.next_attempt = Instant::now() + self.timeout;
         if is_wanted {
@@ -200,7 +200,7 @@ impl Elector {
             tracing::info!(
                 node_id = own_id,
                 silent_ms = silence.as_millis(),
-                was_asked,
+                is_requested,
                 "starting an election"
             );
             self.stood = Some(Instant::now());
