@@ -125,7 +125,7 @@ impl RouterCache {
     fn build(&self, field: FieldKey, indexes: &[Arc<OpenedIndex>], bytes: u64) {
         let (begun, members) =
             (Instant::now(), indexes.iter().map(|opened| (opened.record.id.0, &opened.index)));
-        let earlier = self.state.write().groups.remove(&field).unwrap_or_default();
+        let earlier = self.state.read().groups.get(&field).cloned().unwrap_or_default();
         let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, background_threads());
         let (mut state, elapsed) = (self.state.write(), begun.elapsed());
         let released = built.map_or(bytes, |(router, groups)| {

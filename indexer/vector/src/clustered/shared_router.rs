@@ -22,7 +22,7 @@ const ADDED_SHARE: usize = 4;
 
 /// The grouping of a router's lists, from which the next one is built. It has no vector data, so it may
 /// outlive a purge.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct RouterGroups {
     /// The group of each list, by index.
     of_index: FxHashMap<u64, Vec<u32>>,
@@ -106,6 +106,10 @@ impl SharedRouter {
                 of_member[member as usize][list as usize] = group;
             }
             router.starts.push(router.lists.len() as u32);
+        }
+        if new.is_empty() {
+            // A later search may need the other indexes again.
+            return Some((router, earlier.clone()));
         }
         let of_index = indexes.iter().map(|(id, _)| *id).zip(of_member).collect();
         Some((router, RouterGroups { of_index, count: clusters.len(), added }))
