@@ -415,3 +415,8 @@ fn array_elements_inherit_enclosing_keys() {
         assert_eq!(elements(other), "", "{other}");
     }
 }
+
+#[test]
+fn id_with_a_leading_zero_and_an_exponent_is_text() {
+    assert_eq!(crate::ValueSyntax::JsonBare.value(b"012e3"), Some(text("012e3")));
+}

@@ -86,9 +86,11 @@ fn number(text: &str) -> Option<Value> {
     if !digits.starts_with(|first: char| first.is_ascii_digit()) {
         return None;
     }
+    if matches!(digits.as_bytes(), [b'0', b'0'..=b'9', ..]) && !digits.contains(['.', '+', '-']) {
+        return None;
+    }
     if digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        let is_number = digits.len() == 1 || !digits.starts_with('0');
-        return if is_number { text.parse().ok().map(Value::Int) } else { None };
+        return text.parse().ok().map(Value::Int);
     }
     text.parse().ok().filter(|number: &f64| number.is_finite()).map(Value::Float)
 }
