@@ -44,15 +44,16 @@ impl EligibleLists {
     pub(super) fn of(searched: &SearchedIndex<'_>) -> Self {
         let SearchedIndex { index, filter, labels, .. } = searched;
         let rows = u64::from(index.rows());
+        let span_of = |words: &[u64]| {
+            let first = words.iter().position(|word| *word != 0).unwrap_or(0);
+            first..words.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1)
+        };
+        let occupied = filter.map_or(0..0, span_of);
+        let filter = filter.map(|words| &words[occupied.clone()]);
         let count_bits = |words: &[u64]| words.iter().map(|word| u64::from(word.count_ones())).sum::<u64>();
         let in_bitmap = filter.map_or(rows, count_bits).min(rows);
         let sparse = filter.filter(|_| in_bitmap * DENSE_SHARE < rows);
-        let span_of = |words: &[u64]| {
-            let first = words.iter().position(|word| *word != 0).unwrap_or(0);
-            let end = words.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1);
-            64 * first as u32..64 * end as u32
-        };
-        let span = sparse.map_or(0..index.rows(), span_of);
+        let span = sparse.map_or(0..index.rows(), |_| 64 * occupied.start as u32..64 * occupied.end as u32);
         if sparse.is_none() && labels.is_none() {
             return Self {
                 flags: Vec::new(),
@@ -65,14 +66,14 @@ impl EligibleLists {
         let mut flags = vec![false; index.lists.len()];
         let mut matching_rows = 0;
         if let Some(words) = sparse {
-            for ((mut word, lists), first) in
-                words.iter().copied().zip(index.list_of_row.chunks(64)).zip((0..).step_by(64))
-            {
+            let lists = index.list_of_row.chunks(64).enumerate().skip(occupied.start);
+            for (mut word, (at, lists)) in words.iter().copied().zip(lists).filter(|(word, _)| *word != 0) {
+                if let Some(selected) = labels {
+                    word &= index.labels().map_or(0, |all| all.selected_bits(selected, at));
+                }
                 while let Some(list) = lists.get(word.trailing_zeros() as usize) {
-                    if searched.has_label(first + word.trailing_zeros()) {
-                        flags[usize::from(*list)] = true;
-                        matching_rows += 1;
-                    }
+                    flags[usize::from(*list)] = true;
+                    matching_rows += 1;
                     word &= word - 1;
                 }
             }

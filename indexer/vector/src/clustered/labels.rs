@@ -86,6 +86,17 @@ impl RowLabels {
         self.of_row.get(row as usize).and_then(|label| selected.get(usize::from(*label))) == Some(&true)
     }
 
+    /// Like [`is_selected`](Self::is_selected), for the 64 rows of a bitmap's word.
+    pub(super) fn selected_bits(&self, selected: &[bool], word: usize) -> u64 {
+        let bit = |label: &u16| u64::from(selected.get(usize::from(*label)).copied().unwrap_or(false));
+        self.of_row
+            .chunks(64)
+            .nth(word)
+            .unwrap_or_default()
+            .iter()
+            .rfold(0, |bits, label| bits << 1 | bit(label))
+    }
+
     /// Returns the number of rows and the lists of each selected label.
     pub(super) fn selected(&self, selected: &[bool]) -> impl Iterator<Item = (u32, &[u16])> {
         let all = self.rows.iter().zip(&self.lists).zip(selected);

@@ -37,6 +37,9 @@ const SLACK_SHARE: usize = 32;
 const GROUPS_MIN: usize = 96;
 const CENTRES_PER_LIST: usize = 8;
 
+/// The number of centres that are prefetched ahead of their comparison.
+const CENTRES_AHEAD: usize = 8;
+
 /// Builds the graph over some centres, or returns `None` if there are few.
 pub(super) fn graph_over(centres: &Codes, threads: Threads) -> Option<Graph> {
     let options = BuildOptions { degree: DEGREE, effort: BUILD_EFFORT, spread: SPREAD, threads };
@@ -161,7 +164,7 @@ impl<'a> ListWalk<'a> {
             let eligible = &self.eligible[index as usize];
             let lists: Vec<u32> = (0..centres.len() as u32).filter(|list| eligible.contains(*list)).collect();
             for (at, list) in lists.iter().enumerate() {
-                prefetch(lists.get(at + 8).map_or(&[], |ahead| centres.row(*ahead)));
+                prefetch(lists.get(at + CENTRES_AHEAD).map_or(&[], |ahead| centres.row(*ahead)));
                 nodes.push(node(query.centre_key(centres, *list), first + list));
             }
             self.centres_compared += lists.len() as u64;
@@ -214,7 +217,15 @@ impl<'a> ListWalk<'a> {
         while *centres_due > 0
             && let Some(group) = groups.pop()
         {
-            for centre in router.centres_of(group.0 as u32) {
+            let centres = router.centres_of(group.0 as u32);
+            let next = groups.peek().map_or(0..0, |next| router.centres_of(next.0 as u32));
+            let mut ahead = centres.clone().chain(next).skip(CENTRES_AHEAD);
+            for centre in centres {
+                if let Some(ahead) = ahead.next() {
+                    prefetch(router.centres.row(ahead));
+                    prefetch(std::slice::from_ref(router.centres.term(ahead)));
+                    prefetch(std::slice::from_ref(&router.lists[ahead as usize]));
+                }
                 let (member, list) = router.lists[centre as usize];
                 if indexes[member as usize].is_some_and(|index| self.eligible[index as usize].contains(list))
                 {

@@ -17,7 +17,6 @@ use std::collections::VecDeque;
 /// The number of lists and refinements whose bytes are prefetched ahead of their use.
 const LISTS_AHEAD: usize = 2;
 const ROWS_AHEAD: usize = 8;
-const LIST_BYTES_AHEAD: usize = 2_048;
 
 /// Upper bounds are this many standard errors wider, and other bounds narrower, because a row that the scan
 /// drops is lost.
@@ -204,11 +203,7 @@ impl<'a> ClusteredSearch<'a> {
                 && let Some((index, list, _)) = walk.next()
             {
                 let unit = reader.unit(source, index, list);
-                prefetch(
-                    reader
-                        .bytes(index_of(index), &unit)
-                        .map_or(&[], |bytes| &bytes[..bytes.len().min(LIST_BYTES_AHEAD)]),
-                );
+                self.prefetch_blocks(index, reader.bytes(index_of(index), &unit).unwrap_or_default());
                 prefetch(index_of(index).centres.row(list));
                 queue.push_back(unit);
             }
@@ -252,6 +247,17 @@ impl<'a> ClusteredSearch<'a> {
         }
         work.centres_compared = walk.centres_compared;
         Ok(pool.finish(usize::MAX))
+    }
+
+    /// Prefetches what [`scan_list`](Self::scan_list) reads first. A bitmap skips most blocks after reading
+    /// their row numbers.
+    fn prefetch_blocks(&self, index: u32, list: &[u8]) {
+        let SearchedIndex { index, filter, .. } = self.indexes[index as usize];
+        let blocks = list.chunks_exact(block_bytes(index.padded()));
+        match filter {
+            Some(_) => blocks.for_each(|block| prefetch(&block[block.len() - 4 * BLOCK_ROWS..])),
+            None => blocks.take(2).for_each(prefetch),
+        }
     }
 
     /// Offers the matching rows of a list.
@@ -304,7 +310,8 @@ impl<'a> ClusteredSearch<'a> {
                     continue;
                 }
             }
-            prefetch(bytes.get((number + 2) * size..(number + 3) * size).unwrap_or_default());
+            let ahead = || bytes.get((number + 2) * size..(number + 3) * size).unwrap_or_default();
+            prefetch(if filter.is_some() { block } else { ahead() });
             work.rows_scanned += count as u64;
             terms.threshold = query.cosine_for(pool.threshold, norms) - 1e-5;
             mask &= query.kernels.scan_block(block, &query.tables, &terms, &mut bounds);

@@ -17,15 +17,20 @@ fn load_i16(codes: &[i8; 16]) -> __m256i {
     _mm256_cvtepi8_epi16(unsafe { _mm_loadu_si128(codes.as_ptr().cast()) })
 }
 
+/// The instruction multiplies unsigned by signed bytes, so the signs of `b` move to `a`. Two such products
+/// cannot saturate 16 bits.
 #[target_feature(enable = "avx2")]
 fn dot_codes(a: &[Lanes], b: &[Lanes]) -> i32 {
-    let mut sums = [_mm256_setzero_si256(); 2];
+    let mut sum = _mm256_setzero_si256();
     for (a, b) in a.iter().zip(b) {
-        for (index, (a, b)) in a.0.as_chunks::<16>().0.iter().zip(b.0.as_chunks::<16>().0).enumerate() {
-            sums[index % 2] = _mm256_add_epi32(sums[index % 2], _mm256_madd_epi16(load_i16(a), load_i16(b)));
+        for (a, b) in a.0.as_chunks::<32>().0.iter().zip(b.0.as_chunks::<32>().0) {
+            // SAFETY: both arrays have 32 bytes; the loads need no alignment.
+            let (a, b) =
+                unsafe { (_mm256_loadu_si256(a.as_ptr().cast()), _mm256_loadu_si256(b.as_ptr().cast())) };
+            let pairs = _mm256_maddubs_epi16(_mm256_abs_epi8(b), _mm256_sign_epi8(a, b));
+            sum = _mm256_add_epi32(sum, _mm256_madd_epi16(pairs, _mm256_set1_epi16(1)));
         }
     }
-    let sum = _mm256_add_epi32(sums[0], sums[1]);
     let halves = _mm_add_epi32(_mm256_castsi256_si128(sum), _mm256_extracti128_si256::<1>(sum));
     let quarters = _mm_add_epi32(halves, _mm_unpackhi_epi64(halves, halves));
     _mm_cvtsi128_si32(quarters).wrapping_add(_mm_extract_epi32::<1>(quarters))

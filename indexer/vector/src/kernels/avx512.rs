@@ -20,22 +20,17 @@ pub(super) static KERNELS_VNNI: Kernels = Kernels {
 /// Elements per register.
 const WIDTH: usize = 16;
 
-#[target_feature(enable = "avx512f,avx512bw")]
-fn load_i16(codes: &[i8; 32]) -> __m512i {
-    // SAFETY: 32 codes are 32 bytes; the load needs no alignment.
-    _mm512_cvtepi8_epi16(unsafe { _mm256_loadu_si256(codes.as_ptr().cast()) })
-}
-
+/// Moves the signs of `b` to `a`, like the kernel for AVX2.
 #[target_feature(enable = "avx512f,avx512bw")]
 fn dot_codes(a: &[Lanes], b: &[Lanes]) -> i32 {
-    let mut sums = [_mm512_setzero_si512(); 2];
+    let mut sum = _mm512_setzero_si512();
     for (a, b) in a.iter().zip(b) {
-        for (sum, (a, b)) in sums.iter_mut().zip(a.0.as_chunks::<32>().0.iter().zip(b.0.as_chunks::<32>().0))
-        {
-            *sum = _mm512_add_epi32(*sum, _mm512_madd_epi16(load_i16(a), load_i16(b)));
-        }
+        let (a, b) = (load_codes(a), load_codes(b));
+        let signed = _mm512_mask_sub_epi8(a, _mm512_movepi8_mask(b), _mm512_setzero_si512(), a);
+        let pairs = _mm512_maddubs_epi16(_mm512_abs_epi8(b), signed);
+        sum = _mm512_add_epi32(sum, _mm512_madd_epi16(pairs, _mm512_set1_epi16(1)));
     }
-    _mm512_reduce_add_epi32(_mm512_add_epi32(sums[0], sums[1]))
+    _mm512_reduce_add_epi32(sum)
 }
 
 #[target_feature(enable = "avx512f")]
