@@ -55,7 +55,7 @@ impl Effort {
             } else {
                 lists * ROWS_MIN / (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt()
             },
-            base: factor * 0.5 * lists.powf(0.4),
+            base: factor * 0.3 * lists.powf(0.4),
             per_distance: factor * 1.9 * lists.powf(0.76),
             deviations: if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 },
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
