@@ -412,7 +412,12 @@ async fn purge_splits_a_segment_that_exceeds_its_memory_grant() {
     drop(large);
     let segments = || cluster.group.manifest().namespace_by_name("shop").unwrap().segments.size();
     assert_eq!(segments(), 1);
-    let small = cluster.with_config(|config| config.rewrite.bytes_max = 1).start().await;
+    // A memory limit lowers both. Otherwise the parts would be merged again.
+    let small = cluster.with_config(|config| {
+        config.rewrite.bytes_max = 1;
+        config.merge.segment_bytes_max = 1;
+    });
+    let small = small.start().await;
     assert_eq!(delete(&engine(&small, HOUR_MS), SECRET).await, 20);
     purged(&small).await;
     assert_eq!((segments(), small.count(query_in(&["shop"], "*")).await), (2, 180));
