@@ -41,7 +41,7 @@ const BOUND: Duration = Duration::from_secs(30);
 const JSON: &str = "content-type: application/json\r\n";
 
 /// Uses the token as the principal: `agent` writes to the shop, `alice` reads it, `owner` administers it, and
-/// `admin` may do everything.
+/// `admin` may do everything. `revoked-agent` is `agent` without permissions.
 struct Names;
 
 #[async_trait]
@@ -52,13 +52,14 @@ impl Authenticator for Names {
         let name = credentials.bearer.clone().ok_or(AuthError::NoToken)?;
         let [read, write, administer] = match name.as_str() {
             "agent" => [nothing(), shop(), nothing()],
+            "revoked-agent" => [nothing(), nothing(), nothing()],
             "alice" => [shop(), nothing(), nothing()],
             "owner" => [shop(), shop(), shop()],
             "admin" => [NamespaceSet::All, NamespaceSet::All, NamespaceSet::All],
             _ => return Err(AuthError::UnknownToken),
         };
         Ok(Arc::new(siltstone_access::StaticCaller {
-            principal: Principal(name),
+            principal: Principal(name.replace("revoked-", "")),
             read,
             write,
             delete: administer.clone(),
@@ -613,8 +614,8 @@ async fn legacy_grpc_reflection_lists_services() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forbidden_namespace_does_not_fill_a_queue_that_stores_others() {
     let otlp = OtlpServer::start().await;
-    let send = async |namespace: &str, number: usize| {
-        let mut request = by("agent", shop(&format!("line {number}")));
+    let send = async |token: &str, namespace: &str| {
+        let mut request = by(token, shop("line"));
         request.get_mut().resource_logs[0].resource.as_mut().unwrap().attributes =
             attributes(&[("k8s.namespace.name", namespace)]);
         request.metadata_mut().insert("siltstone-queue", "node-1".parse().unwrap());
@@ -622,10 +623,12 @@ async fn forbidden_namespace_does_not_fill_a_queue_that_stores_others() {
         let partial = response.map_err(|status| status.code())?.into_inner().partial_success;
         Ok(partial.map_or(0, |partial| partial.rejected_log_records))
     };
-    for number in 0..=600 {
-        assert_eq!(send("bank", number).await, Err(Code::Unavailable), "no other namespace is waiting");
+    assert_eq!(send("agent", "bank").await, Err(Code::Unavailable), "no other namespace is waiting");
+    assert_eq!(send("agent", "shop").await, Ok(0));
+    let before = otlp.rejections("admin").await.remove(0);
+    assert_eq!(send("agent", "bank").await, Ok(1));
+    assert_eq!(otlp.rejections("admin").await[0].entries, before.entries + 1);
+    for namespace in ["shop", "bank"] {
+        assert_eq!(send("revoked-agent", namespace).await, Err(Code::Unavailable));
     }
-    assert_eq!(send("shop", 0).await, Ok(0));
-    assert_eq!(send("bank", 600).await, Ok(1), "beyond the bound, it is dropped and counted");
-    assert_eq!(send("bank", 0).await, Err(Code::Unavailable));
 }

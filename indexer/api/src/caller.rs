@@ -45,6 +45,12 @@ impl AuthenticatedCaller {
         Ok(scope)
     }
 
+    /// Tests the permission without auditing a write.
+    pub(super) async fn may_write(&self, name: &str) -> Result<bool, AuthError> {
+        let scope: WriteScope = self.scope(AccessTarget::Namespaces(&[name.to_owned()].into())).await?;
+        Ok(scope.may_write(name))
+    }
+
     pub(super) async fn administer_scope(
         &self,
         target: AccessTarget<'_>,

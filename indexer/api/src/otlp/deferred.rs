@@ -44,21 +44,30 @@ pub(crate) struct DeferredRequests(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// By principal and queue.
+    /// By principal and queue, then by digest: the time of the last attempt, and the namespaces that are
+    /// left.
     queues: BTreeMap<(String, u128), Queue>,
+    /// By principal, a namespace to which one of its queues has written last.
+    written: BTreeMap<String, String>,
     records: usize,
     swept_ms: i64,
 }
 
-#[derive(Default)]
-struct Queue {
-    /// By digest: the time of the last attempt, and the namespaces that are left.
-    requests: BTreeMap<u128, (i64, BTreeSet<String>)>,
-    /// Whether entries were stored since the first request was deferred.
-    has_stored: bool,
-}
+type Queue = BTreeMap<u128, (i64, BTreeSet<String>)>;
 
 impl DeferredRequests {
+    pub(crate) fn last_written(&self, principal: &str) -> Option<String> {
+        self.0.lock().written.get(principal).cloned()
+    }
+
+    pub(crate) fn note_written(&self, principal: &str, namespace: &str) {
+        let written = &mut self.0.lock().written;
+        if written.len() >= RECORDS_MAX {
+            written.clear();
+        }
+        written.insert(principal.to_owned(), namespace.to_owned());
+    }
+
     /// Returns the namespaces that earlier attempts left, or `None` for a new request.
     pub(crate) fn left(
         &self,
@@ -67,11 +76,8 @@ impl DeferredRequests {
         now_ms: i64,
     ) -> Option<BTreeSet<String>> {
         let mut state = self.0.lock();
-        let (seen_ms, left) = state
-            .queues
-            .get_mut(&(principal.to_owned(), request.queue))?
-            .requests
-            .get_mut(&request.digest)?;
+        let (seen_ms, left) =
+            state.queues.get_mut(&(principal.to_owned(), request.queue))?.get_mut(&request.digest)?;
         // Attempts that fail in an outage keep the record too.
         *seen_ms = now_ms;
         Some(left.clone())
@@ -91,68 +97,26 @@ impl DeferredRequests {
             state
                 .queues
                 .values_mut()
-                .for_each(|queue| queue.requests.retain(|_, (seen_ms, _)| now_ms - *seen_ms < KEPT_MS));
-            state.records = state
-                .queues
-                .values()
-                .flat_map(|queue| queue.requests.values())
-                .map(|(_, names)| names.len())
-                .sum();
-            state.queues.retain(|_, queue| !queue.requests.is_empty());
+                .for_each(|queue| queue.retain(|_, (seen_ms, _)| now_ms - *seen_ms < KEPT_MS));
+            state.records = state.queues.values().flat_map(Queue::values).map(|(_, names)| names.len()).sum();
+            state.queues.retain(|_, queue| !queue.is_empty());
             state.swept_ms = now_ms;
         }
         let key = (principal.to_owned(), request.queue);
         let mut queue = state.queues.remove(&key).unwrap_or_default();
-        state.records -= queue.requests.remove(&request.digest).map_or(0, |(_, names)| names.len());
-        let has_room = queue.requests.len() < QUEUE_REQUESTS_MAX && state.records + left.len() <= RECORDS_MAX;
+        state.records -= queue.remove(&request.digest).map_or(0, |(_, names)| names.len());
+        let has_room = queue.len() < QUEUE_REQUESTS_MAX && state.records + left.len() <= RECORDS_MAX;
         left.retain(|name| {
             has_room
-                && queue.requests.values().filter(|(_, names)| names.contains(name)).count()
-                    < NAMESPACE_REQUESTS_MAX
+                && queue.values().filter(|(_, names)| names.contains(name)).count() < NAMESPACE_REQUESTS_MAX
         });
         if !left.is_empty() {
             state.records += left.len();
-            queue.requests.insert(request.digest, (now_ms, left.clone()));
+            queue.insert(request.digest, (now_ms, left.clone()));
         }
-        let requests = queue.requests.len();
+        let requests = queue.len();
         state.queues.extend((requests > 0).then_some((key, queue)));
         requests
-    }
-
-    /// Records that a queue's sender may write to some namespace.
-    pub(crate) fn note_stored(&self, principal: &str, request: QueuedRequest) {
-        self.0
-            .lock()
-            .queues
-            .entry((principal.to_owned(), request.queue))
-            .and_modify(|queue| queue.has_stored = true);
-    }
-
-    /// Returns whether a request that has only forbidden namespaces is retried. A queue that stores nothing
-    /// delays no other namespace, so its retries have no bound.
-    pub(crate) fn defer_forbidden(
-        &self,
-        principal: &str,
-        request: QueuedRequest,
-        mut names: BTreeSet<String>,
-        now_ms: i64,
-    ) -> bool {
-        let count = names.len();
-        self.defer(principal, request, &mut names, now_ms);
-        if self
-            .0
-            .lock()
-            .queues
-            .get(&(principal.to_owned(), request.queue))
-            .is_some_and(|queue| queue.has_stored)
-        {
-            return !names.is_empty();
-        }
-        if names.len() < count {
-            // Without a record, the retry has all namespaces.
-            self.defer(principal, request, &mut BTreeSet::new(), now_ms);
-        }
-        true
     }
 }
 

@@ -124,8 +124,10 @@ impl OtlpReceiver {
         let options =
             WriteOptions { digest: origin.digest.filter(|_| has_times), memory, ..WriteOptions::default() };
         let mut receipt = self.ingest.write_with(&permissions, options, arrivals).await?;
-        if let Some(request) = origin.queued.filter(|_| receipt.accepted > 0) {
-            self.deferred.note_stored(&principal.0, request);
+        if origin.queued.is_some()
+            && let Some(name) = names.iter().find(|name| permissions.writes.may_write(name))
+        {
+            self.deferred.note_written(&principal.0, name);
         }
         if let Some((retried, delay)) = self.take_retried(principal, origin.queued, &mut receipt) {
             // The retry of a deferred request omits the other namespaces, so their rejections are final.
@@ -144,18 +146,10 @@ impl OtlpReceiver {
         receipt.rejections.append(&mut retried);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
-        let forbidden = || {
-            receipt
-                .rejections
-                .iter()
-                .filter(|rejected| matches!(rejected.reason, RejectReason::NotAllowed(_)))
-        };
+        let is_forbidden = |rejected: &RejectedEntry| matches!(rejected.reason, RejectReason::NotAllowed(_));
         if receipt.rejections.len() == count
-            && forbidden().next().is_some()
-            && origin.queued.is_none_or(|request| {
-                let names = forbidden().map(|rejected| rejected.namespace.clone()).collect();
-                self.deferred.defer_forbidden(&principal.0, request, names, self.clock.now_ms())
-            })
+            && receipt.rejections.iter().any(is_forbidden)
+            && !(origin.queued.is_some() && self.has_writable_namespace(caller, principal).await?)
         {
             return Err(RequestFailure::unavailable(format!(
                 "stored nothing: {}; retry once the permission is granted",
@@ -163,6 +157,16 @@ impl OtlpReceiver {
             )));
         }
         Ok(receipt.rejections)
+    }
+
+    /// Whether a sender's queues carry a namespace that it may still write, which retries would delay.
+    async fn has_writable_namespace(
+        &self,
+        caller: &AuthenticatedCaller,
+        principal: &Principal,
+    ) -> Result<bool, RequestFailure> {
+        let Some(name) = self.deferred.last_written(&principal.0) else { return Ok(false) };
+        Ok(caller.may_write(&name).await?)
     }
 
     /// Removes the limited entries for which the sender should retry the request, and returns them with the
