@@ -7,7 +7,7 @@ use siltstone_core::{ChunkId, CommitIndex, NamespaceId, ObjectId};
 use siltstone_format::{
     command::{CommitIndexes, NamespaceIndexChange, Rejection, Reply},
     manifest::{
-        IndexCatalog, Manifest, NamespaceManifest, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX,
+        IndexCatalog, Manifest, NamespaceManifest, StorageVersion, VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX,
         VectorFieldRecord, VectorIndexRecord, VectorVariant,
     },
     vectors::DIMENSION_MAX,
@@ -52,6 +52,7 @@ pub(super) fn commit(
         delete::check_version(draft)?;
     }
     let catalog = draft.indexes.clone();
+    let version = draft.storage_version;
     parts::commit(
         draft,
         commit.epoch,
@@ -63,7 +64,7 @@ pub(super) fn commit(
             for index in &part.indexes_out {
                 parts::take_index(owner, &commit.object, index)?;
             }
-            replace(namespace, part, &mut released.objects)?;
+            replace(namespace, part, version, &mut released.objects)?;
             remove_undeclared(namespace, &catalog, &mut released.objects);
             Ok(part.indexes_out.len())
         },
@@ -108,6 +109,7 @@ fn series_of(index: &VectorIndexRecord) -> IndexSeries<'_> {
 fn replace(
     namespace: &mut NamespaceManifest,
     part: &NamespaceIndexChange,
+    version: StorageVersion,
     released: &mut Vec<ObjectId>,
 ) -> Result<(), Rejection> {
     let mut before = BTreeSet::<(IndexSeries<'_>, ChunkId)>::new();
@@ -155,7 +157,11 @@ fn replace(
             .entry(series_of(index))
             .and_modify(|left| *left = left.saturating_sub(u64::from(index.vectors)));
     }
-    if !before.is_empty() || vectors.values().any(|left| *left != 0) {
+    // An index that is too large to rebuild is replaced by one of fewer chunks. The others are scanned until
+    // they are indexed again.
+    let is_shrunk =
+        version >= StorageVersion::V3 && inputs.len() == 1 && sealed.is_empty() && !before.is_empty();
+    if !is_shrunk && (!before.is_empty() || vectors.values().any(|left| *left != 0)) {
         return Err(invalid("the new indexes must cover every chunk and vector of the replaced ones"));
     }
     for index in &part.indexes_out {

@@ -16,29 +16,28 @@ pub(super) struct BuiltIndex {
     pub(super) bytes: Vec<u8>,
 }
 
-/// Returns indexes of about `part_vectors` each that cover all chunks, or none if the chunks have no vectors
-/// for the field.
+/// Indexes chunks in order until the index has `vectors_max` vectors. Returns `None` if the chunks have no
+/// vectors for the field.
 pub(super) async fn build(
     packs: &PackCache,
     manifest: &Manifest,
     namespace: NamespaceId,
     plan: &IndexPlan,
-    part_vectors: usize,
-) -> Result<Vec<BuiltIndex>, IndexError> {
+    vectors_max: usize,
+) -> Result<Option<BuiltIndex>, IndexError> {
     let field = &plan.field;
     let space = VectorSpace::new(namespace, &field.name, field.dimension.into(), Metric::Cosine)?;
-    let rows_max = (part_vectors + CHUNK_ROWS_MAX).min(plan.vectors as usize);
-    let mut builder = ClusteredBuilder::new(space.clone(), rows_max);
-    let (mut index, mut finished) = (BuiltIndex::default(), Vec::new());
+    let rows_max = (vectors_max + CHUNK_ROWS_MAX).min(plan.vectors as usize);
+    let mut builder = ClusteredBuilder::new(space, rows_max);
+    let mut index = BuiltIndex::default();
     let chunks = plan.chunks.clone().into_iter().collect();
     let mut parts =
         std::pin::pin!(packs.field_vectors(manifest, namespace, (&field.name, field.dimension), chunks));
     let version = manifest.storage_version();
     for &chunk in plan.chunks.keys() {
         let part = parts.try_next().await?.ok_or(ReadError::NoChunk { chunk })?;
-        if index.addresses.len() >= part_vectors && !part.addresses.is_empty() {
-            finished.push(BuiltIndex { bytes: finish(builder).await?, ..std::mem::take(&mut index) });
-            builder = ClusteredBuilder::new(space.clone(), rows_max);
+        if index.addresses.len() >= vectors_max && !part.addresses.is_empty() {
+            break;
         }
         index.chunks.push(chunk);
         index.addresses.extend_from_slice(&part.addresses);
@@ -50,16 +49,13 @@ pub(super) async fn build(
         };
         builder = usage::spawn_blocking(extend).await.map_err(ReadError::from)??;
     }
-    if !index.addresses.is_empty() {
-        finished.push(BuiltIndex { bytes: finish(builder).await?, ..index });
+    if index.addresses.is_empty() {
+        return Ok(None);
     }
-    Ok(finished)
-}
-
-async fn finish(builder: ClusteredBuilder) -> Result<Vec<u8>, IndexError> {
     let threads = Threads {
         count: std::thread::available_parallelism().map_or(1, usize::from),
         run: usage::on_threads,
     };
-    Ok(usage::spawn_blocking(move || builder.finish(threads)).await.map_err(ReadError::from)??)
+    let bytes = usage::spawn_blocking(move || builder.finish(threads)).await.map_err(ReadError::from)??;
+    Ok(Some(BuiltIndex { bytes, ..index }))
 }

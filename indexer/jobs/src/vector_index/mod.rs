@@ -167,7 +167,11 @@ impl VectorIndexer {
                 let is_barren =
                     |chunk| self.barren.lock().contains(&(namespace.id, field.name.clone(), chunk));
                 let is_damaged = |index| damaged.must_be_rebuilt(index);
-                let plan = IndexPlan::rebuilt(namespace, field, &is_damaged, is_assigned);
+                let plan = IndexPlan::rebuilt(namespace, field, &is_damaged, is_assigned).filter(|plan| {
+                    // Earlier versions reject an index that covers only a part of the replaced one.
+                    manifest.storage_version() >= StorageVersion::V3
+                        || self.config.built_vectors(plan) == plan.vectors
+                });
                 let plan = plan.or_else(|| {
                     is_assigned.then(|| IndexPlan::of(namespace, field, &is_barren, &self.config, all))?
                 });
@@ -212,30 +216,27 @@ impl VectorIndexer {
         let chunk_bytes = (CHUNK_ROWS_MAX * ClusteredBuilder::row_bytes(plan.field.dimension.into())) as u64;
         let memory_bytes = (plan.chunks.len() as u64 * chunk_bytes).min(self.config.bytes_max);
         let _memory = self.job.memory().reserve(MemoryUse::Jobs, memory_bytes).await;
-        let part_vectors = self.config.part_vectors(&plan) as usize;
-        let built = build::build(&self.packs, manifest, namespace.id, &plan, part_vectors).await?;
-        if built.is_empty() {
+        let vectors_max = self.config.built_vectors(&plan) as usize;
+        let built = build::build(&self.packs, manifest, namespace.id, &plan, vectors_max).await?;
+        let Some(BuiltIndex { chunks, addresses, bytes }) = built else {
             let chunks = plan.chunks.keys().map(|chunk| (namespace.id, plan.field.name.clone(), *chunk));
             self.barren.lock().extend(chunks);
             return Ok(());
-        }
-        let mut object = self.committer.begin(built.len()).await?;
-        let mut indexes_out = Vec::new();
-        for BuiltIndex { chunks, addresses, bytes } in built {
-            let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
-            let stored_index = object.add(SectionKind::VectorIndex, &bytes);
-            indexes_out.push(VectorIndexRecord {
-                id: VectorIndexId(object.next_id()),
-                object: object.id(),
-                field: plan.field.name.clone(),
-                dimension: plan.field.dimension,
-                role: VectorIndexRole::CLUSTERED,
-                vectors: addresses.len() as u32,
-                addresses: stored_addresses,
-                range: stored_index.range(),
-                chunks: ChunkList::new(&chunks).map_err(|error| IndexError::Record(error.to_string()))?,
-            });
-        }
+        };
+        let mut object = self.committer.begin(1).await?;
+        let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
+        let stored_index = object.add(SectionKind::VectorIndex, &bytes);
+        let indexes_out = vec![VectorIndexRecord {
+            id: VectorIndexId(object.next_id()),
+            object: object.id(),
+            field: plan.field.name.clone(),
+            dimension: plan.field.dimension,
+            role: VectorIndexRole::CLUSTERED,
+            vectors: addresses.len() as u32,
+            addresses: stored_addresses,
+            range: stored_index.range(),
+            chunks: ChunkList::new(&chunks).map_err(|error| IndexError::Record(error.to_string()))?,
+        }];
         let replaced: Vec<VectorIndexId> = plan.replaced.iter().map(|index| index.id).collect();
         let part =
             NamespaceIndexChange { namespace: namespace.id, indexes_in: replaced.clone(), indexes_out };

@@ -35,11 +35,10 @@ impl IndexConfig {
         (self.bytes_max / ClusteredBuilder::row_bytes(dimension.into()) as u64).max(1)
     }
 
-    /// The number of vectors after which a build starts another index. Only a rebuilt index can exceed the
-    /// memory. Half of it is then left for the finished parts.
-    pub(super) fn part_vectors(&self, plan: &IndexPlan) -> u64 {
+    /// The number of vectors after which a build stops. Only a rebuilt index can exceed the memory.
+    pub(super) fn built_vectors(&self, plan: &IndexPlan) -> u64 {
         let fitting = self.vectors_in_memory(plan.field.dimension);
-        if plan.vectors <= fitting + CHUNK_ROWS_MAX as u64 { plan.vectors } else { fitting.div_ceil(2) }
+        if plan.vectors <= fitting + CHUNK_ROWS_MAX as u64 { plan.vectors } else { fitting }
     }
 }
 
