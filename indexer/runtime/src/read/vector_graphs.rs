@@ -107,9 +107,10 @@ impl VectorIndexCache {
         runtime.spawn(WorkContext::current().detached().scope(async move {
             let _turn = cache.graphs.turn.lock().await;
             let Some(slot) = queued.upgrade() else { return };
-            let built = build(&packs, &manifest, &opened, layout, metric).await;
+            let is_wanted = || cache.graphs.slots.lock().contains_key(&key);
+            let built = build(&packs, &manifest, &opened, layout, metric, is_wanted).await;
             let built = built.inspect_err(|error| tracing::warn!(%error, "failed to build a vector graph"));
-            let _ = slot.graph.set(built.ok());
+            let _ = slot.graph.set(built.ok().flatten());
             tokio::spawn(expire(Arc::downgrade(&cache), key, queued, slot.get().is_some()));
         }));
         Some(slot)
@@ -128,13 +129,15 @@ async fn expire(cache: Weak<VectorIndexCache>, key: GraphKey, slot: Weak<GraphSl
     }
 }
 
+/// Returns `None` if the index is replaced meanwhile.
 async fn build(
     packs: &PackCache,
     manifest: &Manifest,
     opened: &OpenedIndex,
     layout: IndexLayout,
     metric: Metric,
-) -> Result<Box<dyn RowGraph>, ReadError> {
+    is_wanted: impl Fn() -> bool,
+) -> Result<Option<Box<dyn RowGraph>>, ReadError> {
     let record = &opened.record;
     let failed = |source| opened.error(source);
     let namespace = manifest.namespace(opened.index.space().namespace()).ok_or_else(|| opened.mismatch())?;
@@ -148,6 +151,9 @@ async fn build(
         rows += part.addresses.len();
         let extend = move || graph.extend(part.values(), threads).map(|()| graph);
         graph = usage::spawn_blocking(extend).await?.map_err(failed)?;
+        if !is_wanted() {
+            return Ok(None);
+        }
     }
     // Searches take the graph's rows for those of the index.
     if rows != record.vectors as usize {
@@ -157,7 +163,7 @@ async fn build(
         graph.finish(threads);
         graph
     };
-    Ok(usage::spawn_blocking(finish).await?)
+    Ok(Some(usage::spawn_blocking(finish).await?))
 }
 
 /// Leaves half of the cores to queries.
