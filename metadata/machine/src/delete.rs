@@ -151,12 +151,12 @@ fn make_room(draft: &mut Manifest, namespace: NamespaceId) -> Result<(), Rejecti
     if unpurged >= NAMESPACE_REQUESTS_MAX {
         return Err(Rejection::TooManyDeletes);
     }
-    if draft.delete_requests.size() >= DELETE_REQUESTS_MAX {
+    while draft.delete_requests.size() >= DELETE_REQUESTS_MAX {
         let purged = draft.delete_requests.values().filter(|request| request.state == DeleteState::Purged);
         match purged.min_by_key(|request| request.changed_at).map(|request| request.id) {
             Some(oldest) => _ = draft.delete_requests.remove_mut(&oldest),
             // Other namespaces must not block this one. Its further deletes join this request.
-            None if unpurged == 0 && draft.storage_version >= StorageVersion::V3 => {}
+            None if unpurged == 0 && draft.storage_version >= StorageVersion::V3 => break,
             None => return Err(Rejection::TooManyDeletes),
         }
     }
