@@ -200,9 +200,7 @@ fn wait_for(
             return has_come;
         }
         assert!(begun.elapsed() < BOUND, "{moment:?} does not come");
-        if matches!(moment, Moment::Building(_)) {
-            std::thread::sleep(Duration::from_millis(1));
-        }
+        std::thread::sleep(Duration::from_millis(1));
     }
 }
 
@@ -216,17 +214,18 @@ struct QueryTally {
 /// Alternates between the planner's choice and brute force.
 async fn query_until_killed(
     addr: SocketAddr,
+    mut admin: AdminClient<tonic::transport::Channel>,
     corpus: Corpus,
     truth: Vec<(Vec<f32>, Vec<f64>)>,
     is_killed: Arc<AtomicBool>,
     is_indexed: Arc<AtomicBool>,
 ) -> QueryTally {
-    let mut admin = AdminClient::connect(format!("http://{addr}")).await.unwrap();
     let (mut rounds, mut hits) = (0, 0);
     loop {
         let begun = Instant::now();
-        let status = status_of(&mut admin, "shop").await;
-        is_indexed.store(status.is_ok_and(|status| status.vectors_indexed == status.rows), Ordering::SeqCst);
+        if let Ok(status) = status_of(&mut admin, "shop").await {
+            is_indexed.store(status.vectors_indexed == status.rows, Ordering::SeqCst);
+        }
         let one = &truth[rounds % truth.len()..][..1];
         let results = match run_queries(addr, &corpus, one, SearchWay::Unspecified).await {
             Ok(found) => run_queries(addr, &corpus, one, SearchWay::Exact).await.map(|exact| (found, exact)),
@@ -270,7 +269,8 @@ async fn index_build_completes_without_loss_despite_kills() {
     let lives = std::env::var("SILTSTONE_INDEX_LIVES").map_or(LIVES, |lives| lives.parse().unwrap());
     for (life, moment) in MOMENTS.into_iter().cycle().take(lives + 2 * MOMENTS.len()).enumerate() {
         // A build is short, so a kill can miss it.
-        if life >= lives && in_build + in_put > 0 && all_rounds > 0 {
+        let has_hit = if lives < MOMENTS.len() { in_build + in_put > 0 } else { in_build >= 3 && in_put > 0 };
+        if life >= lives && has_hit && all_rounds > 0 {
             break;
         }
         let before = index_files(data.path());
@@ -302,6 +302,7 @@ async fn index_build_completes_without_loss_despite_kills() {
         let truth = corpus.truth();
         let querying = tokio::spawn(query_until_killed(
             server.grpc,
+            admin,
             corpus,
             truth,
             is_killed.clone(),
@@ -356,6 +357,7 @@ async fn index_build_completes_without_loss_despite_kills() {
         (1, corpus.vectors.len() as u64, corpus.vectors.len() as u64)
     );
     check(&server, &corpus, "joined").await;
+    assert!(!index_files(data.path()).is_empty(), "the test recognizes indexes");
     // `TUNING` retains retired objects for a day, so a missing file was uploaded but never committed, and was
     // garbage collected once its epoch was fenced.
     let between = seen.iter().filter(|path| !path.exists()).count();
