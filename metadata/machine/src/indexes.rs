@@ -159,8 +159,11 @@ fn replace(
     }
     // An index that is too large to rebuild is replaced by one of fewer chunks. The others are scanned until
     // they are indexed again.
-    let is_shrunk =
-        version >= StorageVersion::V3 && inputs.len() == 1 && sealed.is_empty() && !before.is_empty();
+    let is_shrunk = version >= StorageVersion::V3
+        && inputs.len() == 1
+        && part.indexes_out.len() == 1
+        && sealed.is_empty()
+        && !before.is_empty();
     if !is_shrunk && (!before.is_empty() || vectors.values().any(|left| *left != 0)) {
         return Err(invalid("the new indexes must cover every chunk and vector of the replaced ones"));
     }

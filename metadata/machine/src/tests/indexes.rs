@@ -125,6 +125,18 @@ fn indexed_chunk_is_sealed_with_one_index_per_field() {
 }
 
 #[test]
+fn index_can_shrink_from_storage_version_3() {
+    let (mut group, shop, [one, two, _], job) = group();
+    let whole = group.indexes(job, shop, &[], &[one, two], 11);
+    assert_eq!(group.apply(CommandBody::CommitIndexes(whole.clone())), Reply::Done);
+    let part = group.indexes(job, shop, &[whole.parts[0].indexes_out[0].id], &[one], 5);
+    group.apply(CommandBody::RaiseVersion { version: 4 });
+    is_invalid(group.apply(CommandBody::CommitIndexes(part.clone())), "released members reject it");
+    group.apply(CommandBody::RaiseVersion { version: 5 });
+    assert_eq!(group.apply(CommandBody::CommitIndexes(part)), Reply::Done);
+}
+
+#[test]
 fn inconsistent_index_is_rejected() {
     let (mut group, shop, [one, two, _], job) = group();
     let first = group.indexes(job, shop, &[], &[one], 5);
