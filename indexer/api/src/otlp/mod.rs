@@ -129,7 +129,13 @@ impl OtlpReceiver {
         {
             self.deferred.note_written(&principal.0, name);
         }
-        if let Some((retried, delay)) = self.take_retried(principal, origin.queued, &mut receipt) {
+        let is_forbidden = |rejected: &RejectedEntry| matches!(rejected.reason, RejectReason::NotAllowed(_));
+        // A deferred request keeps its record while it is forbidden, or its stored entries would be repeated.
+        let is_all_forbidden =
+            count > 0 && receipt.rejections.len() == count && receipt.rejections.iter().all(is_forbidden);
+        if !is_all_forbidden
+            && let Some((retried, delay)) = self.take_retried(principal, origin.queued, &mut receipt)
+        {
             // The retry of a deferred request omits the other namespaces, so their rejections are final.
             if origin.queued.is_some() {
                 self.ingest.count_limited_as_dropped(&receipt.rejections);
@@ -146,7 +152,6 @@ impl OtlpReceiver {
         receipt.rejections.append(&mut retried);
         // A missing permission is usually a mistake that gets fixed, and senders drop data on a 403. Nothing
         // was stored, so a retry is safe.
-        let is_forbidden = |rejected: &RejectedEntry| matches!(rejected.reason, RejectReason::NotAllowed(_));
         if receipt.rejections.len() == count
             && receipt.rejections.iter().any(is_forbidden)
             && !(origin.queued.is_some() && self.has_writable_namespace(caller, principal).await?)
