@@ -7,7 +7,7 @@ use crate::nodes::Nodes;
 use crate::users::{ADMINISTER, DELETE, WRITE, somebody};
 use crate::wait::{LONG, until};
 use siltstone_client::Client;
-use siltstone_proto::v1::DeleteEntriesRequest;
+use siltstone_proto::v1::{DeleteEntriesRequest, LogEntry, WriteRequest};
 use std::process::{Command, Output};
 use tonic::{Code, Status};
 
@@ -38,6 +38,19 @@ pub(crate) async fn check(nodes: &Nodes, server: &Server) -> Result<()> {
     ensure!(!output.status.success() && is_denied, "an editor's import: {output:?}");
     let deleted = delete(&eraser).await?;
     ensure!(deleted == 1, "{deleted} versions of the shard were deleted, instead of the last one");
+    for _ in 0..2 {
+        let entry = LogEntry {
+            namespace: NAMESPACE.to_owned(),
+            id: "order-1".to_owned(),
+            body: "replaceable".into(),
+            ..LogEntry::default()
+        };
+        let request = WriteRequest { entries: vec![entry], ..WriteRequest::default() };
+        let response = eraser.ingest().write(request).await?.into_inner();
+        ensure!(response.accepted == 1, "an update by id: {response:?}");
+    }
+    let deleted = delete(&eraser).await?;
+    ensure!(deleted == 1, "{deleted} versions of the entry were deleted, instead of the last one");
     Ok(())
 }
 
