@@ -26,6 +26,6 @@ pub struct NamespaceIndexChange {
     /// Indexes to remove.
     pub indexes_in: Vec<VectorIndexId>,
     /// Indexes to add. They cover every chunk of the removed indexes of their field, and may cover sealed
-    /// chunks that have no index yet.
+    /// chunks that have no index yet. From storage version 3, a single index may also shrink.
     pub indexes_out: Vec<VectorIndexRecord>,
 }
