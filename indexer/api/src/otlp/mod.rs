@@ -161,6 +161,9 @@ impl OtlpReceiver {
                 reasons_of(&receipt.rejections)
             )));
         }
+        if let Some(request) = origin.queued.filter(|_| is_all_forbidden) {
+            self.deferred.defer(&principal.0, request, &mut BTreeSet::new(), self.clock.now_ms());
+        }
         Ok(receipt.rejections)
     }
 
