@@ -17,6 +17,7 @@ use siltstone_search::query::{EntryVectorQuery, Order, VectorSource};
 use siltstone_store::paths::ObjectPath;
 use siltstone_store::{ObjectStore, list_all};
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, query_in, until};
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::ops::Range;
 use std::path::Path;
@@ -421,4 +422,37 @@ async fn purge_splits_a_segment_that_exceeds_its_memory_grant() {
     assert_eq!(delete(&engine(&small, HOUR_MS), SECRET).await, 20);
     purged(&small).await;
     assert_eq!((segments(), small.count(query_in(&["shop"], "*")).await), (2, 180));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn purge_copies_shared_pattern_vectors_within_its_memory_grant() {
+    for (bytes_max, objects) in [(1, 2), (1 << 20, 1)] {
+        let cluster = cluster().with_config(|config| {
+            config.rewrite.bytes_max = bytes_max;
+            config.embed.commit_ms_max = 600_000;
+        });
+        // The embed job starts last, so that it stores all namespaces together.
+        let writer = cluster.start_as("ingest,build,search").await;
+        write(&writer, 0..100).await;
+        writer.write([entry_of("mart", 0, 8)]).await;
+        writer.compact().await;
+        drop(writer);
+        let indexer = cluster.start_as("ingest,build,search,embed").await;
+        indexer.compact().await;
+        let set_of = |name: &str| {
+            let manifest = cluster.group.manifest();
+            manifest.namespace_by_name(name).unwrap().vectors.values().next().unwrap().clone()
+        };
+        let shared = set_of("shop").object;
+        assert_eq!(["bank", "mart"].map(|name| set_of(name).object), [shared; 2]);
+
+        assert_eq!(delete(&engine(&indexer, HOUR_MS), SECRET).await, 10);
+        purged(&indexer).await;
+        let copies = BTreeSet::from(["bank", "mart"].map(|name| set_of(name).object));
+        assert!(copies.len() == objects && !copies.contains(&shared), "{copies:?}");
+        for name in ["bank", "mart"] {
+            let response = indexer.search(query_in(&[name], "near:order")).await;
+            assert!(!response.found.is_empty() && response.info.degraded.is_empty());
+        }
+    }
 }

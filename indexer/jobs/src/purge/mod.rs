@@ -29,7 +29,6 @@ use siltstone_runtime::Runtime;
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::read::{ReadError, Readers};
-use siltstone_store::ObjectStore;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -83,7 +82,6 @@ pub(crate) struct Purger {
     default_deadline_ms: i64,
     job: Arc<JobSession>,
     committer: Committer,
-    store: Arc<dyn ObjectStore>,
     readers: Readers,
     clock: Arc<dyn Clock>,
     rewriter: Arc<Rewriter>,
@@ -104,14 +102,13 @@ impl Purger {
         let job = rewriter.job.clone();
         let (store, readers, clock) = (runtime.store.clone(), runtime.readers.clone(), runtime.clock.clone());
         let (committer, default_deadline_ms) =
-            (Committer::new(job.clone(), store.clone()), config::default_deadline_ms(&config.gc));
+            (Committer::new(job.clone(), store), config::default_deadline_ms(&config.gc));
         let (config, round) = (config.purge, Mutex::new(()));
         Self {
             config,
             default_deadline_ms,
             job,
             committer,
-            store,
             readers,
             clock,
             rewriter,

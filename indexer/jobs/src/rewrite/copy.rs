@@ -11,7 +11,7 @@ use std::ops::Range;
 
 /// A span of a stored object. One request reads all the parts that are copied from it.
 #[derive(Default)]
-pub(crate) struct SourceObject {
+pub(super) struct SourceObject {
     id: Option<ObjectId>,
     offset: u64,
     bytes: Bytes,
@@ -23,7 +23,7 @@ impl SourceObject {
     }
 
     /// Replaces the span.
-    pub(crate) async fn read(
+    pub(super) async fn read(
         &mut self,
         store: &dyn ObjectStore,
         manifest: &Manifest,
@@ -40,7 +40,7 @@ impl SourceObject {
 
     /// Copies a section, and returns its range and the new range of something within it. Checksums are
     /// retained, so corruption stays detectable.
-    pub(crate) fn copy(
+    pub(super) fn copy(
         &self,
         kind: SectionKind,
         (range, within): (ByteRange, CheckedRange),

@@ -7,8 +7,8 @@ mod copy;
 mod pack;
 mod plan;
 mod segment;
+mod vector_sets;
 
-pub(crate) use copy::SourceObject;
 pub use plan::RewriteConfig;
 pub(crate) use plan::{Step, chunks_of, empty_merge, runs};
 
@@ -16,6 +16,7 @@ use crate::commit::{Committer, NewObject};
 use crate::job::JobSession;
 use crate::named_index::{CoverageWriter, NewCoverage, merge_coverage};
 use crate::seal::SealError;
+use copy::SourceObject;
 use plan::{Output, RewritePlan};
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::command::{CoverageChange, NamespaceMerge, NamespacePurge};

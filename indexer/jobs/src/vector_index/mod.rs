@@ -223,6 +223,7 @@ impl VectorIndexer {
             self.barren.lock().extend(chunks);
             return Ok(());
         };
+        // A purge relies on each index having its own object (DL-2).
         let mut object = self.committer.begin(1).await?;
         let stored_addresses = object.add(SectionKind::VectorIndex, &encode_addresses(&addresses));
         let stored_index = object.add(SectionKind::VectorIndex, &bytes);
