@@ -131,11 +131,14 @@ fn send_tiny_records(server: &Server, runtime: &Runtime) {
     );
 }
 
-/// Runs queries whose results are larger than the memory.
-fn query_too_much(server: &Server) {
+fn query_too_many_series(server: &Server) {
     let by_user = "sum%20by%20(user)%20(count_over_time(%7Bnamespace=%22big%22%7D%20|%20logfmt%20[1h]))";
     let (status, body) = get(server, &format!("/loki/api/v1/query?query={}", by_user.replace('|', "%7C")));
-    assert!(status >= 400 && (body.contains("series") || body.contains("memory")), "{status} {body:.500}");
+    assert!(status == 400 && body.contains("series"), "{status} {body:.500}");
+}
+
+/// Runs queries whose results are larger than the memory.
+fn query_too_many_lines(server: &Server) {
     for path in [
         "/loki/api/v1/query_range?query=%7Bnamespace=%22wide%22%7D&limit=5000",
         "/api/v1/search?namespace=wide&limit=1000",
@@ -182,6 +185,12 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
             std::thread::sleep(Duration::from_millis(200));
         }
     };
+    let [slowest_write_ms, slowest_series_ms, slowest_lines_ms] = [0; 3].map(AtomicUsize::new);
+    let timed = |slowest_ms: &AtomicUsize, work: &dyn Fn()| {
+        let start = Instant::now();
+        work();
+        slowest_ms.fetch_max(start.elapsed().as_millis() as usize, Ordering::Relaxed);
+    };
     let push = || {
         let first = 5 * pushes.fetch_add(1, Ordering::Relaxed);
         write(writer, "/loki/api/v1/push", &push_of("pushed", (first..first + 5).map(wide_line)));
@@ -200,8 +209,9 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
     std::thread::scope(|scope| {
         scope.spawn(|| repeat(&push));
         scope.spawn(|| repeat(&update));
-        scope.spawn(|| repeat(&|| send_tiny_records(writer, &runtime)));
-        scope.spawn(|| repeat(&|| query_too_much(reader)));
+        scope.spawn(|| repeat(&|| timed(&slowest_write_ms, &|| send_tiny_records(writer, &runtime))));
+        scope.spawn(|| repeat(&|| timed(&slowest_series_ms, &|| query_too_many_series(reader))));
+        scope.spawn(|| repeat(&|| timed(&slowest_lines_ms, &|| query_too_many_lines(reader))));
         scope.spawn(|| repeat(&|| assert_eq!(count(reader, "wide"), wide_lines)));
         let purge = scope.spawn(|| {
             // These are in every segment.
@@ -240,6 +250,10 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
         "{lines} lines, {wide_lines} wide, {pushed} pushed, {} updates: peaks {:?} MiB",
         updates.into_inner(),
         peaks.map(|peak| peak >> 20)
+    );
+    println!(
+        "slowest, in ms: four oversized writes {slowest_write_ms:?}, too many series {slowest_series_ms:?}, \
+         two oversized results {slowest_lines_ms:?}"
     );
     assert!(peaks.iter().all(|peak| *peak < LIMIT_BYTES), "{peaks:?}");
 }

@@ -4,7 +4,7 @@
 use siltstone_core::{Entry, ErrorKind, Severity, Value};
 use siltstone_logql::{Direction, MetricResult, Query, parse, parse_selector};
 use siltstone_search::logql::{LogQlEngine, LogQlOptions, LogQlResult};
-use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestIndexer, admin, scope_of};
+use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestCluster, TestIndexer, admin, line, scope_of};
 use std::fmt::Debug;
 
 pub(crate) const ENTRIES: i64 = 1_200;
@@ -265,4 +265,46 @@ async fn lines_are_filtered_by_similarity_and_caller_scope() {
     let near = r#"sum(count_over_time({service_name=~".+"} | near="the connection is refused" [1h]))"#;
     let near = count(None, None, near).await.unwrap();
     assert!(near > 0.0 && near <= ENTRIES as f64, "{near}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn metric_query_stops_reading_at_the_series_limit() {
+    const USERS: i64 = 20_000;
+    let cluster = TestCluster::default().with_config(|config| {
+        config.usage.limits.rows_max = USERS as u64 / 2;
+        config.view.small_view_bytes_max = 0;
+    });
+    let writer = cluster.start().await;
+    let paid = |user: i64| Entry {
+        body: format!("user=u{user} paid").into_bytes(),
+        timestamp_ns: Some(MONDAY_NS + user),
+        ..line("shop")
+    };
+    writer.write((0..USERS).map(paid)).await;
+    writer.compact().await;
+    let query = parse(r#"sum by (user) (count_over_time({namespace="shop"} | logfmt [1h]))"#).unwrap();
+    // One of the two searchers gets the segment's groups from the other.
+    for indexer in cluster.join_searchers(2).await.iter().chain([&writer]) {
+        let logql = LogQlEngine::new(indexer.engine.clone());
+        let error = logql.query_at(&admin(), None, &query, END_NS).await.unwrap_err().to_string();
+        assert!(error.contains("500") && error.contains("series"), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn series_without_samples_do_not_count_toward_the_limit() {
+    let indexer = TestIndexer::start().await;
+    // Only the last line has a size.
+    let of_pod = |number: i64| Entry {
+        body: if number == 2_999 { b"paid".to_vec() } else { Vec::new() },
+        pod: format!("web-{number}"),
+        timestamp_ns: Some(MONDAY_NS + number),
+        ..line("shop")
+    };
+    indexer.write((0..3_000).map(of_pod)).await;
+    indexer.compact().await;
+    let query = parse(r#"sum by (pod) (bytes_over_time({namespace="shop"}[1h]))"#).unwrap();
+    let result = LogQlEngine::new(indexer.engine.clone()).query_at(&admin(), None, &query, END_NS).await;
+    let Ok(LogQlResult::Metric(MetricResult::Vector(samples))) = result else { panic!("{result:?}") };
+    assert_eq!(Vec::from_iter(samples.iter().map(|sample| sample.value)), [4.0]);
 }

@@ -63,12 +63,13 @@ impl LogQlContext {
         let (false, Ok(function)) = (self.is_plain, function_of(range)) else { return Ok(None) };
         let (views, windows) = (self.view.namespaces(), Windows::new(range, steps));
         let filter = self.filter_of(&range.log.selector, narrowed, span_of(range, steps));
-        let input = SampleProgram::new(
+        let mut input = SampleProgram::new(
             metric,
             index,
             range,
             self.stage_options(SampleProgram::column_plan(range).as_ref(), narrowed),
         );
+        input.series_max = series_max;
         let collector = Aggregate {
             input,
             buckets: Buckets::CutsWithGaps(windows.cuts_ns.clone(), windows.gaps()),
@@ -93,8 +94,10 @@ impl LogQlContext {
                     self.view.read(&Hit::new(namespace_places(views)(namespace)?, position.address, 0.0))?;
                 range.sample(&StreamInterner::new(self.aliases).entry_of(row.entry))?;
             }
+            // Excess series are an error, unless so many have no sample that the others fit.
             is_complete = groups.rejected.is_none()
-                && self.add_series(range, function, &windows, groups, &mut found)?;
+                && self.add_series(range, function, &windows, groups, &mut found)?
+                && !groups.has_excess_series;
             Ok::<_, LogQlError>(is_complete)
         })?;
         Ok(is_complete.then(|| found.finish()))

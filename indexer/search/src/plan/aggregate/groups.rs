@@ -7,6 +7,7 @@ use super::functions::FunctionState;
 use crate::plan::StateMemory;
 use crate::plan::cell::Cell;
 use hashbrown::HashTable;
+use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use siltstone_core::{NamespaceId, varint};
 use siltstone_query::Function;
@@ -31,6 +32,12 @@ pub(crate) struct Groups {
     /// The oldest row that a LogQL pipeline cannot turn into a finite sample. The groups are incomplete if
     /// there is one.
     pub(crate) rejected: Option<(RowPosition, NamespaceId)>,
+    /// Whether there are more series than the input allows. The groups are then incomplete.
+    #[serde(skip)]
+    pub(crate) has_excess_series: bool,
+    /// The number of groups when the series were last counted.
+    #[serde(skip)]
+    counted_groups: usize,
     /// Groups with the upper half of their key's hash, so that growing the table reads no keys.
     #[serde(skip)]
     table: HashTable<(u32, u32)>,
@@ -152,6 +159,8 @@ impl Groups {
     ) {
         self.rejected = self.rejected.into_iter().chain(other.rejected).min();
         self.reserved_bytes += other.reserved_bytes;
+        // A peer does not send whether it has stopped, so the series must be counted again.
+        self.counted_groups = 0;
         if self.is_overflow || other.is_overflow {
             return self.overflow(memory);
         }
@@ -164,6 +173,17 @@ impl Groups {
             .iter_mut()
             .zip(other.functions)
             .for_each(|(function, other)| function.merge(other, &groups));
+    }
+
+    /// Checks a limit on the series. They are counted only after the groups have doubled, which keeps the
+    /// cost linear.
+    pub(super) fn check_series(&mut self, series_max: usize) {
+        if self.len() > series_max.max(2 * self.counted_groups) {
+            self.counted_groups = self.len();
+            let mut seen = FxHashSet::default();
+            let distinct = (0..self.len() as u32).filter(|group| seen.insert(series_of(self.key(*group))));
+            self.has_excess_series = distinct.take(series_max + 1).count() > series_max;
+        }
     }
 
     /// Keeps the state within its memory: first with sketches, and then by giving up if the aggregation can

@@ -86,6 +86,11 @@ pub(crate) trait AggregateInput: Clone + Serialize + DeserializeOwned + Send + S
     const NAME: &'static str;
 
     fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError>;
+
+    /// The aggregation stops once it has more series than this.
+    fn series_max(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// A key of an aggregation.
@@ -215,15 +220,17 @@ impl<I: AggregateInput> Collector for Aggregate<I> {
                     .min();
                 if !columns.rows.is_empty() {
                     self.add(batch, &buckets, columns, state)?;
+                    state.check_series(self.input.series_max());
                     state.fit(input.memory, self.splits_buckets());
                 }
             }
-            Ok(!state.is_overflow)
+            Ok(self.remaining(state).is_some())
         })
     }
 
     fn merge(&self, state: &mut Groups, other: Groups, memory: &StateMemory) {
         state.merge(other, self.functions.iter().copied(), memory);
+        state.check_series(self.input.series_max());
         state.fit(memory, self.splits_buckets());
     }
 
@@ -233,7 +240,7 @@ impl<I: AggregateInput> Collector for Aggregate<I> {
 
     fn remaining(&self, state: &Groups) -> Option<TimeRange> {
         let end_ns = state.rejected.map_or(i64::MAX, |(position, _)| position.timestamp_ns.saturating_add(1));
-        (!state.is_overflow).then_some(TimeRange { end_ns, ..TimeRange::ALL })
+        (!state.is_overflow && !state.has_excess_series).then_some(TimeRange { end_ns, ..TimeRange::ALL })
     }
 
     fn is_valid(&self, state: &Groups) -> bool {

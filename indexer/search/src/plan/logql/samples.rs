@@ -27,6 +27,8 @@ pub(crate) struct SampleProgram {
     /// Whether the only label of a series becomes the value, so that a function can count the series without
     /// a group for each.
     pub(crate) is_key_value: bool,
+    /// With more series than this, the query fails.
+    pub(crate) series_max: Option<usize>,
     /// A peer parses the text on first use.
     #[serde(skip)]
     compiled: Compiled<RangeAggregation>,
@@ -45,6 +47,7 @@ impl SampleProgram {
             index,
             options,
             is_key_value: false,
+            series_max: None,
             compiled: Arc::new(OnceLock::from(Some(Self::compile(range.clone())))),
         }
     }
@@ -70,7 +73,11 @@ impl SampleProgram {
 }
 
 impl AggregateInput for SampleProgram {
-    const NAME: &'static str = "aggregate samples";
+    const NAME: &'static str = "aggregate limited samples";
+
+    fn series_max(&self) -> usize {
+        self.series_max.unwrap_or(usize::MAX)
+    }
 
     fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError> {
         let (range, extractor) = self.compiled.get_or_init(|| self.parse()).as_ref().ok_or(INVALID_QUERY)?;
