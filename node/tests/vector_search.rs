@@ -204,13 +204,19 @@ async fn check_routed_search(data: VectorData) {
         assert!(hits >= 98, "{filter}: {hits} of 100");
     }
 
-    // Only the purge of one of its own indexes drops the router.
+    // A purge removes only its own indexes from the router.
     indexer.write([Entry { vectors: Vec::new(), ..entry_of("plain", 0, 0) }]).await;
-    let router = cache.shared_router(&opened).unwrap();
-    for (namespace, is_kept) in [("plain", true), ("team-0", false)] {
+    let router_after_purge = async |namespace: &str| {
         indexer.engine.delete_namespace(&admin(), namespace, false).await.unwrap();
         indexer.views().readers().evict_unreferenced(indexer.views().metadata()).await;
-        assert_eq!(cache.shared_router(&opened).is_some_and(|other| Arc::ptr_eq(&other, &router)), is_kept);
+        cache.shared_router(&opened).unwrap()
+    };
+    let router = cache.shared_router(&opened).unwrap();
+    assert!(Arc::ptr_eq(&router_after_purge("plain").await, &router));
+    let router = router_after_purge("team-0").await;
+    let purged = manifest.namespace_by_name("team-0").unwrap().id;
+    for index in &opened {
+        assert_eq!(router.covers(index.record.id.0), index.index.space().namespace() != purged, "DL-2");
     }
 }
 

@@ -3,7 +3,9 @@
 
 use super::Readers;
 use super::memory::CacheKey;
+use crate::usage;
 use rustc_hash::FxHashSet;
+use siltstone_core::VectorIndexId;
 use siltstone_metadata_client::MetadataClient;
 use std::sync::Arc;
 
@@ -36,9 +38,11 @@ impl Readers {
         self.indexes.graphs.retain(|index| parts.contains(&index.0));
         let purged: FxHashSet<_> =
             manifest.delete_requests.values().map(|request| request.namespace).collect();
-        self.indexes
-            .routers
-            .forget(|namespace, index| purged.contains(&namespace) && !parts.contains(&index.0));
+        let routers = Arc::clone(&self.indexes.routers);
+        let is_purged =
+            move |namespace, index: VectorIndexId| purged.contains(&namespace) && !parts.contains(&index.0);
+        // This fails only when the runtime shuts down.
+        let _ = usage::spawn_blocking(move || routers.forget(is_purged)).await;
         self.live.sweep_once(&manifest, &self.live.sweep_once(&manifest, &FxHashSet::default()));
         if let Some(cache) = self.packs.disk_cache() {
             cache.sweep_once(metadata.clone()).await;

@@ -3,10 +3,10 @@
 //! lacks, a search uses each index's own graph.
 
 use super::OpenedIndex;
-use super::memory::{CacheKind, MemoryCache};
+use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::vector_graphs::background_threads;
 use crate::usage::WorkContext;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::collections::BTreeMap;
@@ -20,6 +20,7 @@ const MISSING_LISTS_SHARE: usize = 64;
 
 /// After a build, the next one waits this many times as long as it took.
 const PAUSE_FACTOR: u32 = 10;
+const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// A router is not replaced by a much smaller one unless no search has needed its size for this long.
 const IDLE_MAX: Duration = Duration::from_secs(600);
@@ -52,11 +53,13 @@ struct State {
 pub(super) struct RouterCache {
     memory: Arc<MemoryCache>,
     state: RwLock<State>,
+    /// Held during a build, so that a purge also sees the router that is being built.
+    build_turn: Mutex<()>,
 }
 
 impl RouterCache {
     pub(super) fn new(memory: Arc<MemoryCache>) -> Self {
-        Self { memory, state: RwLock::default() }
+        Self { memory, state: RwLock::default(), build_turn: Mutex::default() }
     }
 
     /// `indexes` must be of one field.
@@ -100,7 +103,14 @@ impl RouterCache {
             );
             self.memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
             // Not a thread of the runtime, which would delay a shutdown until the build ends.
-            let build = move || context.enter(|| cache.build(field, &indexes, bytes));
+            let build = move || {
+                let _turn = cache.build_turn.lock();
+                let begun = Instant::now();
+                context.enter(|| cache.build(field, &indexes, bytes));
+                let mut state = cache.state.write();
+                state.is_building = false;
+                state.paused_until = Some(Instant::now() + (begun.elapsed() * PAUSE_FACTOR).max(PAUSE_MIN));
+            };
             state.is_building =
                 std::thread::Builder::new().name("vector-router".to_owned()).spawn(build).is_ok();
             if !state.is_building {
@@ -110,18 +120,30 @@ impl RouterCache {
         router
     }
 
-    /// Drops the routers that hold the list centres of a purged index. The next search rebuilds them from
-    /// their groups.
+    /// Replaces the routers that hold the list centres of a purged index with routers over their other
+    /// indexes. Blocks; searches use the old routers meanwhile.
     pub(super) fn forget(&self, is_purged: impl Fn(NamespaceId, VectorIndexId) -> bool) {
+        let _turn = self.build_turn.lock();
+        let has_purged =
+            |held: &HeldRouter| held.indexes.iter().any(|(namespace, index)| is_purged(*namespace, *index));
+        let mut affected = Vec::new();
+        for (field, held) in self.state.read().routers.iter().filter(|(_, held)| has_purged(held)) {
+            let kept = held.indexes.iter().filter(|(namespace, index)| !is_purged(*namespace, *index));
+            let opened = kept.filter_map(|(_, index)| self.memory.get(&CacheKey::VectorIndex(*index)));
+            affected.push((field.clone(), opened.collect::<Vec<_>>(), held.bytes));
+        }
+        for (field, indexes, bytes) in affected {
+            self.memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
+            self.build(field, &indexes, bytes);
+        }
+        // These had too few other lists for a router.
         let mut state = self.state.write();
-        let has_purged = |_: &FieldKey, held: &mut HeldRouter| {
-            held.indexes.iter().any(|(namespace, index)| is_purged(*namespace, *index))
-        };
-        let bytes = state.routers.extract_if(.., has_purged).map(|(_, held)| held.bytes).sum();
-        state.paused_until.take_if(|_| bytes > 0);
+        let dropped = state.routers.extract_if(.., |_, held| has_purged(held));
+        let bytes = dropped.map(|(_, held)| held.bytes).sum();
         self.memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
     }
 
+    /// The caller has set `bytes` aside.
     fn build(&self, field: FieldKey, indexes: &[Arc<OpenedIndex>], bytes: u64) {
         let (begun, members) =
             (Instant::now(), indexes.iter().map(|opened| (opened.record.id.0, &opened.index)));
@@ -148,7 +170,5 @@ impl RouterCache {
                 .map_or(0, |held| held.bytes)
         });
         self.memory.set_aside(CacheKind::VectorIndexes, released, 0);
-        (state.is_building, state.paused_until) =
-            (false, Some(Instant::now() + (elapsed * PAUSE_FACTOR).max(Duration::from_secs(1))));
     }
 }
