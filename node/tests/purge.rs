@@ -357,6 +357,31 @@ async fn purge_keeps_the_named_index_of_another_namespace() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
+    let indexer = cluster().with_config(|config| config.merge.fan_in = 1_000).start().await;
+    for namespaces in [["shop", "bank"], ["mail", "news"]] {
+        let rows = (0..100).flat_map(|row| namespaces.map(|namespace| entry_of(namespace, row, 8)));
+        indexer.write(rows).await;
+        indexer.compact().await;
+    }
+    let objects = |namespace: &str| -> BTreeSet<ObjectId> {
+        let manifest = indexer.group.manifest();
+        let namespace = manifest.namespace_by_name(namespace).unwrap();
+        let packs = namespace.packs.values().map(|pack| pack.object);
+        packs.chain(namespace.segments.values().map(|segment| segment.object)).collect()
+    };
+    let before = ["bank", "news"].map(objects);
+    assert!(!objects("mail").is_disjoint(&before[1]), "two namespaces share an object");
+    // The purge of mail is not due, so its parts stay in the object of news.
+    engine(&indexer, 1_000 * HOUR_MS).delete_namespace(&admin(), "mail", false).await.unwrap();
+    assert_eq!(delete(&engine(&indexer, HOUR_MS), "declined").await, 34);
+    let state = || indexer.group.manifest().delete_requests.last().unwrap().1.state;
+    until("the objects of shop are retired", || state() >= DeleteState::Collecting).await;
+    assert!(objects("bank").is_disjoint(&before[0]));
+    assert_eq!(objects("news"), before[1]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deletes_continue_beyond_the_limit_of_unpurged_requests() {
     let indexer = cluster().start().await;
     write(&indexer, 0..20).await;

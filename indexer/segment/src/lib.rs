@@ -51,3 +51,4 @@ pub use rank::words_bound;
 pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};
 pub use scan::scan_matches;
 pub use source::{CachedValue, SegmentKey, SegmentSource};
+pub use wire::namespace_of;

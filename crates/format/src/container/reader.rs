@@ -17,6 +17,13 @@ pub struct ObjectSection {
     pub range: CheckedRange,
 }
 
+impl ObjectSection {
+    /// Checks the section's bytes against its length and checksum.
+    pub fn verify(&self, bytes: &[u8]) -> Result<(), DecodeError> {
+        check_range("an object's section", bytes, &self.range)
+    }
+}
+
 /// An object's table of contents.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ObjectFooter {
@@ -72,11 +79,7 @@ pub fn verify(bytes: &[u8]) -> Result<(ObjectKind, ObjectFooter), DecodeError> {
     for section in &footer.sections {
         // The sections end where the footer begins, so each is within the object.
         let start = section.range.offset as usize;
-        check_range(
-            "an object's section",
-            &bytes[start..start + section.range.len as usize],
-            &section.range,
-        )?;
+        section.verify(&bytes[start..start + section.range.len as usize])?;
     }
     Ok((kind, footer))
 }

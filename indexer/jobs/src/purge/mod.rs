@@ -199,7 +199,8 @@ impl Purger {
 
         let compacting = self.requests(assignment, |state| state == DeleteState::Compacting);
         if !compacting.is_empty() {
-            self.retire_partly_replaced().await?;
+            self.retire_partly_replaced(&compacting.iter().map(|request| request.namespace).collect())
+                .await?;
             self.advance(&compacting, DeleteState::Collecting).await?;
         }
         outcome

@@ -1,19 +1,21 @@
-//! Retires every object that has replaced parts, by copying its remaining parts to new objects.
+//! Retires the objects in which a purged namespace has replaced parts, by copying their remaining parts to
+//! new objects.
 //!
-//! Any replaced part may hold deleted rows, even one that a merge replaced before the delete, and the
-//! manifest does not record whose it was. A vector index has its own object, so it is never copied.
+//! Any replaced part of that namespace may hold deleted rows, even one that a merge replaced before the
+//! delete. A vector index has its own object, so it is never copied.
 
 use super::{PurgeError, Purger};
 use crate::rewrite::Step;
 use siltstone_core::{NamespaceId, ObjectId};
 use siltstone_format::container::HEADER_BYTES;
-use siltstone_format::manifest::{Manifest, VectorSetRecord};
-use std::collections::BTreeMap;
+use siltstone_format::manifest::{ByteRange, Manifest, VectorSetRecord};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The referenced parts of an object.
 #[derive(Default)]
 struct LiveParts<'m> {
     bytes: u64,
+    offsets: BTreeSet<u64>,
     packs: Vec<(NamespaceId, Step)>,
     /// By definition version, because one commit cannot mix versions.
     segments: BTreeMap<u32, Vec<(NamespaceId, Step)>>,
@@ -25,28 +27,27 @@ fn partly_replaced(manifest: &Manifest) -> BTreeMap<ObjectId, LiveParts<'_>> {
     fn parts_of<'a, 'm>(
         objects: &'a mut BTreeMap<ObjectId, LiveParts<'m>>,
         object: ObjectId,
-        bytes: u64,
+        range: ByteRange,
     ) -> &'a mut LiveParts<'m> {
         let parts = objects.entry(object).or_default();
-        parts.bytes += bytes;
+        parts.bytes += u64::from(range.len);
+        parts.offsets.insert(range.offset);
         parts
     }
     let mut objects = BTreeMap::new();
     for (&id, namespace) in &manifest.namespaces {
         for pack in namespace.packs.values() {
-            parts_of(&mut objects, pack.object, pack.range.len.into())
-                .packs
-                .push((id, Step::CopyPack(pack.clone())));
+            parts_of(&mut objects, pack.object, pack.range).packs.push((id, Step::CopyPack(pack.clone())));
         }
         for segment in namespace.segments.values() {
-            let of_version = parts_of(&mut objects, segment.object, segment.range.len.into())
+            let of_version = parts_of(&mut objects, segment.object, segment.range)
                 .segments
                 .entry(segment.definition_version)
                 .or_default();
             of_version.push((id, Step::Merge(vec![segment.clone()])));
         }
         for set in namespace.vectors.values() {
-            parts_of(&mut objects, set.object, set.range.len.into()).sets.push((id, set));
+            parts_of(&mut objects, set.object, set.byte_range()).sets.push((id, set));
         }
     }
     objects.retain(|id, parts| {
@@ -59,14 +60,25 @@ fn partly_replaced(manifest: &Manifest) -> BTreeMap<ObjectId, LiveParts<'_>> {
 }
 
 impl Purger {
-    /// Retires the objects that are partly replaced now. Later ones hold only parts that exist now.
-    pub(super) async fn retire_partly_replaced(&self) -> Result<(), PurgeError> {
-        let mut wanted: Option<Vec<ObjectId>> = None;
+    /// Retires the objects that have replaced parts of some namespaces now. Later ones hold only parts that
+    /// exist now.
+    pub(super) async fn retire_partly_replaced(
+        &self,
+        namespaces: &BTreeSet<NamespaceId>,
+    ) -> Result<(), PurgeError> {
+        let mut wanted = BTreeSet::new();
+        let manifest = self.job.metadata().manifest();
+        for (id, parts) in partly_replaced(&manifest) {
+            let owners = self.rewriter.owners_of_replaced(&manifest, id, &parts.offsets).await;
+            if owners.is_none_or(|owners| !owners.is_disjoint(namespaces)) {
+                wanted.insert(id);
+            }
+        }
+        drop(manifest);
         loop {
             let manifest = &self.job.metadata().manifest();
             let mut objects = partly_replaced(manifest);
-            let wanted = wanted.get_or_insert_with(|| objects.keys().copied().collect());
-            objects.retain(|id, _| wanted.binary_search(id).is_ok());
+            objects.retain(|id, _| wanted.contains(id));
             if objects.is_empty() {
                 return Ok(());
             }

@@ -4,6 +4,7 @@
 //! here: choosing the inputs (`merge`, `expire` and `purge`), and deleting replaced objects (`gc`).
 
 mod copy;
+mod owners;
 mod pack;
 mod plan;
 mod segment;

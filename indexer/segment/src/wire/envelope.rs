@@ -22,6 +22,13 @@ pub(crate) fn header(magic: [u8; 8], version: u32, namespace: NamespaceId) -> Ve
     [&magic[..], &version.to_le_bytes(), &namespace.0.to_le_bytes()].concat()
 }
 
+/// Returns the namespace in the header of a segment of any version, without verifying a checksum.
+#[must_use]
+pub fn namespace_of(segment: &[u8]) -> Option<NamespaceId> {
+    (segment.len() >= HEADER_BYTES && segment.starts_with(&HEADER_MAGIC))
+        .then(|| NamespaceId(u32_at(segment, 12)))
+}
+
 /// Directory offset u64, directory length u32, checksum u32, magic.
 const TRAILER_BYTES: usize = 24;
 /// Kind u32, length u64, checksum u32.

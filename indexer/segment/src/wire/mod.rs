@@ -9,6 +9,7 @@ mod pages;
 
 pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, decompress};
 pub(crate) use cursor::Cursor;
+pub use envelope::namespace_of;
 pub(crate) use envelope::{
     Envelope, EnvelopeWriter, HEADER_BYTES, HEADER_MAGIC, TRAILER_MAGIC, VERSION, WHOLE_VERSION, header,
 };
