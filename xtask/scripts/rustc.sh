@@ -8,7 +8,8 @@ case " $* " in *" --test "*) set -- "$@" -C opt-level=0 ;; esac
 [ "${CARGO_BIN_NAME:-} $(uname)" != 'siltstone Linux' ] || set -- "$@" -C relocation-model=static
 
 # A crate without debug assertions and unsafe code would only pay for the standard library's pointer checks.
-grep -rqs --include='*.rs' 'debug_assert\|unsafe ' "${CARGO_MANIFEST_DIR:-/dev/null}" ||
-    set -- "$@" -C debug-assertions=off -C overflow-checks=on
+if grep -rqs --include='*.rs' 'debug_assert\|unsafe ' "${CARGO_MANIFEST_DIR:-/dev/null}"; then
+    set -- "$@" -C debug-assertions=on
+fi
 
 exec clippy-driver "$@"

@@ -18,7 +18,7 @@ fn run_steps(steps: &mut Steps) -> Result<()> {
     let on_nodes = programs::take(&mut built, check::NODES_TEST)?;
     // The tests often wait for processes and timers, which leaves time for rustdoc and the demo's build.
     // Rustdoc starts first, or it would wait for the lock that the build holds.
-    let mut rustdoc = linting_cargo(&["test", "--doc", "--locked", "--quiet"]);
+    let mut rustdoc = linting_cargo(&["test", "--doc", "--profile", "dev", "--locked", "--quiet"]);
     rustdoc.args(WORKSPACE).env("RUSTDOC", root().join("xtask/scripts/rustdoc.sh"));
     let rustdoc = Background::start("rustdoc", &rustdoc)?;
     steps.step("generated docs", || docs::run_with_built(docs::Mode::Check))?;
