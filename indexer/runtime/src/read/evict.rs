@@ -36,6 +36,11 @@ impl Readers {
             })
         });
         self.indexes.graphs.retain(|index| parts.contains(&index.0));
+        self.live.sweep_once(&manifest, &self.live.sweep_once(&manifest, &FxHashSet::default()));
+        if let Some(cache) = self.packs.disk_cache() {
+            cache.sweep_once(metadata.clone()).await;
+        }
+        // The routers come last, because rebuilding them takes seconds.
         let purged: FxHashSet<_> =
             manifest.delete_requests.values().map(|request| request.namespace).collect();
         let routers = Arc::clone(&self.indexes.routers);
@@ -43,9 +48,5 @@ impl Readers {
             move |namespace, index: VectorIndexId| purged.contains(&namespace) && !parts.contains(&index.0);
         // This fails only when the runtime shuts down.
         let _ = usage::spawn_blocking(move || routers.forget(is_purged)).await;
-        self.live.sweep_once(&manifest, &self.live.sweep_once(&manifest, &FxHashSet::default()));
-        if let Some(cache) = self.packs.disk_cache() {
-            cache.sweep_once(metadata.clone()).await;
-        }
     }
 }

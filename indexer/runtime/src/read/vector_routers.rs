@@ -140,6 +140,7 @@ impl RouterCache {
         let mut state = self.state.write();
         let dropped = state.routers.extract_if(.., |_, held| has_purged(held));
         let bytes = dropped.map(|(_, held)| held.bytes).sum();
+        state.paused_until.take_if(|_| bytes > 0);
         self.memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
     }
 
