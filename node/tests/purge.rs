@@ -359,7 +359,7 @@ async fn purge_keeps_the_named_index_of_another_namespace() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
     let indexer = cluster().with_config(|config| config.merge.fan_in = 1_000).start().await;
-    for namespaces in [["shop", "bank"], ["mail", "news"]] {
+    for namespaces in [["shop", "bank", "jobs"], ["mail", "news", "chat"]] {
         let rows = (0..100).flat_map(|row| namespaces.map(|namespace| entry_of(namespace, row, 8)));
         indexer.write(rows).await;
         indexer.compact().await;
@@ -379,6 +379,11 @@ async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
     until("the objects of shop are retired", || state() >= DeleteState::Collecting).await;
     assert!(objects("bank").is_disjoint(&before[0]));
     assert_eq!(objects("news"), before[1]);
+
+    // The first purge has seen only parts of mail replaced in that object.
+    engine(&indexer, HOUR_MS).delete_namespace(&admin(), "chat", false).await.unwrap();
+    until("the objects of chat are retired", || state() >= DeleteState::Collecting).await;
+    assert!(objects("news").is_disjoint(&before[1]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

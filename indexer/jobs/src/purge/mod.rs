@@ -87,7 +87,8 @@ pub(crate) struct Purger {
     rewriter: Arc<Rewriter>,
     vector_indexer: Arc<VectorIndexer>,
     collector: Arc<GarbageCollector>,
-    round: Mutex<()>,
+    /// Held during a round.
+    round: Mutex<relocate::KnownOwners>,
 }
 
 impl Purger {
@@ -103,7 +104,7 @@ impl Purger {
         let (store, readers, clock) = (runtime.store.clone(), runtime.readers.clone(), runtime.clock.clone());
         let (committer, default_deadline_ms) =
             (Committer::new(job.clone(), store), config::default_deadline_ms(&config.gc));
-        let (config, round) = (config.purge, Mutex::new(()));
+        let (config, round) = (config.purge, Mutex::default());
         Self {
             config,
             default_deadline_ms,
@@ -165,7 +166,7 @@ impl Purger {
     /// Advances requests as far as [`DeleteState::Collecting`]. A failed rewrite does not block other
     /// namespaces, but a failed seal does.
     async fn rewrite_requested(&self, assignment: &Assignment, is_forced: bool) -> Result<(), PurgeError> {
-        let _round = self.round.lock().await;
+        let mut known_owners = self.round.lock().await;
         let mut waiting = self.requests(assignment, |state| state == DeleteState::Waiting);
         let due: BTreeSet<_> = waiting
             .iter()
@@ -199,8 +200,8 @@ impl Purger {
 
         let compacting = self.requests(assignment, |state| state == DeleteState::Compacting);
         if !compacting.is_empty() {
-            self.retire_partly_replaced(&compacting.iter().map(|request| request.namespace).collect())
-                .await?;
+            let namespaces = compacting.iter().map(|request| request.namespace).collect();
+            self.retire_partly_replaced(&namespaces, &mut known_owners).await?;
             self.advance(&compacting, DeleteState::Collecting).await?;
         }
         outcome

@@ -11,6 +11,9 @@ use siltstone_format::container::HEADER_BYTES;
 use siltstone_format::manifest::{ByteRange, Manifest, VectorSetRecord};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The namespaces of replaced parts, by object and by the offsets of its live parts.
+pub(super) type KnownOwners = BTreeMap<(ObjectId, BTreeSet<u64>), BTreeSet<NamespaceId>>;
+
 /// The referenced parts of an object.
 #[derive(Default)]
 struct LiveParts<'m> {
@@ -65,14 +68,21 @@ impl Purger {
     pub(super) async fn retire_partly_replaced(
         &self,
         namespaces: &BTreeSet<NamespaceId>,
+        known: &mut KnownOwners,
     ) -> Result<(), PurgeError> {
+        let mut earlier = std::mem::take(known);
         let mut wanted = BTreeSet::new();
         let manifest = self.job.metadata().manifest();
         for (id, parts) in partly_replaced(&manifest) {
-            let owners = self.rewriter.owners_of_replaced(&manifest, id, &parts.offsets).await;
-            if owners.is_none_or(|owners| !owners.is_disjoint(namespaces)) {
+            let key = (id, parts.offsets);
+            let owners = match earlier.remove(&key) {
+                None => self.rewriter.owners_of_replaced(&manifest, id, &key.1).await,
+                owners => owners,
+            };
+            if owners.as_ref().is_none_or(|owners| !owners.is_disjoint(namespaces)) {
                 wanted.insert(id);
             }
+            known.extend(owners.map(|owners| (key, owners)));
         }
         drop(manifest);
         loop {

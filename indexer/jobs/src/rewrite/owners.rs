@@ -38,7 +38,6 @@ impl Rewriter {
     }
 }
 
-/// A set of pattern vectors does not store its namespace.
 fn owner_of(section: &ObjectSection, bytes: &[u8]) -> Option<NamespaceId> {
     section.verify(bytes).ok()?;
     match section.kind {
@@ -48,6 +47,7 @@ fn owner_of(section: &ObjectSection, bytes: &[u8]) -> Option<NamespaceId> {
             Some(PackReader::open(stored, &footer, &section.range.range()).ok()?.namespace())
         }
         SectionKind::Segment => siltstone_segment::namespace_of(bytes),
+        // A set of pattern vectors does not store its namespace.
         SectionKind::Slice | SectionKind::Vectors | SectionKind::VectorIndex => None,
     }
 }
