@@ -293,7 +293,8 @@ async fn metric_query_stops_reading_at_the_series_limit() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn series_without_samples_do_not_count_toward_the_limit() {
-    let indexer = TestIndexer::start().await;
+    let cluster = TestCluster::default().with_config(|config| config.view.small_view_bytes_max = 0);
+    let writer = cluster.start().await;
     // Only the last line has a size.
     let of_pod = |number: i64| Entry {
         body: if number == 2_999 { b"paid".to_vec() } else { Vec::new() },
@@ -301,10 +302,13 @@ async fn series_without_samples_do_not_count_toward_the_limit() {
         timestamp_ns: Some(MONDAY_NS + number),
         ..line("shop")
     };
-    indexer.write((0..3_000).map(of_pod)).await;
-    indexer.compact().await;
+    writer.write((0..3_000).map(of_pod)).await;
+    writer.compact().await;
     let query = parse(r#"sum by (pod) (bytes_over_time({namespace="shop"}[1h]))"#).unwrap();
-    let result = LogQlEngine::new(indexer.engine.clone()).query_at(&admin(), None, &query, END_NS).await;
-    let Ok(LogQlResult::Metric(MetricResult::Vector(samples))) = result else { panic!("{result:?}") };
-    assert_eq!(Vec::from_iter(samples.iter().map(|sample| sample.value)), [4.0]);
+    // One of the two searchers gets incomplete groups from the other.
+    for indexer in cluster.join_searchers(2).await.iter().chain([&writer]) {
+        let result = LogQlEngine::new(indexer.engine.clone()).query_at(&admin(), None, &query, END_NS).await;
+        let Ok(LogQlResult::Metric(MetricResult::Vector(samples))) = result else { panic!("{result:?}") };
+        assert_eq!(Vec::from_iter(samples.iter().map(|sample| sample.value)), [4.0]);
+    }
 }

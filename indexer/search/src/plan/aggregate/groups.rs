@@ -175,8 +175,8 @@ impl Groups {
             .for_each(|(function, other)| function.merge(other, &groups));
     }
 
-    /// Checks a limit on the series. They are counted only after the groups have doubled, which keeps the
-    /// cost linear.
+    /// Checks a limit on the series. To save time, they are counted only after a merge or after the groups
+    /// have doubled.
     pub(super) fn check_series(&mut self, series_max: usize) {
         if self.len() > series_max.max(2 * self.counted_groups) {
             self.counted_groups = self.len();
