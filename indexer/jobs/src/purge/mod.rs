@@ -87,7 +87,7 @@ pub(crate) struct Purger {
     rewriter: Arc<Rewriter>,
     vector_indexer: Arc<VectorIndexer>,
     collector: Arc<GarbageCollector>,
-    /// Held during a round.
+    /// Serializes rounds, and caches the owners of replaced parts.
     round: Mutex<relocate::KnownOwners>,
 }
 
