@@ -70,14 +70,15 @@ const LIVES: usize = 4;
 /// The imported data and the ground truth.
 struct Corpus {
     vectors: Vec<Vec<f32>>,
-    queries: Vec<Vec<f32>>,
+    /// Each query with its nearest distances, in ascending order. It is updated before an import, because
+    /// the index could be complete by the time that it is computed afterwards.
+    truth: Vec<(Vec<f32>, Vec<f64>)>,
 }
 
 impl Corpus {
     fn new() -> Self {
-        let queries =
-            (0..QUERIES).map(|seed| numbers(1_000_000_007 + seed).take(DIMENSION).collect()).collect();
-        Self { vectors: Vec::new(), queries }
+        let query = |seed| numbers(1_000_000_007 + seed).take(DIMENSION).collect();
+        Self { vectors: Vec::new(), truth: (0..QUERIES).map(|seed| (query(seed), Vec::new())).collect() }
     }
 
     fn grow(&mut self, folder: &Path) -> Vec<String> {
@@ -92,19 +93,12 @@ impl Corpus {
             .unwrap();
             self.vectors.push(numbers(row as u64 + 1).take(DIMENSION).collect());
         }
-        write_import(folder, &lines, &self.vectors[first..].iter().map(Vec::as_slice).collect::<Vec<_>>())
-    }
-
-    /// Returns each query with its nearest distances, in ascending order.
-    fn truth(&self) -> Vec<(Vec<f32>, Vec<f64>)> {
-        let of = |query: &Vec<f32>| {
-            let mut distances: Vec<f64> =
-                self.vectors.iter().map(|vector| distance("cosine", query, vector)).collect();
+        for (query, distances) in &mut self.truth {
+            distances.extend(self.vectors[first..].iter().map(|vector| distance("cosine", query, vector)));
             distances.sort_unstable_by(f64::total_cmp);
             distances.truncate(K);
-            (query.clone(), distances)
-        };
-        self.queries.iter().map(of).collect()
+        }
+        write_import(folder, &lines, &self.vectors[first..].iter().map(Vec::as_slice).collect::<Vec<_>>())
     }
 }
 
@@ -118,7 +112,7 @@ async fn run_queries(
     let connect = siltstone_proto::v1::search_client::SearchClient::connect(format!("http://{server}")).await;
     let mut search = connect.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
     let mut hits = 0;
-    let request = CountRequest { spec: Some(spec(&["shop"], "*", &corpus.queries[0], way)) };
+    let request = CountRequest { spec: Some(spec(&["shop"], "*", &truth[0].0, way)) };
     let count = search.count(request).await?.into_inner().count;
     assert_eq!(count, corpus.vectors.len() as u64, "AK-1, AK-2: every row with its vector, once");
     for (query, truth) in truth {
@@ -140,13 +134,13 @@ async fn run_queries(
 
 /// Checks that every result is exact, or meets the default recall.
 async fn check(server: &Server, corpus: &Corpus, when: &str) {
-    let (truth, all) = (corpus.truth(), corpus.queries.len() * K);
+    let (truth, all) = (&corpus.truth, corpus.truth.len() * K);
     assert_eq!(
-        run_queries(server.grpc, corpus, &truth, SearchWay::Exact).await.unwrap(),
+        run_queries(server.grpc, corpus, truth, SearchWay::Exact).await.unwrap(),
         all,
         "{when}: brute force"
     );
-    let hits = run_queries(server.grpc, corpus, &truth, SearchWay::Unspecified).await.unwrap();
+    let hits = run_queries(server.grpc, corpus, truth, SearchWay::Unspecified).await.unwrap();
     assert!(hits as f64 >= 0.98 * all as f64, "{when}: {hits} of {all}");
 }
 
@@ -216,7 +210,6 @@ async fn query_until_killed(
     addr: SocketAddr,
     mut admin: AdminClient<tonic::transport::Channel>,
     corpus: Corpus,
-    truth: Vec<(Vec<f32>, Vec<f64>)>,
     is_killed: Arc<AtomicBool>,
     is_indexed: Arc<AtomicBool>,
 ) -> QueryTally {
@@ -226,7 +219,7 @@ async fn query_until_killed(
         if let Ok(status) = status_of(&mut admin, "shop").await {
             is_indexed.store(status.vectors_indexed == status.rows, Ordering::SeqCst);
         }
-        let one = &truth[rounds % truth.len()..][..1];
+        let one = &corpus.truth[rounds % corpus.truth.len()..][..1];
         let results = match run_queries(addr, &corpus, one, SearchWay::Unspecified).await {
             Ok(found) => run_queries(addr, &corpus, one, SearchWay::Exact).await.map(|exact| (found, exact)),
             Err(error) => Err(error),
@@ -299,12 +292,10 @@ async fn index_build_completes_without_loss_despite_kills() {
         }
         let begun = Instant::now();
         let (is_killed, is_indexed) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicBool::new(false)));
-        let truth = corpus.truth();
         let querying = tokio::spawn(query_until_killed(
             server.grpc,
             admin,
             corpus,
-            truth,
             is_killed.clone(),
             is_indexed.clone(),
         ));
