@@ -1,14 +1,16 @@
 //! The worst known requests, all at once, on servers with 512 MiB: each gets the right result or a clear
 //! error, no acknowledged entry is lost, and the memory limit holds.
 
+use crate::released::calls::{call, connect};
 use crate::support::cgroup::{MemoryGroup, peak_bytes};
 use crate::support::indexers::Indexers;
 use crate::support::{Server, WAIT_TIMEOUT, post, send, settle, text, wait_until};
 use flate2::write::GzEncoder;
+use prost_reflect::bytes::Bytes;
+use prost_reflect::prost::Message;
 use prost_reflect::prost::encoding::bytes::encode as encode_field;
 use serde_json::{Value, json};
 use siltstone_core::{Clock, SystemClock};
-use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::{LogEntry, WriteRequest};
 use std::collections::BTreeSet;
 use std::io::{BufWriter, Read, Write};
@@ -94,36 +96,49 @@ fn otlp_of(record: &[u8], count: usize) -> Vec<u8> {
     field(1, field(2, field(2, record.to_vec()).repeat(count)))
 }
 
-/// Sends small requests that decode to gigabytes.
-fn send_tiny_records(server: &Server, runtime: &Runtime) {
-    let empty = otlp_of(b"", 4_000_000);
-    let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
-    gzip.write_all(&empty).unwrap();
-    for (encoding, body) in [
-        ("identity", otlp_of(b"\x2a\x04\x0a\x02ok", 1_500_000)),
-        ("identity", empty),
-        ("gzip", gzip.finish().unwrap()),
-    ] {
-        let head = format!(
-            "POST /v1/logs HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/x-protobuf\r\ncontent-encoding: {encoding}\r\ncontent-length: {}\r\n\r\n",
-            body.len()
-        );
-        let (mut stream, mut response) = (TcpStream::connect(server.http).unwrap(), Vec::new());
-        // An early rejection closes the connection.
-        let _ = stream.write_all(&[head.as_bytes(), &body].concat());
-        let _ = stream.read_to_end(&mut response);
-        let response = text(&response);
-        assert!(
-            response.starts_with("HTTP/1.1 413") || response.contains("request memory"),
-            "{response:.500}"
-        );
+/// Small requests that decode to gigabytes. They are encoded once, so that the test times only the server,
+/// and so that encoding cannot keep the gRPC client from answering keepalive pings.
+struct OversizedWrites {
+    otlp: [Vec<u8>; 3],
+    grpc: Bytes,
+}
+
+impl OversizedWrites {
+    fn new() -> Self {
+        let post = |encoding: &str, body: &[u8]| {
+            let head = format!(
+                "POST /v1/logs HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/x-protobuf\r\ncontent-encoding: {encoding}\r\ncontent-length: {}\r\n\r\n",
+                body.len()
+            );
+            [head.as_bytes(), body].concat()
+        };
+        let empty = otlp_of(b"", 4_000_000);
+        let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        gzip.write_all(&empty).unwrap();
+        let otlp = [
+            post("identity", &otlp_of(b"\x2a\x04\x0a\x02ok", 1_500_000)),
+            post("identity", &empty),
+            post("gzip", &gzip.finish().unwrap()),
+        ];
+        let entry = LogEntry { namespace: "t".to_owned(), ..LogEntry::default() };
+        let one = WriteRequest { entries: vec![entry], ..WriteRequest::default() }.encode_to_vec();
+        // Concatenated messages are merged.
+        Self { otlp, grpc: one.repeat(1_000_000).into() }
     }
-    let entry = LogEntry { namespace: "t".to_owned(), ..LogEntry::default() };
-    let request = WriteRequest { entries: vec![entry; 1_000_000], ..WriteRequest::default() };
-    let written = runtime.block_on(async {
-        IngestClient::connect(format!("http://{}", server.grpc)).await.unwrap().write(request).await
-    });
-    let status = written.unwrap_err();
+}
+
+fn send_oversized_otlp(server: &Server, request: &[u8]) {
+    let (mut stream, mut response) = (TcpStream::connect(server.http).unwrap(), Vec::new());
+    // An early rejection closes the connection.
+    let _ = stream.write_all(request);
+    let _ = stream.read_to_end(&mut response);
+    let response = text(&response);
+    assert!(response.starts_with("HTTP/1.1 413") || response.contains("request memory"), "{response:.500}");
+}
+
+async fn send_oversized_grpc(server: &Server, request: Bytes) {
+    let channel = connect(&server.grpc.to_string()).await;
+    let status = call(&channel, "/siltstone.v1.Ingest/Write", request, |_| false).await.status.unwrap();
     assert!(
         matches!(status.code(), Code::InvalidArgument | Code::Unavailable)
             && status.message().contains("--memory"),
@@ -191,6 +206,13 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
         work();
         slowest_ms.fetch_max(start.elapsed().as_millis() as usize, Ordering::Relaxed);
     };
+    let oversized = OversizedWrites::new();
+    let write_too_much = || {
+        for request in &oversized.otlp {
+            timed(&slowest_write_ms, &|| send_oversized_otlp(writer, request));
+        }
+        timed(&slowest_write_ms, &|| runtime.block_on(send_oversized_grpc(writer, oversized.grpc.clone())));
+    };
     let push = || {
         let first = 5 * pushes.fetch_add(1, Ordering::Relaxed);
         write(writer, "/loki/api/v1/push", &push_of("pushed", (first..first + 5).map(wide_line)));
@@ -209,7 +231,7 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
     std::thread::scope(|scope| {
         scope.spawn(|| repeat(&push));
         scope.spawn(|| repeat(&update));
-        scope.spawn(|| repeat(&|| timed(&slowest_write_ms, &|| send_tiny_records(writer, &runtime))));
+        scope.spawn(|| repeat(&write_too_much));
         scope.spawn(|| repeat(&|| timed(&slowest_series_ms, &|| query_too_many_series(reader))));
         scope.spawn(|| repeat(&|| timed(&slowest_lines_ms, &|| query_too_many_lines(reader))));
         scope.spawn(|| repeat(&|| assert_eq!(count(reader, "wide"), wide_lines)));
@@ -252,7 +274,7 @@ fn overload(writer: &Server, reader: &Server, dir: &Path) {
         peaks.map(|peak| peak >> 20)
     );
     println!(
-        "slowest, in ms: four oversized writes {slowest_write_ms:?}, too many series {slowest_series_ms:?}, \
+        "slowest, in ms: an oversized write {slowest_write_ms:?}, too many series {slowest_series_ms:?}, \
          two oversized results {slowest_lines_ms:?}"
     );
     assert!(peaks.iter().all(|peak| *peak < LIMIT_BYTES), "{peaks:?}");

@@ -7,7 +7,7 @@
 #![allow(unreachable_pub, reason = "the submodules only use each other")]
 
 mod binary;
-mod calls;
+pub mod calls;
 mod chart;
 mod checks;
 mod commands;
