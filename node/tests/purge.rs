@@ -359,7 +359,7 @@ async fn purge_keeps_the_named_index_of_another_namespace() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
     let indexer = cluster().with_config(|config| config.merge.fan_in = 1_000).start().await;
-    for namespaces in [["shop", "bank", "jobs"], ["mail", "news", "chat"]] {
+    for namespaces in [["shop", "bank", "jobs"], ["mail", "news", "chat"], ["ads", "blog", "wiki"]] {
         let rows = (0..100).flat_map(|row| namespaces.map(|namespace| entry_of(namespace, row, 8)));
         indexer.write(rows).await;
         indexer.compact().await;
@@ -370,10 +370,12 @@ async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
         let packs = namespace.packs.values().map(|pack| pack.object);
         packs.chain(namespace.segments.values().map(|segment| segment.object)).collect()
     };
-    let before = ["bank", "news"].map(objects);
+    let before = ["bank", "news", "blog"].map(objects);
     assert!(!objects("mail").is_disjoint(&before[1]), "two namespaces share an object");
-    // The purge of mail is not due, so its parts stay in the object of news.
-    engine(&indexer, 1_000 * HOUR_MS).delete_namespace(&admin(), "mail", false).await.unwrap();
+    // These purges are not due, so their parts stay in the objects of news and blog.
+    for namespace in ["mail", "ads"] {
+        engine(&indexer, 1_000 * HOUR_MS).delete_namespace(&admin(), namespace, false).await.unwrap();
+    }
     assert_eq!(delete(&engine(&indexer, HOUR_MS), "declined").await, 34);
     let state = || indexer.group.manifest().delete_requests.last().unwrap().1.state;
     until("the objects of shop are retired", || state() >= DeleteState::Collecting).await;
@@ -384,6 +386,11 @@ async fn purge_moves_only_the_objects_with_replaced_parts_of_its_namespace() {
     engine(&indexer, HOUR_MS).delete_namespace(&admin(), "chat", false).await.unwrap();
     until("the objects of chat are retired", || state() >= DeleteState::Collecting).await;
     assert!(objects("news").is_disjoint(&before[1]));
+    assert_eq!(objects("blog"), before[2]);
+
+    // This forces the purge of ads, whose parts the earlier purges have already read.
+    indexer.compact().await;
+    assert!(objects("blog").is_disjoint(&before[2]));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
