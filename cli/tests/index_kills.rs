@@ -70,8 +70,8 @@ const LIVES: usize = 4;
 /// The imported data and the ground truth.
 struct Corpus {
     vectors: Vec<Vec<f32>>,
-    /// Each query with its nearest distances, in ascending order. It is updated before an import, because
-    /// the index could be complete by the time that it is computed afterwards.
+    /// Each query with its nearest distances, in ascending order. It is updated before the import, so that
+    /// computing it does not delay the kill.
     truth: Vec<(Vec<f32>, Vec<f64>)>,
 }
 

@@ -96,8 +96,8 @@ fn otlp_of(record: &[u8], count: usize) -> Vec<u8> {
     field(1, field(2, field(2, record.to_vec()).repeat(count)))
 }
 
-/// Small requests that decode to gigabytes. They are encoded once, so that the test times only the server,
-/// and so that encoding cannot keep the gRPC client from answering keepalive pings.
+/// Small requests that decode to gigabytes. They are encoded once, because that is slow: it would distort
+/// the reported time, and could keep the gRPC client from answering keepalive pings.
 struct OversizedWrites {
     otlp: [Vec<u8>; 3],
     grpc: Bytes,
@@ -105,7 +105,7 @@ struct OversizedWrites {
 
 impl OversizedWrites {
     fn new() -> Self {
-        let post = |encoding: &str, body: &[u8]| {
+        let request = |encoding: &str, body: &[u8]| {
             let head = format!(
                 "POST /v1/logs HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\ncontent-type: application/x-protobuf\r\ncontent-encoding: {encoding}\r\ncontent-length: {}\r\n\r\n",
                 body.len()
@@ -116,9 +116,9 @@ impl OversizedWrites {
         let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
         gzip.write_all(&empty).unwrap();
         let otlp = [
-            post("identity", &otlp_of(b"\x2a\x04\x0a\x02ok", 1_500_000)),
-            post("identity", &empty),
-            post("gzip", &gzip.finish().unwrap()),
+            request("identity", &otlp_of(b"\x2a\x04\x0a\x02ok", 1_500_000)),
+            request("identity", &empty),
+            request("gzip", &gzip.finish().unwrap()),
         ];
         let entry = LogEntry { namespace: "t".to_owned(), ..LogEntry::default() };
         let one = WriteRequest { entries: vec![entry], ..WriteRequest::default() }.encode_to_vec();
