@@ -127,12 +127,6 @@ impl Codes {
         self.terms.push(term);
     }
 
-    /// Appends a row of another table.
-    pub(crate) fn push_row(&mut self, other: &Self, row: u32) {
-        self.codes.extend_from_slice(other.row(row));
-        self.terms.push(*other.term(row));
-    }
-
     #[inline]
     pub(crate) fn row(&self, row: u32) -> &[Lanes] {
         &self.codes[row as usize * self.lanes..][..self.lanes]

@@ -83,6 +83,14 @@ fn a_large_index_reaches_the_recall_target_without_scanning_most_rows() {
 }
 
 #[test]
+fn version_2_index_is_searched_with_more_effort() {
+    let vectors = LARGE.corpus.vectors.clone();
+    let parts = vec![Stored::open(write_labelled(&vectors, &[], Threads::new(2)).into()).unwrap()];
+    let rows = measure(&Corpus { vectors, parts, router: None }, 0.998).1;
+    assert!(rows > measure(&LARGE.corpus, 0.998).1 * 5 / 4, "{rows} rows");
+}
+
+#[test]
 fn filters_keep_the_recall() {
     for per_mille in [500, 100, 10, 1] {
         let mut random = Rng::new(per_mille);
@@ -208,6 +216,38 @@ fn many_small_indexes_have_the_recall_of_a_large_one() {
             corpus.recall(&request, keep, &corpus.search(&request, keep, Access::Resident).unwrap().0) >= 0.9
         );
     }
+}
+
+#[test]
+fn shared_router_reaches_every_list_once() {
+    let mut corpus = Corpus::new(LARGE.corpus.vectors.clone(), 24);
+    let indexes: Vec<_> = (0..).zip(corpus.parts.iter().map(|part| &part.index)).skip(2).collect();
+    corpus.router = SharedRouter::build(&indexes, &RouterGroups::default(), Threads::new(2)).unzip().0;
+    assert!(corpus.router.is_some());
+    // The lengths differ, so this metric scans all lists.
+    let request = request(&LARGE.queries[0].0, Metric::L2);
+    let (_, work) = corpus.search(&request, |_| true, Access::Resident).unwrap();
+    assert_eq!(work.rows_scanned, ROWS as u64);
+}
+
+#[test]
+fn outliers_are_found_by_queries_far_from_their_group() {
+    const DIMENSION: usize = 64;
+    let (mut vectors, mut random) = (grouped(ROWS, DIMENSION), Rng::new(7));
+    let directions: Vec<Vec<f32>> =
+        (0..60).map(|_| (0..DIMENSION).map(|_| random.signed()).collect()).collect();
+    // Each direction is a rare error that some rows of any group contain.
+    for (vector, direction) in vectors.iter_mut().step_by(30).zip(directions.iter().cycle()) {
+        let length = vector.iter().map(|element| element * element).sum::<f32>().sqrt();
+        vector.iter_mut().zip(direction).for_each(|(element, other)| *element += 0.18 * length * other);
+    }
+    let corpus = Corpus::new(vectors, 1);
+    let recalls = directions.iter().map(|direction| {
+        let request = ClusteredRequest { recall: 0.9, ..request(direction, Metric::Cosine) };
+        corpus.recall(&request, |_| true, &corpus.search(&request, |_| true, Access::Resident).unwrap().0)
+    });
+    let recall = recalls.sum::<f64>() / directions.len() as f64;
+    assert!(recall >= 0.9, "recall {recall}");
 }
 
 #[test]

@@ -1,8 +1,7 @@
 //! Golden indexes of each clustered version. Later binaries must read them and return the same results.
 
-use crate::common::clustered::{Access, Corpus, Stored, request, write, write_labelled};
+use crate::common::clustered::{Access, Corpus, Stored, request, write_labelled};
 use crate::common::{log_vectors, space};
-use bytes::Bytes;
 use siltstone_testkit::Rng;
 use siltstone_vector::{Metric, Threads};
 use std::path::PathBuf;
@@ -14,21 +13,23 @@ fn vectors() -> Vec<Vec<f32>> {
     log_vectors(&mut Rng::new(11), 150, DIMENSION)
 }
 
-fn read(name: &str, written: &[u8]) -> Bytes {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name);
-    if std::env::var_os("SILTSTONE_BLESS").is_some() {
-        std::fs::write(&path, written).expect("write the golden file");
-    }
-    std::fs::read(&path).unwrap_or_else(|error| panic!("read {}: {error}", path.display())).into()
+fn path(name: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
+}
+
+fn open(name: &str) -> Stored {
+    let bytes = std::fs::read(path(name)).unwrap_or_else(|error| panic!("read {name}: {error}"));
+    Stored::open(bytes.into()).expect("an index")
 }
 
 #[test]
-fn version_2_indexes_are_read_and_written_unchanged() {
-    let vectors = vectors();
-    let written = write(&vectors, Threads::new(1));
-    let golden = Stored::open(read("clustered-v2.bin", &written)).expect("an index");
+fn indexes_of_each_version_are_searched() {
+    ["clustered-v2.bin", "clustered-v3.bin"].map(open).into_iter().for_each(assert_finds_nearest_rows);
+}
+
+fn assert_finds_nearest_rows(golden: Stored) {
     assert_eq!((golden.index.space(), golden.index.rows()), (&space(DIMENSION, Metric::Cosine), 150));
-    let corpus = Corpus { vectors, parts: vec![golden], router: None };
+    let corpus = Corpus { vectors: vectors(), parts: vec![golden], router: None };
     for metric in [Metric::Cosine, Metric::L2, Metric::InnerProduct] {
         for row in [0, 77, 149] {
             let request = request(&corpus.vectors[row], metric);
@@ -39,7 +40,6 @@ fn version_2_indexes_are_read_and_written_unchanged() {
             );
         }
     }
-    assert_eq!(corpus.parts[0].bytes, written, "a builder gives the same bytes on every machine");
 }
 
 #[test]
@@ -47,9 +47,12 @@ fn version_3_indexes_are_read_and_written_unchanged() {
     let names = ["web", "", "größe"];
     let labels: Vec<_> = (0..150).map(|row| names[row % 3].to_owned()).collect();
     let written = write_labelled(&vectors(), &labels, Threads::new(1));
-    let golden = Stored::open(read("clustered-v3.bin", &written)).expect("an index");
+    if std::env::var_os("SILTSTONE_BLESS").is_some() {
+        std::fs::write(path("clustered-v3.bin"), &written).expect("write the golden file");
+    }
+    let golden = open("clustered-v3.bin");
     let stored = golden.index.labels().expect("labels");
     assert_eq!(stored.names(), names);
     assert!((0..150).all(|row| stored.is_selected(&[false, true, false], row) == (row % 3 == 1)));
-    assert_eq!(golden.bytes, written);
+    assert_eq!(golden.bytes, written, "a builder gives the same bytes on every machine");
 }

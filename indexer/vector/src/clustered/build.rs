@@ -101,10 +101,14 @@ impl ClusteredBuilder {
         if rows == 0 {
             return Err(VectorError::Request { reason: "a clustered index needs at least one vector" });
         }
-        // Searches mostly miss rows that are far from their centre. Small indexes have more of those, so they
-        // get smaller lists.
+        // Small indexes have more rows that are far from their centre, so they get smaller lists.
         let list_rows = (rows.isqrt() / 4).clamp(32, 256).max(rows.div_ceil(LISTS_MAX));
-        let clusters = ByteRows { bytes: &bytes, dimension: padded }.cluster(list_rows, threads);
+        let all = ByteRows { bytes: &bytes, dimension: padded };
+        let mut clusters = all.cluster(list_rows, threads);
+        // Outliers add about a fifth to the intended lists.
+        if clusters.len() <= LIST_COUNT_MAX / 2 {
+            clusters = all.separate_outliers(clusters, list_rows, threads);
+        }
         drop(bytes);
         let coded = threads.map(clusters.iter(), |cluster, (): &mut ()| {
             let mut blocks = vec![0; cluster.rows.len().div_ceil(BLOCK_ROWS) * block_bytes(padded)];

@@ -18,8 +18,11 @@ const THOROUGH_ROWS_MAX: u64 = 10_000;
 /// The size of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SearchSize {
-    /// The lists that have a matching row.
+    /// The indexes and lists that have a matching row.
+    pub(super) indexes: usize,
     pub(super) lists: usize,
+    /// Those of the lists that may contain outliers among other rows.
+    pub(super) plain_lists: usize,
     /// The rows of those lists.
     pub(super) rows: u64,
     pub(super) matching_rows: u64,
@@ -46,8 +49,10 @@ impl Effort {
         // A filter moves the nearest matches away, like a larger limit does.
         let depth =
             (limit.max(10) as f64 / 10.0 * size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.4);
-        // With an exponent of 0.9, questions over all namespaces missed a target of 0.95.
-        let factor = strictness.powf(if strictness < 1.0 { 0.7 } else { 0.9 }) * depth;
+        // The lists of different indexes overlap, so the nearest rows are spread over more of them.
+        let overlap = (size.indexes as f64).powf(0.06);
+        let plain = 1.0 + 0.5 * size.plain_lists as f64 / lists.max(1.0);
+        let factor = strictness.powf(0.9) * depth * overlap * plain;
         Self {
             lists: size.lists,
             lists_min: if is_thorough || !is_routable {
@@ -55,8 +60,8 @@ impl Effort {
             } else {
                 lists * ROWS_MIN / (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt()
             },
-            base: factor * 0.3 * lists.powf(0.4),
-            per_distance: factor * 1.9 * lists.powf(0.76),
+            base: factor * 0.21 * lists.powf(0.4),
+            per_distance: factor * 1.33 * lists.powf(0.76),
             deviations: if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 },
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
         }

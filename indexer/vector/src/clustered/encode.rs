@@ -33,6 +33,41 @@ pub(super) const fn refinement_bytes(padded: usize) -> usize {
     8 + padded / 2
 }
 
+/// Writes the 1-bit code of a residual at position `at` of some blocks. `squared` is its squared length, and
+/// `known` the part of its score that does not depend on the query.
+#[inline(always)]
+pub(super) fn encode_signs(
+    residual: &[f32],
+    centre: &[f32],
+    [squared, known]: [f32; 2],
+    row: u32,
+    at: usize,
+    blocks: &mut [u8],
+) {
+    let (size, width) = (block_bytes(centre.len()), centre.len() / 8);
+    let factor = squared / sum_of(residual, residual, |element, _| element.abs()).max(f32::MIN_POSITIVE);
+    let addend = known
+        - factor * sum_of(residual, centre, |element, centre| if element >= 0.0 { centre } else { -centre });
+    let (bits, tail) = blocks[at / BLOCK_ROWS * size..][..size].split_at_mut(BLOCK_ROWS * width);
+    // The padded dimension is a multiple of 64, so the width is a multiple of eight.
+    for (part, bytes) in bits.as_chunks_mut::<BLOCK_ROWS>().0.chunks_exact_mut(8).enumerate() {
+        let mut signs = [0_u8; 8];
+        for bit in 0..8 {
+            let elements = &residual[bit * width + 8 * part..][..8];
+            signs
+                .iter_mut()
+                .zip(elements)
+                .for_each(|(byte, element)| *byte |= u8::from(*element >= 0.0) << bit);
+        }
+        bytes.iter_mut().zip(signs).for_each(|(bytes, byte)| bytes[at % BLOCK_ROWS] = byte);
+    }
+    for (column, value) in
+        [addend.to_le_bytes(), factor.to_le_bytes(), row.to_le_bytes()].into_iter().enumerate()
+    {
+        tail.as_chunks_mut::<4>().0[column * BLOCK_ROWS + at % BLOCK_ROWS] = value;
+    }
+}
+
 /// Codes some rows of `vectors`. `blocks` must be zeroed, and both outputs must have exactly the size for
 /// these rows.
 #[inline(always)]
@@ -43,10 +78,9 @@ pub(super) fn encode_list(
     blocks: &mut [u8],
     refinements: &mut [u8],
 ) {
-    let (padded, width) = (centre.len(), centre.len() / 8);
+    let padded = centre.len();
     let centre: Vec<f32> = centre.iter().map(|element| f32::from(*element) / byte_scale(padded)).collect();
-    let (mut residual, mut code, mut signs, mut levels) =
-        (vec![0.0; padded], vec![0.0; padded], vec![0_u8; width], vec![0_u8; padded]);
+    let (mut residual, mut code, mut levels) = (vec![0.0; padded], vec![0.0; padded], vec![0_u8; padded]);
     let vector_of = |row: u32| &vectors[row as usize * padded..][..padded];
     for (at, (row, refinement)) in
         rows.iter().zip(refinements.chunks_exact_mut(refinement_bytes(padded))).enumerate()
@@ -59,27 +93,7 @@ pub(super) fn encode_list(
         let (squared, along_centre) =
             (sum_of(&residual, &residual, |a, b| a * b), sum_of(&residual, &centre, |a, b| a * b));
 
-        signs.fill(0);
-        for (bit, part) in residual.chunks_exact(width).enumerate() {
-            signs.iter_mut().zip(part).for_each(|(byte, element)| *byte |= u8::from(*element >= 0.0) << bit);
-        }
-        let factor =
-            squared / sum_of(&residual, &residual, |element, _| element.abs()).max(f32::MIN_POSITIVE);
-        let addend = along_centre
-            - factor
-                * sum_of(&residual, &centre, |element, centre| if element >= 0.0 { centre } else { -centre });
-        let (bits, tail) = blocks[at / BLOCK_ROWS * block_bytes(padded)..][..block_bytes(padded)]
-            .split_at_mut(BLOCK_ROWS * width);
-        bits.as_chunks_mut::<BLOCK_ROWS>()
-            .0
-            .iter_mut()
-            .zip(&signs)
-            .for_each(|(bytes, byte)| bytes[at % BLOCK_ROWS] = *byte);
-        for (column, value) in
-            [addend.to_le_bytes(), factor.to_le_bytes(), row.to_le_bytes()].into_iter().enumerate()
-        {
-            tail.as_chunks_mut::<4>().0[column * BLOCK_ROWS + at % BLOCK_ROWS] = value;
-        }
+        encode_signs(&residual, &centre, [squared, along_centre], *row, at, blocks);
 
         let per_step = 1.0 / (LEVEL_STEP * (squared / padded as f32).sqrt()).max(1e-20);
         for ((level, code), element) in levels.iter_mut().zip(&mut code).zip(&residual) {

@@ -110,7 +110,7 @@ impl ClusteredIndex {
     /// A length that covers the header of nearly every index of this size, so that one read opens it.
     #[must_use]
     pub const fn head_bytes_expected(rows: u64, dimension: usize) -> u64 {
-        let lists = 6 * rows.isqrt() + 8;
+        let lists = 8 * rows.isqrt() + 8;
         16_384 + 6 * rows + lists * (padded(dimension) as u64 + 64)
     }
 
@@ -155,6 +155,11 @@ impl ClusteredIndex {
     pub(super) fn prefetch_list(&self, list: u32) {
         prefetch(std::slice::from_ref(&self.lists[list as usize]));
         prefetch(std::slice::from_ref(self.centres.term(list)));
+    }
+
+    /// Whether its outliers have their own lists. Indexes of version 2 may predate those.
+    pub(super) const fn has_outlier_lists(&self) -> bool {
+        self.labels.is_some()
     }
 
     pub(super) const fn padded(&self) -> usize {

@@ -1,4 +1,5 @@
 //! Groups rows into lists: a tree of k-means splits, then passes in which a row may move to a nearby list.
+//! Outliers can then be grouped separately.
 //!
 //! Everything is computed in integers, so the lists are the same on every CPU and for any number of threads.
 
@@ -16,6 +17,10 @@ const DEPTH_MAX: usize = 8;
 
 /// Six passes halve the rows that a search must scan. The nearby lists are recomputed for every second one.
 const PASSES: usize = 6;
+
+/// The farthest 1/N of the rows are outliers, and their lists are this many times smaller.
+const OUTLIER_SHARE: usize = 20;
+const OUTLIER_DIVISOR: usize = 4;
 
 /// The rows to group: rotated unit vectors as bytes, offset by 128.
 #[derive(Clone, Copy)]
@@ -67,7 +72,7 @@ impl Panel {
 
 impl ByteRows<'_> {
     #[inline(always)]
-    fn row(&self, row: u32) -> &[u8] {
+    pub(super) fn row(&self, row: u32) -> &[u8] {
         &self.bytes[row as usize * self.dimension..][..self.dimension]
     }
 
@@ -188,6 +193,57 @@ impl ByteRows<'_> {
             groups[*group].push(*row);
         }
         groups.iter_mut().for_each(|rows| rows.sort());
+        self.with_centres(groups, threads)
+    }
+
+    /// Moves the rows that are farthest from their centres to small lists of their own. Searches mostly
+    /// miss these rows, because the distance of their old centres does not predict theirs.
+    pub(super) fn separate_outliers(
+        &self,
+        clusters: Vec<Cluster>,
+        list_rows: usize,
+        threads: Threads,
+    ) -> Vec<Cluster> {
+        let distances = threads.map(clusters.iter(), |cluster, (): &mut ()| {
+            kernels::active().vectorized(
+                #[inline(always)]
+                || {
+                    let mut distances = Vec::with_capacity(cluster.rows.len());
+                    for (at, row) in cluster.rows.iter().enumerate() {
+                        prefetch(cluster.rows.get(at + 6).map_or(&[], |ahead| self.row(*ahead)));
+                        let mut sum = 0;
+                        for (byte, centre) in self.row(*row).iter().zip(&cluster.centre) {
+                            let difference = i32::from(i16::from(*byte) - 128 - i16::from(*centre));
+                            sum += difference * difference;
+                        }
+                        distances.push(sum);
+                    }
+                    distances
+                },
+            )
+        });
+        let mut all = distances.concat();
+        let kept = all.len() - 1 - all.len() / OUTLIER_SHARE;
+        let distance_max = *all.select_nth_unstable(kept).1;
+        let (mut groups, mut outliers) = (Vec::new(), Vec::new());
+        for (cluster, distances) in clusters.into_iter().zip(distances) {
+            let mut near = Vec::new();
+            for (row, distance) in cluster.rows.into_iter().zip(distances) {
+                if distance > distance_max { &mut outliers } else { &mut near }.push(row);
+            }
+            groups.push(near);
+        }
+        outliers.sort();
+        if !outliers.is_empty() {
+            let bytes: Vec<u8> = outliers.iter().flat_map(|row| self.row(*row)).copied().collect();
+            let small = ByteRows { bytes: &bytes, ..*self }.cluster(list_rows / OUTLIER_DIVISOR, threads);
+            groups.extend(
+                small
+                    .iter()
+                    .map(|list| list.rows.iter().map(|row| outliers[*row as usize]).collect::<Vec<_>>()),
+            );
+        }
+        groups.retain(|rows| !rows.is_empty());
         self.with_centres(groups, threads)
     }
 

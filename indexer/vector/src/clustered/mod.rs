@@ -14,6 +14,7 @@ mod candidates;
 mod effort;
 mod eligible;
 mod encode;
+mod group_walk;
 mod head;
 mod kmeans;
 mod labels;

@@ -76,6 +76,10 @@ impl PreparedQuery {
         )
     }
 
+    pub(super) const fn padded(&self) -> usize {
+        self.precise.len()
+    }
+
     /// Half the squared distance to a centre. This ranks lists far better than the dot product does.
     #[inline]
     pub(super) fn centre_key(&self, centres: &Codes, list: u32) -> f32 {

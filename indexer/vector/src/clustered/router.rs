@@ -5,6 +5,7 @@
 //! indexes, which would each cost a descent.
 
 use super::eligible::{EligibleLists, SearchedIndex};
+use super::group_walk::GroupWalk;
 use super::query::PreparedQuery;
 use super::shared_router::SharedRouter;
 use crate::codes::Codes;
@@ -32,11 +33,6 @@ const SEED_EXPANSIONS: usize = 12;
 const SLACK_MIN: usize = 12;
 const SLACK_SHARE: usize = 32;
 
-/// A shared router has supplied this many groups before the first list is yielded, and N further centres
-/// before each later one.
-const GROUPS_MIN: usize = 96;
-const CENTRES_PER_LIST: usize = 8;
-
 /// The number of centres that are prefetched ahead of their comparison.
 const CENTRES_AHEAD: usize = 8;
 
@@ -46,7 +42,7 @@ pub(super) fn graph_over(centres: &Codes, threads: Threads) -> Option<Graph> {
     (centres.len() > FLAT_LISTS_MAX).then(|| graph::build(centres, Metric::L2, &options))
 }
 
-/// The centres of one index, or those of the shared router.
+/// The centres of an index that the shared router lacks.
 #[derive(Clone, Copy)]
 struct CentreSet<'a> {
     /// The number of its first centre among those of all sets.
@@ -54,26 +50,18 @@ struct CentreSet<'a> {
     centres: &'a Codes,
     /// `None` if its eligible centres enter the frontier without being reached from others.
     graph: Option<&'a Graph>,
-    /// `None` for the shared router.
-    index: Option<u32>,
+    index: u32,
 }
 
 /// A centre's key above its number. Keys are not negative, so their bits order like they do.
-type Node = Reverse<u64>;
+pub(super) type Node = Reverse<u64>;
 
-fn node(key: f32, number: u32) -> Node {
+pub(super) fn node(key: f32, number: u32) -> Node {
     Reverse(u64::from(key.to_bits()) << 32 | u64::from(number))
 }
 
-/// The state of a shared router in a walk. Its centres are the first set.
-struct GroupWalk<'a> {
-    router: &'a SharedRouter,
-    /// The index in this search of each member.
-    indexes: Vec<Option<u32>>,
-    /// The groups whose centres were not compared yet.
-    groups: BinaryHeap<Node>,
-    /// The number of eligible centres that are due to be compared. It is negative after a large group.
-    centres_due: isize,
+pub(super) const fn key_of(node: Node) -> f32 {
+    f32::from_bits((node.0 >> 32) as u32)
 }
 
 /// A walk over the lists of a search.
@@ -83,12 +71,14 @@ pub(super) struct ListWalk<'a> {
     eligible: &'a [EligibleLists],
     sets: Vec<CentreSet<'a>>,
     shared: Option<GroupWalk<'a>>,
+    /// The index in this search of each member of the shared router.
+    members: Vec<Option<u32>>,
     seen: Vec<u64>,
     frontier: BinaryHeap<Node>,
-    /// Expanded lists, with their index and number. They wait here because a nearer one may still be found.
-    ready: BinaryHeap<(Node, u32, u32)>,
+    /// Expanded lists, each with its index. They wait here because a nearer one may still be found.
+    ready: BinaryHeap<(Node, u32)>,
     yielded: usize,
-    pub(super) centres_compared: u64,
+    centres_compared: u64,
 }
 
 impl<'a> ListWalk<'a> {
@@ -108,31 +98,17 @@ impl<'a> ListWalk<'a> {
             .map(|(_, lists)| lists.count)
             .sum();
         let router = router.filter(|router| covered * ELIGIBLE_SHARE >= router.list_count());
-        let mut shared = router.map(|router| {
-            let groups = 0..router.groups.len() as u32;
-            GroupWalk {
-                router,
-                indexes: vec![None; router.members.len()],
-                centres_due: (GROUPS_MIN * covered / groups.len()) as isize,
-                groups: groups.map(|group| node(query.centre_key(&router.groups, group), group)).collect(),
-            }
-        });
-        let mut sets = Vec::from_iter(router.map(|router| CentreSet {
-            first: 0,
-            centres: &router.centres,
-            graph: None,
-            index: None,
-        }));
-        let mut first = router.map_or(0, |router| router.list_count() as u32);
+        let mut of_member = vec![None; router.map_or(0, |router| router.members.len())];
+        let (mut sets, mut first) = (Vec::new(), 0);
         for (number, ((searched, lists), member)) in (0..).zip(indexes.iter().zip(eligible).zip(members)) {
-            if let Some((member, shared)) = member.zip(shared.as_mut()) {
-                shared.indexes[member] = Some(number);
+            if let Some(member) = member.and_then(|member| of_member.get_mut(member)) {
+                *member = Some(number);
             } else if lists.count > 0 {
                 let index = searched.index;
                 let graph = index.graph.as_ref().filter(|_| {
                     lists.count > FLAT_LISTS_MAX && lists.count * ELIGIBLE_SHARE >= index.lists.len()
                 });
-                sets.push(CentreSet { first, centres: &index.centres, graph, index: Some(number) });
+                sets.push(CentreSet { first, centres: &index.centres, graph, index: number });
                 first += index.lists.len() as u32;
             }
         }
@@ -142,7 +118,8 @@ impl<'a> ListWalk<'a> {
             indexes,
             eligible,
             sets,
-            shared,
+            shared: router.map(|router| GroupWalk::new(query, router)),
+            members: of_member,
             seen,
             frontier,
             ready,
@@ -159,7 +136,6 @@ impl<'a> ListWalk<'a> {
     /// would never expand a poor entry point.
     fn seed(&mut self, set: usize, nodes: &mut Vec<Node>) {
         let (CentreSet { first, centres, graph, index }, query) = (self.sets[set], self.query);
-        let Some(index) = index else { return };
         let Some(graph) = graph else {
             let eligible = &self.eligible[index as usize];
             let lists: Vec<u32> = (0..centres.len() as u32).filter(|list| eligible.contains(*list)).collect();
@@ -210,31 +186,8 @@ impl<'a> ListWalk<'a> {
         }
     }
 
-    /// Adds the eligible centres of the shared router's next groups to the frontier.
-    fn compare_groups(&mut self) {
-        let Some(GroupWalk { router, indexes, groups, centres_due }) = &mut self.shared else { return };
-        *centres_due += CENTRES_PER_LIST as isize;
-        while *centres_due > 0
-            && let Some(group) = groups.pop()
-        {
-            let centres = router.centres_of(group.0 as u32);
-            let next = groups.peek().map_or(0..0, |next| router.centres_of(next.0 as u32));
-            let mut ahead = centres.clone().chain(next).skip(CENTRES_AHEAD);
-            for centre in centres {
-                if let Some(ahead) = ahead.next() {
-                    prefetch(router.centres.row(ahead));
-                    prefetch(std::slice::from_ref(router.centres.term(ahead)));
-                    prefetch(std::slice::from_ref(&router.lists[ahead as usize]));
-                }
-                let (member, list) = router.lists[centre as usize];
-                if indexes[member as usize].is_some_and(|index| self.eligible[index as usize].contains(list))
-                {
-                    self.frontier.push(node(self.query.centre_key(&router.centres, centre), centre));
-                    self.centres_compared += 1;
-                    *centres_due -= 1;
-                }
-            }
-        }
+    pub(super) fn centres_compared(&self) -> u64 {
+        self.centres_compared + self.shared.as_ref().map_or(0, GroupWalk::centres_compared) as u64
     }
 
     fn locate(&self, node: Node) -> (usize, u32) {
@@ -242,30 +195,33 @@ impl<'a> ListWalk<'a> {
         (set, node.0 as u32 - self.sets[set].first)
     }
 
+    /// Takes the nearest centre from the shared router or the frontier. Returns its index if that is searched,
+    /// its list and its key.
+    fn take_nearest(&mut self) -> Option<(Option<u32>, u32, f32)> {
+        let key_max = self.frontier.peek().map_or(f32::INFINITY, |nearest| key_of(*nearest));
+        if let Some((member, list, key)) = self.shared.as_mut().and_then(|shared| shared.next(key_max)) {
+            return Some((self.members[member], list, key));
+        }
+        let nearest = self.frontier.pop()?;
+        if let Some((set, list)) = self.frontier.peek().map(|next| self.locate(*next)) {
+            prefetch(self.sets[set].graph.map_or(&[], |graph| graph.base_links(list)));
+        }
+        let (set, list) = self.locate(nearest);
+        self.expand(set, list);
+        Some((Some(self.sets[set].index), list, key_of(nearest)))
+    }
+
     /// Returns the next list: its index, its number, and half the squared distance to its centre.
     pub(super) fn next(&mut self) -> Option<(u32, u32, f32)> {
-        self.compare_groups();
         while self.ready.len() < SLACK_MIN + self.yielded / SLACK_SHARE
-            && let Some(nearest) = self.frontier.pop()
+            && let Some((index, list, key)) = self.take_nearest()
         {
-            if let Some((set, list)) = self.frontier.peek().map(|next| self.locate(*next)) {
-                prefetch(self.sets[set].graph.map_or(&[], |graph| graph.base_links(list)));
-            }
-            let (set, list) = self.locate(nearest);
-            self.expand(set, list);
-            let (index, list) = match (self.sets[set].index, &self.shared) {
-                (None, Some(GroupWalk { router, indexes, .. })) => {
-                    let (member, list) = router.lists[list as usize];
-                    (indexes[member as usize], list)
-                }
-                (index, _) => (index, list),
-            };
             if let Some(index) = index.filter(|index| self.eligible[*index as usize].contains(list)) {
                 self.indexes[index as usize].index.prefetch_list(list);
-                self.ready.push((nearest, index, list));
+                self.ready.push((node(key, list), index));
             }
         }
         self.yielded += 1;
-        self.ready.pop().map(|(nearest, index, list)| (index, list, f32::from_bits((nearest.0 >> 32) as u32)))
+        self.ready.pop().map(|(nearest, index)| (index, nearest.0 as u32, key_of(nearest)))
     }
 }

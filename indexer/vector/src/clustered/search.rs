@@ -117,12 +117,12 @@ impl<'a> ClusteredSearch<'a> {
         }
         let (eligible, mut size) =
             (indexes.iter().map(EligibleLists::of).collect::<Vec<_>>(), SearchSize::default());
-        for lists in &eligible {
-            size = SearchSize {
-                lists: size.lists + lists.count,
-                rows: size.rows + lists.rows,
-                matching_rows: size.matching_rows + lists.matching_rows,
-            };
+        for (lists, searched) in eligible.iter().zip(indexes) {
+            size.indexes += usize::from(lists.count > 0);
+            size.lists += lists.count;
+            size.plain_lists += if searched.index.has_outlier_lists() { 0 } else { lists.count };
+            size.rows += lists.rows;
+            size.matching_rows += lists.matching_rows;
         }
         let norms = indexes.iter().fold([f32::INFINITY, 0.0_f32], |[min, max], one| {
             [min.min(one.index.norms.min), max.max(one.index.norms.max)]
@@ -245,7 +245,7 @@ impl<'a> ClusteredSearch<'a> {
                 source.check()?;
             }
         }
-        work.centres_compared = walk.centres_compared;
+        work.centres_compared = walk.centres_compared();
         Ok(pool.finish(usize::MAX))
     }
 

@@ -1,21 +1,22 @@
 //! Orders the lists of many indexes together, where entering each one's graph would cost more than the
 //! search.
 //!
-//! The centres are clustered into groups that are contiguous in memory. A search ranks all groups, and
-//! compares the centres of the nearest ones. That reads more centres than a graph would, but sequentially,
-//! and the groups take seconds to build where a graph takes minutes.
+//! The centres are clustered into groups, and coded like the rows of a list. A search ranks all groups, and
+//! scans the 1-bit codes of the nearest ones. That compares more centres than a graph would, but reads fewer
+//! bytes, and the groups take seconds to build where a graph takes minutes.
 
+use super::encode::{block_bytes, byte_scale, encode_signs};
 use super::head::{ClusteredIndex, centre_codes};
-use super::kmeans::ByteRows;
-use super::rotation::padded;
+use super::kmeans::{ByteRows, Cluster};
+use super::rotation::{padded, sum_of};
 use super::router::FLAT_LISTS_MAX;
 use crate::codes::Codes;
+use crate::kernels::{self, BLOCK_ROWS};
 use crate::threads::Threads;
 use rustc_hash::FxHashMap;
-use std::ops::Range;
 
 /// The intended number of centres in a group is the square root of their total, divided by this.
-const GROUP_DIVISOR: usize = 8;
+const GROUP_DIVISOR: usize = 3;
 
 /// Centres join the earlier groups until those added since the clustering are 1/N of all.
 const ADDED_SHARE: usize = 4;
@@ -37,17 +38,15 @@ pub struct RouterGroups {
 /// effort.
 pub struct SharedRouter {
     pub(super) groups: Codes,
-    /// The first centre of each group, and the end of the last.
-    starts: Vec<u32>,
-    /// Group by group.
-    pub(super) centres: Codes,
-    /// The member and the list of each centre.
-    pub(super) lists: Vec<(u32, u32)>,
+    /// The number of centres in each group, and their blocks. A code estimates the negated key of its centre.
+    pub(super) coded: Vec<(usize, Vec<u8>)>,
+    /// The number of each member's first list, and the total.
+    firsts: Vec<u32>,
     pub(super) members: FxHashMap<u64, usize>,
 }
 
 impl SharedRouter {
-    /// The memory that a router over this many lists needs. Building it takes as much.
+    /// The memory that building a router over this many lists takes. The router is a sixth of that.
     #[must_use]
     pub const fn bytes_for(lists: usize, dimension: usize) -> usize {
         lists * (padded(dimension) * 9 / 8 + 52)
@@ -86,26 +85,27 @@ impl SharedRouter {
             added if added * ADDED_SHARE <= all.len() => (rows.extend(kept, &new, threads), added),
             _ => (rows.cluster((all.len().isqrt() / GROUP_DIVISOR).max(16), threads), 0),
         };
+        let coded =
+            threads.map(clusters.iter(), |group, (): &mut ()| (group.rows.len(), encode_group(rows, group)));
         drop(bytes);
 
         let means =
             clusters.iter().flat_map(|cluster| &cluster.centre).map(|element| element.cast_unsigned());
-        let mut router = Self {
+        let ends = indexes.iter().scan(0, |end, (_, index)| {
+            *end += index.lists.len() as u32;
+            Some(*end)
+        });
+        let router = Self {
             groups: centre_codes(&means.collect::<Vec<_>>(), padded),
-            starts: vec![0],
-            centres: Codes::new(padded),
-            lists: Vec::with_capacity(all.len()),
+            coded,
+            firsts: std::iter::once(0).chain(ends).collect(),
             members: indexes.iter().enumerate().map(|(member, (id, _))| (*id, member)).collect(),
         };
-        router.centres.reserve(all.len());
         let mut of_member: Vec<_> = indexes.iter().map(|(_, index)| vec![0; index.lists.len()]).collect();
         for (group, cluster) in (0..).zip(&clusters) {
             for (member, list) in cluster.rows.iter().map(|row| all[*row as usize]) {
-                router.centres.push_row(centres_of(member), list);
-                router.lists.push((member, list));
                 of_member[member as usize][list as usize] = group;
             }
-            router.starts.push(router.lists.len() as u32);
         }
         if new.is_empty() {
             // A later search may need the other indexes again.
@@ -123,11 +123,35 @@ impl SharedRouter {
 
     /// Returns the number of its lists.
     #[must_use]
-    pub const fn list_count(&self) -> usize {
-        self.lists.len()
+    pub fn list_count(&self) -> usize {
+        self.firsts[self.firsts.len() - 1] as usize
     }
 
-    pub(super) fn centres_of(&self, group: u32) -> Range<u32> {
-        self.starts[group as usize]..self.starts[group as usize + 1]
+    /// Returns the member and the list of a centre.
+    #[inline]
+    pub(super) fn list_of(&self, centre: u32) -> (usize, u32) {
+        let member = self.firsts.partition_point(|first| *first <= centre) - 1;
+        (member, centre - self.firsts[member])
     }
+}
+
+fn encode_group(centres: ByteRows<'_>, group: &Cluster) -> Vec<u8> {
+    let unit = 1.0 / byte_scale(centres.dimension);
+    let mean: Vec<f32> = group.centre.iter().map(|element| f32::from(*element) * unit).collect();
+    let mut residual = vec![0.0; mean.len()];
+    let mut blocks = vec![0; group.rows.len().div_ceil(BLOCK_ROWS) * block_bytes(mean.len())];
+    kernels::active().vectorized(
+        #[inline(always)]
+        || {
+            for (at, row) in group.rows.iter().enumerate() {
+                for ((element, byte), mean) in residual.iter_mut().zip(centres.row(*row)).zip(&mean) {
+                    *element = (f32::from(*byte) - 128.0) * unit - mean;
+                }
+                // |q − c|² / 2 = |q − g|² / 2 + |r|² / 2 − ⟨q − g, r⟩, for the group's mean g.
+                let squared = sum_of(&residual, &residual, |a, b| a * b);
+                encode_signs(&residual, &mean, [squared, -0.5 * squared], *row, at, &mut blocks);
+            }
+        },
+    );
+    blocks
 }

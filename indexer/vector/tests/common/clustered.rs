@@ -18,7 +18,7 @@ pub(crate) fn request(vector: &[f32], metric: Metric) -> ClusteredRequest<'_> {
 }
 
 pub(crate) fn write(vectors: &[Vec<f32>], threads: Threads) -> Vec<u8> {
-    write_labelled(vectors, &[], threads)
+    write_labelled(vectors, &vec![String::new(); vectors.len()], threads)
 }
 
 pub(crate) fn write_labelled(vectors: &[Vec<f32>], labels: &[String], threads: Threads) -> Vec<u8> {
