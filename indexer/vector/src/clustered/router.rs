@@ -195,8 +195,8 @@ impl<'a> ListWalk<'a> {
         (set, node.0 as u32 - self.sets[set].first)
     }
 
-    /// Takes the nearest centre from the shared router or the frontier. Returns its index if that is searched,
-    /// its list and its key.
+    /// Takes the nearest centre from the shared router or the frontier. Returns its index if that is
+    /// searched, its list and its key.
     fn take_nearest(&mut self) -> Option<(Option<u32>, u32, f32)> {
         let key_max = self.frontier.peek().map_or(f32::INFINITY, |nearest| key_of(*nearest));
         if let Some((member, list, key)) = self.shared.as_mut().and_then(|shared| shared.next(key_max)) {
