@@ -78,6 +78,9 @@ def main() -> None:
         action="store_true",
         help="import no further shards, so that the store can be measured again",
     )
+    command.add_argument(
+        "--contention", action="store_true", help="count contended locks under the mixed load; needs root"
+    )
     command = commands.add_parser("plan", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     command.set_defaults(run=run_plan)
     command.add_argument("measured", type=Path, help="the output of measure")

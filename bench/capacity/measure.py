@@ -20,6 +20,7 @@ from typing import Any
 
 import numpy as np
 import page_cache
+from contention import contended_locks
 from scaling import ANY_PORT, ENVIRONMENT, Indexer, run, serving
 from seaweed import CREDENTIALS, s3_server
 from shard_vectors import HOUR_MS, HOURS, Floats, Shards, World, table_lines
@@ -335,6 +336,12 @@ def measure_queries(
             page_cache.read(pages[name])
             results[name]["once"] = load(options, server, reads, rates[name], options.step_s)
             note(f"{name}: recall {results[name].get('recall')}, {json.dumps(results[name]['once'])}")
+        if options.contention:
+            load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
+            with contended_locks(server.pid) as counts:
+                load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
+            queries = rates[MIXED] * options.step_s
+            measured["contended_per_query"] = {kind: count / queries for kind, count in counts.items()}
         page_cache.evict(data)
         cold = load(options, server, unseen[WORKLOADS[0].name], COLD_RATE, options.step_s)
         measured["cold_device_reads"] = cold["device_reads"]
