@@ -18,8 +18,9 @@ impl SearchEngine {
     /// for these.
     pub fn candidates(&self, requested: &[String]) -> BTreeSet<String> {
         // A request with more is rejected later.
-        let (globs, mut names): (BTreeSet<_>, _) =
-            requested.iter().take(NAMESPACES_MAX).cloned().partition(|name| name.contains('*'));
+        let requested = || requested.iter().take(NAMESPACES_MAX);
+        let globs: BTreeSet<_> = requested().filter(|name| name.contains('*')).collect();
+        let mut names: Vec<_> = requested().filter(|name| !name.contains('*')).cloned().collect();
         if !globs.is_empty() {
             let manifest = self.views.metadata().manifest();
             names.extend(
@@ -30,7 +31,8 @@ impl SearchEngine {
                     .map(ToString::to_string),
             );
         }
-        names
+        // Building a set from all its names is several times as fast as inserting them.
+        BTreeSet::from_iter(names)
     }
 }
 
@@ -40,14 +42,14 @@ impl SearchEngine {
 /// [`SearchError::NoMatch`] if a glob matches none, or [`SearchError::TooManyNamespaces`]. A glob counts as
 /// one.
 pub fn expand_globs(
-    requested: Vec<String>,
+    mut names: Vec<String>,
     candidates: &BTreeSet<String>,
     scope: &ReadScope,
 ) -> Result<Vec<String>, SearchError> {
-    if requested.len() > NAMESPACES_MAX {
+    if names.len() > NAMESPACES_MAX {
         return Err(SearchError::TooManyNamespaces);
     }
-    let (globs, mut names): (Vec<_>, Vec<_>) = requested.into_iter().partition(|name| name.contains('*'));
+    let globs: Vec<_> = names.extract_if(.., |name| name.contains('*')).collect();
     let mut matched = BTreeSet::new();
     for glob in globs {
         let mut readable =

@@ -4,12 +4,12 @@ use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, ViewCon
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
-use siltstone_format::manifest::{VectorIndexRecord, VectorLayout, VectorMetric};
+use siltstone_format::manifest::{DeletedRows, VectorIndexRecord, VectorLayout, VectorMetric};
 use siltstone_format::{Rows, VectorColumn};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::{GraphSlot, OpenedIndex, ReadError};
 use siltstone_vector::{IndexLayout, Metric};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 impl FieldIndexes {
     /// Returns the indexes of a field.
@@ -20,11 +20,7 @@ impl FieldIndexes {
                 let mut unindexed = view.manifest().totals.rows;
                 for record in view.manifest().clustered_indexes(field) {
                     unindexed = unindexed.saturating_sub(record.vectors.into());
-                    list.indexes.push(FieldIndex {
-                        view: at,
-                        record: Arc::clone(record),
-                        opened: OnceLock::new(),
-                    });
+                    list.indexes.push(FieldIndex::new(at, view.manifest(), record));
                 }
                 list.unindexed.push(unindexed);
             }
@@ -49,6 +45,14 @@ impl NamespaceView {
             &views[..1]
         } else {
             views
+        }
+    }
+
+    /// Returns the deleted rows of each namespace.
+    pub(crate) fn deleted_rows(views: &[Self]) -> Arc<[DeletedRows]> {
+        match Self::resolved(views) {
+            Some(resolved) => Arc::clone(&resolved.deleted),
+            None => views.iter().map(|view| view.manifest().deleted.clone()).collect(),
         }
     }
 

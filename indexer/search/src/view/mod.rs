@@ -148,6 +148,7 @@ pub struct View {
     pub unknown: Vec<String>,
     /// The time since the last contact with the metadata group when the view was opened.
     pub age: Duration,
+    stats: SearchStats,
     pub(crate) context: Arc<ViewContext>,
 }
 
@@ -171,17 +172,7 @@ impl View {
     #[must_use]
     pub fn searched(&self) -> SearchStats {
         let peer_stats = self.context.peer_stats.lock();
-        let mut searched = SearchStats {
-            indexers: 1 + peer_stats.peers.len() as u32,
-            retries: peer_stats.retries,
-            ..SearchStats::default()
-        };
-        for namespace in &self.namespaces {
-            searched.entries += namespace.manifest().visible_rows();
-            searched.live_entries += namespace.live_rows;
-            searched.segments += namespace.manifest().totals.segments;
-        }
-        searched
+        SearchStats { indexers: 1 + peer_stats.peers.len() as u32, retries: peer_stats.retries, ..self.stats }
     }
 
     /// Resets the result memory before the next part of a response that is sent in parts.
@@ -280,11 +271,12 @@ impl Views {
         let resolved = self.resolve(manifest, names);
         let size = self.size_of(resolved.segment_bytes);
         let context = ViewContext::new(self, manifest, size, Arc::clone(pins), Some(Arc::clone(&resolved)));
-        let namespaces: Vec<_> =
-            resolved.known.iter().map(|namespace| self.namespace_view(&context, namespace, None)).collect();
-        let unknown = resolved.unknown.clone();
-        timer.finish(namespaces.iter().map(|namespace| namespace.live_rows).sum());
-        View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, context }
+        let known = resolved.known.iter().zip(&resolved.live_rows);
+        let namespaces =
+            known.map(|(namespace, rows)| NamespaceView::new(&context, namespace, *rows)).collect();
+        let (unknown, stats) = (resolved.unknown.clone(), resolved.stats);
+        timer.finish(stats.live_entries);
+        View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, stats, context }
     }
 
     /// Opens a view of only some segments, for a part of a peer's query or id lookup.
@@ -296,10 +288,13 @@ impl Views {
     ) -> Vec<NamespaceView> {
         let pins = if is_lookup { &self.inner.lookup_pins } else { &self.inner.query_pins };
         let context = ViewContext::new(self, manifest, ViewSize::Large, Arc::clone(pins), None);
-        segments
-            .iter()
-            .map(|(namespace, records)| self.namespace_view(&context, namespace, Some(records)))
-            .collect()
+        let open = |(namespace, records): &NamespaceSegments| {
+            let mut view = NamespaceView::new(&context, namespace, 0);
+            let records = records.iter().map(|(record, deleted)| (record, deleted.clone()));
+            view.leaves = self.leaves_of(namespace, view.chunks(), records).into();
+            view
+        };
+        segments.iter().map(open).collect()
     }
 
     /// Reserves up to `wanted` additional threads for a query. When many queries run, they already use all

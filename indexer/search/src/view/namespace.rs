@@ -1,11 +1,10 @@
 //! One namespace of a view: its leaves, and its rows by address.
 
-use super::Views;
 use super::chunks::SealedChunks;
 use super::leaves::{LeafRef, ViewContext};
 use siltstone_core::{ChunkId, Entry, EntryFlags, NamespaceId, RowAddress};
 use siltstone_format::Rows;
-use siltstone_format::manifest::{DeleteState, DeletedRows, NamespaceManifest, SegmentRecord};
+use siltstone_format::manifest::{DeleteState, NamespaceManifest};
 use siltstone_format::pack::StoredChunk;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::WorkContext;
@@ -33,6 +32,11 @@ pub(crate) struct LastChunk {
 }
 
 impl NamespaceView {
+    pub(super) fn new(context: &Arc<ViewContext>, manifest: &Arc<NamespaceManifest>, live_rows: u64) -> Self {
+        let (context, manifest) = (Arc::clone(context), Arc::clone(manifest));
+        Self { manifest, leaves: OnceLock::new(), index: None, chunks: OnceLock::new(), live_rows, context }
+    }
+
     /// The namespace's name.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -176,33 +180,5 @@ impl NamespaceView {
             .and_then(|bodies| bodies.read(row, &mut entry.body))
             .and_then(|()| chunk.columns());
         Ok(read(entry, columns.map_err(|source| ReadError::Chunk { chunk: address.chunk(), source })?, row))
-    }
-}
-
-impl Views {
-    /// Creates a view of a namespace, or of only some of its segments.
-    pub(super) fn namespace_view(
-        &self,
-        context: &Arc<ViewContext>,
-        namespace: &Arc<NamespaceManifest>,
-        only: Option<&[(Arc<SegmentRecord>, DeletedRows)]>,
-    ) -> NamespaceView {
-        let live = namespace.chunks.iter().filter(|_| only.is_none());
-        let deleted = |chunk| namespace.deleted.of_chunk(chunk).map_or(0, |rows| u64::from(rows.count()));
-        let live_rows =
-            live.map(|(chunk, record)| u64::from(record.rows).saturating_sub(deleted(*chunk))).sum();
-        let mut view = NamespaceView {
-            manifest: namespace.clone(),
-            leaves: OnceLock::new(),
-            index: None,
-            chunks: OnceLock::new(),
-            live_rows,
-            context: context.clone(),
-        };
-        if let Some(records) = only {
-            let records = records.iter().map(|(record, deleted)| (record, deleted.clone()));
-            view.leaves = self.leaves_of(namespace, view.chunks(), records).into();
-        }
-        view
     }
 }

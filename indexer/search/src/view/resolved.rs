@@ -1,11 +1,12 @@
 //! The namespaces of a request at one manifest version. Looking up hundreds of them, and their vector
 //! indexes, takes longer than a vector search, so queries with the same list share the result.
 
+use super::SearchStats;
 use super::namespace_summaries::NamespaceSummaries;
 use quick_cache::sync::Cache;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use siltstone_core::CommitToken;
-use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_runtime::read::OpenedIndex;
 use siltstone_runtime::usage::Shares;
 use std::hash::BuildHasher;
@@ -28,6 +29,12 @@ pub(crate) struct ResolvedNamespaces {
     /// Those that exist, in request order and without duplicates.
     pub(super) known: Vec<Arc<NamespaceManifest>>,
     pub(super) unknown: Vec<String>,
+    /// For each known namespace, the entries that are not sealed yet.
+    pub(super) live_rows: Vec<u64>,
+    /// For each known namespace.
+    pub(super) deleted: Arc<[DeletedRows]>,
+    /// The totals of the known namespaces.
+    pub(super) stats: SearchStats,
     /// The memory that searching all their segments may hold.
     pub(super) segment_bytes: u64,
     /// Their rows. Unknown names get no account, because callers can invent any number of them.
@@ -48,9 +55,18 @@ pub(crate) struct FieldIndexes {
 pub(crate) struct FieldIndex {
     /// The position of its namespace.
     pub(crate) view: usize,
+    /// The stored rows of its namespace.
+    pub(crate) namespace_rows: u64,
     pub(crate) record: Arc<VectorIndexRecord>,
     /// Weak, because only the memory cache accounts for it.
     pub(crate) opened: OnceLock<Weak<OpenedIndex>>,
+}
+
+impl FieldIndex {
+    pub(crate) fn new(view: usize, namespace: &NamespaceManifest, record: &Arc<VectorIndexRecord>) -> Self {
+        let namespace_rows = namespace.totals.rows;
+        Self { view, namespace_rows, record: Arc::clone(record), opened: OnceLock::new() }
+    }
 }
 
 impl ResolvedNamespaces {
@@ -94,6 +110,7 @@ impl NamespaceResolver {
                 None => unknown.push(name.clone()),
             }
         }
+        let live_rows: Vec<_> = known.iter().map(|namespace| live_rows(namespace)).collect();
         let resolved = Arc::new(ResolvedNamespaces {
             token: manifest.token(),
             resolved_at: Instant::now(),
@@ -105,6 +122,14 @@ impl NamespaceResolver {
                 .iter()
                 .map(|namespace| (namespace.name.to_string(), namespace.totals.rows))
                 .collect(),
+            deleted: known.iter().map(|namespace| namespace.deleted.clone()).collect(),
+            stats: SearchStats {
+                entries: known.iter().map(|namespace| namespace.visible_rows()).sum(),
+                live_entries: live_rows.iter().sum(),
+                segments: known.iter().map(|namespace| namespace.totals.segments).sum(),
+                ..SearchStats::default()
+            },
+            live_rows,
             known,
             unknown,
             has_same_vector_fields: OnceLock::new(),
@@ -117,6 +142,15 @@ impl NamespaceResolver {
         }
         resolved
     }
+}
+
+fn live_rows(namespace: &NamespaceManifest) -> u64 {
+    let deleted = |chunk| namespace.deleted.of_chunk(chunk).map_or(0, |rows| u64::from(rows.count()));
+    namespace
+        .chunks
+        .iter()
+        .map(|(chunk, record)| u64::from(record.rows).saturating_sub(deleted(*chunk)))
+        .sum()
 }
 
 #[cfg(test)]

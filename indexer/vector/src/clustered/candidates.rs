@@ -8,6 +8,8 @@ use std::cmp::Ordering;
 /// range come near it.
 const CANDIDATES_MAX: usize = 1 << 15;
 
+const CANDIDATES_EXPECTED: usize = 512;
+
 /// A row to score from its full vector.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClusteredCandidate {
@@ -46,7 +48,7 @@ pub(super) struct CandidatePool {
 impl CandidatePool {
     pub(super) fn new(limit: usize, score_min: f32) -> Self {
         Self {
-            rows: Vec::new(),
+            rows: Vec::with_capacity(CANDIDATES_EXPECTED),
             rows_max: CANDIDATES_MAX + 4 * limit,
             lows: TopScoredRows::new(limit),
             threshold: score_min,

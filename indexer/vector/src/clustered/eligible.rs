@@ -6,6 +6,10 @@ use std::ops::Range;
 /// A bitmap that has at least 1/N of the rows excludes too few lists to be worth walking.
 const DENSE_SHARE: u64 = 2;
 
+/// A bitmap's word that lacks at most this many rows counts as full, which is faster than testing its bits.
+/// A time range with a few deleted rows consists of such words.
+const HOLES_MAX: u32 = 4;
+
 /// An index in a search.
 #[derive(Clone, Copy)]
 pub struct SearchedIndex<'a> {
@@ -71,9 +75,13 @@ impl EligibleLists {
                 if let Some(selected) = labels {
                     word &= index.labels().map_or(0, |all| all.selected_bits(selected, at));
                 }
+                matching_rows += u64::from(word.count_ones());
+                if word.count_zeros() <= HOLES_MAX {
+                    lists.iter().for_each(|list| flags[usize::from(*list)] = true);
+                    continue;
+                }
                 while let Some(list) = lists.get(word.trailing_zeros() as usize) {
                     flags[usize::from(*list)] = true;
-                    matching_rows += 1;
                     word &= word - 1;
                 }
             }
@@ -83,12 +91,23 @@ impl EligibleLists {
                 matching_rows += (u64::from(label_rows) * in_bitmap).div_ceil(rows);
             }
         }
-        let sizes = flags
-            .iter()
-            .zip(&index.lists)
-            .filter(|(is_eligible, _)| **is_eligible)
-            .map(|(_, list)| u64::from(list.rows));
-        Self { count: sizes.clone().count(), rows: sizes.sum(), matching_rows, flags, span }
+        // The flags are too irregular for a branch.
+        let sizes =
+            flags.iter().zip(&index.lists).map(|(flag, list)| u64::from(*flag) * u64::from(list.rows));
+        let count = flags.iter().map(|flag| usize::from(*flag)).sum();
+        Self { count, rows: sizes.sum(), matching_rows, flags, span }
+    }
+
+    /// Returns the numbers of the lists in ascending order.
+    pub(super) fn numbers(&self) -> Vec<u32> {
+        let mut numbers: Vec<u32> = (0..=self.count as u32).collect();
+        let mut next = 0;
+        for (list, flag) in (0..).zip(&self.flags) {
+            numbers[next] = list;
+            next += usize::from(*flag);
+        }
+        numbers.truncate(self.count);
+        numbers
     }
 
     #[inline]

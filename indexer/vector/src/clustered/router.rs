@@ -112,7 +112,6 @@ impl<'a> ListWalk<'a> {
                 first += index.lists.len() as u32;
             }
         }
-        let (seen, (frontier, ready)) = (vec![0; (first as usize).div_ceil(64)], Default::default());
         let mut walk = Self {
             query,
             indexes,
@@ -120,13 +119,13 @@ impl<'a> ListWalk<'a> {
             sets,
             shared: router.map(|router| GroupWalk::new(query, router)),
             members: of_member,
-            seen,
-            frontier,
-            ready,
+            seen: vec![0; (first as usize).div_ceil(64)],
+            frontier: BinaryHeap::with_capacity(SEED_EXPANSIONS * 2 * DEGREE),
+            ready: BinaryHeap::with_capacity(2 * SLACK_MIN),
             yielded: 0,
             centres_compared: 0,
         };
-        let mut nodes = Vec::new();
+        let mut nodes = Vec::with_capacity(2 * FLAT_LISTS_MAX);
         (0..walk.sets.len()).for_each(|set| walk.seed(set, &mut nodes));
         walk.frontier = nodes.into();
         walk
@@ -138,7 +137,7 @@ impl<'a> ListWalk<'a> {
         let (CentreSet { first, centres, graph, index }, query) = (self.sets[set], self.query);
         let Some(graph) = graph else {
             let eligible = &self.eligible[index as usize];
-            let lists: Vec<u32> = (0..centres.len() as u32).filter(|list| eligible.contains(*list)).collect();
+            let lists = eligible.numbers();
             for (at, list) in lists.iter().enumerate() {
                 prefetch(lists.get(at + CENTRES_AHEAD).map_or(&[], |ahead| centres.row(*ahead)));
                 nodes.push(node(query.centre_key(centres, *list), first + list));

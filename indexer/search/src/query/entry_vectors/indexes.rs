@@ -100,16 +100,19 @@ impl SearchScope<'_> {
                 }
             }
         }
-        let filtered = |(index, opened): (&&FieldIndex, Option<_>)| Some(self.filtered(index.view, opened?));
-        let opened = indexes.iter().zip(opened).filter_map(filtered).collect();
+        let mut filtered = Vec::with_capacity(indexes.len());
+        filtered.extend(
+            indexes.iter().zip(opened).filter_map(|(index, opened)| Some(self.filtered(index, opened?))),
+        );
         timer.finish(0);
-        Ok(opened)
+        Ok(filtered)
     }
 
-    fn filtered(&self, view: usize, opened: Arc<OpenedIndex>) -> FilteredIndex {
+    fn filtered(&self, index: &FieldIndex, opened: Arc<OpenedIndex>) -> FilteredIndex {
+        let FieldIndex { view, namespace_rows, .. } = *index;
         let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
-        let needs_bitmap = self.selection.namespaces[view] != SelectedRows::All
-            || deleted * DELETED_SHARE > self.views[view].manifest().totals.rows;
+        let needs_bitmap =
+            self.selection.namespaces[view] != SelectedRows::All || deleted * DELETED_SHARE > namespace_rows;
         let bitmap = || self.selection.index_bitmap(view, &opened.addresses, opened.record.vectors);
         let labels = self
             .selection

@@ -20,8 +20,8 @@ use siltstone_runtime::peer_handler::{rejected, serve_with};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::{self, ReadCounts, WorkContext, leave_worker};
 use siltstone_vector::Metric;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -225,11 +225,8 @@ fn search_part(
     pool: &GpuPool,
 ) -> Result<PartResponse, ReadError> {
     let scope = SearchScope { views, context: &views[0].context, resolved, selection, limit };
-    let index_of = |(view, (_, record)): (usize, &NamespaceIndex)| FieldIndex {
-        view,
-        record: Arc::clone(record),
-        opened: OnceLock::new(),
-    };
+    let index_of =
+        |(view, (namespace, record)): (usize, &NamespaceIndex)| FieldIndex::new(view, namespace, record);
     let indexes: Vec<_> = indexes.iter().enumerate().map(index_of).collect();
     let mut progress = scope.begin();
     local::search(&scope, &Vec::from_iter(&indexes), pool, &mut progress)?;

@@ -17,6 +17,7 @@ use siltstone_format::manifest::{DeletedRows, VectorIndexRecord};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::leave_worker;
+use std::sync::Arc;
 
 /// The number of chunks whose timestamps are read concurrently. More than this is not a short query.
 const CONCURRENT_CHUNKS: usize = 64;
@@ -35,7 +36,7 @@ pub(super) struct Selection {
     /// Ordered by chunk.
     bitmaps: Vec<ChunkBitmap>,
     /// For each namespace of the view. The bitmaps already lack these rows.
-    deleted: Vec<DeletedRows>,
+    deleted: Arc<[DeletedRows]>,
     /// For each namespace of the view, a condition on the deployment that the bitmaps do not include. A
     /// selection that has one is not sent to peers.
     #[serde(skip)]
@@ -111,7 +112,7 @@ impl Selection {
             SelectedRows::Some
         };
         let namespaces: Vec<_> = views.iter().zip(&mut deployments).map(rows_of).collect();
-        let deleted = views.iter().map(|view| view.manifest().deleted.clone()).collect();
+        let deleted = NamespaceView::deleted_rows(views);
         let mut bitmaps = time_bitmaps(&timed)?;
         if !filtered.is_empty() {
             let plan = Plan { filter: filter.clone(), collector: Bitmaps };
@@ -210,15 +211,16 @@ impl Selection {
     /// order.
     pub(super) fn part<'r>(&self, indexes: impl Iterator<Item = (usize, &'r VectorIndexRecord)>) -> Self {
         let mut part = Self::default();
+        let mut deleted = Vec::new();
         for (view, index) in indexes {
             part.namespaces.push(self.namespaces[view]);
-            part.deleted.push(self.deleted[view].within(index.chunks.iter()));
+            deleted.push(self.deleted[view].within(index.chunks.iter()));
             if self.namespaces[view] == SelectedRows::Some {
                 part.bitmaps.extend(index.chunks.iter().filter_map(|chunk| self.bitmap(chunk)).cloned());
             }
         }
         part.bitmaps.sort_by_cached_key(|bitmap| bitmap.chunk);
-        part
+        Self { deleted: deleted.into(), ..part }
     }
 }
 
