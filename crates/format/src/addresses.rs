@@ -3,7 +3,8 @@
 
 use crate::manifest::CheckedRange;
 use crate::wire::{DecodeError, WireReader, check_range, put_varint};
-use siltstone_core::RowAddress;
+use siltstone_core::bitmap::{BLOCK_WORDS, Block};
+use siltstone_core::{ChunkId, RowAddress};
 use std::ops::Range;
 
 const BLOCK: &str = "a vector index's addresses";
@@ -84,10 +85,39 @@ impl AddressRuns {
         self.starts.iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
     }
 
+    /// Returns one bit for each row, given the selected offsets of each chunk.
+    #[must_use]
+    pub fn bitmap(&self, offsets_of: &dyn Fn(ChunkId) -> Option<Block>) -> Vec<u64> {
+        let mut words = vec![0; (self.rows as usize).div_ceil(64)];
+        for (rows, first) in self.runs() {
+            if let Some(offsets) = offsets_of(first.chunk()) {
+                copy_bits(&offsets.0, first.offset(), &mut words, rows.start as usize, rows.len());
+            }
+        }
+        words
+    }
+
     /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
         size_of_val(self.starts.as_slice())
+    }
+}
+
+/// Copies bits to a range of `target` that is zero.
+fn copy_bits(
+    source: &[u64; BLOCK_WORDS],
+    mut from: usize,
+    target: &mut [u64],
+    mut to: usize,
+    mut count: usize,
+) {
+    while count > 0
+        && let (Some(bits), Some(word)) = (source.get(from / 64), target.get_mut(to / 64))
+    {
+        let step = count.min(64 - from % 64).min(64 - to % 64);
+        *word |= (bits >> (from % 64) & u64::MAX >> (64 - step)) << (to % 64);
+        (from, to, count) = (from + step, to + step, count - step);
     }
 }
 

@@ -7,7 +7,7 @@
 //! of 384 elements of a unit vector is only about 0.2.
 
 use crate::error::VectorError;
-use crate::kernels::{CODE_LANES, Kernels, Lanes};
+use crate::kernels::{CODE_LANES, Kernels, Lanes, prefetch};
 use crate::space::{Metric, VectorSpace};
 
 /// Bounds the rounding error of a key, relative to the product of the lengths.
@@ -135,6 +135,16 @@ impl Codes {
     #[inline]
     pub(crate) fn term(&self, row: u32) -> &QuantizationParams {
         &self.terms[row as usize]
+    }
+
+    /// Prefetches what comparing some rows reads. The first loop overlaps their address translations.
+    #[inline]
+    pub(crate) fn prefetch(&self, rows: impl Iterator<Item = u32> + Clone) {
+        for row in rows.clone() {
+            prefetch(std::slice::from_ref(self.term(row)));
+            prefetch(&self.row(row)[..1]);
+        }
+        rows.for_each(|row| prefetch(&self.row(row)[1..]));
     }
 
     /// Estimates the key of `row` for a query.

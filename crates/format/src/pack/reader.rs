@@ -42,8 +42,12 @@ impl PackReader {
     /// A chunk; `None` when the pack does not hold it.
     #[must_use]
     pub fn chunk(&self, chunk: ChunkId) -> Option<&ChunkEntry> {
-        let place = self.footer.chunks.binary_search_by_key(&chunk, |entry| entry.chunk).ok()?;
-        self.footer.chunks.get(place)
+        let chunks = &self.footer.chunks;
+        // The chunks of a bulk import are consecutive, and each step of a search is a cache miss.
+        let expected = chunks.get(chunk.0.wrapping_sub(chunks.first()?.chunk.0) as usize);
+        expected
+            .filter(|entry| entry.chunk == chunk)
+            .or_else(|| chunks.get(chunks.binary_search_by_key(&chunk, |entry| entry.chunk).ok()?))
     }
 
     /// The location of the shared patterns in the object, immediately before the footer. It is empty since

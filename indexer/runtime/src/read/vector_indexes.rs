@@ -7,15 +7,17 @@ use super::damage::DamagedIndexes;
 use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::vector_graphs::GraphCache;
 use super::vector_routers::RouterCache;
-use super::vector_sections::SectionBudget;
+use super::vector_sections::{SectionBudget, SectionLink};
 use super::{MemoryUsage, PackCache, PartReader, ReadError, ReadSize};
 use crate::keys;
 use crate::usage;
 use bytes::Bytes;
 use futures::TryStreamExt;
+use parking_lot::RwLock;
+use siltstone_core::bitmap::Block;
 use siltstone_core::{NamespaceId, VectorIndexId};
 use siltstone_format::addresses::{AddressRuns, decode_addresses};
-use siltstone_format::manifest::{Manifest, NamespaceManifest, VectorIndexRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_store::ObjectKey;
 use siltstone_vector::clustered::{ClusteredIndex, SharedRouter};
 use siltstone_vector::{ByteRange, CodeSet, IndexPrefix, Metric, VectorError, VectorSpace};
@@ -27,9 +29,27 @@ pub struct OpenedIndex {
     pub index: ClusteredIndex,
     pub addresses: AddressRuns,
     pub key: ObjectKey,
+    /// By [`Section`](siltstone_vector::clustered::Section).
+    pub(super) sections: [SectionLink; 2],
+    /// The last result of [`visible_rows`](Self::visible_rows), and the version of its deleted rows.
+    visible: RwLock<Option<(u64, Arc<[u64]>)>>,
 }
 
 impl OpenedIndex {
+    /// Returns one bit for each row that is not deleted. Testing it takes one cache miss, and testing an address
+    /// takes many.
+    pub fn visible_rows(&self, deleted: &DeletedRows) -> Arc<[u64]> {
+        if let Some((version, words)) = &*self.visible.read()
+            && *version == deleted.version()
+        {
+            return Arc::clone(words);
+        }
+        let words =
+            Arc::from(self.addresses.bitmap(&|chunk| Some(deleted.subtract_from(chunk, &Block::FULL))));
+        *self.visible.write() = Some((deleted.version(), Arc::clone(&words)));
+        words
+    }
+
     /// Wraps an error in the index's data.
     #[must_use]
     pub fn error(&self, source: VectorError) -> ReadError {
@@ -224,8 +244,15 @@ impl VectorIndexCache {
             && index.space().dimension() == usize::from(record.dimension)
             && index.rows() as usize == count
             && index.rows() == record.vectors;
-        let bytes = index.memory_bytes() + addresses.memory_bytes();
-        let opened = OpenedIndex { record: record.clone(), index, addresses, key };
+        let bytes = index.memory_bytes() + addresses.memory_bytes() + count.div_ceil(8);
+        let opened = OpenedIndex {
+            record: record.clone(),
+            index,
+            addresses,
+            key,
+            sections: Default::default(),
+            visible: RwLock::default(),
+        };
         if matches_record { Ok((opened, bytes)) } else { Err(opened.mismatch()) }
     }
 }

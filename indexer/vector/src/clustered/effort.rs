@@ -12,6 +12,9 @@ pub const RECALL_DEFAULT: f32 = 0.98;
 /// the scanned rows and their matches.
 const ROWS_MIN: f64 = 4_096.0;
 
+/// Finding and opening a list costs as much as scanning this many rows.
+const LIST_COST_ROWS: f64 = 24.0;
+
 /// Up to this many rows are all scanned, with bounds so wide that the result is in practice exact.
 const THOROUGH_ROWS_MAX: u64 = 10_000;
 
@@ -46,9 +49,9 @@ impl Effort {
     pub(super) fn new(size: SearchSize, limit: usize, recall: f32, is_routable: bool) -> Self {
         let (lists, is_thorough) = (size.lists as f64, size.rows <= THOROUGH_ROWS_MAX);
         let strictness = f64::from((1.0 - RECALL_DEFAULT) / (1.0 - recall).max(1e-4));
-        // A filter moves the nearest matches away, like a larger limit does.
-        let depth =
-            (limit.max(10) as f64 / 10.0 * size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.4);
+        // A filter moves the nearest matches away, like a larger limit does, but their distance already adds lists.
+        let depth = (limit.max(10) as f64 / 10.0).powf(0.4)
+            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.25);
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
         let plain = 1.0 + 0.5 * size.plain_lists as f64 / lists.max(1.0);
@@ -58,7 +61,8 @@ impl Effort {
             lists_min: if is_thorough || !is_routable {
                 lists
             } else {
-                lists * ROWS_MIN / (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt()
+                ROWS_MIN
+                    / (LIST_COST_ROWS + (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists)
             },
             base: factor * 0.21 * lists.powf(0.4),
             per_distance: factor * 1.33 * lists.powf(0.76),

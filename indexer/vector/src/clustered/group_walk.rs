@@ -6,7 +6,7 @@ use super::rotation::round_within;
 use super::router::{Node, key_of, node};
 use super::shared_router::SharedRouter;
 use crate::graph::NONE;
-use crate::kernels::{BLOCK_ROWS, ScanTerms, prefetch};
+use crate::kernels::{BLOCK_ROWS, ScanTerms, prefetch, prefetch_pages};
 use std::collections::BinaryHeap;
 
 /// This many groups are scanned before the first list is yielded, and N further centres before each later
@@ -70,8 +70,7 @@ impl<'a> GroupWalk<'a> {
         self.buckets[self.lowest] = previous;
         // More centres are scanned than yielded, so the buckets are empty only at the end.
         self.centres_due += CENTRES_PER_LIST;
-        let (member, list) = self.router.list_of(centre);
-        Some((member, list, key))
+        Some((centre as usize >> 16, centre & 0xffff, key))
     }
 
     fn scan(&mut self, group: Node) {
@@ -79,6 +78,7 @@ impl<'a> GroupWalk<'a> {
         let (count, bytes) = &router.coded[group.0 as u32 as usize];
         let size = block_bytes(query.padded());
         let following = self.groups.peek().map_or(&[][..], |next| &router.coded[next.0 as u32 as usize].1);
+        prefetch_pages(following);
         let mut ahead = bytes.chunks_exact(size).chain(following.chunks_exact(size)).skip(BLOCKS_AHEAD);
         let terms = ScanTerms {
             base: -key_of(group),

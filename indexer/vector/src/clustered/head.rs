@@ -155,6 +155,7 @@ impl ClusteredIndex {
     pub(super) fn prefetch_list(&self, list: u32) {
         prefetch(std::slice::from_ref(&self.lists[list as usize]));
         prefetch(std::slice::from_ref(self.centres.term(list)));
+        prefetch(&self.centres.row(list)[..1]);
     }
 
     /// Whether its outliers have their own lists. Indexes of version 2 may predate those.

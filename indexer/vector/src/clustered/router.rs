@@ -34,7 +34,7 @@ const SLACK_MIN: usize = 12;
 const SLACK_SHARE: usize = 32;
 
 /// The number of centres that are prefetched ahead of their comparison.
-const CENTRES_AHEAD: usize = 8;
+const CENTRES_AHEAD: usize = 32;
 
 /// Builds the graph over some centres, or returns `None` if there are few.
 pub(super) fn graph_over(centres: &Codes, threads: Threads) -> Option<Graph> {
@@ -67,8 +67,7 @@ pub(super) const fn key_of(node: Node) -> f32 {
 /// A walk over the lists of a search.
 pub(super) struct ListWalk<'a> {
     query: &'a PreparedQuery,
-    indexes: &'a [SearchedIndex<'a>],
-    eligible: &'a [EligibleLists],
+    eligible: &'a [EligibleLists<'a>],
     sets: Vec<CentreSet<'a>>,
     shared: Option<GroupWalk<'a>>,
     /// The index in this search of each member of the shared router.
@@ -85,7 +84,7 @@ impl<'a> ListWalk<'a> {
     pub(super) fn new(
         query: &'a PreparedQuery,
         indexes: &'a [SearchedIndex<'a>],
-        eligible: &'a [EligibleLists],
+        eligible: &'a [EligibleLists<'a>],
         router: Option<&'a SharedRouter>,
     ) -> Self {
         let member_of =
@@ -114,7 +113,6 @@ impl<'a> ListWalk<'a> {
         }
         let mut walk = Self {
             query,
-            indexes,
             eligible,
             sets,
             shared: router.map(|router| GroupWalk::new(query, router)),
@@ -138,9 +136,9 @@ impl<'a> ListWalk<'a> {
         let Some(graph) = graph else {
             let eligible = &self.eligible[index as usize];
             let lists = eligible.numbers();
-            for (at, list) in lists.iter().enumerate() {
-                prefetch(lists.get(at + CENTRES_AHEAD).map_or(&[], |ahead| centres.row(*ahead)));
-                nodes.push(node(query.centre_key(centres, *list), first + list));
+            for lists in lists.chunks(CENTRES_AHEAD) {
+                centres.prefetch(lists.iter().copied());
+                nodes.extend(lists.iter().map(|list| node(query.centre_key(centres, *list), first + list)));
             }
             self.centres_compared += lists.len() as u64;
             return;
@@ -174,10 +172,7 @@ impl<'a> ListWalk<'a> {
                 fresh[count] = *link;
                 count += usize::from(self.is_new(first + link));
             }
-            for link in &fresh[..count] {
-                prefetch(centres.row(*link));
-                prefetch(std::slice::from_ref(centres.term(*link)));
-            }
+            centres.prefetch(fresh[..count].iter().copied());
             for link in &fresh[..count] {
                 self.frontier.push(node(self.query.centre_key(centres, *link), first + link));
             }
@@ -212,11 +207,12 @@ impl<'a> ListWalk<'a> {
 
     /// Returns the next list: its index, its number, and half the squared distance to its centre.
     pub(super) fn next(&mut self) -> Option<(u32, u32, f32)> {
-        while self.ready.len() < SLACK_MIN + self.yielded / SLACK_SHARE
+        // The shared router has its own slack.
+        let slack = if self.sets.is_empty() { 1 } else { SLACK_MIN + self.yielded / SLACK_SHARE };
+        while self.ready.len() < slack
             && let Some((index, list, key)) = self.take_nearest()
         {
             if let Some(index) = index.filter(|index| self.eligible[*index as usize].contains(list)) {
-                self.indexes[index as usize].index.prefetch_list(list);
                 self.ready.push((node(key, list), index));
             }
         }

@@ -2,21 +2,21 @@
 
 use super::candidates::{BoundedRow, CandidatePool, ClusteredCandidate};
 use super::effort::{Effort, SearchSize};
-use super::eligible::{EligibleLists, SearchedIndex};
-use super::encode::{block_bytes, refinement_bytes};
+use super::eligible::{EligibleLists, MatchingBlock, SearchedIndex};
+use super::encode::refinement_bytes;
 use super::head::PAGE_ROWS;
 use super::query::PreparedQuery;
 use super::router::ListWalk;
 use super::sections::{Section, SectionReader, SectionSource, Unit};
 use super::shared_router::SharedRouter;
 use crate::error::VectorError;
-use crate::kernels::{BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch};
+use crate::kernels::{self, BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch, prefetch_pages};
 use crate::space::Metric;
 use std::collections::VecDeque;
 
 /// The number of lists and refinements whose bytes are prefetched ahead of their use.
-const LISTS_AHEAD: usize = 2;
-const ROWS_AHEAD: usize = 8;
+const LISTS_AHEAD: usize = 8;
+const ROWS_AHEAD: usize = 32;
 
 /// Upper bounds are this many standard errors wider, and other bounds narrower, because a row that the scan
 /// drops is lost.
@@ -84,7 +84,7 @@ pub struct ClusteredSearch<'a> {
     indexes: &'a [SearchedIndex<'a>],
     router: Option<&'a SharedRouter>,
     query: PreparedQuery,
-    eligible: Vec<EligibleLists>,
+    eligible: Vec<EligibleLists<'a>>,
     size: SearchSize,
     effort: Effort,
     limit: usize,
@@ -115,8 +115,16 @@ impl<'a> ClusteredSearch<'a> {
                 reason: "the indexes differ in dimension, or the distance threshold is NaN",
             });
         }
-        let (eligible, mut size) =
-            (indexes.iter().map(EligibleLists::of).collect::<Vec<_>>(), SearchSize::default());
+        let mut eligible = Vec::with_capacity(indexes.len());
+        kernels::active().vectorized(
+            #[inline(always)]
+            || {
+                for searched in indexes {
+                    eligible.push(EligibleLists::of(searched));
+                }
+            },
+        );
+        let mut size = SearchSize::default();
         for (lists, searched) in eligible.iter().zip(indexes) {
             size.indexes += usize::from(lists.count > 0);
             size.lists += lists.count;
@@ -199,13 +207,10 @@ impl<'a> ClusteredSearch<'a> {
             };
         let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
         while scanned < wanted {
-            while queue.len() <= LISTS_AHEAD
-                && let Some((index, list, _)) = walk.next()
-            {
-                let unit = reader.unit(source, index, list);
-                self.prefetch_blocks(index, reader.bytes(index_of(index), &unit).unwrap_or_default());
-                prefetch(index_of(index).centres.row(list));
-                queue.push_back(unit);
+            if let first @ ..=2 = queue.len() {
+                let lists = std::iter::from_fn(|| walk.next()).take(LISTS_AHEAD);
+                queue.extend(lists.map(|(index, list, _)| reader.unit(source, index, list)));
+                self.prefetch_lists(&reader, &queue.make_contiguous()[first..]);
             }
             if queue.front().is_some_and(|unit| reader.bytes(index_of(unit.index), unit).is_none()) {
                 // Until a list was scanned, the need is unknown. Later a remote source reads twice the need,
@@ -230,9 +235,19 @@ impl<'a> ClusteredSearch<'a> {
                 reader.fetch(source, index_of, queue.iter_mut())?;
             }
             let Some(unit) = queue.pop_front() else { break };
-            let bytes = reader.bytes(index_of(unit.index), &unit).unwrap_or_default();
+            let blocks_of = |unit| {
+                let &Unit { index, number, .. } = unit;
+                self.eligible[index as usize]
+                    .blocks(number, reader.bytes(index_of(index), unit).unwrap_or_default())
+            };
+            // A scan waits for memory, so each block requests one of the next list.
+            let mut following = queue.front().map(blocks_of);
+            let mut request = || following.as_mut()?.next().map(|block| prefetch(block.bytes));
+            let blocks = blocks_of(&unit).inspect(|_| _ = request());
             let is_deleted = |row| source.is_deleted(unit.index as usize, row);
-            match self.scan_list(&unit, bytes, &is_deleted, &mut pool, work) {
+            let outcome = self.scan_list(&unit, blocks, &is_deleted, &mut pool, work);
+            while request().is_some() {}
+            match outcome {
                 ListOutcome::Excluded => {}
                 ListOutcome::Scanned => scanned += 1,
                 ListOutcome::Improved => {
@@ -249,32 +264,35 @@ impl<'a> ClusteredSearch<'a> {
         Ok(pool.finish(usize::MAX))
     }
 
-    /// Prefetches what [`scan_list`](Self::scan_list) reads first. A bitmap skips most blocks after reading
-    /// their row numbers.
-    fn prefetch_blocks(&self, index: u32, list: &[u8]) {
-        let SearchedIndex { index, filter, .. } = self.indexes[index as usize];
-        let blocks = list.chunks_exact(block_bytes(index.padded()));
-        match filter {
-            Some(_) => blocks.for_each(|block| prefetch(&block[block.len() - 4 * BLOCK_ROWS..])),
-            None => blocks.take(2).for_each(prefetch),
+    /// Prefetches what is needed to select the blocks of up to [`LISTS_AHEAD`] lists. Each loop depends on the
+    /// previous one, and is short so that its cache misses overlap.
+    fn prefetch_lists(&self, reader: &SectionReader, units: &[Unit]) {
+        let index_of = |unit: &Unit| self.indexes[unit.index as usize].index;
+        units.iter().for_each(|unit| index_of(unit).prefetch_list(unit.number));
+        let lists: [&[u8]; LISTS_AHEAD] = std::array::from_fn(|at| {
+            units.get(at).and_then(|unit| reader.bytes(index_of(unit), unit)).unwrap_or_default()
+        });
+        lists.into_iter().for_each(prefetch_pages);
+        for (unit, bytes) in units.iter().zip(lists) {
+            self.eligible[unit.index as usize].prefetch_filter(unit.number, bytes);
+            prefetch(index_of(unit).centres.row(unit.number));
         }
     }
 
     /// Offers the matching rows of a list.
-    fn scan_list(
+    fn scan_list<'b>(
         &self,
         unit: &Unit,
-        bytes: &[u8],
+        blocks: impl Iterator<Item = MatchingBlock<'b>>,
         is_deleted: &dyn Fn(u32) -> bool,
         pool: &mut CandidatePool,
         work: &mut ClusteredWork,
     ) -> ListOutcome {
-        let searched @ SearchedIndex { index, filter, .. } = self.indexes[unit.index as usize];
+        let index = self.indexes[unit.index as usize].index;
         let query = &self.query;
-        let (list, centre) =
-            (index.lists[unit.number as usize], query.centre_terms(&index.centres, unit.number));
-        let (error, norms, size) =
-            (query.sign_error(centre), [index.norms.min, index.norms.max], block_bytes(index.padded()));
+        let centre = query.centre_terms(&index.centres, unit.number);
+        let error = query.sign_error(centre);
+        let norms = [index.norms.min, index.norms.max];
         let (above, below) =
             (error * (self.effort.deviations + SKEW), error * (self.effort.deviations - SKEW));
         let mut terms = ScanTerms {
@@ -286,32 +304,9 @@ impl<'a> ClusteredSearch<'a> {
         let mut bounds = [0.0; BLOCK_ROWS];
         let mut outcome = ListOutcome::Excluded;
         let (rows_before, mut has_deleted) = (work.rows_scanned, false);
-        for (number, block) in bytes.chunks_exact(size).enumerate() {
-            let tail = block[size - BLOCK_TAIL_BYTES..].as_chunks::<4>().0;
+        for MatchingBlock { bytes: block, slot, rows: count, mut mask } in blocks {
+            let tail = block[block.len() - BLOCK_TAIL_BYTES..].as_chunks::<4>().0;
             let (factors, rows) = (&tail[BLOCK_ROWS..2 * BLOCK_ROWS], &tail[2 * BLOCK_ROWS..]);
-            let count = (list.rows as usize - number * BLOCK_ROWS).min(BLOCK_ROWS);
-            let mut mask = u16::MAX >> (BLOCK_ROWS - count);
-            if let Some(words) = filter {
-                // The rows of a list ascend.
-                let span = &self.eligible[unit.index as usize].span;
-                if u32::from_le_bytes(rows[0]) >= span.end {
-                    break;
-                }
-                if u32::from_le_bytes(rows[count - 1]) < span.start {
-                    continue;
-                }
-                let bit =
-                    |row: u32| words.get(row as usize / 64).map_or(0, |word| (word >> (row % 64)) as u16 & 1);
-                mask &= rows
-                    .iter()
-                    .enumerate()
-                    .fold(0, |mask, (at, row)| mask | bit(u32::from_le_bytes(*row)) << at);
-                if mask == 0 {
-                    continue;
-                }
-            }
-            let ahead = || bytes.get((number + 2) * size..(number + 3) * size).unwrap_or_default();
-            prefetch(if filter.is_some() { block } else { ahead() });
             work.rows_scanned += count as u64;
             terms.threshold = query.cosine_for(pool.threshold, norms) - 1e-5;
             mask &= query.kernels.scan_block(block, &query.tables, &terms, &mut bounds);
@@ -320,12 +315,12 @@ impl<'a> ClusteredSearch<'a> {
                 mask &= mask - 1;
                 let (row, width) =
                     (u32::from_le_bytes(rows[at]), f32::from_le_bytes(factors[at]) * (above + below));
-                if row >= index.rows() || !searched.has_label(row) {
+                if row >= index.rows() {
                     continue;
                 }
                 let [low, high] =
                     query.scores([bounds[at] - width - 1e-5, bounds[at] + 1e-5], || index.norms.of(row));
-                let slot = list.first_slot + (number * BLOCK_ROWS + at) as u32;
+                let slot = slot + at as u32;
                 if high < pool.threshold {
                     continue;
                 }
@@ -375,13 +370,17 @@ impl<'a> ClusteredSearch<'a> {
                 let page = reader.bytes(index_of(units.get(at)?.index), &units[at])?;
                 page.get(rows[at].slot as usize % PAGE_ROWS * size..)?.get(..size)
             };
-            (0..ROWS_AHEAD).for_each(|at| prefetch(bytes_of(at).unwrap_or_default()));
+            let codes: Vec<_> = (0..rows.len()).map(|at| bytes_of(at).unwrap_or_default()).collect();
             for (at, row) in rows.iter().enumerate() {
                 if row.high < pool.threshold {
                     break;
                 }
-                prefetch(bytes_of(at + ROWS_AHEAD).unwrap_or_default());
-                let (cosine, error) = self.query.refine(bytes_of(at).unwrap_or_default(), row.centre);
+                if at % ROWS_AHEAD == 0 {
+                    let next = || codes[at..].iter().copied().take(ROWS_AHEAD);
+                    next().for_each(prefetch_pages);
+                    next().for_each(prefetch);
+                }
+                let (cosine, error) = self.query.refine(codes[at], row.centre);
                 let margin = error * (self.effort.deviations - SKEW);
                 let [low, high] = self
                     .query

@@ -21,6 +21,9 @@ const GROUP_DIVISOR: usize = 3;
 /// Centres join the earlier groups until those added since the clustering are 1/N of all.
 const ADDED_SHARE: usize = 4;
 
+/// A centre's number has its member in the upper 16 bits, and its list in the lower.
+const MEMBERS_MAX: usize = 1 << 16;
+
 /// The grouping of a router's lists, from which the next one is built. It has no vector data, so it may
 /// outlive a purge.
 #[derive(Clone, Default)]
@@ -40,8 +43,7 @@ pub struct SharedRouter {
     pub(super) groups: Codes,
     /// The number of centres in each group, and their blocks. A code estimates the negated key of its centre.
     pub(super) coded: Vec<(usize, Vec<u8>)>,
-    /// The number of each member's first list, and the total.
-    firsts: Vec<u32>,
+    list_count: usize,
     pub(super) members: FxHashMap<u64, usize>,
 }
 
@@ -60,6 +62,7 @@ impl SharedRouter {
         earlier: &RouterGroups,
         threads: Threads,
     ) -> Option<(Self, RouterGroups)> {
+        let indexes = &indexes[..indexes.len().min(MEMBERS_MAX)];
         let padded = indexes.first()?.1.padded();
         let lists_of = |(member, (_, index)): (u32, &(u64, &ClusteredIndex))| {
             (0..index.lists.len() as u32).map(move |list| (member, list))
@@ -85,20 +88,16 @@ impl SharedRouter {
             added if added * ADDED_SHARE <= all.len() => (rows.extend(kept, &new, threads), added),
             _ => (rows.cluster((all.len().isqrt() / GROUP_DIVISOR).max(16), threads), 0),
         };
-        let coded =
-            threads.map(clusters.iter(), |group, (): &mut ()| (group.rows.len(), encode_group(rows, group)));
+        let coded = threads
+            .map(clusters.iter(), |group, (): &mut ()| (group.rows.len(), encode_group(rows, &all, group)));
         drop(bytes);
 
         let means =
             clusters.iter().flat_map(|cluster| &cluster.centre).map(|element| element.cast_unsigned());
-        let ends = indexes.iter().scan(0, |end, (_, index)| {
-            *end += index.lists.len() as u32;
-            Some(*end)
-        });
         let router = Self {
             groups: centre_codes(&means.collect::<Vec<_>>(), padded),
             coded,
-            firsts: std::iter::once(0).chain(ends).collect(),
+            list_count: all.len(),
             members: indexes.iter().enumerate().map(|(member, (id, _))| (*id, member)).collect(),
         };
         let mut of_member: Vec<_> = indexes.iter().map(|(_, index)| vec![0; index.lists.len()]).collect();
@@ -123,19 +122,12 @@ impl SharedRouter {
 
     /// Returns the number of its lists.
     #[must_use]
-    pub fn list_count(&self) -> usize {
-        self.firsts[self.firsts.len() - 1] as usize
-    }
-
-    /// Returns the member and the list of a centre.
-    #[inline]
-    pub(super) fn list_of(&self, centre: u32) -> (usize, u32) {
-        let member = self.firsts.partition_point(|first| *first <= centre) - 1;
-        (member, centre - self.firsts[member])
+    pub const fn list_count(&self) -> usize {
+        self.list_count
     }
 }
 
-fn encode_group(centres: ByteRows<'_>, group: &Cluster) -> Vec<u8> {
+fn encode_group(centres: ByteRows<'_>, lists: &[(u32, u32)], group: &Cluster) -> Vec<u8> {
     let unit = 1.0 / byte_scale(centres.dimension);
     let mean: Vec<f32> = group.centre.iter().map(|element| f32::from(*element) * unit).collect();
     let mut residual = vec![0.0; mean.len()];
@@ -149,7 +141,15 @@ fn encode_group(centres: ByteRows<'_>, group: &Cluster) -> Vec<u8> {
                 }
                 // |q − c|² / 2 = |q − g|² / 2 + |r|² / 2 − ⟨q − g, r⟩, for the group's mean g.
                 let squared = sum_of(&residual, &residual, |a, b| a * b);
-                encode_signs(&residual, &mean, [squared, -0.5 * squared], *row, at, &mut blocks);
+                let (member, list) = lists[*row as usize];
+                encode_signs(
+                    &residual,
+                    &mean,
+                    [squared, -0.5 * squared],
+                    member << 16 | list,
+                    at,
+                    &mut blocks,
+                );
             }
         },
     );

@@ -20,10 +20,8 @@ where
     loop {
         let from = best;
         let links = layer.links(from);
-        for (index, slot) in links.iter().enumerate() {
-            if let Some(next) = links.get(index + 1) {
-                prefetch(codes.row(layer.row(*next)));
-            }
+        codes.prefetch(links.iter().map(|slot| layer.row(*slot)));
+        for slot in links {
             let key = key(layer.row(*slot));
             if key < best_key {
                 (best, best_key) = (*slot, key);

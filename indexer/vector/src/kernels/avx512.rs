@@ -2,7 +2,8 @@
 
 use super::avx2::{interleave_sums, panel_dots};
 use super::blocks::{
-    BLOCK_ROWS, GROUP_BYTES, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms, SignTable, scan_with,
+    BLOCK_ROWS, GROUP_BYTES, GROUPS_PER_SUM, PANEL_CENTRES, PANEL_ROWS, PanelDots, PanelStep, ScanTerms,
+    SignTable,
 };
 use super::{KernelLevel, Kernels, Lanes};
 use std::arch::x86_64::*;
@@ -44,15 +45,14 @@ fn load_codes(codes: &Lanes) -> __m512i {
 #[target_feature(enable = "avx512f,avx512bw,avx512vnni")]
 fn dot_codes_vnni(a: &[Lanes], b: &[Lanes]) -> i32 {
     let shift = _mm512_set1_epi8(-128);
-    let mut sums = [_mm512_setzero_si512(); 2];
-    let mut shifts = [_mm512_setzero_si512(); 2];
-    for (index, (a, b)) in a.iter().zip(b).enumerate() {
+    let mut sum = _mm512_setzero_si512();
+    let mut shifts = _mm512_setzero_si512();
+    for (a, b) in a.iter().zip(b) {
         let (a, b) = (load_codes(a), load_codes(b));
-        sums[index % 2] = _mm512_dpbusd_epi32(sums[index % 2], _mm512_xor_si512(a, shift), b);
-        shifts[index % 2] = _mm512_dpbusd_epi32(shifts[index % 2], shift, b);
+        sum = _mm512_dpbusd_epi32(sum, _mm512_xor_si512(a, shift), b);
+        shifts = _mm512_dpbusd_epi32(shifts, shift, b);
     }
-    let shifted = _mm512_add_epi32(sums[0], sums[1]);
-    _mm512_reduce_add_epi32(_mm512_sub_epi32(shifted, _mm512_add_epi32(shifts[0], shifts[1])))
+    _mm512_reduce_add_epi32(_mm512_sub_epi32(sum, shifts))
 }
 
 /// Runs inlined code with these instructions enabled.
@@ -87,9 +87,26 @@ fn sign_sums(groups: &[[u8; GROUP_BYTES]], tables: &[SignTable]) -> [u16; BLOCK_
     interleave_sums(fold(pairs), fold(odd))
 }
 
+/// Like `scan_with`, whose arithmetic the compiler would split into narrow registers.
 #[target_feature(enable = "avx512f,avx512bw")]
 fn scan_block(block: &[u8], tables: &[SignTable], terms: &ScanTerms, bounds: &mut [f32; BLOCK_ROWS]) -> u16 {
-    scan_with(block, tables, terms, bounds, |groups, tables| sign_sums(groups, tables))
+    let Some((groups, [addends, factors, ..])) = block.as_chunks().0.split_at_checked(tables.len()) else {
+        return 0;
+    };
+    let mut sums = _mm512_setzero_si512();
+    for (groups, tables) in groups.chunks(GROUPS_PER_SUM).zip(tables.chunks(GROUPS_PER_SUM)) {
+        let part = sign_sums(groups, tables);
+        // SAFETY: the array has 32 bytes; the load needs no alignment.
+        let part = unsafe { _mm256_loadu_si256(part.as_ptr().cast()) };
+        sums = _mm512_add_epi32(sums, _mm512_cvtepu16_epi32(part));
+    }
+    let floats = |bytes| _mm512_castsi512_ps(load_bytes(bytes));
+    let scaled = _mm512_mul_ps(_mm512_cvtepi32_ps(sums), _mm512_set1_ps(terms.scale));
+    let products = _mm512_mul_ps(floats(factors), _mm512_add_ps(scaled, _mm512_set1_ps(terms.offset)));
+    let all = _mm512_add_ps(_mm512_set1_ps(terms.base), _mm512_add_ps(floats(addends), products));
+    // SAFETY: sixteen bounds are 64 bytes; the store needs no alignment.
+    unsafe { _mm512_storeu_ps(bounds.as_mut_ptr(), all) };
+    _mm512_cmp_ps_mask::<_CMP_GE_OQ>(all, _mm512_set1_ps(terms.threshold))
 }
 
 #[target_feature(enable = "avx512f,avx512bw,avx512vnni")]

@@ -228,6 +228,28 @@ impl Kernels {
     }
 }
 
+/// Returns one bit for each of up to 64 items that passes a test, in a form that the compiler vectorizes.
+#[inline(always)]
+pub fn bits_of<T: Copy>(items: &[T], test: impl Fn(T) -> bool) -> u64 {
+    let mut flags = [0_u8; 64];
+    for (flag, item) in flags.iter_mut().zip(items) {
+        *flag = u8::from(test(*item));
+    }
+    // The product gathers the lowest bit of each byte in the highest byte.
+    let byte_of = |flags: &[u8; 8]| u64::from_le_bytes(*flags).wrapping_mul(0x0102_0408_1020_4080) >> 56;
+    flags.as_chunks().0.iter().rfold(0, |bits, flags| bits << 8 | byte_of(flags))
+}
+
+/// Prefetches one cache line of each page. A prefetch stalls until its address is translated, so a loop over
+/// this lets many translations overlap before [`prefetch`] needs them.
+#[inline]
+pub(crate) fn prefetch_pages<T>(items: &[T]) {
+    const PAGE_BYTES: usize = 4_096;
+    for item in items.iter().step_by(PAGE_BYTES / size_of::<T>()).chain(items.last()) {
+        prefetch(std::slice::from_ref(item));
+    }
+}
+
 /// Prefetches items into the CPU cache. Does not affect results.
 #[inline]
 pub(crate) fn prefetch<T>(items: &[T]) {

@@ -12,6 +12,8 @@ use siltstone_vector::clustered::{
     ClusteredRequest, ClusteredSearch, SearchEstimate, SearchedIndex, Section, SectionSource,
 };
 use siltstone_vector::{ByteRange, VectorError};
+use std::cell::OnceCell;
+use std::sync::Arc;
 
 /// The number of ranges that are read concurrently.
 const CONCURRENT_READS: usize = 512;
@@ -37,7 +39,9 @@ pub(super) fn search(
         let timer = StageTimer::start("vector lists");
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
             let run = || {
-                search.run(&mut IndexSections { context: scope.context, selection: scope.selection, indexes })
+                let SearchScope { context, selection, .. } = *scope;
+                let visible = vec![OnceCell::new(); indexes.len()];
+                search.run(&mut IndexSections { context, selection, indexes, visible })
             };
             if search.estimate_at(FAR_DISTANCE).cpu_ns <= SHORT_NS_MAX { run() } else { leave_worker(run) }
         })??;
@@ -111,6 +115,8 @@ struct IndexSections<'a> {
     context: &'a ViewContext,
     selection: &'a Selection,
     indexes: &'a [FilteredIndex],
+    /// For each index, the rows that are not deleted.
+    visible: Vec<OnceCell<Arc<[u64]>>>,
 }
 
 impl SectionSource for IndexSections<'_> {
@@ -140,8 +146,10 @@ impl SectionSource for IndexSections<'_> {
     fn is_deleted(&self, index: usize, row: u32) -> bool {
         let FilteredIndex { view, opened, filter, .. } = &self.indexes[index];
         let deleted = self.selection.deleted(*view).filter(|_| filter.is_none());
-        deleted
-            .is_some_and(|deleted| opened.addresses.get(row).is_some_and(|address| deleted.contains(address)))
+        deleted.is_some_and(|deleted| {
+            let words = self.visible[index].get_or_init(|| opened.visible_rows(deleted));
+            words.get(row as usize / 64).is_some_and(|word| word >> (row % 64) & 1 == 0)
+        })
     }
 
     fn check(&self) -> Result<(), ReadError> {

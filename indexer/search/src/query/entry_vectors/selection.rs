@@ -10,7 +10,7 @@ use crate::view::NamespaceView;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
-use siltstone_core::bitmap::{BLOCK_WORDS, Block};
+use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::addresses::AddressRuns;
 use siltstone_format::manifest::{DeletedRows, VectorIndexRecord};
@@ -191,20 +191,14 @@ impl Selection {
     }
 
     /// Returns one bit for each row of an index, or `None` if all match.
-    pub(super) fn index_bitmap(&self, view: usize, addresses: &AddressRuns, rows: u32) -> Option<Vec<u64>> {
+    pub(super) fn index_bitmap(&self, view: usize, addresses: &AddressRuns) -> Option<Vec<u64>> {
         let is_intact = |deleted: &DeletedRows| {
             deleted.is_empty() || addresses.runs().all(|(_, first)| deleted.of_chunk(first.chunk()).is_none())
         };
         if self.namespaces[view] == SelectedRows::All && self.deleted.get(view).is_some_and(is_intact) {
             return None;
         }
-        let mut words = vec![0; (rows as usize).div_ceil(64)];
-        for (rows, first) in addresses.runs() {
-            if let Some(offsets) = self.offsets(view, first.chunk()) {
-                copy_bits(&offsets.0, first.offset(), &mut words, rows.start as usize, rows.len());
-            }
-        }
-        Some(words)
+        Some(addresses.bitmap(&|chunk| self.offsets(view, chunk)))
     }
 
     /// Returns the part for some indexes, each with its namespace. They become the namespaces of the part, in
@@ -293,23 +287,6 @@ fn time_bitmaps(namespaces: &[(&NamespaceView, TimeRange)]) -> Result<Vec<ChunkB
     Ok(bitmaps)
 }
 
-/// Copies bits to a range of `target` that is zero.
-fn copy_bits(
-    source: &[u64; BLOCK_WORDS],
-    mut from: usize,
-    target: &mut [u64],
-    mut to: usize,
-    mut count: usize,
-) {
-    while count > 0
-        && let (Some(bits), Some(word)) = (source.get(from / 64), target.get_mut(to / 64))
-    {
-        let step = count.min(64 - from % 64).min(64 - to % 64);
-        *word |= (bits >> (from % 64) & u64::MAX >> (64 - step)) << (to % 64);
-        (from, to, count) = (from + step, to + step, count - step);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -336,7 +313,7 @@ mod tests {
                 [0, 1].map(|chunk| ChunkBitmap { chunk: ChunkId(chunk), words: offsets(chunk).0 }).into();
             let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
             let words =
-                selection.index_bitmap(0, &AddressRuns::new(&addresses), addresses.len() as u32).unwrap();
+                selection.index_bitmap(0, &AddressRuns::new(&addresses)).unwrap();
             for (row, address) in addresses.iter().enumerate() {
                 prop_assert_eq!(words[row / 64] >> (row % 64) & 1 == 1, matches.contains(&address.as_u64()));
             }
