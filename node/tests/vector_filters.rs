@@ -44,7 +44,7 @@ fn entry_of(row: usize, is_replacement: bool) -> Entry {
         namespace: "shop".to_owned(),
         deployment: DEPLOYMENTS[(row + usize::from(is_replacement)) % DEPLOYMENTS.len()].to_owned(),
         body: format!("shard {row} {is_replacement}").into_bytes(),
-        timestamp_ns: Some(MONDAY_NS + row as i64),
+        timestamp_ns: Some(MONDAY_NS + 4 * row as i64),
         vectors: vec![EntryVector { field: "text".into(), values }],
         ..Entry::default()
     }
@@ -56,7 +56,8 @@ fn incoming(row: usize, is_replacement: bool) -> IncomingEntry {
 }
 
 fn request(query: &str, times: &Range<usize>, like: usize) -> QueryRequest {
-    let bound = |row: usize| (*times != (0..ROWS)).then_some(MONDAY_NS + row as i64);
+    // An odd bound is between two rows, where the times in an index suffice.
+    let bound = |row: usize| (*times != (0..ROWS)).then_some(MONDAY_NS + (4 * row - row % 2) as i64);
     QueryRequest {
         start_ns: bound(times.start),
         end_ns: bound(times.end),
@@ -74,7 +75,7 @@ async fn check(indexer: &TestIndexer) {
             entries.iter().map(|entry| cosine_distance(&vector, &entry.vectors[0].values)).collect();
         let mut nearest: Vec<_> = (0..ROWS).collect();
         nearest.sort_by(|left, right| distances[*left].total_cmp(&distances[*right]));
-        for times in [0..ROWS, 0..ROWS + 1, 2_000..2_100, 100..SEALED + 30] {
+        for times in [0..ROWS, 0..ROWS + 1, 2_000..2_100, 2_043..2_051, 100..SEALED + 30] {
             for (query, deployments) in FILTERS {
                 let is_match =
                     |row: &&usize| times.contains(row) && deployments.contains(&&*entries[**row].deployment);
@@ -105,6 +106,9 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
         let indexer = cluster.start_with(WRITER_ROLES, None, Some(directory)).await;
         indexer.write((0..SEALED).map(|row| incoming(row, false))).await;
         indexer.compact().await;
+        // A search caches the deleted rows of each index, which the later replacements outdate.
+        indexer.write([incoming(7, true)]).await;
+        indexer.search(RowsRequest::from(request("*", &(0..ROWS), 0))).await;
         indexer.write((0..SEALED).filter(|row| is_replaced(*row)).map(|row| incoming(row, true))).await;
         indexer.write((SEALED..ROWS).map(|row| incoming(row, false))).await;
         check(&indexer).await;

@@ -81,8 +81,12 @@ impl AddressRuns {
 
     /// The rows of each run and its first address, in ascending order.
     pub fn runs(&self) -> impl Iterator<Item = (Range<u32>, RowAddress)> {
-        let ends = self.starts.iter().skip(1).map(|(first, _)| *first).chain([self.rows]);
-        self.starts.iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
+        self.runs_from(0)
+    }
+
+    fn runs_from(&self, run: usize) -> impl Iterator<Item = (Range<u32>, RowAddress)> {
+        let ends = self.starts[run..].iter().skip(1).map(|(first, _)| *first).chain([self.rows]);
+        self.starts[run..].iter().zip(ends).map(|((first, address), end)| (*first..end, *address))
     }
 
     /// Returns one bit for each row, given the selected offsets of each chunk.
@@ -97,6 +101,23 @@ impl AddressRuns {
         words
     }
 
+    /// The inverse of [`bitmap`](Self::bitmap), for one chunk. Returns `None` if the index has none of its
+    /// rows, or if a word is unknown.
+    #[must_use]
+    pub fn offsets(&self, chunk: ChunkId, word_at: &dyn Fn(usize) -> Option<u64>) -> Option<Block> {
+        let runs = self.runs_from(self.starts.partition_point(|(_, first)| first.chunk() < chunk));
+        let mut offsets = None;
+        for (rows, first) in runs.take_while(|(_, first)| first.chunk() == chunk) {
+            let mut words = [0; BLOCK_WORDS + 1];
+            for (word, at) in words.iter_mut().zip(rows.start / 64..rows.end.div_ceil(64)) {
+                *word = word_at(at as usize)?;
+            }
+            let target = &mut offsets.get_or_insert(Block::EMPTY).0;
+            copy_bits(&words, rows.start as usize % 64, target, first.offset(), rows.len());
+        }
+        offsets
+    }
+
     /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
@@ -105,13 +126,7 @@ impl AddressRuns {
 }
 
 /// Copies bits to a range of `target` that is zero.
-fn copy_bits(
-    source: &[u64; BLOCK_WORDS],
-    mut from: usize,
-    target: &mut [u64],
-    mut to: usize,
-    mut count: usize,
-) {
+fn copy_bits(source: &[u64], mut from: usize, target: &mut [u64], mut to: usize, mut count: usize) {
     while count > 0
         && let (Some(bits), Some(word)) = (source.get(from / 64), target.get_mut(to / 64))
     {

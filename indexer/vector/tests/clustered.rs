@@ -118,17 +118,18 @@ fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
     let labels: Vec<_> = (0..ROWS).map(|row| label_of(row).to_string()).collect();
     let parts = [Stored::open(write_labelled(vectors, &labels, Threads::new(2)).into()).unwrap()];
     let index = &parts[0].index;
-    let selected: Vec<_> =
-        index.labels().unwrap().names().iter().map(|name| name == "2" || name == "5").collect();
     let is_deleted = |row: u32| row.is_multiple_of(9);
     // No bitmap, a dense one and a sparse one.
-    for rows in [ROWS, ROWS / 4 * 3, ROWS / 10] {
+    let bitmaps = [ROWS, ROWS / 4 * 3, ROWS / 10];
+    for (rows, wanted) in bitmaps.into_iter().flat_map(|rows| [(rows, [2, 5]), (rows, [5, 5])]) {
+        let names = index.labels().unwrap().names();
+        let selected: Vec<_> = names.iter().map(|name| wanted.contains(&name.parse().unwrap())).collect();
         let words: Vec<u64> =
             (0..ROWS.div_ceil(64)).map(|word| if word < rows / 64 { u64::MAX } else { 0 }).collect();
         let filter = (rows < ROWS).then_some(words.as_slice());
         let keep = |row: usize| {
             (filter.is_none() || row / 64 < rows / 64)
-                && [2, 5].contains(&label_of(row))
+                && wanted.contains(&label_of(row))
                 && !is_deleted(row as u32)
         };
         let indexes = [SearchedIndex { id: 0, index, filter, labels: Some(&selected) }];
@@ -140,7 +141,7 @@ fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
             LARGE.corpus.recall(&request, keep, &found)
         });
         let recall = recalls.sum::<f64>() / QUERIES as f64;
-        assert!(recall >= RECALL_MIN, "{rows} rows: recall {recall}");
+        assert!(recall >= RECALL_MIN, "{rows} rows, labels {wanted:?}: recall {recall}");
     }
 }
 

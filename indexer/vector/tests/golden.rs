@@ -54,5 +54,7 @@ fn version_3_indexes_are_read_and_written_unchanged() {
     let stored = golden.index.labels().expect("labels");
     assert_eq!(stored.names(), names);
     assert!((0..150).all(|row| stored.is_selected(&[false, true, false], row) == (row % 3 == 1)));
+    let times = golden.index.times().expect("times");
+    assert_eq!(times.word_within(1, &(65_500_000..=68_500_000)), Some(0b11100));
     assert_eq!(golden.bytes, written, "a builder gives the same bytes on every machine");
 }

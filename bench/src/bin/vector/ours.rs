@@ -32,7 +32,7 @@ fn build(vectors: &[HalfVector]) -> anyhow::Result<(Vec<u8>, f64)> {
     );
     for vectors in vectors.chunks(64) {
         builder.extend(&to_floats(vectors))?;
-        builder.extend_labels(vectors.iter().map(|_| ""));
+        builder.extend_tags(vectors.iter().map(|_| ("", 0)));
     }
     Ok((builder.finish(Threads::new(1))?, started.elapsed().as_secs_f64()))
 }

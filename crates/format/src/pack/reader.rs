@@ -69,10 +69,14 @@ impl PackReader {
         get_meta_timestamps(bytes, entry.rows as usize)
     }
 
-    /// Decodes the deployments from a chunk's meta block.
-    pub fn decode_deployments(&self, entry: &ChunkEntry, bytes: &[u8]) -> Result<TagColumn, DecodeError> {
+    /// Decodes the deployments and timestamps from a chunk's meta block.
+    pub fn decode_tags(
+        &self,
+        entry: &ChunkEntry,
+        bytes: &[u8],
+    ) -> Result<(TagColumn, Vec<i64>), DecodeError> {
         check_range("a pack's meta block", bytes, &entry.range(PackColumn::Meta))?;
-        Ok(get_meta(bytes, entry.rows as usize)?.deployment)
+        get_meta(bytes, entry.rows as usize).map(|meta| (meta.deployment, meta.timestamps_ns))
     }
 
     /// Reads the vectors of a chunk from the bytes of [`ChunkEntry::range_of_vectors`].

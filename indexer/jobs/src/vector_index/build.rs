@@ -43,7 +43,7 @@ pub(super) async fn build(
         index.addresses.extend_from_slice(&part.addresses);
         let extend = move || {
             if version >= StorageVersion::V3 {
-                builder.extend_labels(part.deployments());
+                builder.extend_tags(part.tags());
             }
             builder.extend(part.values()).map(|()| builder)
         };

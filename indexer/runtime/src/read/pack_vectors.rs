@@ -29,6 +29,7 @@ pub struct FieldVectors {
     pub addresses: Vec<RowAddress>,
     /// Of all rows of the chunk.
     deployments: TagColumn,
+    timestamps_ns: Vec<i64>,
     columns: Arc<[VectorColumn]>,
     column: Option<usize>,
 }
@@ -40,10 +41,10 @@ impl FieldVectors {
         self.column.map_or(&[], |column| &self.columns[column].values)
     }
 
-    /// The deployment of each vector's row.
-    pub fn deployments(&self) -> impl Iterator<Item = &str> {
+    /// The deployment and timestamp of each vector's row.
+    pub fn tags(&self) -> impl Iterator<Item = (&str, i64)> {
         let rows = self.column.iter().flat_map(|column| &self.columns[*column].rows);
-        rows.map(|row| self.deployments.value(*row as usize))
+        rows.map(|row| (self.deployments.value(*row as usize), self.timestamps_ns[*row as usize]))
     }
 }
 
@@ -204,17 +205,17 @@ impl PackCache {
         Ok((located, size))
     }
 
-    async fn chunk_deployments(
+    async fn chunk_tags(
         &self,
         manifest: &Manifest,
         at: PackedChunk<'_>,
-    ) -> Result<TagColumn, ReadError> {
+    ) -> Result<(TagColumn, Vec<i64>), ReadError> {
         let opened = self.open(manifest, at, ReadSize::Blocks).await?;
         let entry = entry_of(&opened, at.chunk)?;
-        let what = || format!("deployments of chunk {}", at.chunk);
+        let what = || format!("tags of chunk {}", at.chunk);
         let range = entry.range(PackColumn::Meta).range();
         let bytes = self.read(&opened.key, at.pack.range, what, range, ReadSize::Blocks).await?;
-        opened.reader.decode_deployments(entry, &bytes).map_err(self.corrupt(&opened.key, what))
+        opened.reader.decode_tags(entry, &bytes).map_err(self.corrupt(&opened.key, what))
     }
 
     /// Reads the vectors of an index's rows, in order.
@@ -252,6 +253,7 @@ impl PackCache {
                 return Ok(FieldVectors {
                     addresses: Vec::new(),
                     deployments: TagColumn::default(),
+                    timestamps_ns: Vec::new(),
                     columns,
                     column: None,
                 });
@@ -266,8 +268,8 @@ impl PackCache {
                 .map(address)
                 .collect::<Option<_>>()
                 .ok_or(ReadError::NoChunk { chunk })?;
-            let deployments = self.chunk_deployments(manifest, at).await?;
-            Ok(FieldVectors { addresses, deployments, columns, column: Some(column) })
+            let (deployments, timestamps_ns) = self.chunk_tags(manifest, at).await?;
+            Ok(FieldVectors { addresses, deployments, timestamps_ns, columns, column: Some(column) })
         };
         stream::iter(chunks).map(read).buffered(CONCURRENT_CHUNKS)
     }

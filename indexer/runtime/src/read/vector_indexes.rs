@@ -15,12 +15,13 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use parking_lot::RwLock;
 use siltstone_core::bitmap::Block;
-use siltstone_core::{NamespaceId, VectorIndexId};
+use siltstone_core::{ChunkId, NamespaceId, VectorIndexId};
 use siltstone_format::addresses::{AddressRuns, decode_addresses};
 use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorIndexRecord};
 use siltstone_store::ObjectKey;
 use siltstone_vector::clustered::{ClusteredIndex, SharedRouter};
 use siltstone_vector::{ByteRange, CodeSet, IndexPrefix, Metric, VectorError, VectorSpace};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// An index whose header has been read.
@@ -36,8 +37,8 @@ pub struct OpenedIndex {
 }
 
 impl OpenedIndex {
-    /// Returns one bit for each row that is not deleted. Testing it takes one cache miss, and testing an address
-    /// takes many.
+    /// Returns one bit for each row that is not deleted. Testing it takes one cache miss, and testing an
+    /// address takes many.
     pub fn visible_rows(&self, deleted: &DeletedRows) -> Arc<[u64]> {
         if let Some((version, words)) = &*self.visible.read()
             && *version == deleted.version()
@@ -48,6 +49,13 @@ impl OpenedIndex {
             Arc::from(self.addresses.bitmap(&|chunk| Some(deleted.subtract_from(chunk, &Block::FULL))));
         *self.visible.write() = Some((deleted.version(), Arc::clone(&words)));
         words
+    }
+
+    /// Returns the offsets of a chunk's indexed rows that are within a time range. Returns `None` if the
+    /// index lacks the chunk, or its times cannot decide.
+    pub fn offsets_within(&self, chunk: ChunkId, range_ns: &RangeInclusive<i64>) -> Option<Block> {
+        let times = self.index.times()?;
+        self.addresses.offsets(chunk, &|word| times.word_within(word, range_ns))
     }
 
     /// Wraps an error in the index's data.

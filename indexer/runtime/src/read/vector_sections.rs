@@ -20,7 +20,7 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 /// Headers and the shared router need about 1/N of the stored bytes of indexes, and lists about 1/M.
-const HEADS_SHARE: u64 = 12;
+const HEADS_SHARE: u64 = 11;
 const LISTS_SHARE: u64 = 4;
 
 /// Vector indexes leave 1/N of the cache to other data.
@@ -30,7 +30,7 @@ const OTHERS_SHARE: u64 = 16;
 const RELOAD_PAUSE: Duration = Duration::from_secs(300);
 
 /// A section is looked up again after this long, so that the memory cache sees it in use.
-const LINK_AGE_MAX: Duration = Duration::from_secs(1);
+const LINK_AGE_MAX: Duration = Duration::from_secs(5);
 
 const CONCURRENT_LOADS: usize = 2;
 

@@ -12,7 +12,6 @@ use siltstone_runtime::read::ReadError;
 use siltstone_runtime::read::{ChunkVectors, PackCache, PackedChunk, ReadSize, wait};
 use siltstone_runtime::usage::{self, WorkContext};
 use siltstone_segment::{ChunkAccess, ChunkFetcher, ChunkRows, FetchError, ScanSlice};
-use siltstone_vector::kernels;
 use std::sync::Arc;
 
 /// The number of scored rows that a query keeps for its result, in each namespace.
@@ -99,14 +98,10 @@ impl SealedChunks {
         // Without gaps, a row's number is its offset.
         if at.pack.chunks.get(chunk).is_some_and(|packed| packed.rows == packed.end_offset) {
             let mut rows = Block::EMPTY;
-            kernels::active().vectorized(
-                #[inline(always)]
-                || {
-                    for (word, times) in rows.0.iter_mut().zip(timestamps.chunks(64)) {
-                        *word = kernels::bits_of(times, |time_ns| range.contains(time_ns));
-                    }
-                },
-            );
+            for (word, times) in rows.0.iter_mut().zip(timestamps.chunks(64)) {
+                *word =
+                    times.iter().rfold(0, |word, time_ns| word << 1 | u64::from(range.contains(*time_ns)));
+            }
             return Ok(rows);
         }
         let offsets = self.packs.chunk_offsets(&self.manifest, at).await?;

@@ -7,6 +7,7 @@ use super::kmeans::ByteRows;
 use super::labels::LabelsBuilder;
 use super::rotation::{Rotation, padded, round_within};
 use super::router::graph_over;
+use super::times::RowTimes;
 use crate::error::VectorError;
 use crate::kernels::{self, BLOCK_ROWS};
 use crate::space::VectorSpace;
@@ -28,6 +29,7 @@ pub struct ClusteredBuilder {
     bytes: Vec<u8>,
     norms: Vec<f32>,
     labels: LabelsBuilder,
+    times: Vec<i64>,
 }
 
 impl ClusteredBuilder {
@@ -42,6 +44,7 @@ impl ClusteredBuilder {
             bytes: Vec::with_capacity(elements),
             norms: Vec::with_capacity(rows),
             labels: LabelsBuilder::default(),
+            times: Vec::with_capacity(rows),
         }
     }
 
@@ -85,10 +88,13 @@ impl ClusteredBuilder {
         )
     }
 
-    /// Appends the labels of the next rows. The index stores them if every row gets one, and at most 65,536
-    /// are distinct.
-    pub fn extend_labels<'a>(&mut self, labels: impl Iterator<Item = &'a str>) {
-        labels.for_each(|label| self.labels.push(label));
+    /// Appends the labels and times of the next rows. The index stores them if every row gets them, and at
+    /// most 65,536 labels are distinct.
+    pub fn extend_tags<'a>(&mut self, tags: impl Iterator<Item = (&'a str, i64)>) {
+        for (label, time) in tags {
+            self.labels.push(label);
+            self.times.push(time);
+        }
     }
 
     /// Serializes the index.
@@ -96,7 +102,7 @@ impl ClusteredBuilder {
     /// # Errors
     /// [`VectorError::Request`] if there are no vectors.
     pub fn finish(self, threads: Threads) -> Result<Vec<u8>, VectorError> {
-        let Self { space, vectors, bytes, norms, labels, .. } = self;
+        let Self { space, vectors, bytes, norms, labels, times, .. } = self;
         let (rows, padded) = (norms.len(), padded(space.dimension()));
         if rows == 0 {
             return Err(VectorError::Request { reason: "a clustered index needs at least one vector" });
@@ -135,6 +141,7 @@ impl ClusteredBuilder {
             .map(|(cluster, (blocks, _))| (cluster.rows.len() as u32, crc32c::crc32c(blocks)));
         let mut index = ClusteredIndex::new(space, &centres, lists, list_of_row, NormCodes::new(&norms));
         index.labels = labels.finish(&index.list_of_row);
+        index.times = index.labels.is_some().then(|| RowTimes::new(&times));
         index.graph = graph_over(&index.centres, threads);
 
         let mut bytes = index.encode_head();

@@ -8,6 +8,7 @@ use std::cmp::Ordering;
 /// range come near it.
 const CANDIDATES_MAX: usize = 1 << 15;
 
+/// Most searches keep fewer, and never grow their list.
 const CANDIDATES_EXPECTED: usize = 512;
 
 /// A row to score from its full vector.

@@ -49,7 +49,8 @@ impl Effort {
     pub(super) fn new(size: SearchSize, limit: usize, recall: f32, is_routable: bool) -> Self {
         let (lists, is_thorough) = (size.lists as f64, size.rows <= THOROUGH_ROWS_MAX);
         let strictness = f64::from((1.0 - RECALL_DEFAULT) / (1.0 - recall).max(1e-4));
-        // A filter moves the nearest matches away, like a larger limit does, but their distance already adds lists.
+        // A filter moves the nearest matches away, like a larger limit does, but their distance already adds
+        // lists.
         let depth = (limit.max(10) as f64 / 10.0).powf(0.4)
             * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.25);
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.

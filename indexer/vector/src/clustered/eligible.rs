@@ -3,7 +3,8 @@
 use super::encode::block_bytes;
 use super::head::ClusteredIndex;
 use super::labels::LabelTest;
-use crate::kernels::{BLOCK_ROWS, prefetch};
+use crate::kernels::{BLOCK_ROWS, bits_of, prefetch};
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// A bitmap that has at least 1/N of the rows excludes too few lists to be worth walking.
@@ -43,6 +44,8 @@ pub(super) struct EligibleLists<'a> {
     labels: Option<LabelTest<'a>>,
     /// Empty if all may have one.
     flags: Vec<bool>,
+    /// The lists whose flag is set.
+    flagged: Vec<u32>,
     pub(super) count: usize,
     /// An estimate for a dense bitmap together with labels, and otherwise exact.
     pub(super) matching_rows: u64,
@@ -74,6 +77,7 @@ impl<'a> EligibleLists<'a> {
                 bitmap,
                 labels,
                 flags: Vec::new(),
+                flagged: Vec::new(),
                 count: index.lists.len(),
                 matching_rows: in_bitmap,
                 rows,
@@ -104,23 +108,22 @@ impl<'a> EligibleLists<'a> {
                 matching_rows += (u64::from(label_rows) * in_bitmap).div_ceil(rows);
             }
         }
-        // The flags are too irregular for a branch.
-        let sizes =
-            flags.iter().zip(&index.lists).map(|(flag, list)| u64::from(*flag) * u64::from(list.rows));
         let count = flags.iter().map(|flag| usize::from(*flag)).sum();
-        Self { index, bitmap, labels, count, rows: sizes.sum(), matching_rows, flags, span }
+        let mut flagged = Vec::with_capacity(count);
+        for (first, flags) in (0..).step_by(64).zip(flags.chunks(64)) {
+            let mut word = bits_of(flags, |flag| flag);
+            while word != 0 {
+                flagged.push(first + word.trailing_zeros());
+                word &= word - 1;
+            }
+        }
+        let rows = flagged.iter().map(|list| u64::from(index.lists[*list as usize].rows)).sum();
+        Self { index, bitmap, labels, count, rows, matching_rows, flags, flagged, span }
     }
 
     /// Returns the numbers of the lists in ascending order.
-    pub(super) fn numbers(&self) -> Vec<u32> {
-        let mut numbers: Vec<u32> = (0..=self.count as u32).collect();
-        let mut next = 0;
-        for (list, flag) in (0..).zip(&self.flags) {
-            numbers[next] = list;
-            next += usize::from(*flag);
-        }
-        numbers.truncate(self.count);
-        numbers
+    pub(super) fn numbers(&self) -> Cow<'_, [u32]> {
+        if self.flags.is_empty() { (0..self.count as u32).collect() } else { Cow::from(&self.flagged) }
     }
 
     /// Prefetches what [`blocks`](Self::blocks) reads.

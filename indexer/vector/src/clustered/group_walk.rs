@@ -46,7 +46,7 @@ impl<'a> GroupWalk<'a> {
             groups: groups.map(|group| node(query.centre_key(&router.groups, group), group)).collect(),
             centres_due: centres_due as isize,
             buckets: vec![NONE; BUCKETS],
-            entries: Vec::with_capacity(2 * centres_due),
+            entries: Vec::with_capacity(4 * centres_due),
             lowest: BUCKETS,
         }
     }

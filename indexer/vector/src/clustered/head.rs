@@ -3,6 +3,7 @@
 use super::encode::{block_bytes, byte_scale, refinement_bytes};
 use super::labels::RowLabels;
 use super::rotation::padded;
+use super::times::RowTimes;
 use crate::codes::{Codes, QuantizationParams};
 use crate::error::VectorError;
 use crate::format::{
@@ -76,7 +77,9 @@ pub struct ClusteredIndex {
     pub(super) norms: NormCodes,
     /// `None` if there are so few centres that all are compared.
     pub(super) graph: Option<Graph>,
+    /// Version 3 has labels and times, and version 2 neither.
     pub(super) labels: Option<RowLabels>,
+    pub(super) times: Option<RowTimes>,
     pub(super) head_bytes: u64,
 }
 
@@ -103,6 +106,7 @@ impl ClusteredIndex {
             norms,
             graph: None,
             labels: None,
+            times: None,
             head_bytes: 0,
         }
     }
@@ -111,7 +115,7 @@ impl ClusteredIndex {
     #[must_use]
     pub const fn head_bytes_expected(rows: u64, dimension: usize) -> u64 {
         let lists = 8 * rows.isqrt() + 8;
-        16_384 + 6 * rows + lists * (padded(dimension) as u64 + 64)
+        16_384 + 8 * rows + rows / 4 + lists * (padded(dimension) as u64 + 64)
     }
 
     /// Returns the vector space. Its metric is the cosine, but a search may use any.
@@ -138,6 +142,12 @@ impl ClusteredIndex {
         self.labels.as_ref()
     }
 
+    /// Returns the times of the rows, if it was built with them.
+    #[must_use]
+    pub const fn times(&self) -> Option<&RowTimes> {
+        self.times.as_ref()
+    }
+
     /// Returns the memory usage in bytes.
     #[must_use]
     pub fn memory_bytes(&self) -> usize {
@@ -147,6 +157,7 @@ impl ClusteredIndex {
             + self.lists.capacity() * size_of::<ListRecord>()
             + 4 * self.list_of_row.len()
             + self.labels.as_ref().map_or(0, RowLabels::memory_bytes)
+            + self.times.as_ref().map_or(0, RowTimes::memory_bytes)
             + graph
     }
 
@@ -217,6 +228,7 @@ impl ClusteredIndex {
             bytes.append(&mut encoded);
         }
         self.labels.iter().for_each(|labels| labels.encode(&mut bytes));
+        self.times.iter().for_each(|times| times.encode(&mut bytes));
         let length = bytes.len() as u32 + 4;
         bytes[12..16].copy_from_slice(&length.to_le_bytes());
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -257,16 +269,8 @@ impl ClusteredIndex {
             .0
             .iter()
             .map(|record| record.map(u32::from_le_bytes).into());
-        let mut halves = || {
-            Ok(cursor
-                .take(2 * rows)?
-                .as_chunks::<2>()
-                .0
-                .iter()
-                .map(|bytes| u16::from_le_bytes(*bytes))
-                .collect::<Vec<_>>())
-        };
-        let (list_of_row, norms) = (halves()?, NormCodes { min, max, codes: halves()? });
+        let list_of_row = cursor.u16s(rows)?;
+        let norms = NormCodes { min, max, codes: cursor.u16s(rows)? };
         let is_complete =
             records.clone().map(|(rows, _): (u32, u32)| u64::from(rows)).sum::<u64>() == rows as u64;
         if !is_complete || list_of_row.iter().copied().max().is_none_or(|list| usize::from(list) >= lists) {
@@ -276,10 +280,12 @@ impl ClusteredIndex {
             .then(|| decode_graph(&mut cursor, lists as u32, degree, levels, entry))
             .transpose()?;
         let labels = prefix.has_labels.then(|| RowLabels::decode(&mut cursor, &list_of_row)).transpose()?;
+        let times = prefix.has_labels.then(|| RowTimes::decode(&mut cursor, rows)).transpose()?;
         cursor.finish()?;
         let index = Self {
             graph,
             labels,
+            times,
             head_bytes: prefix.head_bytes,
             ..Self::new(space, centres, records, list_of_row, norms)
         };

@@ -166,8 +166,7 @@ impl RowLabels {
             let name = std::str::from_utf8(cursor.take(length)?);
             names.push(name.map_err(|_| cursor.corrupt("a label is not valid UTF-8"))?.to_owned());
         }
-        let stored = cursor.take(2 * list_of_row.len())?.as_chunks::<2>().0;
-        let of_row: Vec<u16> = stored.iter().map(|bytes| u16::from_le_bytes(*bytes)).collect();
+        let of_row = cursor.u16s(list_of_row.len())?;
         if of_row.iter().copied().max().is_some_and(|label| usize::from(label) >= names.len()) {
             return Err(cursor.corrupt("a row has an unknown label"));
         }

@@ -24,6 +24,7 @@ mod router;
 mod search;
 mod sections;
 mod shared_router;
+mod times;
 
 pub use build::ClusteredBuilder;
 pub use candidates::ClusteredCandidate;
@@ -34,3 +35,4 @@ pub use labels::RowLabels;
 pub use search::{ClusteredRequest, ClusteredSearch, ClusteredWork, SearchEstimate};
 pub use sections::{Section, SectionSource};
 pub use shared_router::{RouterGroups, SharedRouter};
+pub use times::RowTimes;

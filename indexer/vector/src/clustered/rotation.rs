@@ -26,10 +26,11 @@ pub(super) struct Rotation {
 impl Rotation {
     pub(super) fn new(dimension: usize) -> Self {
         let signs = |round: u64| {
-            let words = (0..padded(dimension) / PART).map(|part| split_mix(SEED + round, part as u64));
-            words
-                .flat_map(|word| (0..PART).map(move |bit| if word >> bit & 1 == 1 { 0.125 } else { -0.125 }))
-                .collect()
+            let mut signs = Vec::with_capacity(padded(dimension));
+            for word in (0..padded(dimension) / PART).map(|part| split_mix(SEED + round, part as u64)) {
+                signs.extend((0..PART).map(|bit| if word >> bit & 1 == 1 { 0.125 } else { -0.125 }));
+            }
+            signs
         };
         Self { signs: [signs(0), signs(1)] }
     }

@@ -264,8 +264,8 @@ impl<'a> ClusteredSearch<'a> {
         Ok(pool.finish(usize::MAX))
     }
 
-    /// Prefetches what is needed to select the blocks of up to [`LISTS_AHEAD`] lists. Each loop depends on the
-    /// previous one, and is short so that its cache misses overlap.
+    /// Prefetches what is needed to select the blocks of up to [`LISTS_AHEAD`] lists. Each loop depends on
+    /// the previous one, and is short so that its cache misses overlap.
     fn prefetch_lists(&self, reader: &SectionReader, units: &[Unit]) {
         let index_of = |unit: &Unit| self.indexes[unit.index as usize].index;
         units.iter().for_each(|unit| index_of(unit).prefetch_list(unit.number));

@@ -25,6 +25,10 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
+    pub(crate) fn u16s(&mut self, count: usize) -> Result<Vec<u16>, VectorError> {
+        Ok(self.take(2 * count)?.as_chunks().0.iter().map(|bytes| u16::from_le_bytes(*bytes)).collect())
+    }
+
     pub(crate) fn u32(&mut self) -> Result<u32, VectorError> {
         let mut word = [0; 4];
         word.copy_from_slice(self.take(4)?);

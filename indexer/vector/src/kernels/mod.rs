@@ -230,7 +230,7 @@ impl Kernels {
 
 /// Returns one bit for each of up to 64 items that passes a test, in a form that the compiler vectorizes.
 #[inline(always)]
-pub fn bits_of<T: Copy>(items: &[T], test: impl Fn(T) -> bool) -> u64 {
+pub(crate) fn bits_of<T: Copy>(items: &[T], test: impl Fn(T) -> bool) -> u64 {
     let mut flags = [0_u8; 64];
     for (flag, item) in flags.iter_mut().zip(items) {
         *flag = u8::from(test(*item));

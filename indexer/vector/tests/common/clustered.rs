@@ -24,7 +24,7 @@ pub(crate) fn write(vectors: &[Vec<f32>], threads: Threads) -> Vec<u8> {
 pub(crate) fn write_labelled(vectors: &[Vec<f32>], labels: &[String], threads: Threads) -> Vec<u8> {
     let mut builder = ClusteredBuilder::new(space(vectors[0].len(), Metric::Cosine), vectors.len());
     builder.extend(&vectors.concat()).unwrap();
-    builder.extend_labels(labels.iter().map(String::as_str));
+    builder.extend_tags(labels.iter().map(String::as_str).zip((0..).step_by(1_000_000)));
     builder.finish(threads).unwrap()
 }
 

@@ -113,7 +113,7 @@ impl Selection {
         };
         let namespaces: Vec<_> = views.iter().zip(&mut deployments).map(rows_of).collect();
         let deleted = NamespaceView::deleted_rows(views);
-        let mut bitmaps = time_bitmaps(&timed)?;
+        let mut bitmaps = time_bitmaps(&timed, field)?;
         if !filtered.is_empty() {
             let plan = Plan { filter: filter.clone(), collector: Bitmaps };
             bitmaps.extend(execute_on(views, plan, &|view, _| filtered.contains(&view.id()))?);
@@ -253,9 +253,12 @@ fn has_labels(view: &NamespaceView, field: &str) -> bool {
     rows.is_some_and(|rows| view.manifest().totals.rows <= rows + UNINDEXED_ROWS_MAX)
 }
 
-/// Returns the rows of namespaces that are within a time range and not deleted. Only the chunks at the ends
-/// of a range are read.
-fn time_bitmaps(namespaces: &[(&NamespaceView, TimeRange)]) -> Result<Vec<ChunkBitmap>, ReadError> {
+/// Returns the rows of namespaces that are within a time range and not deleted. Rows without a vector in the
+/// field may be missing. A chunk at an end of the range is read unless an open index has its times.
+fn time_bitmaps(
+    namespaces: &[(&NamespaceView, TimeRange)],
+    field: &str,
+) -> Result<Vec<ChunkBitmap>, ReadError> {
     let bitmap = |view: &NamespaceView, chunk, offsets: &Block| ChunkBitmap {
         chunk,
         words: view.manifest().deleted.subtract_from(chunk, offsets).0,
@@ -263,12 +266,19 @@ fn time_bitmaps(namespaces: &[(&NamespaceView, TimeRange)]) -> Result<Vec<ChunkB
     let mut bitmaps = Vec::new();
     let mut partial = Vec::new();
     for &(view, range) in namespaces {
+        let opened = |record| view.context.vector_indexes().get(view.id(), record);
+        let indexes: Vec<_> = view.vector_index_records(field).filter_map(opened).collect();
+        let closed = range.start_ns..=range.end_ns.saturating_sub((!range.contains(range.end_ns)).into());
         for (chunk, bounds) in view.chunk_bounds().filter(|(_, bounds)| range.overlaps(*bounds)) {
             if range.covers(bounds) {
                 bitmaps.push(bitmap(view, chunk, &Block::FULL));
             } else if view.is_live(chunk) {
                 let offsets =
                     view.offsets_where(chunk, &|rows, row| range.contains(rows.timestamps_ns[row]))?;
+                bitmaps.push(bitmap(view, chunk, &offsets));
+            } else if let Some(offsets) =
+                indexes.iter().find_map(|index| index.offsets_within(chunk, &closed))
+            {
                 bitmaps.push(bitmap(view, chunk, &offsets));
             } else {
                 partial.push((view, range, chunk));
@@ -312,8 +322,13 @@ mod tests {
             let bitmaps =
                 [0, 1].map(|chunk| ChunkBitmap { chunk: ChunkId(chunk), words: offsets(chunk).0 }).into();
             let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
-            let words =
-                selection.index_bitmap(0, &AddressRuns::new(&addresses)).unwrap();
+            let runs = AddressRuns::new(&addresses);
+            let words = selection.index_bitmap(0, &runs).unwrap();
+            for chunk in 0..4 {
+                let indexed = matches.difference(&gaps).filter(|address| *address / 2_048 == chunk);
+                let expected = (chunk < 3).then(|| indexed.map(|address| (address % 2_048) as u16).collect());
+                prop_assert_eq!(runs.offsets(ChunkId(chunk), &|word| Some(words[word])), expected);
+            }
             for (row, address) in addresses.iter().enumerate() {
                 prop_assert_eq!(words[row / 64] >> (row % 64) & 1 == 1, matches.contains(&address.as_u64()));
             }
