@@ -111,6 +111,18 @@ async fn seal_and_merge_build_only_subscribing_indexes_without_backfill() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn statistics_omit_namespaces_without_the_index() {
+    let indexer = start().await;
+    create(&indexer.group, "prose", "shop/checkout").await;
+    indexer.write(refunds()).await;
+    indexer.write(refunds().map(|entry| Entry { namespace: "bank".to_owned(), ..entry })).await;
+    for (index, entries) in [("default", 120), ("prose", 60)] {
+        let request = QueryRequest { index: index.to_owned(), ..query_in(&["shop", "bank"], "*") };
+        assert_eq!(indexer.search(RowsRequest::from(request)).await.info.searched.entries, entries);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn results_are_equal_before_and_after_retried_backfill() {
     let indexer = start().await;
     indexer.write(refunds()).await;

@@ -46,6 +46,8 @@ impl View {
         self.namespaces.retain_mut(|view| {
             catalog.resolve(view.name(), name).map(|index| view.use_index(index, word_search)).is_some()
         });
+        self.stats =
+            super::SearchStats::of(self.namespaces.iter().map(|view| (view.manifest(), view.live_rows)));
         if is_empty
             || !self.namespaces.is_empty()
             || self.unknown.iter().any(|namespace| catalog.resolve(namespace, name).is_some())

@@ -167,6 +167,19 @@ pub struct SearchStats {
     pub retries: u32,
 }
 
+impl SearchStats {
+    /// Sums namespaces, each with its live rows.
+    fn of<'a>(namespaces: impl Iterator<Item = (&'a Arc<NamespaceManifest>, u64)>) -> Self {
+        let mut stats = Self::default();
+        for (namespace, live_rows) in namespaces {
+            stats.entries += namespace.visible_rows();
+            stats.live_entries += live_rows;
+            stats.segments += namespace.totals.segments;
+        }
+        stats
+    }
+}
+
 impl View {
     /// Returns the search statistics so far.
     #[must_use]

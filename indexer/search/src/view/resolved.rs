@@ -123,12 +123,7 @@ impl NamespaceResolver {
                 .map(|namespace| (namespace.name.to_string(), namespace.totals.rows))
                 .collect(),
             deleted: known.iter().map(|namespace| namespace.deleted.clone()).collect(),
-            stats: SearchStats {
-                entries: known.iter().map(|namespace| namespace.visible_rows()).sum(),
-                live_entries: live_rows.iter().sum(),
-                segments: known.iter().map(|namespace| namespace.totals.segments).sum(),
-                ..SearchStats::default()
-            },
+            stats: SearchStats::of(known.iter().zip(live_rows.iter().copied())),
             live_rows,
             known,
             unknown,
