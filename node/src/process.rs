@@ -324,7 +324,8 @@ impl Process {
     pub async fn wait(&mut self) -> Result<Stop, ProcessError> {
         let gpu = self.node.indexer().gpu_batcher().cloned();
         tokio::select! {
-            Some(error) = async { Some(gpu?.failure().await) } => Ok(Stop::Fatal(FatalNodeError::Gpu { cause: error.to_string() })),
+            Some(error) = async { Some(gpu?.failure().await) } =>
+                Ok(Stop::Fatal(FatalNodeError::Gpu { cause: error.to_string() })),
             () = self.signals.stop() => Ok(Stop::Signal),
             end = fatal(&mut self.fatal) => Ok(Stop::Fatal(end)),
             ended = &mut self.served => {

@@ -151,8 +151,11 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn any_bytes_have_an_estimate_of_at_least_their_length(body in proptest::collection::vec(0_u8..64, 0..200)) {
-            let estimates = [OTLP_EXPORT.of(&body), LOKI_PUSH.of(&body), of_json(&body), of_json_lines(&body)];
+        fn any_bytes_have_an_estimate_of_at_least_their_length(
+            body in proptest::collection::vec(0_u8..64, 0..200)
+        ) {
+            let estimates =
+                [OTLP_EXPORT.of(&body), LOKI_PUSH.of(&body), of_json(&body), of_json_lines(&body)];
             proptest::prop_assert!(estimates.iter().all(|bytes| *bytes >= body.len() as u64));
         }
     }

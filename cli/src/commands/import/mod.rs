@@ -157,7 +157,9 @@ async fn import_with(
                 let stopped = tokio::select! {
                     ended = &mut work => ended.map(|()| true),
                     () = interruption() => Ok(false),
-                    () = tokio::time::sleep(if is_connected.get() { STOP_GRACE_PERIOD } else { Duration::ZERO }) => Ok(false),
+                    () = tokio::time::sleep(
+                        if is_connected.get() { STOP_GRACE_PERIOD } else { Duration::ZERO }
+                    ) => Ok(false),
                 };
                 match stopped {
                     Ok(true) if args.follow || !stop.has_left() => Ok(()),

@@ -220,7 +220,13 @@ mod tests {
         ) {
             let _ = SlotLayout::get(&mut WireReader::new(FOOTER, &bytes), 1, 8);
             let layout =
-                SlotLayout { field: String::new(), dimension: 1, is_half: true, record_bytes: bytes.len() - 2, dictionary };
+                SlotLayout {
+                    field: String::new(),
+                    dimension: 1,
+                    is_half: true,
+                    record_bytes: bytes.len() - 2,
+                    dictionary
+                };
             let address = RowAddress::from_u64(1);
             bytes.extend(checksum(address, &bytes).to_le_bytes());
             let slot = RowSlot::new(&Arc::new(layout), address, bytes.into()).unwrap();

@@ -157,8 +157,12 @@ impl CostTracker {
             let known = settings::versions(&manifests.borrow());
             self.note(self.metered(|_| ()).await);
             tokio::select! {
-                () = sleep(Duration::from_millis((SAMPLE_MS - self.0.clock.now_ms().rem_euclid(SAMPLE_MS)).unsigned_abs())) => {}
-                true = async { manifests.wait_for(|manifest| settings::versions(manifest) != known).await.is_ok() } => {}
+                () = sleep(Duration::from_millis(
+                    (SAMPLE_MS - self.0.clock.now_ms().rem_euclid(SAMPLE_MS)).unsigned_abs()
+                )) => {}
+                true = async {
+                    manifests.wait_for(|manifest| settings::versions(manifest) != known).await.is_ok()
+                } => {}
                 Ok(()) = members.changed() => {}
             }
         }

@@ -250,10 +250,14 @@ impl StorageHealth {
                     let RequestTimes { responded_at, adaptive_timeout, .. } = *self.times.lock();
                     // A write may have completed in the meantime.
                     waits_since = waits_since.filter(|since| responded_at < *since);
-                    if let Some(since) = waits_since.filter(|since: &Instant| since.elapsed() >= adaptive_timeout) {
+                    if let Some(since) =
+                        waits_since.filter(|since: &Instant| since.elapsed() >= adaptive_timeout)
+                    {
                         self.miss(since, None);
                     }
-                    if let Some(question) = self.question().filter(|_| probed_at.elapsed() >= self.probe_timeout / 2) {
+                    if let Some(question) =
+                        self.question().filter(|_| probed_at.elapsed() >= self.probe_timeout / 2)
+                    {
                         probed_at = Instant::now();
                         waits_since = waits_since.or(Some(probed_at));
                         probes.push(tokio::time::timeout(TIMEOUT_FACTOR_MAX * self.probe_timeout,

@@ -60,8 +60,11 @@ fn range_of(part: &Expr) -> Option<DistanceRange> {
 }
 
 fn mentions_distance(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(name), _) | Expr::FieldOrWords(Field::Attribute(name), _) if name == DISTANCE_COLUMN)
-        || expr.parts().iter().any(mentions_distance)
+    matches!(
+        expr,
+        Expr::Field(Field::Attribute(name), _) | Expr::FieldOrWords(Field::Attribute(name), _)
+        if name == DISTANCE_COLUMN
+    ) || expr.parts().iter().any(mentions_distance)
 }
 
 #[cfg(test)]
