@@ -130,7 +130,8 @@ impl RouterCache {
         for (field, held) in self.state.read().routers.iter().filter(|(_, held)| has_purged(held)) {
             let kept = held.indexes.iter().filter(|(namespace, index)| !is_purged(*namespace, *index));
             let opened = kept.filter_map(|(_, index)| self.memory.get(&CacheKey::VectorIndex(*index)));
-            affected.push((field.clone(), opened.collect::<Vec<_>>(), held.bytes));
+            let bytes = SharedRouter::bytes_for(held.router.list_count(), field.1.into()) as u64;
+            affected.push((field.clone(), opened.collect::<Vec<_>>(), bytes));
         }
         for (field, indexes, bytes) in affected {
             self.memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
@@ -151,7 +152,8 @@ impl RouterCache {
         let earlier = self.state.read().groups.get(&field).cloned().unwrap_or_default();
         let built = SharedRouter::build(&members.collect::<Vec<_>>(), &earlier, background_threads());
         let (mut state, elapsed) = (self.state.write(), begun.elapsed());
-        let released = built.map_or(bytes, |(router, groups)| {
+        let kept = built.as_ref().map_or(0, |(router, _)| router.memory_bytes() as u64);
+        let replaced = built.map_or(0, |(router, groups)| {
             tracing::info!(
                 field = field.0,
                 indexes = indexes.len(),
@@ -166,10 +168,10 @@ impl RouterCache {
                 .routers
                 .insert(
                     field,
-                    HeldRouter { router: Arc::new(router), indexes, bytes, needed_at: Instant::now() },
+                    HeldRouter { router: Arc::new(router), indexes, bytes: kept, needed_at: Instant::now() },
                 )
                 .map_or(0, |held| held.bytes)
         });
-        self.memory.set_aside(CacheKind::VectorIndexes, released, 0);
+        self.memory.set_aside(CacheKind::VectorIndexes, bytes + replaced, kept);
     }
 }

@@ -18,7 +18,8 @@ const CENTRES_PER_LIST: isize = 10;
 const KEY_STEPS: usize = 1_024;
 const BUCKETS: usize = 2 * KEY_STEPS;
 
-/// The number of blocks that are prefetched ahead of their scan.
+/// The numbers of groups and of blocks that are prefetched ahead of their use.
+const GROUPS_AHEAD: u32 = 8;
 const BLOCKS_AHEAD: usize = 2;
 
 pub(super) struct GroupWalk<'a> {
@@ -40,10 +41,14 @@ impl<'a> GroupWalk<'a> {
     pub(super) fn new(query: &'a PreparedQuery, router: &'a SharedRouter) -> Self {
         let groups = 0..router.groups.len() as u32;
         let centres_due = GROUPS_MIN * router.list_count() / groups.len();
+        let rank = |group: u32| {
+            prefetch(router.groups.row((group + GROUPS_AHEAD).min(router.groups.len() as u32 - 1)));
+            node(query.centre_key(&router.groups, group), group)
+        };
         Self {
             query,
             router,
-            groups: groups.map(|group| node(query.centre_key(&router.groups, group), group)).collect(),
+            groups: groups.map(rank).collect(),
             centres_due: centres_due as isize,
             buckets: vec![NONE; BUCKETS],
             entries: Vec::with_capacity(4 * centres_due),

@@ -114,6 +114,13 @@ impl SharedRouter {
         Some((router, RouterGroups { of_index, count: clusters.len(), added }))
     }
 
+    /// Returns the memory usage in bytes, including that of its [`RouterGroups`].
+    #[must_use]
+    pub fn memory_bytes(&self) -> usize {
+        let blocks: usize = self.coded.iter().map(|(_, blocks)| 32 + blocks.len()).sum();
+        self.groups.memory_bytes() + blocks + 4 * self.list_count + 96 * self.members.len()
+    }
+
     /// Whether the router has the lists of an index.
     #[must_use]
     pub fn covers(&self, id: u64) -> bool {
