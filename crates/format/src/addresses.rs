@@ -93,8 +93,13 @@ impl AddressRuns {
     #[must_use]
     pub fn bitmap(&self, offsets_of: &dyn Fn(ChunkId) -> Option<Block>) -> Vec<u64> {
         let mut words = vec![0; (self.rows as usize).div_ceil(64)];
+        let mut chunk = None;
+        let mut offsets = None;
         for (rows, first) in self.runs() {
-            if let Some(offsets) = offsets_of(first.chunk()) {
+            if chunk.replace(first.chunk()) != Some(first.chunk()) {
+                offsets = offsets_of(first.chunk());
+            }
+            if let Some(offsets) = &offsets {
                 copy_bits(&offsets.0, first.offset(), &mut words, rows.start as usize, rows.len());
             }
         }

@@ -32,22 +32,34 @@ pub struct OpenedIndex {
     pub key: ObjectKey,
     /// By [`Section`](siltstone_vector::clustered::Section).
     pub(super) sections: [SectionLink; 2],
-    /// The last result of [`visible_rows`](Self::visible_rows), and the version of its deleted rows.
-    visible: RwLock<Option<(u64, Arc<[u64]>)>>,
+    /// The last result of [`visible_rows`](Self::visible_rows).
+    visible: RwLock<Option<VisibleRows>>,
+}
+
+struct VisibleRows {
+    /// The versions of the namespace's deleted rows, and of those in the index, which peers send.
+    versions: [u64; 2],
+    words: Arc<[u64]>,
 }
 
 impl OpenedIndex {
     /// Returns one bit for each row that is not deleted. Testing it takes one cache miss, and testing an
     /// address takes many.
     pub fn visible_rows(&self, deleted: &DeletedRows) -> Arc<[u64]> {
-        if let Some((version, words)) = &*self.visible.read()
-            && *version == deleted.version()
-        {
-            return Arc::clone(words);
+        let cached = |deleted: &DeletedRows| {
+            let visible = self.visible.read();
+            let visible = visible.as_ref().filter(|visible| visible.versions.contains(&deleted.version()))?;
+            Some(Arc::clone(&visible.words))
+        };
+        if let Some(words) = cached(deleted) {
+            return words;
         }
-        let words =
-            Arc::from(self.addresses.bitmap(&|chunk| Some(deleted.subtract_from(chunk, &Block::FULL))));
-        *self.visible.write() = Some((deleted.version(), Arc::clone(&words)));
+        let own = deleted.within(self.record.chunks.iter());
+        let words = cached(&own).unwrap_or_else(|| {
+            self.addresses.bitmap(&|chunk| Some(own.subtract_from(chunk, &Block::FULL))).into()
+        });
+        let versions = [deleted.version(), own.version()];
+        *self.visible.write() = Some(VisibleRows { versions, words: Arc::clone(&words) });
         words
     }
 

@@ -1,7 +1,7 @@
 //! The rows that pass the filter of a vector search, as bitmaps.
 //!
-//! An approximate search takes time ranges from the manifest, and leaves conditions on the deployment to the
-//! labels of its indexes, so that the usual filters open no segment.
+//! An approximate search takes time ranges from the manifest and its indexes, and leaves conditions on the
+//! deployment to their labels, so that the usual filters open no segment.
 
 use crate::executor::execute_on;
 use crate::plan::{Bitmaps, ChunkBitmap, Plan, RowFilter};
@@ -17,6 +17,7 @@ use siltstone_format::manifest::{DeletedRows, VectorIndexRecord};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::leave_worker;
+use std::cell::LazyCell;
 use std::sync::Arc;
 
 /// The number of chunks whose timestamps are read concurrently. More than this is not a short query.
@@ -267,7 +268,7 @@ fn time_bitmaps(
     let mut partial = Vec::new();
     for &(view, range) in namespaces {
         let opened = |record| view.context.vector_indexes().get(view.id(), record);
-        let indexes: Vec<_> = view.vector_index_records(field).filter_map(opened).collect();
+        let indexes = LazyCell::new(|| Vec::from_iter(view.vector_index_records(field).filter_map(opened)));
         let closed = range.start_ns..=range.end_ns.saturating_sub((!range.contains(range.end_ns)).into());
         for (chunk, bounds) in view.chunk_bounds().filter(|(_, bounds)| range.overlaps(*bounds)) {
             if range.covers(bounds) {
@@ -321,7 +322,8 @@ mod tests {
             };
             let bitmaps =
                 [0, 1].map(|chunk| ChunkBitmap { chunk: ChunkId(chunk), words: offsets(chunk).0 }).into();
-            let selection = Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
+            let selection =
+                Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
             let runs = AddressRuns::new(&addresses);
             let words = selection.index_bitmap(0, &runs).unwrap();
             for chunk in 0..4 {
