@@ -86,7 +86,9 @@ fn a_large_index_reaches_the_recall_target_without_scanning_most_rows() {
 fn version_2_index_is_searched_with_more_effort() {
     let vectors = LARGE.corpus.vectors.clone();
     let parts = vec![Stored::open(write_labelled(&vectors, &[], Threads::new(2)).into()).unwrap()];
-    let rows = measure(&Corpus { vectors, parts, router: None }, 0.998).1;
+    let corpus = Corpus { vectors, parts, router: None };
+    assert!(measure(&corpus, 0.98).0 >= RECALL_MIN);
+    let rows = measure(&corpus, 0.998).1;
     assert!(rows > measure(&LARGE.corpus, 0.998).1 * 5 / 4, "{rows} rows");
 }
 

@@ -11,7 +11,7 @@ use siltstone_vector::{Metric, Threads, VectorError};
 const ROWS: usize = 50;
 const QUERY: [f32; 5] = [0.5, -0.5, 0.25, 1.0, 0.0];
 
-/// An index with labels, two lists and four pages of refinements.
+/// An index with labels, times, a few lists and four pages of refinements.
 fn sample() -> Vec<u8> {
     let labels: Vec<_> = (0..ROWS).map(|row| format!("app-{}", row % 3)).collect();
     write_labelled(&log_vectors(&mut Rng::new(5), ROWS, QUERY.len()), &labels, Threads::new(1))

@@ -43,6 +43,11 @@ fn assert_finds_nearest_rows(golden: Stored) {
 }
 
 #[test]
+fn version_2_indexes_are_written_unchanged() {
+    assert_eq!(open("clustered-v2.bin").bytes, write_labelled(&vectors(), &[], Threads::new(1)));
+}
+
+#[test]
 fn version_3_indexes_are_read_and_written_unchanged() {
     let names = ["web", "", "größe"];
     let labels: Vec<_> = (0..150).map(|row| names[row % 3].to_owned()).collect();

@@ -111,8 +111,8 @@ impl ClusteredBuilder {
         let list_rows = (rows.isqrt() / 4).clamp(32, 256).max(rows.div_ceil(LISTS_MAX));
         let all = ByteRows { bytes: &bytes, dimension: padded };
         let mut clusters = all.cluster(list_rows, threads);
-        // Outliers add about a fifth to the intended lists.
-        if clusters.len() <= LIST_COUNT_MAX / 2 {
+        // Outliers add about a fifth to the intended lists. Version 2 has none, as old binaries expect.
+        if labels.is_complete(rows) && clusters.len() <= LIST_COUNT_MAX / 2 {
             clusters = all.separate_outliers(clusters, list_rows, threads);
         }
         drop(bytes);

@@ -49,21 +49,22 @@ impl Effort {
     pub(super) fn new(size: SearchSize, limit: usize, recall: f32, is_routable: bool) -> Self {
         let (lists, is_thorough) = (size.lists as f64, size.rows <= THOROUGH_ROWS_MAX);
         let strictness = f64::from((1.0 - RECALL_DEFAULT) / (1.0 - recall).max(1e-4));
-        // A filter moves the nearest matches away, like a larger limit does, but their distance already adds
-        // lists.
+        // Lists that mix outliers with other rows were fitted separately, and need more effort in each term.
+        let plain = size.plain_lists as f64 / lists.max(1.0);
+        // A filter moves the nearest matches away, like a larger limit does.
         let depth = (limit.max(10) as f64 / 10.0).powf(0.4)
-            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.25);
+            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.25 + 0.15 * plain);
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
-        let plain = 1.0 + 0.5 * size.plain_lists as f64 / lists.max(1.0);
-        let factor = strictness.powf(0.9) * depth * overlap * plain;
+        let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
+        let factor = strictness.powf(exponent) * depth * overlap * (1.0 + 0.5 * plain);
+        let list_rows = (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists;
         Self {
             lists: size.lists,
             lists_min: if is_thorough || !is_routable {
                 lists
             } else {
-                ROWS_MIN
-                    / (LIST_COST_ROWS + (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists)
+                ROWS_MIN / (list_rows + LIST_COST_ROWS * (1.0 - plain))
             },
             base: factor * 0.21 * lists.powf(0.4),
             per_distance: factor * 1.33 * lists.powf(0.76),

@@ -169,7 +169,7 @@ impl ClusteredIndex {
         prefetch(&self.centres.row(list)[..1]);
     }
 
-    /// Whether its outliers have their own lists. Indexes of version 2 may predate those.
+    /// Whether its outliers have their own lists, as in version 3.
     pub(super) const fn has_outlier_lists(&self) -> bool {
         self.labels.is_some()
     }

@@ -36,10 +36,13 @@ impl LabelsBuilder {
         }
     }
 
-    /// Returns `None` if some row has no label, or there are too many.
+    /// Whether each of this many rows has a label, and there are not too many.
+    pub(super) const fn is_complete(&self, rows: usize) -> bool {
+        !self.is_full && self.of_row.len() == rows
+    }
+
     pub(super) fn finish(self, list_of_row: &[u16]) -> Option<RowLabels> {
-        (!self.is_full && self.of_row.len() == list_of_row.len())
-            .then(|| RowLabels::new(self.names, self.of_row, list_of_row))
+        self.is_complete(list_of_row.len()).then(|| RowLabels::new(self.names, self.of_row, list_of_row))
     }
 }
 

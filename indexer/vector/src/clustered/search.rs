@@ -207,6 +207,7 @@ impl<'a> ClusteredSearch<'a> {
             };
         let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
         while scanned < wanted {
+            // The last two lists are scanned while the next ones arrive.
             if let first @ ..=2 = queue.len() {
                 let lists = std::iter::from_fn(|| walk.next()).take(LISTS_AHEAD);
                 queue.extend(lists.map(|(index, list, _)| reader.unit(source, index, list)));

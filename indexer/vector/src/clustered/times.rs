@@ -84,7 +84,10 @@ mod tests {
     proptest! {
         #[test]
         fn words_are_exact_and_undecided_only_near_an_end(
-            mut times in vec(prop_oneof![50 => any::<i64>(), 1 => Just(i64::MIN), 1 => Just(i64::MAX)], 3..200),
+            mut times in vec(
+                prop_oneof![50 => any::<i64>(), 1 => Just(i64::MIN), 1 => Just(i64::MAX)],
+                3..200,
+            ),
             shift in prop_oneof![Just(0), 0..64],
             is_sorted: bool,
         ) {
@@ -97,7 +100,8 @@ mod tests {
             let after_row = times[times.len() / 2].saturating_add(1);
             for range in [ends[0]..=ends[1], ends[1]..=ends[0], after_row..=ends[0], ends[0]..=after_row] {
                 for (word, times) in times.chunks(64).enumerate() {
-                    let exact = times.iter().rfold(0, |bits, time| bits << 1 | u64::from(range.contains(time)));
+                    let exact =
+                        times.iter().rfold(0, |bits, time| bits << 1 | u64::from(range.contains(time)));
                     let step = u64::MAX >> shift >> 16;
                     let is_near = |end: &i64| times.iter().any(|time| time.abs_diff(*end) <= step);
                     match coded.word_within(word, &range) {
