@@ -315,14 +315,18 @@ def measure_queries(
     shutil.rmtree(data / "cache", ignore_errors=True)
     with server_of(options, memory, store) as server:
         warm_up(server, known)
+        page_cache.evict(data)
         for workload, reads, best in zip(WORKLOADS, known, truth, strict=True):
             plans = [run_read(server, "explain", read) for read in reads[:EXPLAINED]]
             predicted_ms = [float(plan.partition("take about ")[2].split()[0]) for plan in plans]
             results[workload.name] = recall_of(server, reads, best) | {"predicted_ms": predicted_ms}
         for name, reads in unseen.items():
-            # Half of the target, unless that would need more than one core.
-            cpu_s = load(options, server, reads, rates[name] / 5, 1)["cpu_s"]
+            # Half of the target, unless that would need more than one core. The first run is cold.
+            cpu_s = min(load(options, server, reads, rates[name] / 5, 1)["cpu_s"] for _ in range(2))
             rates[name] = min(rates[name], 1 / max(cpu_s, 1e-4))
+        # This server now has the footers of packs in memory, so the loads do not read them.
+        footers = page_cache.resident(data)
+        for name, reads in unseen.items():
             page_cache.evict(data)
             load(options, server, reads, rates[name], options.step_s)
             pages[name] = page_cache.resident(data)
@@ -332,6 +336,7 @@ def measure_queries(
         warm_up(server, known)
         measured = {"warm_up_s": time.monotonic() - started, "gets": first_gets, "workloads": results}
         wait_for_pattern_check(server)
+        page_cache.read(footers)
         for name, reads in unseen.items():
             page_cache.read(pages[name])
             results[name]["once"] = load(options, server, reads, rates[name], options.step_s)
