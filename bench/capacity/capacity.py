@@ -70,6 +70,7 @@ def main() -> None:
         default=["4GiB", "22GiB"],
         help="the limits to measure; the last one also imports",
     )
+    command.add_argument("--restarts", type=int, default=3, help="each load reports its median over these")
     command.add_argument(
         "--s3", action="store_true", help="use a real S3 server and a disk cache instead of a directory"
     )

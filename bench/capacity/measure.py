@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from functools import cache
+from functools import cache, partial
 from itertools import count, islice
 from pathlib import Path
 from typing import Any
@@ -269,11 +269,16 @@ def arriving_shards(options: argparse.Namespace, world: World, server: Indexer) 
 
 
 def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
-    """Lets the server open its indexes, load what fits and build the shared router."""
+    """Lets the server open its indexes, load what fits and build the shared routers."""
     for workload, of_workload in zip(WORKLOADS, reads, strict=True):
         if workload.is_global:
             for read in of_workload[:100]:
                 run_read(server, "search", read, "-l", LIMIT)
+    # A large namespace has its own router, and the server pauses between their builds.
+    for first in range(0, 150, 30):
+        wait_until_idle(server)
+        for read in reads[0][first : first + 30]:
+            run_read(server, "search", read, "-l", LIMIT)
     wait_until_idle(server)
 
 
@@ -303,7 +308,7 @@ def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dic
 def measure_queries(
     options: argparse.Namespace, memory: str, store: list[str], truth: list[Any]
 ) -> dict[str, Any]:
-    """One server warms the page cache with the queries, and the next one gets each of them once."""
+    """One server warms the page cache with the queries, and every later one gets each of them once."""
     world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
     known = [
         reads_of(world, workload, queries) for workload, queries in zip(WORKLOADS, all_queries, strict=True)
@@ -315,6 +320,7 @@ def measure_queries(
     shutil.rmtree(data / "cache", ignore_errors=True)
     with server_of(options, memory, store) as server:
         warm_up(server, known)
+        wait_for_pattern_check(server)
         page_cache.evict(data)
         for workload, reads, best in zip(WORKLOADS, known, truth, strict=True):
             plans = [run_read(server, "explain", read) for read in reads[:EXPLAINED]]
@@ -331,36 +337,40 @@ def measure_queries(
             load(options, server, reads, rates[name], options.step_s)
             pages[name] = page_cache.resident(data)
         first_gets = counters(server)["gets"]
-    started = time.monotonic()
-    with server_of(options, memory, store) as server:
-        warm_up(server, known)
-        measured = {"warm_up_s": time.monotonic() - started, "gets": first_gets, "workloads": results}
-        wait_for_pattern_check(server)
-        page_cache.read(footers)
-        for name, reads in unseen.items():
-            page_cache.read(pages[name])
-            results[name]["once"] = load(options, server, reads, rates[name], options.step_s)
-            note(f"{name}: recall {results[name].get('recall')}, {json.dumps(results[name]['once'])}")
-        if options.contention:
-            load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
-            with contended_locks(server.pid) as counts:
-                load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
-            queries = rates[MIXED] * options.step_s
-            measured["contended_per_query"] = {kind: count / queries for kind, count in counts.items()}
-        page_cache.evict(data)
-        cold = load(options, server, unseen[WORKLOADS[0].name], COLD_RATE, options.step_s)
-        measured["cold_device_reads"] = cold["device_reads"]
-        # Last, because new shards change the exact results.
-        if memory == options.memory[-1] and not options.no_arrivals:
-            load(options, server, unseen[MIXED], rates[MIXED], options.step_s)
-            with arriving_shards(options, world, server):
-                results[MIXED]["arriving"] = load(
-                    options, server, unseen[MIXED], rates[MIXED], options.step_s
-                )
-        return measured | {
-            "peak_rss_bytes": memory_bytes(server, "VmHWM"),
-            "prices": json.loads(run("cost", "--settings", "--server", server.grpc))["prices"],
-        }
+    measured: dict[str, Any] = {"warm_up_s": 0.0, "gets": first_gets, "workloads": results}
+    for restart in range(options.restarts):
+        started = time.monotonic()
+        with server_of(options, memory, store) as server:
+            warm_up(server, known)
+            measured["warm_up_s"] = max(measured["warm_up_s"], time.monotonic() - started)
+            wait_for_pattern_check(server)
+            page_cache.read(footers)
+            for name, reads in unseen.items():
+                page_cache.read(pages[name])
+                runs = results[name].setdefault("runs", [])
+                runs.append(load(options, server, reads, rates[name], options.step_s))
+                results[name]["once"] = sorted(runs, key=lambda run: run["cpu_s"])[len(runs) // 2]
+                note(f"{name}: recall {results[name].get('recall')}, {json.dumps(runs[-1])}")
+            if restart < options.restarts - 1:
+                continue
+            mixed_load = partial(load, options, server, unseen[MIXED], rates[MIXED], options.step_s)
+            if options.contention:
+                mixed_load()
+                with contended_locks(server.pid) as counts:
+                    mixed_load()
+                queries = rates[MIXED] * options.step_s
+                measured["contended_per_query"] = {kind: count / queries for kind, count in counts.items()}
+            page_cache.evict(data)
+            cold = load(options, server, unseen[WORKLOADS[0].name], COLD_RATE, options.step_s)
+            measured["cold_device_reads"] = cold["device_reads"]
+            # Last, because new shards change the exact results.
+            if memory == options.memory[-1] and not options.no_arrivals:
+                mixed_load()
+                with arriving_shards(options, world, server):
+                    results[MIXED]["arriving"] = mixed_load()
+            measured["peak_rss_bytes"] = memory_bytes(server, "VmHWM")
+            measured["prices"] = json.loads(run("cost", "--settings", "--server", server.grpc))["prices"]
+    return measured
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
