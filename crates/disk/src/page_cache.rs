@@ -59,7 +59,8 @@ impl<K: Clone + Eq + Hash> PageCacheReader<K> {
         self.attempt(bytes, || read(&*disk.open_nonblocking(path)?))
     }
 
-    /// Like [`try_read`](Self::try_read), but keeps the file open. `path` is called only to open it.
+    /// Like [`try_read`](Self::try_read), but keeps the file open. `path` is called only to open it. A
+    /// file that another process has deleted or replaced may still be read for a few seconds.
     pub fn try_read_kept(
         &self,
         disk: &dyn Disk,
@@ -70,9 +71,7 @@ impl<K: Clone + Eq + Hash> PageCacheReader<K> {
     ) -> Option<Vec<u8>> {
         self.attempt(bytes, || {
             let kept = self.open.get(key);
-            let file = match kept
-                .filter(|(file, opened_at)| opened_at.elapsed() < OPEN_MAX && !file.is_unlinked())
-            {
+            let file = match kept.filter(|(_, opened_at)| opened_at.elapsed() < OPEN_MAX) {
                 Some((file, _)) => file,
                 None => {
                     let file = disk.open_nonblocking(&path().ok_or(io::ErrorKind::NotFound)?)?;
@@ -98,6 +97,13 @@ impl<K: Clone + Eq + Hash> PageCacheReader<K> {
     /// Closes a file that was deleted or replaced, which releases its space.
     pub fn close(&self, key: &K) {
         self.open.remove(key);
+    }
+
+    /// Closes a file if another process has deleted or replaced it. This takes a system call.
+    pub fn close_if_unlinked(&self, key: &K) {
+        if self.open.get(key).is_some_and(|(file, _)| file.is_unlinked()) {
+            self.close(key);
+        }
     }
 
     /// Closes the files that would be opened again anyway, so that deleted ones release their space. Cheap

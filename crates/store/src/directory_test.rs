@@ -64,6 +64,15 @@ fn a_range_in_the_page_cache_needs_no_blocking_thread() {
         .as_mut()
         .poll(&mut std::task::Context::from_waker(std::task::Waker::noop()));
     assert!(matches!(read, std::task::Poll::Ready(Ok(bytes)) if bytes == "23"));
+
+    let metrics = Arc::<crate::StoreMetrics>::default();
+    let store = crate::CountingStore::new(Arc::new(store), Arc::clone(&metrics));
+    assert_eq!(store.try_get_range(&key, 2..5).unwrap(), "345");
+    assert_eq!(store.try_get_range(&key, 2..6), None);
+    runtime.block_on(store.delete(&key)).unwrap();
+    assert_eq!(store.try_get_range(&key, 2..5), None);
+    let counts = metrics.of(StoreOperation::GetRange);
+    assert_eq!((counts.requests, counts.bytes), (1, 3), "only a read that succeeds is a request");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,6 +45,12 @@ pub trait ObjectStore: Send + Sync + 'static {
     /// ends before it starts.
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError>;
 
+    /// Reads a range if this machine has it in memory. Unlike [`get_range`](Self::get_range), it may succeed
+    /// for a few seconds after another process has deleted the object.
+    fn try_get_range(&self, _key: &ObjectKey, _range: Range<u64>) -> Option<Bytes> {
+        None
+    }
+
     /// An object's size in bytes.
     ///
     /// # Errors

@@ -102,6 +102,12 @@ impl ObjectStore for CountingStore {
         result
     }
 
+    fn try_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Option<Bytes> {
+        let bytes = self.inner.try_get_range(key, range)?;
+        self.metrics.count(StoreOperation::GetRange, &Ok(()), |()| bytes.len() as u64);
+        Some(bytes)
+    }
+
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         let result = self.inner.head(key).await;
         self.metrics.count(StoreOperation::Head, &result, |_| 0);

@@ -179,6 +179,10 @@ impl ObjectStore for RetryStore {
         self.run(StoreOperation::GetRange, key.as_str(), || self.inner.get_range(key, range.clone())).await
     }
 
+    fn try_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Option<Bytes> {
+        self.inner.try_get_range(key, range)
+    }
+
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         self.run(StoreOperation::Head, key.as_str(), || self.inner.head(key)).await
     }

@@ -301,11 +301,16 @@ impl ObjectStore for DirectoryStore {
     async fn get_range(&self, key: &ObjectKey, range: Range<u64>) -> Result<Bytes, StoreError> {
         // Otherwise, a task whose reads all complete immediately would never yield.
         tokio::task::coop::consume_budget().await;
+        self.inner.page_cache.close_if_unlinked(key);
         if let Some(bytes) = self.inner.try_read(key, &range) {
             return Ok(bytes);
         }
         let from = key.clone();
         self.on(StoreOperation::GetRange, key.as_str(), move |inner| inner.read(&from, Some(&range))).await
+    }
+
+    fn try_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Option<Bytes> {
+        self.inner.try_read(key, &range)
     }
 
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {

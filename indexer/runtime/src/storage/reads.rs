@@ -99,6 +99,10 @@ impl ObjectStore for ReadStore {
         self.bounded(StoreOperation::GetRange, key, self.store.get_range(key, range)).await
     }
 
+    fn try_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Option<Bytes> {
+        self.store.try_get_range(key, range)
+    }
+
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         self.bounded(StoreOperation::Head, key, self.store.head(key)).await
     }

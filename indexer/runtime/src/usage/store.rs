@@ -52,6 +52,13 @@ impl ObjectStore for MeteredStore {
         self.store.get_range(key, range).await.inspect(|bytes| self.add(Resource::ReadBytes, bytes.len()))
     }
 
+    fn try_get_range(&self, key: &ObjectKey, range: Range<u64>) -> Option<Bytes> {
+        let bytes = self.store.try_get_range(key, range)?;
+        self.add(Resource::GetRequests, 1);
+        self.add(Resource::ReadBytes, bytes.len());
+        Some(bytes)
+    }
+
     async fn head(&self, key: &ObjectKey) -> Result<u64, StoreError> {
         self.add(Resource::GetRequests, 1);
         self.store.head(key).await
