@@ -195,6 +195,7 @@ async fn check_routed_search(data: VectorData) {
             .is_some_and(|router| opened.iter().all(|index| router.covers(index.record.id.0)))
     };
     until("the shared router is built", has_all).await;
+    assert!(cache.shared_router(&[opened[0]; 16]).is_none(), "NS-1: not for a search in one namespace");
     for filter in ["*", "declined"] {
         let mut hits = 0;
         // Each query is the vector of a matching row in a namespace that is not requested.
@@ -218,6 +219,41 @@ async fn check_routed_search(data: VectorData) {
     for index in &opened {
         assert_eq!(router.covers(index.record.id.0), index.index.space().namespace() != purged, "DL-2");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn large_namespace_has_its_own_router_until_it_is_purged_dl_2() {
+    // Enough for an index to have a graph.
+    const INDEX_ROWS: usize = 10 * 2_048;
+    let cluster = TestCluster::default().with_config(|config| config.index.vectors_max = INDEX_ROWS as u64);
+    let indexer = cluster.start_as(WRITER_ROLES).await;
+    let data = VectorData { vector_of: log_vector_of, ..VectorData::uniform(3 * INDEX_ROWS + 4_096) };
+    data.fill(&indexer, 1).await;
+    let (manifest, readers) = (cluster.group.manifest(), indexer.views().readers());
+    let namespace = manifest.namespace_by_name("team-0").unwrap();
+    let mut opened = Vec::new();
+    for record in namespace.vector_indexes.values() {
+        opened.push(readers.indexes.open(&manifest, namespace.id, record).await.unwrap());
+    }
+    let opened: Vec<_> = opened.iter().collect();
+    let lists: Vec<_> = opened.iter().map(|opened| opened.index.list_count()).collect();
+    assert!(opened.iter().filter(|opened| opened.index.has_graph()).count() >= 3, "{lists:?}");
+    until("the router is built", || readers.indexes.shared_router(&opened).is_some()).await;
+    assert!(readers.indexes.shared_router(&opened[..2]).is_none(), "two graphs are searched directly");
+    let mut hits = 0;
+    for like in 1_000_000..1_000_010 {
+        hits += data.hits(&indexer, 0..1, "*", like).await.0;
+    }
+    assert!(hits >= 98, "{hits} of 100");
+
+    let router = Arc::downgrade(&readers.indexes.shared_router(&opened).unwrap());
+    indexer.engine.delete_namespace(&admin(), "team-0", false).await.unwrap();
+    until_async("the memory of the indexes and the router is released", async || {
+        readers.evict_unreferenced(indexer.views().metadata()).await;
+        readers.indexes.held().bytes == 0
+    })
+    .await;
+    assert!(router.upgrade().is_none());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

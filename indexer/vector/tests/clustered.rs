@@ -138,7 +138,7 @@ fn labels_bitmaps_and_deleted_rows_together_keep_the_recall() {
         let recalls = LARGE.queries.iter().map(|(query, _)| {
             let request = request(query, Metric::Cosine);
             let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
-            let (found, _) = search.run(&mut Source(&parts, Access::Resident, &is_deleted)).unwrap();
+            let (found, _) = search.run(&Source(&parts, Access::Resident, &is_deleted)).unwrap();
             let found: Vec<_> = found.iter().map(|candidate| candidate.row as usize).collect();
             LARGE.corpus.recall(&request, keep, &found)
         });
@@ -156,7 +156,7 @@ fn lists_of_deleted_rows_do_not_end_a_search_with_a_distance_threshold() {
         |row: u32| distance(Metric::Cosine, request.vector, &LARGE.corpus.vectors[row as usize]) < limit;
     let indexes = [SearchedIndex { id: 0, index: &LARGE.corpus.parts[0].index, filter: None, labels: None }];
     let search = ClusteredSearch::new(&indexes, None, &request).unwrap();
-    let (found, _) = search.run(&mut Source(&LARGE.corpus.parts, Access::Resident, &is_deleted)).unwrap();
+    let (found, _) = search.run(&Source(&LARGE.corpus.parts, Access::Resident, &is_deleted)).unwrap();
     assert!(found.len() >= LIMIT && !found.iter().any(|candidate| is_deleted(candidate.row)), "{found:?}");
 }
 

@@ -52,7 +52,7 @@ impl<'a> MemoryIndex<'a> {
     fn search(&self, vector: &[f32], filter: Option<&[u64]>, recall: f32) -> Result<Vec<f32>, VectorError> {
         let indexes = [SearchedIndex { id: 0, index: &self.index, filter, labels: None }];
         let request = ClusteredRequest { vector, metric: Metric::Cosine, limit: LIMIT, within: None, recall };
-        let (candidates, _) = ClusteredSearch::new(&indexes, None, &request)?.run(&mut &*self)?;
+        let (candidates, _) = ClusteredSearch::new(&indexes, None, &request)?.run(self)?;
         let vectors = self.data.vectors();
         let distance = |row: usize| 1.0 - dot(vector, &vectors[row]) * self.data.inverse_norms[row];
         let mut distances: Vec<f32> =
@@ -145,15 +145,15 @@ impl<'a> MemoryIndex<'a> {
     }
 }
 
-impl SectionSource for &MemoryIndex<'_> {
+impl SectionSource for MemoryIndex<'_> {
     type Error = VectorError;
 
-    fn resident(&mut self, _: usize, section: Section) -> Option<Bytes> {
+    fn resident(&self, _: usize, section: Section) -> Option<&[u8]> {
         let range = self.index.section_range(section);
-        Some(self.bytes.slice(range.start as usize..range.end as usize))
+        self.bytes.get(range.start as usize..range.end as usize)
     }
 
-    fn fetch(&mut self, _: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
+    fn fetch(&self, _: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
         Err(VectorError::Request { reason: "unexpected fetch" })
     }
 

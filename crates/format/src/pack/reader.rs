@@ -18,13 +18,16 @@ const PATTERNS: &str = "a pack's shared patterns";
 #[derive(Debug)]
 pub struct PackReader {
     footer: PackFooter,
+    /// The ids of the chunks. Searching their large entries would miss the CPU cache at each step.
+    ids: Box<[ChunkId]>,
 }
 
 impl PackReader {
     /// Opens a pack from the bytes of its footer. `pack` and `footer` are their ranges in the same object.
     pub fn open(bytes: &[u8], footer: &CheckedRange, pack: &ByteRange) -> Result<Self, DecodeError> {
         check_range(BLOCK, bytes, footer)?;
-        Ok(Self { footer: PackFooter::decode(bytes, footer, pack)? })
+        let footer = PackFooter::decode(bytes, footer, pack)?;
+        Ok(Self { ids: footer.chunks.iter().map(|entry| entry.chunk).collect(), footer })
     }
 
     /// The pack's namespace (NS-1).
@@ -42,12 +45,7 @@ impl PackReader {
     /// A chunk; `None` when the pack does not hold it.
     #[must_use]
     pub fn chunk(&self, chunk: ChunkId) -> Option<&ChunkEntry> {
-        let chunks = &self.footer.chunks;
-        // The chunks of a bulk import are consecutive, and each step of a search is a cache miss.
-        let expected = chunks.get(chunk.0.wrapping_sub(chunks.first()?.chunk.0) as usize);
-        expected
-            .filter(|entry| entry.chunk == chunk)
-            .or_else(|| chunks.get(chunks.binary_search_by_key(&chunk, |entry| entry.chunk).ok()?))
+        self.footer.chunks.get(self.ids.binary_search(&chunk).ok()?)
     }
 
     /// The location of the shared patterns in the object, immediately before the footer. It is empty since

@@ -187,10 +187,22 @@ impl RowSlot {
         Ok(Self { layout: Arc::clone(layout), bytes })
     }
 
+    /// The name of the vector's field.
+    #[must_use]
+    pub fn field(&self) -> &str {
+        &self.layout.field
+    }
+
+    /// Replaces the contents of `values` with the vector's elements.
+    pub fn decode_values(&self, values: &mut Vec<f32>) -> Result<(), DecodeError> {
+        values.clear();
+        get_elements(&self.bytes[..self.layout.vector_bytes()], self.layout.is_half, values)
+    }
+
     /// Decodes the vector.
     pub fn vector(&self) -> Result<EntryVector, DecodeError> {
         let mut values = Vec::new();
-        get_elements(&self.bytes[..self.layout.vector_bytes()], self.layout.is_half, &mut values)?;
+        self.decode_values(&mut values)?;
         Ok(EntryVector { field: self.layout.field.clone(), values })
     }
 

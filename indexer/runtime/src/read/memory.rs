@@ -6,20 +6,28 @@
 
 use super::MemoryUsage;
 use crate::usage::count_lookup;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::{Cache, GuardResult};
 use quick_cache::{OptionsBuilder, Weighter};
+use rustc_hash::FxBuildHasher;
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
 use siltstone_segment::{CachedValue, SegmentKey};
 use siltstone_vector::clustered::Section;
-use std::sync::Arc;
+use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
 
 /// The typical size of an item, for sizing the tables.
 const ITEM_BYTES_EXPECTED: u64 = 32 << 10;
 
 /// The key, the table entry and the allocations of an item.
 const ITEM_OVERHEAD_BYTES: u64 = 320;
+
+/// A linked item is looked up again after this long, so that the eviction policy sees it in use.
+const LINK_AGE_MAX: Duration = Duration::from_secs(5);
+const LINKS_MAX: usize = 1 << 15;
 
 /// Identifies a cached value, and determines its type.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
@@ -67,17 +75,32 @@ impl CacheKey {
     }
 }
 
+#[derive(Default)]
+struct KindUsage {
+    bytes: AtomicU64,
+    evictions: watch::Sender<()>,
+}
+
 /// Counts toward the usage of its kind until it is dropped.
 struct CacheItem {
     value: CachedValue,
     bytes: u64,
-    usage: Arc<AtomicU64>,
+    usage: Arc<KindUsage>,
 }
 
 impl Drop for CacheItem {
     fn drop(&mut self) {
-        self.usage.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.usage.bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        // This fails if nothing waits.
+        let _ = self.usage.evictions.send(());
     }
+}
+
+/// The result of a recent lookup. Only the cache owns the item, so its eviction breaks the link.
+struct ItemLink {
+    key: CacheKey,
+    item: Weak<CacheItem>,
+    linked_at: Instant,
 }
 
 #[derive(Clone)]
@@ -92,13 +115,15 @@ impl Weighter<CacheKey, Arc<CacheItem>> for ItemWeight {
 /// The memory cache of a process.
 pub struct MemoryCache {
     items: Cache<CacheKey, Arc<CacheItem>, ItemWeight>,
+    /// By the hash of their key.
+    links: Box<[RwLock<Option<ItemLink>>]>,
     bytes_max: u64,
     /// The part of the budget that is used outside the cache.
     given_up: Mutex<u64>,
     /// The part of that which cannot be evicted.
     set_aside: AtomicU64,
     /// By [`CacheKind`].
-    usage: [Arc<AtomicU64>; 4],
+    usage: [Arc<KindUsage>; 4],
 }
 
 impl MemoryCache {
@@ -106,6 +131,7 @@ impl MemoryCache {
     #[must_use]
     pub fn new(bytes_max: u64) -> Self {
         let items = (bytes_max / ITEM_BYTES_EXPECTED).clamp(256, 1 << 20) as usize;
+        let links = (0..(items / 8).min(LINKS_MAX)).map(|_| RwLock::default()).collect();
         // One shard, because an item that is larger than its shard would never be cached.
         let options = OptionsBuilder::new()
             .shards(1)
@@ -118,18 +144,25 @@ impl MemoryCache {
             Default::default(),
             Default::default(),
         );
-        Self { items, bytes_max, given_up: Mutex::new(0), set_aside: 0.into(), usage: Default::default() }
+        Self {
+            items,
+            links,
+            bytes_max,
+            given_up: Mutex::new(0),
+            set_aside: 0.into(),
+            usage: Default::default(),
+        }
     }
 
     /// Returns the usage of one kind. Its limit is the whole budget.
     pub(super) fn held(&self, kind: CacheKind) -> MemoryUsage {
-        MemoryUsage::of(self.usage[kind as usize].load(Ordering::Relaxed), self.bytes_max)
+        MemoryUsage::of(self.usage[kind as usize].bytes.load(Ordering::Relaxed), self.bytes_max)
     }
 
     /// Changes the part of the budget that a kind holds outside the cache, for data that is too expensive to
     /// rebuild after an eviction.
     pub(super) fn set_aside(&self, kind: CacheKind, before: u64, after: u64) {
-        self.usage[kind as usize].fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
+        self.usage[kind as usize].bytes.fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
         self.set_aside.fetch_add(after.wrapping_sub(before), Ordering::Relaxed);
         self.give_up(before, after);
     }
@@ -159,6 +192,26 @@ impl MemoryCache {
 
     pub(super) fn get<T: Send + Sync + 'static>(&self, key: &CacheKey) -> Option<Arc<T>> {
         self.get_any(key)?.downcast().ok()
+    }
+
+    /// Like [`get`](Self::get), for items that most queries use. It seldom takes the lock of the whole cache.
+    pub(super) fn get_linked<T: Send + Sync + 'static>(&self, key: &CacheKey) -> Option<Arc<T>> {
+        let link = &self.links[FxBuildHasher.hash_one(key) as usize % self.links.len()];
+        let is_current = |link: &&ItemLink| link.key == *key && link.linked_at.elapsed() < LINK_AGE_MAX;
+        let linked = link.read().as_ref().filter(is_current).and_then(|link| link.item.upgrade());
+        let item = linked.or_else(|| {
+            let item = self.items.get(key)?;
+            *link.write() =
+                Some(ItemLink { key: key.clone(), item: Arc::downgrade(&item), linked_at: Instant::now() });
+            Some(item)
+        })?;
+        count_lookup(true);
+        Arc::clone(&item.value).downcast().ok()
+    }
+
+    /// Changes whenever an item of a kind is evicted.
+    pub(super) fn evictions(&self, kind: CacheKind) -> watch::Receiver<()> {
+        self.usage[kind as usize].evictions.subscribe()
     }
 
     /// Returns a cached value, or else that of `read`, which also returns its size. Concurrent callers share
@@ -205,7 +258,7 @@ impl MemoryCache {
     fn item(&self, key: &CacheKey, value: CachedValue, bytes: usize) -> Arc<CacheItem> {
         let (bytes, usage) =
             (bytes as u64 + ITEM_OVERHEAD_BYTES, Arc::clone(&self.usage[key.kind() as usize]));
-        usage.fetch_add(bytes, Ordering::Relaxed);
+        usage.bytes.fetch_add(bytes, Ordering::Relaxed);
         Arc::new(CacheItem { value, bytes, usage })
     }
 
@@ -221,6 +274,24 @@ mod tests {
 
     fn load(cache: &MemoryCache, key: CacheKey) {
         cache.get_or_load(&key, &mut || Some((Arc::new(()), 10_000)));
+    }
+
+    #[test]
+    fn links_follow_their_key_through_collisions_evictions_and_reloads() {
+        let cache = MemoryCache::new(1 << 20);
+        let key = |id| CacheKey::Pack(PackId(id));
+        let put = |id, value: u64| cache.get_or_load(&key(id), &mut || Some((Arc::new(value), 8)));
+        for id in 0..4 * cache.links.len() as u64 {
+            put(id, id);
+            assert_eq!(cache.get_linked(&key(id)), Some(Arc::new(id)));
+        }
+        let _in_use = cache.get_linked::<u64>(&key(0)).unwrap();
+        let [own, other] = [CacheKind::Chunks, CacheKind::Segments].map(|kind| cache.evictions(kind));
+        cache.forget(|other| *other == key(0));
+        assert!(own.has_changed().unwrap() && !other.has_changed().unwrap());
+        assert_eq!(cache.get_linked::<u64>(&key(0)), None);
+        put(0, 7);
+        assert_eq!(cache.get_linked(&key(0)), Some(Arc::new(7_u64)));
     }
 
     #[test]

@@ -1,8 +1,8 @@
 //! Reads entry vectors from packs, which hold their only full copy: single rows for scoring, and whole fields
 //! for building.
 
-use super::memory::ChunkForm;
-use super::packs::entry_of;
+use super::memory::{CacheKey, ChunkForm};
+use super::packs::{OpenedPack, entry_of};
 use super::{PackCache, PackedChunk, ReadError, ReadSize};
 use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
@@ -52,6 +52,17 @@ impl PackCache {
     /// Reads the footer of a pack, so that a later read of one of its rows saves a round trip.
     pub async fn warm(&self, manifest: &Manifest, at: PackedChunk<'_>) -> Result<(), ReadError> {
         self.open(manifest, at, ReadSize::Exact).await.map(drop)
+    }
+
+    /// Like [`row_slot`](Self::row_slot), but returns `None` where that would wait or fail.
+    pub fn try_row_slot(&self, manifest: &Manifest, at: PackedChunk<'_>, offset: usize) -> Option<RowSlot> {
+        let opened = self.memory.get_linked::<OpenedPack>(&CacheKey::Pack(at.pack.id))?;
+        // NS-1: the stored pack may belong to another namespace.
+        let entry = opened.reader.chunk(at.chunk).filter(|_| opened.reader.namespace() == at.namespace)?;
+        let (layout, range) = entry.slot_of(entry.row_at(offset)?)?;
+        let size = self.reader.size_for_scattered(manifest.totals.pack_bytes);
+        let bytes = self.reader.try_read_unverified(&opened.key, at.pack.range, range, size)?;
+        RowSlot::new(layout, RowAddress::new(at.chunk, offset), bytes).ok()
     }
 
     /// Reads the slot of a row, which has its vector and its entry. Returns `None` if the chunk has no slots.

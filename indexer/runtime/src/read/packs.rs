@@ -398,7 +398,7 @@ impl PackCache {
         let patterns = self.read(&key, pack.range, what, reader.patterns_range().range(), size).await?;
         let patterns = reader.decode_patterns(&patterns).map_err(self.corrupt(&key, what))?;
         let slots = reader.chunks().iter().filter_map(|entry| entry.slots.as_deref());
-        let bytes = reader.chunks().len() * (size_of::<ChunkEntry>() + 16)
+        let bytes = reader.chunks().len() * (size_of::<ChunkEntry>() + 24)
             + slots.map(SlotLayout::memory_bytes).sum::<usize>()
             + patterns.memory_bytes();
         Ok((OpenedPack { key, reader, patterns }, bytes))

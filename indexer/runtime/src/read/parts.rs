@@ -67,6 +67,22 @@ impl PartReader {
             .await
     }
 
+    /// Reads exactly a range that has its own checksum, if it is in the page cache.
+    pub(super) fn try_read_unverified(
+        &self,
+        key: &ObjectKey,
+        part: ByteRange,
+        range: ByteRange,
+        size: ReadSize,
+    ) -> Option<Bytes> {
+        let part = if size == ReadSize::Blocks { part } else { range };
+        let range = range.offset..range.end();
+        match &self.disk_cache {
+            Some(cache) => cache.try_read_unverified(key, &(part.offset..part.end()), &range),
+            None => self.store.try_get_range(key, range),
+        }
+    }
+
     /// Starts reading a range into the disk cache, if there is one.
     pub(super) fn prefetch(&self, key: &ObjectKey, part: ByteRange, range: ByteRange, size: ReadSize) {
         let part = if size == ReadSize::Blocks { part } else { range };

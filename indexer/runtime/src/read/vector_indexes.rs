@@ -7,7 +7,7 @@ use super::damage::DamagedIndexes;
 use super::memory::{CacheKey, CacheKind, MemoryCache};
 use super::vector_graphs::GraphCache;
 use super::vector_routers::RouterCache;
-use super::vector_sections::{SectionBudget, SectionLink};
+use super::vector_sections::SectionBudget;
 use super::{MemoryUsage, PackCache, PartReader, ReadError, ReadSize};
 use crate::keys;
 use crate::usage;
@@ -23,6 +23,7 @@ use siltstone_vector::clustered::{ClusteredIndex, SharedRouter};
 use siltstone_vector::{ByteRange, CodeSet, IndexPrefix, Metric, VectorError, VectorSpace};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use tokio::sync::watch;
 
 /// An index whose header has been read.
 pub struct OpenedIndex {
@@ -30,8 +31,6 @@ pub struct OpenedIndex {
     pub index: ClusteredIndex,
     pub addresses: AddressRuns,
     pub key: ObjectKey,
-    /// By [`Section`](siltstone_vector::clustered::Section).
-    pub(super) sections: [SectionLink; 2],
     /// The last result of [`visible_rows`](Self::visible_rows).
     visible: RwLock<Option<VisibleRows>>,
 }
@@ -111,10 +110,16 @@ impl VectorIndexCache {
         self.memory.held(CacheKind::VectorIndexes)
     }
 
+    /// Changes whenever an index or a section is evicted. References that outlive a query must then be
+    /// dropped.
+    pub fn evictions(&self) -> watch::Receiver<()> {
+        self.memory.evictions(CacheKind::VectorIndexes)
+    }
+
     /// Returns an index of a namespace if it is open.
     pub fn get(&self, namespace: NamespaceId, record: &VectorIndexRecord) -> Option<Arc<OpenedIndex>> {
         self.memory
-            .get::<OpenedIndex>(&CacheKey::VectorIndex(record.id))
+            .get_linked::<OpenedIndex>(&CacheKey::VectorIndex(record.id))
             .filter(|opened| opened.index.space().namespace() == namespace)
     }
 
@@ -134,8 +139,8 @@ impl VectorIndexCache {
         if opened.index.space().namespace() == namespace { Ok(opened) } else { Err(opened.mismatch()) }
     }
 
-    /// Returns the router over the clustered indexes of a search in several namespaces, and rebuilds it in
-    /// the background if it misses many.
+    /// Returns the router over the clustered indexes of a search, and rebuilds it in the background if it
+    /// misses many.
     pub fn shared_router(&self, indexes: &[&Arc<OpenedIndex>]) -> Option<Arc<SharedRouter>> {
         self.routers.get(indexes)
     }
@@ -265,14 +270,8 @@ impl VectorIndexCache {
             && index.rows() as usize == count
             && index.rows() == record.vectors;
         let bytes = index.memory_bytes() + addresses.memory_bytes() + count.div_ceil(8);
-        let opened = OpenedIndex {
-            record: record.clone(),
-            index,
-            addresses,
-            key,
-            sections: Default::default(),
-            visible: RwLock::default(),
-        };
+        let opened =
+            OpenedIndex { record: record.clone(), index, addresses, key, visible: RwLock::default() };
         if matches_record { Ok((opened, bytes)) } else { Err(opened.mismatch()) }
     }
 }

@@ -13,8 +13,8 @@ use rustc_hash::FxHashMap;
 use siltstone_core::{CommitIndex, VectorIndexId};
 use siltstone_format::manifest::Manifest;
 use siltstone_vector::clustered::Section;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
@@ -28,9 +28,6 @@ const OTHERS_SHARE: u64 = 16;
 
 /// A section is not loaded again within this time, because other data evidently needs the cache.
 const RELOAD_PAUSE: Duration = Duration::from_secs(300);
-
-/// A section is looked up again after this long, so that the memory cache sees it in use.
-const LINK_AGE_MAX: Duration = Duration::from_secs(5);
 
 const CONCURRENT_LOADS: usize = 2;
 
@@ -66,21 +63,6 @@ impl Drop for SectionReservation {
 struct LoadedSection {
     bytes: Bytes,
     _reservation: SectionReservation,
-}
-
-/// Finds a loaded section without the lock of the memory cache, which alone owns it.
-#[derive(Default)]
-pub(super) struct SectionLink(RwLock<Option<(Weak<LoadedSection>, Instant)>>);
-
-impl SectionLink {
-    fn get(&self, look_up: impl FnOnce() -> Option<Arc<LoadedSection>>) -> Option<Arc<LoadedSection>> {
-        if let Some((section, linked_at)) = &*self.0.read()
-            && linked_at.elapsed() < LINK_AGE_MAX
-        {
-            return section.upgrade().inspect(|_| usage::count_lookup(true));
-        }
-        look_up().inspect(|section| *self.0.write() = Some((Arc::downgrade(section), Instant::now())))
-    }
 }
 
 impl VectorIndexCache {
@@ -120,8 +102,8 @@ impl VectorIndexCache {
         opened: &Arc<OpenedIndex>,
         section: Section,
     ) -> Option<Bytes> {
-        let look_up = || self.memory.get(&CacheKey::VectorSection(opened.record.id, section));
-        if let Some(loaded) = opened.sections[section as usize].get(look_up) {
+        let key = CacheKey::VectorSection(opened.record.id, section);
+        if let Some(loaded) = self.memory.get_linked::<LoadedSection>(&key) {
             return Some(loaded.bytes.clone());
         }
         let range = opened.index.section_range(section);

@@ -374,7 +374,8 @@ impl RowReader {
 
     /// Reads as many rows as fit into `size`, and at least one if any remain.
     pub(super) fn read(&mut self, size: PartSize) -> Result<Vec<FoundRow>, QueryError> {
-        let (mut rows, mut bytes, timer) = (Vec::new(), 0, StageTimer::start("fetch"));
+        let (mut bytes, timer) = (0, StageTimer::start("fetch"));
+        let mut rows = Vec::with_capacity(self.hits.len().min(SHORT_LIMIT_MAX));
         self.view.begin_part();
         while let Some(row) = self.next()? {
             bytes += (size.bytes_of)(&row);

@@ -9,7 +9,7 @@ use super::validated::ValidatedRequest;
 use super::{Explanation, HistogramParams, PatternsParams, QueryRequest, QueryResponse, SearchError};
 use crate::gpu::GpuPool;
 use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
-use crate::view::{NamespaceView, View, Views};
+use crate::view::{NamespaceView, ResolvedNamespaces, View, Views};
 use siltstone_core::{Clock, CommitToken, ReadScope};
 use siltstone_cost::PodGroup;
 use siltstone_runtime::costs::CostEstimate;
@@ -263,17 +263,19 @@ impl SearchEngine {
         &self,
         names: &[String],
         min_commit: Option<CommitToken>,
-    ) -> Result<(), SearchError> {
+    ) -> Result<Arc<ResolvedNamespaces>, SearchError> {
         let context = WorkContext::current();
-        context.share(&self.views.resolve(&self.views.manifest(min_commit).await?, names).shares);
-        Ok(context.wait_for_turn().await?)
+        let resolved = self.views.resolve(&self.views.manifest(min_commit).await?, names);
+        context.share(&resolved.shares);
+        context.wait_for_turn().await?;
+        Ok(resolved)
     }
 
     /// Opens the view of the previous page if it is still retained and no delete has followed, and the newest
     /// view otherwise.
     pub(super) async fn view(&self, validated: &ValidatedRequest) -> Result<View, SearchError> {
         WorkContext::current().describe(&validated.parsed.query.text);
-        self.admit(&validated.names, validated.at_view.or(validated.min_commit)).await?;
+        let resolved = self.admit(&validated.names, validated.at_view.or(validated.min_commit)).await?;
         self.check_cost(validated)?;
         if let Some(manifest) = validated
             .at_view
@@ -282,9 +284,7 @@ impl SearchEngine {
         {
             return validated.select_index(self.views.open_at(&manifest, &validated.names));
         }
-        validated.select_index(
-            self.views.open(&validated.names, validated.at_view.or(validated.min_commit)).await?,
-        )
+        validated.select_index(self.views.open_resolved(&validated.names, resolved))
     }
 
     /// Resolves a query on a view.

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 /// The number of scored rows that a query keeps for its result, in each namespace.
 const KEPT_SLOTS_MAX: usize = 128;
+const KEPT_SLOTS_EXPECTED: usize = 24;
 
 /// The sealed chunks of a namespace at one version. Synchronous reads may block.
 pub(super) struct SealedChunks {
@@ -136,11 +137,31 @@ impl SealedChunks {
         }
         let slot =
             self.packs.row_slot(&self.manifest, self.place_of(address.chunk())?, address.offset()).await?;
+        Ok(slot.inspect(|slot| self.keep_slot(address, slot.clone())))
+    }
+
+    fn keep_slot(&self, address: RowAddress, slot: RowSlot) {
         let mut slots = self.slots.lock();
-        if slots.len() < KEPT_SLOTS_MAX {
-            slots.extend(slot.clone().map(|slot| (address, slot)));
+        if slots.is_empty() {
+            slots.reserve(KEPT_SLOTS_EXPECTED);
         }
-        Ok(slot)
+        if slots.len() < KEPT_SLOTS_MAX {
+            slots.push((address, slot));
+        }
+    }
+
+    /// Decodes a row's vector if its slot can be read without blocking.
+    pub(super) fn try_row_vector(
+        &self,
+        address: RowAddress,
+        field: &str,
+        values: &mut Vec<f32>,
+    ) -> Option<()> {
+        let at = self.place_of(address.chunk()).ok()?;
+        let slot = self.packs.try_row_slot(&self.manifest, at, address.offset())?;
+        slot.decode_values(values).ok().filter(|()| slot.field() == field)?;
+        self.keep_slot(address, slot);
+        Some(())
     }
 
     /// Reads the vectors of a row, or only that of one field.
@@ -167,7 +188,11 @@ impl SealedChunks {
     /// neither.
     pub(super) fn single_entry(&self, address: RowAddress) -> Result<Option<(Entry, EntryFlags)>, ReadError> {
         let chunk = address.chunk();
-        match wait(&self.runtime, self.row_slot(address))? {
+        let slot = match self.kept_slot(address) {
+            None => wait(&self.runtime, self.row_slot(address))?,
+            kept => kept,
+        };
+        match slot {
             Some(slot) => slot.entry().map(Some).map_err(|source| ReadError::Chunk { chunk, source }),
             None => wait(
                 &self.runtime,

@@ -14,20 +14,24 @@ use std::sync::Arc;
 impl FieldIndexes {
     /// Returns the indexes of a field.
     pub(crate) fn of(views: &[NamespaceView], field: &str) -> Arc<Self> {
-        let list = || {
-            let mut list = Self { field: field.to_owned(), indexes: Vec::new(), unindexed: Vec::new() };
-            for (at, view) in views.iter().enumerate() {
-                let mut unindexed = view.manifest().totals.rows;
-                for record in view.manifest().clustered_indexes(field) {
-                    unindexed = unindexed.saturating_sub(record.vectors.into());
-                    list.indexes.push(FieldIndex::new(at, view.manifest(), record));
-                }
-                list.unindexed.push(unindexed);
+        let shared = NamespaceView::resolved(views).and_then(|resolved| resolved.vector_indexes.as_ref());
+        if let Some(list) = shared.and_then(|shared| shared.get(field)) {
+            return list;
+        }
+        let mut list = Self { field: field.to_owned(), ..Self::default() };
+        for (at, view) in views.iter().enumerate() {
+            let mut unindexed = view.manifest().totals.rows;
+            for record in view.manifest().clustered_indexes(field) {
+                unindexed = unindexed.saturating_sub(record.vectors.into());
+                list.indexes.push(FieldIndex::new(at, view.manifest(), record));
             }
-            Arc::new(list)
-        };
-        let shared = NamespaceView::resolved(views).map(|resolved| resolved.vector_indexes.get_or_init(list));
-        shared.filter(|list| list.field == field).cloned().unwrap_or_else(list)
+            list.unindexed.push(unindexed);
+        }
+        let list = Arc::new(list);
+        if let Some((shared, NamespaceView { context, .. })) = shared.zip(views.first()) {
+            shared.share(&list, &context.runtime, context.vector_indexes().evictions());
+        }
+        list
     }
 }
 
@@ -117,6 +121,17 @@ impl NamespaceView {
             return Ok(self.entry(address)?.0.vectors);
         }
         self.context.wait(self.chunks().row_vectors(address, None))
+    }
+
+    /// Like [`indexed_vector`](Self::indexed_vector), into a buffer. Returns `None` if that would block or
+    /// fail.
+    pub(crate) fn try_indexed_vector(
+        &self,
+        address: RowAddress,
+        field: &str,
+        values: &mut Vec<f32>,
+    ) -> Option<()> {
+        self.chunks().try_row_vector(address, field, values)
     }
 
     /// Reads the vector of a sealed row that an index has.

@@ -120,14 +120,14 @@ pub(crate) struct ViewContext {
 impl ViewContext {
     pub(super) fn new(
         views: &Views,
-        manifest: &Manifest,
+        manifest: Manifest,
         size: ViewSize,
         pins: Arc<LeafPins>,
         resolved: Option<Arc<ResolvedNamespaces>>,
     ) -> Arc<Self> {
         Arc::new(Self {
             views: views.clone(),
-            manifest: Arc::new(manifest.clone()),
+            manifest: Arc::new(manifest),
             size,
             runtime: Handle::current(),
             peer_stats: Mutex::default(),

@@ -7,6 +7,7 @@
 mod chunk_places;
 mod chunks;
 mod entry_vectors;
+mod field_indexes;
 mod follow;
 mod hedge;
 mod index;
@@ -25,11 +26,12 @@ mod streams;
 pub use follow::TailCursor;
 pub use namespace::NamespaceView;
 
+pub(crate) use field_indexes::{FieldIndex, FieldIndexes};
 pub(crate) use leaves::{LeafRef, ViewContext};
 pub(crate) use namespace::LastChunk;
 pub(crate) use placement::{Placement, ViewSize};
 pub(crate) use prefetch::PackReads;
-pub(crate) use resolved::{FieldIndex, FieldIndexes, ResolvedNamespaces};
+pub(crate) use resolved::ResolvedNamespaces;
 pub(crate) use result_memory::StateReservation;
 
 use futures::future::try_join_all;
@@ -141,7 +143,7 @@ pub struct View {
     /// The manifest's version.
     pub token: CommitToken,
     /// The manifest.
-    pub manifest: Manifest,
+    pub manifest: Arc<Manifest>,
     /// The requested namespaces that exist, in request order.
     pub namespaces: Vec<NamespaceView>,
     /// The requested namespaces that do not exist. They are treated as empty.
@@ -265,13 +267,22 @@ impl Views {
     /// Opens a view of these namespaces at the given manifest version.
     #[must_use]
     pub fn open_at(&self, manifest: &Manifest, names: &[String]) -> View {
-        self.open_with(&self.inner.query_pins, manifest, names)
+        self.open_with(&self.inner.query_pins, manifest.clone(), self.resolve(manifest, names))
+    }
+
+    /// Opens the newest view of names that were resolved before, at a version that covers the query's commit.
+    pub(crate) fn open_resolved(&self, names: &[String], mut resolved: Arc<ResolvedNamespaces>) -> View {
+        let manifest = self.inner.metadata.manifest();
+        if resolved.token != manifest.token() {
+            resolved = self.resolve(&manifest, names);
+        }
+        self.open_with(&self.inner.query_pins, manifest, resolved)
     }
 
     /// Like [`open_at`](Self::open_at), for the id lookups of a write, which never wait for queries.
     #[must_use]
     pub fn open_for_lookup(&self, manifest: &Manifest, name: &str) -> View {
-        self.open_with(&self.inner.lookup_pins, manifest, &[name.to_owned()])
+        self.open_with(&self.inner.lookup_pins, manifest.clone(), self.resolve(manifest, &[name.to_owned()]))
     }
 
     /// Looks up namespaces by name.
@@ -279,9 +290,8 @@ impl Views {
         self.inner.resolver.resolve(manifest, names)
     }
 
-    fn open_with(&self, pins: &Arc<LeafPins>, manifest: &Manifest, names: &[String]) -> View {
+    fn open_with(&self, pins: &Arc<LeafPins>, manifest: Manifest, resolved: Arc<ResolvedNamespaces>) -> View {
         let (timer, age) = (StageTimer::start("open"), self.inner.metadata.manifest_age());
-        let resolved = self.resolve(manifest, names);
         let size = self.size_of(resolved.segment_bytes);
         let context = ViewContext::new(self, manifest, size, Arc::clone(pins), Some(Arc::clone(&resolved)));
         let known = resolved.known.iter().zip(&resolved.live_rows);
@@ -289,7 +299,8 @@ impl Views {
             known.map(|(namespace, rows)| NamespaceView::new(&context, namespace, *rows)).collect();
         let (unknown, stats) = (resolved.unknown.clone(), resolved.stats);
         timer.finish(stats.live_entries);
-        View { token: manifest.token(), manifest: manifest.clone(), namespaces, unknown, age, stats, context }
+        let manifest = Arc::clone(&context.manifest);
+        View { token: manifest.token(), manifest, namespaces, unknown, age, stats, context }
     }
 
     /// Opens a view of only some segments, for a part of a peer's query or id lookup.
@@ -300,7 +311,7 @@ impl Views {
         is_lookup: bool,
     ) -> Vec<NamespaceView> {
         let pins = if is_lookup { &self.inner.lookup_pins } else { &self.inner.query_pins };
-        let context = ViewContext::new(self, manifest, ViewSize::Large, Arc::clone(pins), None);
+        let context = ViewContext::new(self, manifest.clone(), ViewSize::Large, Arc::clone(pins), None);
         let open = |(namespace, records): &NamespaceSegments| {
             let mut view = NamespaceView::new(&context, namespace, 0);
             let records = records.iter().map(|(record, deleted)| (record, deleted.clone()));

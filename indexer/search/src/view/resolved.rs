@@ -2,16 +2,16 @@
 //! indexes, takes longer than a vector search, so queries with the same list share the result.
 
 use super::SearchStats;
+use super::field_indexes::SharedIndexes;
 use super::namespace_summaries::NamespaceSummaries;
 use quick_cache::sync::Cache;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use siltstone_core::CommitToken;
-use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorIndexRecord};
-use siltstone_runtime::read::OpenedIndex;
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest};
 use siltstone_runtime::usage::Shares;
 use std::hash::BuildHasher;
 use std::ops::RangeInclusive;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// The lengths and the number of the lists that are cached.
@@ -19,12 +19,12 @@ const CACHED_NAMES: RangeInclusive<usize> = 8..=2_048;
 const LISTS_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 256;
 
-/// A list is resolved again after this long, so that the memory cache sees its indexes in use.
+/// A list is resolved again after this long, so that old versions of its namespaces are released.
 const AGE_MAX: Duration = Duration::from_secs(1);
 
 /// A list of names at one version.
 pub(crate) struct ResolvedNamespaces {
-    token: CommitToken,
+    pub(super) token: CommitToken,
     resolved_at: Instant,
     /// Those that exist, in request order and without duplicates.
     pub(super) known: Vec<Arc<NamespaceManifest>>,
@@ -40,33 +40,8 @@ pub(crate) struct ResolvedNamespaces {
     /// Their rows. Unknown names get no account, because callers can invent any number of them.
     pub(crate) shares: Shares,
     has_same_vector_fields: OnceLock<bool>,
-    /// Those of the first field that was searched.
-    pub(crate) vector_indexes: OnceLock<Arc<FieldIndexes>>,
-}
-
-/// The vector indexes of one field in a list of namespaces.
-pub(crate) struct FieldIndexes {
-    pub(crate) field: String,
-    pub(crate) indexes: Vec<FieldIndex>,
-    /// For each namespace, the rows that are in none of its indexes.
-    pub(crate) unindexed: Vec<u64>,
-}
-
-pub(crate) struct FieldIndex {
-    /// The position of its namespace.
-    pub(crate) view: usize,
-    /// The stored rows of its namespace.
-    pub(crate) namespace_rows: u64,
-    pub(crate) record: Arc<VectorIndexRecord>,
-    /// Weak, because only the memory cache accounts for it.
-    pub(crate) opened: OnceLock<Weak<OpenedIndex>>,
-}
-
-impl FieldIndex {
-    pub(crate) fn new(view: usize, namespace: &NamespaceManifest, record: &Arc<VectorIndexRecord>) -> Self {
-        let namespace_rows = namespace.totals.rows;
-        Self { view, namespace_rows, record: Arc::clone(record), opened: OnceLock::new() }
-    }
+    /// `None` if this list is not shared.
+    pub(super) vector_indexes: Option<Arc<SharedIndexes>>,
 }
 
 impl ResolvedNamespaces {
@@ -128,7 +103,7 @@ impl NamespaceResolver {
             known,
             unknown,
             has_same_vector_fields: OnceLock::new(),
-            vector_indexes: OnceLock::new(),
+            vector_indexes: key.map(|_| Arc::default()),
         });
         // Unknown names may be of any length.
         if let Some(key) = key.filter(|_| resolved.unknown.iter().all(|name| name.len() <= NAME_BYTES_MAX)) {

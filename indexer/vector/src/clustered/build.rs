@@ -51,7 +51,7 @@ impl ClusteredBuilder {
     /// The peak memory of a build for each row, including the result.
     #[must_use]
     pub const fn row_bytes(dimension: usize) -> usize {
-        padded(dimension) * 15 / 4 + 64
+        padded(dimension) * 15 / 4 + 80
     }
 
     /// Appends concatenated vectors.

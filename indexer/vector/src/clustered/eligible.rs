@@ -28,6 +28,7 @@ pub struct SearchedIndex<'a> {
 }
 
 /// A block of a list.
+#[derive(Clone, Copy)]
 pub(super) struct MatchingBlock<'b> {
     pub(super) bytes: &'b [u8],
     /// The slot of its first row.

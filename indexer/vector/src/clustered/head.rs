@@ -31,6 +31,8 @@ pub(super) struct ListRecord {
     pub(super) first_slot: u32,
     pub(super) rows: u32,
     pub(super) checksum: u32,
+    /// A copy, which saves a scan one cache miss.
+    pub(super) centre_length: f32,
 }
 
 /// The length of each row's vector, in 65,536 geometric steps. Only the Euclidean distance and the inner
@@ -93,15 +95,16 @@ impl ClusteredIndex {
         norms: NormCodes,
     ) -> Self {
         let codes = centre_codes(centres, padded(space.dimension()));
-        let record = |(block, slot): &mut (u32, u32), (rows, checksum): (u32, u32)| {
-            let record = ListRecord { first_block: *block, first_slot: *slot, rows, checksum };
+        let record = |(block, slot): &mut (u32, u32), ((rows, checksum), list): ((u32, u32), u32)| {
+            let centre_length = codes.term(list).length;
+            let record = ListRecord { first_block: *block, first_slot: *slot, rows, checksum, centre_length };
             (*block, *slot) = (*block + rows.div_ceil(BLOCK_ROWS as u32), *slot + rows);
             Some(record)
         };
         Self {
             space,
+            lists: lists.zip(0..).scan((0, 0), record).collect(),
             centres: codes,
-            lists: lists.scan((0, 0), record).collect(),
             list_of_row,
             norms,
             graph: None,
@@ -165,8 +168,13 @@ impl ClusteredIndex {
     #[inline]
     pub(super) fn prefetch_list(&self, list: u32) {
         prefetch(std::slice::from_ref(&self.lists[list as usize]));
-        prefetch(std::slice::from_ref(self.centres.term(list)));
         prefetch(&self.centres.row(list)[..1]);
+    }
+
+    /// Whether it has so many lists that a graph finds the nearest.
+    #[must_use]
+    pub const fn has_graph(&self) -> bool {
+        self.graph.is_some()
     }
 
     /// Whether its outliers have their own lists, as in version 3.

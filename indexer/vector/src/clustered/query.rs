@@ -25,6 +25,7 @@ pub(super) struct PreparedQuery {
     precise: Vec<i16>,
     precise_scale: f32,
     precise_sum: i32,
+    centre_scale: f32,
     pub(super) tables: Vec<SignTable>,
     /// A sum of table entries, times the scale plus the offset, is the dot product with the signs.
     pub(super) table_scale: f32,
@@ -67,6 +68,7 @@ impl PreparedQuery {
                     precise_sum: precise.iter().map(|element| i32::from(*element)).sum(),
                     precise,
                     precise_scale: largest / PRECISE_MAX,
+                    centre_scale: 1.0 / byte_scale(padded),
                     tables,
                     table_scale,
                     table_offset,
@@ -90,13 +92,12 @@ impl PreparedQuery {
     }
 
     #[inline]
-    pub(super) fn centre_terms(&self, centres: &Codes, list: u32) -> CentreTerms {
+    pub(super) fn centre_terms(&self, centre: &[Lanes], length: f32) -> CentreTerms {
         let sum = self.kernels.vectorized(
             #[inline(always)]
             || {
                 let mut sum = 0_i32;
-                for (query, centre) in self.precise.as_chunks::<CODE_LANES>().0.iter().zip(centres.row(list))
-                {
+                for (query, centre) in self.precise.as_chunks::<CODE_LANES>().0.iter().zip(centre) {
                     sum = query
                         .iter()
                         .zip(&centre.0)
@@ -105,9 +106,8 @@ impl PreparedQuery {
                 sum
             },
         );
-        let term = centres.term(list);
-        let dot = (f64::from(sum) * f64::from(self.precise_scale) * f64::from(term.scale)) as f32;
-        CentreTerms { dot, distance: (1.0 + term.length * term.length - 2.0 * dot).max(1e-5).sqrt() }
+        let dot = (f64::from(sum) * f64::from(self.precise_scale) * f64::from(self.centre_scale)) as f32;
+        CentreTerms { dot, distance: (1.0 + length * length - 2.0 * dot).max(1e-5).sqrt() }
     }
 
     /// The standard error of a 1-bit estimate, as a multiple of the row's factor.

@@ -14,8 +14,12 @@ use crate::kernels::{self, BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch, pr
 use crate::space::Metric;
 use std::collections::VecDeque;
 
-/// The number of lists and refinements whose bytes are prefetched ahead of their use.
-const LISTS_AHEAD: usize = 8;
+/// Lists are prepared in batches of this size, so that their cache misses overlap.
+const BATCH_LISTS_MIN: usize = 8;
+const BATCH_LISTS_MAX: usize = 32;
+
+/// The number of blocks and refinements that are prefetched ahead of their use.
+const BLOCKS_AHEAD: usize = 4;
 const ROWS_AHEAD: usize = 32;
 
 /// Upper bounds are this many standard errors wider, and other bounds narrower, because a row that the scan
@@ -170,7 +174,7 @@ impl<'a> ClusteredSearch<'a> {
     /// Returns the rows to score from their full vectors, most promising first.
     pub fn run<S: SectionSource>(
         &self,
-        source: &mut S,
+        source: &S,
     ) -> Result<(Vec<ClusteredCandidate>, ClusteredWork), S::Error> {
         let mut work = ClusteredWork::default();
         if self.limit == 0 {
@@ -193,7 +197,7 @@ impl<'a> ClusteredSearch<'a> {
 
     fn scan<S: SectionSource>(
         &self,
-        source: &mut S,
+        source: &S,
         work: &mut ClusteredWork,
     ) -> Result<Vec<BoundedRow>, S::Error> {
         let (mut walk, mut pool) = (self.walk(), CandidatePool::new(self.limit, self.score_min));
@@ -207,13 +211,13 @@ impl<'a> ClusteredSearch<'a> {
             };
         let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
         while scanned < wanted {
-            // The last two lists are scanned while the next ones arrive.
-            if let first @ ..=2 = queue.len() {
-                let lists = std::iter::from_fn(|| walk.next()).take(LISTS_AHEAD);
+            let batch = (wanted - scanned).min(scanned).clamp(BATCH_LISTS_MIN, BATCH_LISTS_MAX);
+            if queue.is_empty() {
+                let lists = std::iter::from_fn(|| walk.next()).take(batch);
                 queue.extend(lists.map(|(index, list, _)| reader.unit(source, index, list)));
-                self.prefetch_lists(&reader, &queue.make_contiguous()[first..]);
+                queue.iter().for_each(|unit| index_of(unit.index).prefetch_list(unit.number));
             }
-            if queue.front().is_some_and(|unit| reader.bytes(index_of(unit.index), unit).is_none()) {
+            if queue.iter().take(batch).any(|unit| !reader.has(unit)) {
                 // Until a list was scanned, the need is unknown. Later a remote source reads twice the need,
                 // which may still grow.
                 let needed =
@@ -235,49 +239,63 @@ impl<'a> ClusteredSearch<'a> {
                 }
                 reader.fetch(source, index_of, queue.iter_mut())?;
             }
-            let Some(unit) = queue.pop_front() else { break };
-            let blocks_of = |unit| {
-                let &Unit { index, number, .. } = unit;
-                self.eligible[index as usize]
-                    .blocks(number, reader.bytes(index_of(index), unit).unwrap_or_default())
-            };
-            // A scan waits for memory, so each block requests one of the next list.
-            let mut following = queue.front().map(blocks_of);
-            let mut request = || following.as_mut()?.next().map(|block| prefetch(block.bytes));
-            let blocks = blocks_of(&unit).inspect(|_| _ = request());
-            let is_deleted = |row| source.is_deleted(unit.index as usize, row);
-            let outcome = self.scan_list(&unit, blocks, &is_deleted, &mut pool, work);
-            while request().is_some() {}
-            match outcome {
-                ListOutcome::Excluded => {}
-                ListOutcome::Scanned => scanned += 1,
-                ListOutcome::Improved => {
-                    scanned += 1;
+            let batch = batch.min(queue.len());
+            if batch == 0 {
+                break;
+            }
+            let units = &queue.make_contiguous()[..batch];
+            let (blocks, ends) = self.blocks_of(&reader, units);
+            // A scan waits for memory, so each block requests a later one.
+            let mut requests = blocks.iter().map(|block| prefetch(block.bytes));
+            requests.by_ref().take(BLOCKS_AHEAD).for_each(drop);
+            let mut start = 0;
+            for (at, (unit, end)) in units.iter().zip(ends).enumerate() {
+                if let Some(next) = units.get(at + 1) {
+                    prefetch(index_of(next.index).centres.row(next.number));
+                }
+                let blocks = blocks[std::mem::replace(&mut start, end)..end].iter();
+                let blocks = blocks.copied().inspect(|_| _ = requests.next());
+                let is_deleted = |row| source.is_deleted(unit.index as usize, row);
+                let outcome = self.scan_list(unit, blocks, &is_deleted, &mut pool, work);
+                scanned += usize::from(outcome != ListOutcome::Excluded);
+                if outcome == ListOutcome::Improved {
                     wanted = lists_for(&pool, scanned);
                 }
+                work.lists_scanned += 1;
+                if scanned >= wanted {
+                    break;
+                }
             }
-            work.lists_scanned += 1;
-            if work.lists_scanned.is_multiple_of(256) {
-                source.check()?;
-            }
+            queue.drain(..batch);
+            source.check()?;
         }
         work.centres_compared = walk.centres_compared();
         Ok(pool.finish(usize::MAX))
     }
 
-    /// Prefetches what is needed to select the blocks of up to [`LISTS_AHEAD`] lists. Each loop depends on
-    /// the previous one, and is short so that its cache misses overlap.
-    fn prefetch_lists(&self, reader: &SectionReader, units: &[Unit]) {
-        let index_of = |unit: &Unit| self.indexes[unit.index as usize].index;
-        units.iter().for_each(|unit| index_of(unit).prefetch_list(unit.number));
-        let lists: [&[u8]; LISTS_AHEAD] = std::array::from_fn(|at| {
-            units.get(at).and_then(|unit| reader.bytes(index_of(unit), unit)).unwrap_or_default()
-        });
-        lists.into_iter().for_each(prefetch_pages);
+    /// Returns the matching blocks of a batch, and where those of each list end. Each loop depends on the
+    /// previous one, and is short so that its cache misses overlap.
+    fn blocks_of<'b>(
+        &self,
+        reader: &'b SectionReader<'_>,
+        units: &'b [Unit],
+    ) -> (Vec<MatchingBlock<'b>>, [usize; BATCH_LISTS_MAX]) {
+        let mut lists: [&[u8]; BATCH_LISTS_MAX] = Default::default();
+        for (bytes, unit) in lists.iter_mut().zip(units) {
+            *bytes = reader.bytes(self.indexes[unit.index as usize].index, unit).unwrap_or_default();
+        }
+        lists[..units.len()].iter().copied().for_each(prefetch_pages);
         for (unit, bytes) in units.iter().zip(lists) {
             self.eligible[unit.index as usize].prefetch_filter(unit.number, bytes);
-            prefetch(index_of(unit).centres.row(unit.number));
         }
+        let (mut blocks, mut ends) = (Vec::with_capacity(8 * BATCH_LISTS_MAX), [0; BATCH_LISTS_MAX]);
+        for ((unit, bytes), end) in units.iter().zip(lists).zip(&mut ends) {
+            self.eligible[unit.index as usize]
+                .blocks(unit.number, bytes)
+                .for_each(|block| blocks.push(block));
+            *end = blocks.len();
+        }
+        (blocks, ends)
     }
 
     /// Offers the matching rows of a list.
@@ -291,7 +309,8 @@ impl<'a> ClusteredSearch<'a> {
     ) -> ListOutcome {
         let index = self.indexes[unit.index as usize].index;
         let query = &self.query;
-        let centre = query.centre_terms(&index.centres, unit.number);
+        let length = index.lists[unit.number as usize].centre_length;
+        let centre = query.centre_terms(index.centres.row(unit.number), length);
         let error = query.sign_error(centre);
         let norms = [index.norms.min, index.norms.max];
         let (above, below) =
@@ -344,7 +363,7 @@ impl<'a> ClusteredSearch<'a> {
     /// Refines rows in order until no further one can be among the nearest.
     fn refine<S: SectionSource>(
         &self,
-        source: &mut S,
+        source: &S,
         rows: &[BoundedRow],
         work: &mut ClusteredWork,
     ) -> Result<Vec<BoundedRow>, S::Error> {
@@ -364,7 +383,7 @@ impl<'a> ClusteredSearch<'a> {
             }
             let mut units: Vec<Unit> =
                 rows.iter().map(|row| reader.unit(source, row.index, row.slot / PAGE_ROWS as u32)).collect();
-            if units.iter().any(|unit| reader.bytes(index_of(unit.index), unit).is_none()) {
+            if !units.iter().all(|unit| reader.has(unit)) {
                 reader.fetch(source, index_of, units.iter_mut())?;
             }
             let bytes_of = |at: usize| {

@@ -25,10 +25,10 @@ pub trait SectionSource {
 
     /// Returns a section if it is in memory and has passed [`ClusteredIndex::check_section`]. Called at most
     /// once for each.
-    fn resident(&mut self, index: usize, section: Section) -> Option<Bytes>;
+    fn resident(&self, index: usize, section: Section) -> Option<&[u8]>;
 
     /// Reads ranges concurrently. They are relative to the start of their index.
-    fn fetch(&mut self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, Self::Error>;
+    fn fetch(&self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, Self::Error>;
 
     /// Whether a fetch may take a network round trip. The search then reads ahead.
     fn is_remote(&self) -> bool;
@@ -113,21 +113,27 @@ pub(super) struct Unit {
 }
 
 /// Reads one section of the indexes of a search.
-pub(super) struct SectionReader {
+pub(super) struct SectionReader<'s> {
     section: Section,
     /// `None` until the source was asked.
-    resident: Vec<Option<Option<Bytes>>>,
+    resident: Vec<Option<Option<&'s [u8]>>>,
 }
 
-impl SectionReader {
+impl<'s> SectionReader<'s> {
     pub(super) fn new(section: Section, indexes: usize) -> Self {
         Self { section, resident: vec![None; indexes] }
     }
 
     /// Returns a unit and looks up whether its section is in memory.
-    pub(super) fn unit(&mut self, source: &mut impl SectionSource, index: u32, number: u32) -> Unit {
+    pub(super) fn unit(&mut self, source: &'s impl SectionSource, index: u32, number: u32) -> Unit {
         self.resident[index as usize].get_or_insert_with(|| source.resident(index as usize, self.section));
         Unit { index, number, fetched: None }
+    }
+
+    /// Whether a unit needs no fetch.
+    #[inline]
+    pub(super) fn has(&self, unit: &Unit) -> bool {
+        unit.fetched.is_some() || self.resident[unit.index as usize].flatten().is_some()
     }
 
     /// Returns the verified bytes of a unit, or `None` if they must be fetched.
@@ -142,12 +148,11 @@ impl SectionReader {
     /// Fetches and verifies the units that are not in memory. Repeated units are read once.
     pub(super) fn fetch<'u, 'i, S: SectionSource>(
         &self,
-        source: &mut S,
+        source: &S,
         index_of: impl Fn(u32) -> &'i ClusteredIndex,
         units: impl Iterator<Item = &'u mut Unit>,
     ) -> Result<(), S::Error> {
-        let mut units: Vec<_> =
-            units.filter(|unit| self.bytes(index_of(unit.index), unit).is_none()).collect();
+        let mut units: Vec<_> = units.filter(|unit| !self.has(unit)).collect();
         units.sort_unstable_by_key(|unit| (unit.index, unit.number));
         let mut groups: Vec<_> =
             units.chunk_by_mut(|a, b| (a.index, a.number) == (b.index, b.number)).collect();

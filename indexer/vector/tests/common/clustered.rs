@@ -67,13 +67,14 @@ pub(crate) struct Source<'a>(pub(crate) &'a [Stored], pub(crate) Access, pub(cra
 impl SectionSource for Source<'_> {
     type Error = VectorError;
 
-    fn resident(&mut self, index: usize, section: Section) -> Option<Bytes> {
+    fn resident(&self, index: usize, section: Section) -> Option<&[u8]> {
         let is_resident = self.1 == Access::Resident
             || (self.1 == Access::Mixed && index.is_multiple_of(2) == (section == Section::Lists));
-        is_resident.then(|| self.0[index].read(&self.0[index].index.section_range(section)))
+        let range = self.0[index].index.section_range(section);
+        is_resident.then(|| &self.0[index].bytes[range.start as usize..range.end as usize])
     }
 
-    fn fetch(&mut self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
+    fn fetch(&self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, VectorError> {
         assert_ne!(self.1, Access::Resident, "sections in memory are not fetched");
         Ok(ranges.iter().map(|(index, range)| self.0[*index].read(range)).collect())
     }
@@ -138,7 +139,7 @@ impl Corpus {
             })
             .collect();
         let (candidates, work) = ClusteredSearch::new(&searched, self.router.as_ref(), request)?
-            .run(&mut Source(&self.parts, access, &|_| false))?;
+            .run(&Source(&self.parts, access, &|_| false))?;
         Ok((
             candidates.iter().map(|candidate| candidate.index * rows + candidate.row as usize).collect(),
             work,

@@ -223,19 +223,40 @@ impl DiskCache {
         part: &Range<u64>,
         wanted: &Range<u64>,
     ) -> Option<Bytes> {
-        let [block] =
-            <[_; 1]>::try_from(CacheBlock::covering(key, part, wanted, self.inner.config.block_bytes))
-                .ok()?;
-        let within = wanted.start - block.range.start..wanted.end - block.range.start;
-        let bytes = match self.inner.files.try_read_unverified(&block, &within) {
-            Some(bytes) => bytes,
-            None if self.inner.files.contains(&block) => {
-                self.read_blocking(move |files| files.read_unverified(&block, &within)).await?
-            }
-            None => return None,
-        };
+        if let Some(bytes) = self.try_read_unverified(key, part, wanted) {
+            return Some(bytes);
+        }
+        let (block, within) =
+            self.only_block(key, part, wanted).filter(|(block, _)| self.inner.files.contains(block))?;
+        let bytes = self.read_blocking(move |files| files.read_unverified(&block, &within)).await?;
         self.inner.hits.fetch_add(1, Ordering::Relaxed);
         Some(bytes)
+    }
+
+    /// Like `read_unverified`, but only from the page cache.
+    pub(crate) fn try_read_unverified(
+        &self,
+        key: &ObjectKey,
+        part: &Range<u64>,
+        wanted: &Range<u64>,
+    ) -> Option<Bytes> {
+        let (block, within) = self.only_block(key, part, wanted)?;
+        let bytes = self.inner.files.try_read_unverified(&block, &within)?;
+        self.inner.hits.fetch_add(1, Ordering::Relaxed);
+        Some(bytes)
+    }
+
+    /// Returns the block that has all of `wanted`, and the range within it.
+    fn only_block(
+        &self,
+        key: &ObjectKey,
+        part: &Range<u64>,
+        wanted: &Range<u64>,
+    ) -> Option<(CacheBlock, Range<u64>)> {
+        let blocks = CacheBlock::covering(key, part, wanted, self.inner.config.block_bytes);
+        let [block] = <[_; 1]>::try_from(blocks).ok()?;
+        let within = wanted.start - block.range.start..wanted.end - block.range.start;
+        Some((block, within))
     }
 
     /// Whether the blocks of `part` that cover `wanted` are all on disk or in flight.

@@ -12,8 +12,6 @@ use siltstone_vector::clustered::{
     ClusteredRequest, ClusteredSearch, SearchEstimate, SearchedIndex, Section, SectionSource,
 };
 use siltstone_vector::{ByteRange, VectorError};
-use std::cell::OnceCell;
-use std::sync::Arc;
 
 /// The number of ranges that are read concurrently.
 const CONCURRENT_READS: usize = 512;
@@ -31,7 +29,7 @@ const FAR_DISTANCE: f32 = 0.5;
 /// Returns rows that include the nearest ones, or `None` if too many rows are nearer than the lower bound.
 pub(super) fn search(
     scope: &SearchScope<'_>,
-    indexes: &[FilteredIndex],
+    indexes: &[FilteredIndex<'_>],
     recall: f32,
 ) -> Result<Option<Vec<Neighbour>>, ReadError> {
     let mut depth = scope.limit;
@@ -40,8 +38,7 @@ pub(super) fn search(
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
             let run = || {
                 let SearchScope { context, selection, .. } = *scope;
-                let visible = vec![OnceCell::new(); indexes.len()];
-                search.run(&mut IndexSections { context, selection, indexes, visible })
+                search.run(&IndexSections { context, selection, indexes })
             };
             if search.estimate_at(FAR_DISTANCE).cpu_ns <= SHORT_NS_MAX { run() } else { leave_worker(run) }
         })??;
@@ -65,7 +62,7 @@ pub(super) fn search(
 /// Predicts the work of [`search`].
 pub(super) fn estimate(
     scope: &SearchScope<'_>,
-    indexes: &[FilteredIndex],
+    indexes: &[FilteredIndex<'_>],
     recall: f32,
 ) -> Result<SearchEstimate, ReadError> {
     prepared(scope, indexes, recall, scope.limit, |search| search.estimate())
@@ -73,30 +70,23 @@ pub(super) fn estimate(
 
 fn prepared<T>(
     scope: &SearchScope<'_>,
-    indexes: &[FilteredIndex],
+    indexes: &[FilteredIndex<'_>],
     recall: f32,
     limit: usize,
     with: impl FnOnce(&ClusteredSearch<'_>) -> T,
 ) -> Result<T, ReadError> {
     let mut searched = Vec::with_capacity(indexes.len());
-    for FilteredIndex { opened, filter, labels, .. } in indexes {
+    for FilteredIndex { shared, opened, filter, labels, .. } in indexes {
         searched.push(SearchedIndex {
-            id: opened.record.id.0,
+            id: shared.id.0,
             index: &opened.index,
             filter: filter.as_deref(),
             labels: labels.as_deref(),
         });
     }
-    // A search in one namespace never depends on the data of others (NS-1).
-    let is_shared =
-        indexes.iter().any(|index| scope.views[index.view].id() != scope.views[indexes[0].view].id());
-    let router = is_shared.then(|| {
-        scope
-            .context
-            .vector_indexes()
-            .shared_router(&indexes.iter().map(|index| &index.opened).collect::<Vec<_>>())
-    });
-    let (router, target) = (router.flatten(), &scope.resolved.target);
+    let opened: Vec<_> = indexes.iter().map(|index| index.opened).collect();
+    let router = scope.context.vector_indexes().shared_router(&opened);
+    let target = &scope.resolved.target;
     let request = ClusteredRequest {
         vector: target.values(),
         metric: target.metric(),
@@ -114,27 +104,26 @@ fn prepared<T>(
 struct IndexSections<'a> {
     context: &'a ViewContext,
     selection: &'a Selection,
-    indexes: &'a [FilteredIndex],
-    /// For each index, the rows that are not deleted.
-    visible: Vec<OnceCell<Arc<[u64]>>>,
+    indexes: &'a [FilteredIndex<'a>],
 }
 
 impl SectionSource for IndexSections<'_> {
     type Error = ReadError;
 
-    fn resident(&mut self, index: usize, section: Section) -> Option<Bytes> {
-        self.context.vector_indexes().section(
-            &self.context.runtime,
-            &self.context.manifest,
-            &self.indexes[index].opened,
-            section,
-        )
+    fn resident(&self, index: usize, section: Section) -> Option<&[u8]> {
+        let FilteredIndex { shared, opened, .. } = &self.indexes[index];
+        let held = &shared.sections[section as usize];
+        if held.get().is_none() {
+            let ViewContext { runtime, manifest, .. } = self.context;
+            _ = held.set(self.context.vector_indexes().section(runtime, manifest, opened, section)?);
+        }
+        held.get().map(AsRef::as_ref)
     }
 
-    fn fetch(&mut self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, ReadError> {
+    fn fetch(&self, ranges: &[(usize, ByteRange)]) -> Result<Vec<Bytes>, ReadError> {
         let Self { context, indexes, .. } = *self;
         let reads = ranges.iter().map(|(index, range)| {
-            context.vector_indexes().fetch(&context.manifest, &indexes[*index].opened, range.clone())
+            context.vector_indexes().fetch(&context.manifest, indexes[*index].opened, range.clone())
         });
         context.wait(stream::iter(reads).buffered(CONCURRENT_READS).try_collect())
     }
@@ -144,10 +133,10 @@ impl SectionSource for IndexSections<'_> {
     }
 
     fn is_deleted(&self, index: usize, row: u32) -> bool {
-        let FilteredIndex { view, opened, filter, .. } = &self.indexes[index];
+        let FilteredIndex { view, shared, opened, filter, .. } = &self.indexes[index];
         let deleted = self.selection.deleted(*view).filter(|_| filter.is_none());
         deleted.is_some_and(|deleted| {
-            let words = self.visible[index].get_or_init(|| opened.visible_rows(deleted));
+            let words = shared.visible.get_or_init(|| opened.visible_rows(deleted));
             words.get(row as usize / 64).is_some_and(|word| word >> (row % 64) & 1 == 0)
         })
     }

@@ -85,7 +85,7 @@ fn explain_cost(scope: &SearchScope<'_>, cost: &SearchCost, pool: &GpuPool) -> S
 fn explain_namespace(
     scope: &SearchScope<'_>,
     at: usize,
-    indexes: &[(&FilteredIndex, bool)],
+    indexes: &[(&FilteredIndex<'_>, bool)],
     lines: &mut Vec<String>,
 ) {
     let (view, rows) = (&scope.views[at], scope.selection.namespaces[at]);

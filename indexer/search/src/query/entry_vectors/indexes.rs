@@ -7,7 +7,7 @@ use crate::view::{FieldIndex, FieldIndexes, NamespaceView, ViewContext};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_runtime::read::{OpenedIndex, ReadError};
 use siltstone_runtime::usage::StageTimer;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 /// The numbers of indexes and of vectors that are read concurrently.
 const CONCURRENT_INDEXES: usize = 64;
@@ -30,9 +30,10 @@ pub(super) struct SearchScope<'a> {
 }
 
 /// An opened index with the rows that pass the filter.
-pub(super) struct FilteredIndex {
+pub(super) struct FilteredIndex<'i> {
     pub(super) view: usize,
-    pub(super) opened: Arc<OpenedIndex>,
+    pub(super) shared: &'i FieldIndex,
+    pub(super) opened: &'i Arc<OpenedIndex>,
     /// One bit for each row, or `None` for all rows, including deleted ones.
     pub(super) filter: Option<Vec<u64>>,
     /// For each label, whether it passes the filter.
@@ -64,51 +65,44 @@ impl SearchScope<'_> {
     }
 
     /// Opens indexes. A damaged one is left out, with a message.
-    pub(super) fn open(
+    pub(super) fn open<'i>(
         &self,
-        indexes: &[&FieldIndex],
+        indexes: &[&'i FieldIndex],
         degraded: &mut Vec<String>,
-    ) -> Result<Vec<FilteredIndex>, ReadError> {
+    ) -> Result<Vec<FilteredIndex<'i>>, ReadError> {
         let (cache, timer) = (self.context.vector_indexes(), StageTimer::start("vector indexes"));
-        let cached = |index: &&FieldIndex| {
-            index.opened.get().and_then(Weak::upgrade).or_else(|| {
-                let opened = cache.get(self.views[index.view].id(), &index.record)?;
-                index.opened.get_or_init(|| Arc::downgrade(&opened));
-                Some(opened)
-            })
-        };
-        let mut opened: Vec<_> = indexes.iter().map(cached).collect();
-        let missing: Vec<usize> = (0..indexes.len()).filter(|at| opened[*at].is_none()).collect();
+        let mut missing = Vec::new();
+        for index in indexes.iter().filter(|index| index.opened.get().is_none()) {
+            match cache.get(self.views[index.view].id(), &index.record) {
+                Some(opened) => _ = index.opened.set(opened),
+                None => missing.push(index),
+            }
+        }
         if !missing.is_empty() {
-            for same_view in missing
-                .chunk_by(|left, right| indexes[*left].view == indexes[*right].view)
-                .take(PACKS_AHEAD_MAX)
-            {
-                self.views[indexes[same_view[0]].view]
+            for same_view in missing.chunk_by(|left, right| left.view == right.view).take(PACKS_AHEAD_MAX) {
+                self.views[same_view[0].view]
                     .prefetch_pack_footers((PACKS_AHEAD_MAX * same_view.len()).div_ceil(missing.len()));
             }
-            let reads = missing.iter().map(|at| {
-                cache.open(&self.context.manifest, self.views[indexes[*at].view].id(), &indexes[*at].record)
-            });
+            let reads = missing
+                .iter()
+                .map(|index| cache.open(&self.context.manifest, self.views[index.view].id(), &index.record));
             let read: Vec<_> = self
                 .context
                 .wait(async { Ok(stream::iter(reads).buffered(CONCURRENT_INDEXES).collect().await) })?;
-            for (at, read) in missing.into_iter().zip(read) {
+            for (index, read) in missing.into_iter().zip(read) {
                 match read {
-                    Ok(index) => opened[at] = Some(index),
-                    Err(error) => degraded.push(cache.give_up(&indexes[at].record, error)?),
+                    Ok(opened) => _ = index.opened.set(opened),
+                    Err(error) => degraded.push(cache.give_up(&index.record, error)?),
                 }
             }
         }
         let mut filtered = Vec::with_capacity(indexes.len());
-        filtered.extend(
-            indexes.iter().zip(opened).filter_map(|(index, opened)| Some(self.filtered(index, opened?))),
-        );
+        filtered.extend(indexes.iter().filter_map(|index| Some(self.filtered(index, index.opened.get()?))));
         timer.finish(0);
         Ok(filtered)
     }
 
-    fn filtered(&self, index: &FieldIndex, opened: Arc<OpenedIndex>) -> FilteredIndex {
+    fn filtered<'i>(&self, index: &'i FieldIndex, opened: &'i Arc<OpenedIndex>) -> FilteredIndex<'i> {
         let FieldIndex { view, namespace_rows, .. } = *index;
         let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
         let needs_bitmap =
@@ -118,12 +112,12 @@ impl SearchScope<'_> {
             .selection
             .deployments(view)
             .and_then(|test| Some(opened.index.labels()?.names().iter().map(|name| test(name)).collect()));
-        FilteredIndex { view, filter: needs_bitmap.then(bitmap).flatten(), labels, opened }
+        FilteredIndex { view, shared: index, filter: needs_bitmap.then(bitmap).flatten(), labels, opened }
     }
 
     /// Returns one bit for each row of an index that passes the whole filter and is not deleted, or `None` if
     /// all do.
-    pub(super) fn exact_bitmap(&self, index: &FilteredIndex) -> Option<Vec<u64>> {
+    pub(super) fn exact_bitmap(&self, index: &FilteredIndex<'_>) -> Option<Vec<u64>> {
         let FilteredIndex { view, opened, labels, .. } = index;
         let words = self.selection.index_bitmap(*view, &opened.addresses);
         let Some((selected, labels)) = labels.as_ref().zip(opened.index.labels()) else {
@@ -140,20 +134,31 @@ impl SearchScope<'_> {
     /// Computes the distances of rows of indexes.
     pub(super) fn score<'i>(
         &self,
-        rows: impl Iterator<Item = (&'i FilteredIndex, u32)>,
+        rows: impl Iterator<Item = (&'i FilteredIndex<'i>, u32)>,
     ) -> Result<Vec<Neighbour>, ReadError> {
         let (target, timer) = (&self.resolved.target, StageTimer::start("vector scores"));
-        let score = |(index, row): (&'i FilteredIndex, u32)| async move {
+        let (mut scored, mut waiting) = (Vec::with_capacity(rows.size_hint().0), Vec::new());
+        let mut vector = Vec::new();
+        for (index, row) in rows {
             let address = index.opened.addresses.get(row).ok_or_else(|| index.opened.mismatch())?;
+            match self.views[index.view].try_indexed_vector(address, &self.resolved.field, &mut vector) {
+                Some(()) if vector.len() == target.values().len() => {
+                    scored.push(Neighbour { distance: target.distance(&vector), view: index.view, address });
+                }
+                _ => waiting.push((index, address)),
+            }
+        }
+        let score = |(index, address): (&'i FilteredIndex<'i>, _)| async move {
             let vector = self.views[index.view].indexed_vector(address, &self.resolved.field).await?;
             let vector = vector
                 .filter(|vector| vector.len() == target.values().len())
                 .ok_or_else(|| index.opened.mismatch())?;
             Ok(Neighbour { distance: target.distance(&vector), view: index.view, address })
         };
-        let scored: Vec<_> = self
-            .context
-            .wait(stream::iter(rows).map(score).buffer_unordered(CONCURRENT_VECTORS).try_collect())?;
+        if !waiting.is_empty() {
+            let reads = stream::iter(waiting).map(score).buffer_unordered(CONCURRENT_VECTORS);
+            scored.extend(self.context.wait(reads.try_collect::<Vec<_>>())?);
+        }
         timer.finish(scored.len() as u64);
         Ok(scored)
     }
@@ -162,7 +167,7 @@ impl SearchScope<'_> {
     /// through.
     pub(super) fn give_up(
         &self,
-        indexes: &mut Vec<FilteredIndex>,
+        indexes: &mut Vec<FilteredIndex<'_>>,
         error: ReadError,
         degraded: &mut Vec<String>,
     ) -> Result<(), ReadError> {

@@ -32,7 +32,7 @@ pub(super) fn search(
             Ok(None) => break,
             Ok(Some(rows)) => {
                 rows.into_iter().for_each(|row| progress.rows.offer(row));
-                progress.searched.extend(clustered.drain(..).map(|index| index.opened.record.id));
+                progress.searched.extend(clustered.drain(..).map(|index| index.shared.id));
             }
             Err(error) => scope.give_up(&mut clustered, error, &mut progress.degraded)?,
         }

@@ -28,7 +28,7 @@ pub(super) fn exact_cost(scope: &SearchScope<'_>, indexes: &[&FieldIndex]) -> Se
 /// Returns the cost of searching the lists of indexes.
 pub(super) fn approximate_cost(
     scope: &SearchScope<'_>,
-    clustered: &[FilteredIndex],
+    clustered: &[FilteredIndex<'_>],
 ) -> Result<SearchCost, ReadError> {
     let (mut cost, dimension) = (SearchCost::default(), scope.resolved.target.values().len());
     if let Some(recall) = scope.resolved.recall.filter(|_| !clustered.is_empty()) {
@@ -62,7 +62,7 @@ pub(super) fn search_exactly(
 /// Like [`search_exactly`], for a search of lists. Removes the indexes that the pool has searched.
 pub(super) fn search_approximately(
     scope: &SearchScope<'_>,
-    clustered: &mut Vec<FilteredIndex>,
+    clustered: &mut Vec<FilteredIndex<'_>>,
     pool: &GpuPool,
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
@@ -94,7 +94,7 @@ fn admit<'p>(
 fn search(
     scope: &SearchScope<'_>,
     permit: GpuPermit<'_>,
-    indexes: &[FilteredIndex],
+    indexes: &[FilteredIndex<'_>],
     progress: &mut SearchProgress,
 ) -> Result<(), ReadError> {
     let (filters, shortlists) = leave_worker(|| {
@@ -146,7 +146,7 @@ fn search(
     Ok(())
 }
 
-fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex, filter: Option<&[u64]>) -> VectorScan {
+fn scan_of(scope: &SearchScope<'_>, index: &FilteredIndex<'_>, filter: Option<&[u64]>) -> VectorScan {
     let bytes = (index.opened.record.vectors as usize).div_ceil(8);
     VectorScan {
         namespace: scope.views[index.view].id(),

@@ -18,9 +18,12 @@ pub(super) struct GraphPlan {
 }
 
 /// Returns `None` if the index's lists are searched instead. Only a request for the graph waits for it.
-pub(super) fn plan(scope: &SearchScope<'_>, index: &FilteredIndex) -> Result<Option<GraphPlan>, ReadError> {
+pub(super) fn plan(
+    scope: &SearchScope<'_>,
+    index: &FilteredIndex<'_>,
+) -> Result<Option<GraphPlan>, ReadError> {
     let resolved = scope.resolved;
-    let slot = || scope.views[index.view].row_graph(&index.opened, resolved.target.metric());
+    let slot = || scope.views[index.view].row_graph(index.opened, resolved.target.metric());
     let Some(slot) = resolved.is_nearest().then(slot).flatten() else { return Ok(None) };
     let is_requested = resolved.way == VectorSearchMode::Graph;
     if is_requested {
@@ -38,7 +41,7 @@ pub(super) fn plan(scope: &SearchScope<'_>, index: &FilteredIndex) -> Result<Opt
 /// Returns rows that include the nearest ones of an index, or `None` if no graph search is planned.
 pub(super) fn search(
     scope: &SearchScope<'_>,
-    index: &FilteredIndex,
+    index: &FilteredIndex<'_>,
 ) -> Result<Option<Vec<Neighbour>>, ReadError> {
     let Some(GraphPlan { slot, filter }) = plan(scope, index)? else { return Ok(None) };
     let Some(graph) = slot.get() else { return Ok(None) };

@@ -1,0 +1,95 @@
+//! The vector indexes of one field in a list of namespaces, with what searches have found of them in memory.
+//!
+//! Searches in many namespaces share this for a moment. Otherwise each would take and release thousands of
+//! references, whose counters all cores write to.
+
+use bytes::Bytes;
+use parking_lot::RwLock;
+use siltstone_core::VectorIndexId;
+use siltstone_format::manifest::{NamespaceManifest, VectorIndexRecord};
+use siltstone_runtime::read::OpenedIndex;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+
+/// The indexes are looked up again after this long, so that the memory cache sees them in use.
+const SHARED_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Default)]
+pub(crate) struct FieldIndexes {
+    pub(crate) field: String,
+    pub(crate) indexes: Vec<FieldIndex>,
+    /// For each namespace, the rows that are in none of its indexes.
+    pub(crate) unindexed: Vec<u64>,
+}
+
+pub(crate) struct FieldIndex {
+    pub(crate) id: VectorIndexId,
+    /// The position of its namespace.
+    pub(crate) view: usize,
+    /// The stored rows of its namespace.
+    pub(crate) namespace_rows: u64,
+    pub(crate) record: Arc<VectorIndexRecord>,
+    pub(crate) opened: OnceLock<Arc<OpenedIndex>>,
+    /// By [`Section`](siltstone_vector::clustered::Section).
+    pub(crate) sections: [OnceLock<Bytes>; 2],
+    /// One bit for each row that is not deleted.
+    pub(crate) visible: OnceLock<Arc<[u64]>>,
+}
+
+impl FieldIndex {
+    pub(crate) fn new(view: usize, namespace: &NamespaceManifest, record: &Arc<VectorIndexRecord>) -> Self {
+        let (opened, sections, visible) = Default::default();
+        let namespace_rows = namespace.totals.rows;
+        Self { id: record.id, view, namespace_rows, record: Arc::clone(record), opened, sections, visible }
+    }
+}
+
+/// The indexes of the first field that was searched.
+#[derive(Default)]
+pub(super) struct SharedIndexes(RwLock<Option<Arc<FieldIndexes>>>);
+
+impl SharedIndexes {
+    pub(super) fn get(&self, field: &str) -> Option<Arc<FieldIndexes>> {
+        self.0.read().clone().filter(|indexes| indexes.field == field)
+    }
+
+    /// Sharing ends early at an eviction, because only the memory cache accounts for the indexes, and a purge
+    /// must release them (DL-2).
+    pub(super) fn share(
+        self: &Arc<Self>,
+        indexes: &Arc<FieldIndexes>,
+        runtime: &Handle,
+        mut evictions: watch::Receiver<()>,
+    ) {
+        if !Arc::ptr_eq(self.0.write().get_or_insert_with(|| Arc::clone(indexes)), indexes) {
+            return;
+        }
+        let shared = Arc::downgrade(self);
+        runtime.spawn(async move {
+            let _ = tokio::time::timeout(SHARED_MAX, evictions.changed()).await;
+            drop(shared.upgrade().and_then(|shared| shared.0.write().take()));
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::time::sleep;
+
+    #[tokio::test(start_paused = true)]
+    async fn indexes_are_released_at_an_eviction_or_after_a_while() {
+        let (shared, evictions) = (Arc::<SharedIndexes>::default(), watch::Sender::new(()));
+        let indexes = Arc::new(FieldIndexes { field: "text".to_owned(), ..FieldIndexes::default() });
+        for is_evicted in [true, false] {
+            shared.share(&indexes, &Handle::current(), evictions.subscribe());
+            sleep(SHARED_MAX / 4).await;
+            assert!(shared.get("text").is_some() && shared.get("image").is_none());
+            evictions.send_if_modified(|()| is_evicted);
+            sleep(if is_evicted { SHARED_MAX / 4 } else { SHARED_MAX }).await;
+            assert_eq!(Arc::strong_count(&indexes), 1);
+        }
+    }
+}
