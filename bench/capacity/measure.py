@@ -305,6 +305,15 @@ def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dic
     return {workload.name: reads(workload, workload.rate) for workload in single} | {MIXED: mixed}
 
 
+def summary_of(runs: list[dict[str, float]]) -> dict[str, float]:
+    """Returns the run with the median CPU time, but the worst latency and all failures."""
+    median = sorted(runs, key=lambda one: one["cpu_s"])[len(runs) // 2]
+    return median | {
+        "p99_ms": max(one["p99_ms"] for one in runs),
+        "failed": sum(one["failed"] for one in runs),
+    }
+
+
 def measure_queries(
     options: argparse.Namespace, memory: str, store: list[str], truth: list[Any]
 ) -> dict[str, Any]:
@@ -349,7 +358,7 @@ def measure_queries(
                 page_cache.read(pages[name])
                 runs = results[name].setdefault("runs", [])
                 runs.append(load(options, server, reads, rates[name], options.step_s))
-                results[name]["once"] = sorted(runs, key=lambda run: run["cpu_s"])[len(runs) // 2]
+                results[name]["once"] = summary_of(runs)
                 note(f"{name}: recall {results[name].get('recall')}, {json.dumps(runs[-1])}")
             if restart < options.restarts - 1:
                 continue
