@@ -150,10 +150,16 @@ impl WorkContext {
         let (context, future) = (self.clone(), self.scope(future));
         async move {
             let mut unfinished = CancelOnDrop(context.0.clone());
-            let output = tokio::select! {
-                biased;
-                reason = context.cancelled() => return Err(reason),
-                output = future => output,
+            context.check()?;
+            let mut future = std::pin::pin!(future);
+            // A short query ends in its first poll, and never takes the lock of the runtime's timers.
+            let output = match futures::future::poll_immediate(&mut future).await {
+                Some(output) => output,
+                None => tokio::select! {
+                    biased;
+                    reason = context.cancelled() => return Err(reason),
+                    output = future => output,
+                },
             };
             unfinished.0.take().and_then(|work| work.stopped.get().cloned()).map_or(Ok(output), Err)
         }
