@@ -1,14 +1,17 @@
 //! Vector searches across many namespaces and indexers, compared with brute force. Also the upgrade of
 //! indexes and the cost of their builds.
 
-use siltstone_core::{Entry, EntryVector};
+use siltstone_core::{Entry, EntryVector, NamespaceId};
+use siltstone_disk::RealDisk;
 use siltstone_format::manifest::StorageVersion;
 use siltstone_metadata_client::MetadataClient;
 use siltstone_runtime::cluster::PeerMethod;
+use siltstone_runtime::read::PackedChunk;
 use siltstone_runtime::usage::{Resource, WorkKind};
 use siltstone_search::native::{QueryRequest, QueryResponse, RowsRequest};
 use siltstone_search::query::{EntryVectorQuery, VectorSource};
 use siltstone_search::view::SearchStats;
+use siltstone_store::{DirectoryStore, ObjectKey, ObjectStore};
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, line, until, until_async};
 use std::collections::BTreeSet;
@@ -191,11 +194,14 @@ async fn check_routed_search(data: VectorData) {
     let opened: Vec<_> = opened.iter().collect();
     let has_all = || {
         cache
-            .shared_router(&opened)
+            .shared_router(&opened, false)
             .is_some_and(|router| opened.iter().all(|index| router.covers(index.record.id.0)))
     };
     until("the shared router is built", has_all).await;
-    assert!(cache.shared_router(&[opened[0]; 16]).is_none(), "NS-1: not for a search in one namespace");
+    assert!(
+        cache.shared_router(&[opened[0]; 16], false).is_none(),
+        "NS-1: not for a search in one namespace"
+    );
     for filter in ["*", "declined"] {
         let mut hits = 0;
         // Each query is the vector of a matching row in a namespace that is not requested.
@@ -210,15 +216,17 @@ async fn check_routed_search(data: VectorData) {
     let router_after_purge = async |namespace: &str| {
         indexer.engine.delete_namespace(&admin(), namespace, false).await.unwrap();
         indexer.views().readers().evict_unreferenced(indexer.views().metadata()).await;
-        cache.shared_router(&opened).unwrap()
+        cache.shared_router(&opened, false).unwrap()
     };
-    let router = cache.shared_router(&opened).unwrap();
+    let router = cache.shared_router(&opened, false).unwrap();
     assert!(Arc::ptr_eq(&router_after_purge("plain").await, &router));
     let router = router_after_purge("team-0").await;
     let purged = manifest.namespace_by_name("team-0").unwrap().id;
     for index in &opened {
         assert_eq!(router.covers(index.record.id.0), index.index.space().namespace() != purged, "DL-2");
     }
+    let index = opened.iter().find(|index| index.index.space().namespace() == purged).unwrap();
+    until("searches no longer share the purged index", || Arc::strong_count(index) == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -238,15 +246,15 @@ async fn large_namespace_has_its_own_router_until_it_is_purged_dl_2() {
     let opened: Vec<_> = opened.iter().collect();
     let lists: Vec<_> = opened.iter().map(|opened| opened.index.list_count()).collect();
     assert!(opened.iter().filter(|opened| opened.index.has_graph()).count() >= 3, "{lists:?}");
-    until("the router is built", || readers.indexes.shared_router(&opened).is_some()).await;
-    assert!(readers.indexes.shared_router(&opened[..2]).is_none(), "two graphs are searched directly");
+    until("the router is built", || readers.indexes.shared_router(&opened, false).is_some()).await;
+    assert!(readers.indexes.shared_router(&opened[..2], false).is_none(), "two graphs are searched directly");
     let mut hits = 0;
     for like in 1_000_000..1_000_010 {
         hits += data.hits(&indexer, 0..1, "*", like).await.0;
     }
     assert!(hits >= 98, "{hits} of 100");
 
-    let router = Arc::downgrade(&readers.indexes.shared_router(&opened).unwrap());
+    let router = Arc::downgrade(&readers.indexes.shared_router(&opened, false).unwrap());
     indexer.engine.delete_namespace(&admin(), "team-0", false).await.unwrap();
     until_async("the memory of the indexes and the router is released", async || {
         readers.evict_unreferenced(indexer.views().metadata()).await;
@@ -254,6 +262,32 @@ async fn large_namespace_has_its_own_router_until_it_is_purged_dl_2() {
     })
     .await;
     assert!(router.upgrade().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slot_from_the_page_cache_equals_the_awaited_one_ns_1() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Arc::new(DirectoryStore::open(Arc::new(RealDisk), directory.path()).await.unwrap());
+    let cluster = TestCluster::default().with_store(store.clone());
+    let indexer = cluster.start_as(WRITER_ROLES).await;
+    indexer.write((0..20).map(|row| entry_of("shop", row, 128))).await;
+    indexer.compact().await;
+    // Some file systems have no nonblocking reads.
+    let probe = ObjectKey::parse("probe").unwrap();
+    store.put(&probe, vec![0].into()).await.unwrap();
+    let is_supported = store.try_get_range(&probe, 0..1).is_some();
+    let (manifest, packs) = (cluster.group.manifest(), indexer.views().readers().packs);
+    let namespace = manifest.namespace_by_name("shop").unwrap();
+    let pack = namespace.packs.values().next().unwrap();
+    let at = PackedChunk { namespace: namespace.id, pack, chunk: pack.chunks.iter().next().unwrap().chunk };
+    for offset in 0..20 {
+        let awaited = packs.row_slot(&manifest, at, offset).await.unwrap().unwrap();
+        let direct = packs.try_row_slot(&manifest, at, offset).map(|slot| (slot.vector(), slot.entry()));
+        assert_eq!(direct, is_supported.then(|| (awaited.vector(), awaited.entry())));
+    }
+    assert!(packs.try_row_slot(&manifest, at, 20).is_none());
+    let other = PackedChunk { namespace: NamespaceId(namespace.id.0 + 1), ..at };
+    assert!(packs.try_row_slot(&manifest, other, 0).is_none());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

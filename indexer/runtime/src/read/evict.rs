@@ -30,6 +30,7 @@ impl Readers {
                 CacheKey::Footer(id) | CacheKey::OfSegment(id, _) => &id.0,
                 CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) => &id.0,
                 CacheKey::VectorSet(id) => &id.0,
+                CacheKey::VectorRouter(ids) => return ids.iter().any(|id| !parts.contains(&id.0)),
                 CacheKey::VectorIndex(id) | CacheKey::VectorSection(id, _) | CacheKey::VectorCodes(id) => {
                     &id.0
                 }

@@ -43,6 +43,8 @@ pub(super) enum CacheKey {
     VectorSection(VectorIndexId, Section),
     /// The 8-bit codes that a GPU worker searches.
     VectorCodes(VectorIndexId),
+    /// The router over some indexes of one namespace.
+    VectorRouter(Box<[VectorIndexId]>),
 }
 
 /// The ways in which a chunk is cached.
@@ -65,12 +67,25 @@ pub(super) enum CacheKind {
 }
 
 impl CacheKey {
+    /// The vector indexes that the value is derived from.
+    pub(super) fn vector_indexes(&self) -> &[VectorIndexId] {
+        match self {
+            Self::VectorIndex(id) | Self::VectorSection(id, _) | Self::VectorCodes(id) => {
+                std::slice::from_ref(id)
+            }
+            Self::VectorRouter(ids) => ids,
+            _ => &[],
+        }
+    }
+
     const fn kind(&self) -> CacheKind {
         match self {
             Self::Footer(_) | Self::OfSegment(..) => CacheKind::Segments,
             Self::Pack(_) | Self::Chunk(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
-            Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) => CacheKind::VectorIndexes,
+            Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) | Self::VectorRouter(_) => {
+                CacheKind::VectorIndexes
+            }
         }
     }
 }

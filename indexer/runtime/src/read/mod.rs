@@ -6,6 +6,7 @@ mod error;
 mod evict;
 mod live;
 mod memory;
+mod namespace_routers;
 mod pack_vectors;
 mod packs;
 mod parts;

@@ -5,6 +5,7 @@
 
 use super::damage::DamagedIndexes;
 use super::memory::{CacheKey, CacheKind, MemoryCache};
+use super::namespace_routers::NamespaceRouters;
 use super::vector_graphs::GraphCache;
 use super::vector_routers::RouterCache;
 use super::vector_sections::SectionBudget;
@@ -89,6 +90,7 @@ pub struct VectorIndexCache {
     pub(super) sections: SectionBudget,
     pub(super) graphs: GraphCache,
     pub(super) routers: Arc<RouterCache>,
+    namespace_routers: NamespaceRouters,
     damaged: DamagedIndexes,
 }
 
@@ -101,6 +103,7 @@ impl VectorIndexCache {
             sections: SectionBudget::default(),
             graphs: GraphCache::default(),
             routers,
+            namespace_routers: NamespaceRouters::new(),
             damaged: DamagedIndexes::default(),
         }
     }
@@ -140,8 +143,18 @@ impl VectorIndexCache {
     }
 
     /// Returns the router over the clustered indexes of a search, and rebuilds it in the background if it
-    /// misses many.
-    pub fn shared_router(&self, indexes: &[&Arc<OpenedIndex>]) -> Option<Arc<SharedRouter>> {
+    /// misses many. A search with a bitmap builds none for its namespace, because each time range would select
+    /// other indexes.
+    pub fn shared_router(
+        &self,
+        indexes: &[&Arc<OpenedIndex>],
+        has_bitmap: bool,
+    ) -> Option<Arc<SharedRouter>> {
+        let namespace = indexes.first()?.index.space().namespace();
+        // A search in one namespace never depends on the data of others (NS-1).
+        if indexes.iter().all(|opened| opened.index.space().namespace() == namespace) {
+            return self.namespace_routers.get(&self.memory, indexes, !has_bitmap);
+        }
         self.routers.get(indexes)
     }
 
@@ -181,10 +194,7 @@ impl VectorIndexCache {
     fn evict(&self, indexes: &[VectorIndexId]) {
         if !indexes.is_empty() {
             self.graphs.retain(|id| !indexes.contains(&id));
-            self.memory.forget(|key| {
-                matches!(key, CacheKey::VectorIndex(id) | CacheKey::VectorSection(id,
-                    _) | CacheKey::VectorCodes(id) if indexes.contains(id))
-            });
+            self.memory.forget(|key| key.vector_indexes().iter().any(|id| indexes.contains(id)));
         }
     }
 

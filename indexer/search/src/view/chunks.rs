@@ -157,11 +157,13 @@ impl SealedChunks {
         field: &str,
         values: &mut Vec<f32>,
     ) -> Option<()> {
+        let mut decode = |slot: &RowSlot| slot.decode_values(values).ok().filter(|()| slot.field() == field);
+        if let Some(slot) = self.kept_slot(address) {
+            return decode(&slot);
+        }
         let at = self.place_of(address.chunk()).ok()?;
         let slot = self.packs.try_row_slot(&self.manifest, at, address.offset())?;
-        slot.decode_values(values).ok().filter(|()| slot.field() == field)?;
-        self.keep_slot(address, slot);
-        Some(())
+        decode(&slot).map(|()| self.keep_slot(address, slot))
     }
 
     /// Reads the vectors of a row, or only that of one field.

@@ -140,7 +140,7 @@ impl ClusteredBuilder {
             .zip(&coded)
             .map(|(cluster, (blocks, _))| (cluster.rows.len() as u32, crc32c::crc32c(blocks)));
         let mut index = ClusteredIndex::new(space, &centres, lists, list_of_row, NormCodes::new(&norms));
-        index.labels = labels.finish(&index.list_of_row);
+        index.labels = labels.finish(&index.row_lists.of_row);
         index.times = index.labels.is_some().then(|| RowTimes::new(&times));
         index.graph = graph_over(&index.centres, threads);
 

@@ -18,6 +18,9 @@ const LIST_COST_ROWS: f64 = 24.0;
 /// Up to this many rows are all scanned, with bounds so wide that the result is in practice exact.
 const THOROUGH_ROWS_MAX: u64 = 10_000;
 
+/// Beyond this many lists, effort grows more slowly, until it has fallen by a quarter.
+const LISTS_MANY: f64 = 150_000.0;
+
 /// The size of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SearchSize {
@@ -57,7 +60,8 @@ impl Effort {
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
         let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
-        let factor = strictness.powf(exponent) * depth * overlap * (1.0 + 0.5 * plain);
+        let damping = (LISTS_MANY / lists).powf(0.17 * (1.0 - plain)).clamp(0.75, 1.0);
+        let factor = strictness.powf(exponent) * depth * overlap * damping * (1.0 + 0.5 * plain);
         let list_rows = (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists;
         Self {
             lists: size.lists,

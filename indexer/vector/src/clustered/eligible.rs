@@ -3,16 +3,12 @@
 use super::encode::block_bytes;
 use super::head::ClusteredIndex;
 use super::labels::LabelTest;
-use crate::kernels::{BLOCK_ROWS, bits_of, prefetch};
-use std::borrow::Cow;
+use super::row_lists::ListSet;
+use crate::kernels::{BLOCK_ROWS, prefetch};
 use std::ops::Range;
 
 /// A bitmap that has at least 1/N of the rows excludes too few lists to be worth walking.
 const DENSE_SHARE: u64 = 2;
-
-/// A bitmap's word that lacks at most this many rows counts as full, which is faster than testing its bits.
-/// A time range with a few deleted rows consists of such words.
-const HOLES_MAX: u32 = 4;
 
 /// An index in a search.
 #[derive(Clone, Copy)]
@@ -43,10 +39,8 @@ pub(super) struct EligibleLists<'a> {
     index: &'a ClusteredIndex,
     bitmap: Option<&'a [u64]>,
     labels: Option<LabelTest<'a>>,
-    /// Empty if all may have one.
-    flags: Vec<bool>,
-    /// The lists whose flag is set.
-    flagged: Vec<u32>,
+    /// `None` if all may have one.
+    set: Option<ListSet>,
     pub(super) count: usize,
     /// An estimate for a dense bitmap together with labels, and otherwise exact.
     pub(super) matching_rows: u64,
@@ -62,69 +56,59 @@ impl<'a> EligibleLists<'a> {
         let SearchedIndex { index, filter: bitmap, labels: selected, .. } = *searched;
         let labels = selected.and_then(|selected| Some(LabelTest::new(index.labels()?, selected)));
         let rows = u64::from(index.rows());
-        let span_of = |words: &[u64]| {
-            let first = words.iter().position(|word| *word != 0).unwrap_or(0);
-            first..words.iter().rposition(|word| *word != 0).map_or(0, |last| last + 1)
+        let (count, span) = (index.lists.len(), 0..index.rows());
+        let mut eligible = Self { index, bitmap, labels, set: None, count, matching_rows: rows, rows, span };
+        let occupied = bitmap.map_or(0..0, occupied_words);
+        if let Some(words) = bitmap {
+            let bits = words[occupied.clone()].iter().map(|word| u64::from(word.count_ones()));
+            eligible.matching_rows = bits.sum::<u64>().min(rows);
+        }
+        let sparse = bitmap.filter(|_| eligible.matching_rows * DENSE_SHARE < rows);
+        let set = match (sparse, selected) {
+            (None, None) => return eligible,
+            (Some(words), None) => index.row_lists.of_bitmap(&words[..occupied.end], occupied.start),
+            (Some(words), Some(_)) => {
+                let mut set = ListSet::empty(count);
+                eligible.matching_rows = 0;
+                for at in occupied.clone().filter(|at| words[*at] != 0) {
+                    let word = words[at] & labels.map_or(0, |labels| labels.word_bits(at));
+                    eligible.matching_rows += u64::from(word.count_ones());
+                    index.row_lists.add_word(at, word, &mut set);
+                }
+                set
+            }
+            (None, Some(selected)) => {
+                let (mut set, in_bitmap) =
+                    (ListSet::empty(count), std::mem::take(&mut eligible.matching_rows));
+                for (label_rows, lists) in index.labels().into_iter().flat_map(|all| all.selected(selected)) {
+                    lists.iter().for_each(|list| set.insert(*list));
+                    eligible.matching_rows += (u64::from(label_rows) * in_bitmap).div_ceil(rows);
+                }
+                set
+            }
         };
-        let occupied = bitmap.map_or(0..0, span_of);
-        let filter = bitmap.map(|words| &words[occupied.clone()]);
-        let count_bits = |words: &[u64]| words.iter().map(|word| u64::from(word.count_ones())).sum::<u64>();
-        let in_bitmap = filter.map_or(rows, count_bits).min(rows);
-        let sparse = filter.filter(|_| in_bitmap * DENSE_SHARE < rows);
-        let span = sparse.map_or(0..index.rows(), |_| 64 * occupied.start as u32..64 * occupied.end as u32);
-        if sparse.is_none() && selected.is_none() {
-            return Self {
-                index,
-                bitmap,
-                labels,
-                flags: Vec::new(),
-                flagged: Vec::new(),
-                count: index.lists.len(),
-                matching_rows: in_bitmap,
-                rows,
-                span,
-            };
+        if sparse.is_some() {
+            eligible.span = 64 * occupied.start as u32..64 * occupied.end as u32;
         }
-        let mut flags = vec![false; index.lists.len()];
-        let mut matching_rows = 0;
-        if let Some(words) = sparse {
-            let lists = index.list_of_row.chunks(64).enumerate().skip(occupied.start);
-            for (mut word, (at, lists)) in words.iter().copied().zip(lists).filter(|(word, _)| *word != 0) {
-                if selected.is_some() {
-                    word &= labels.map_or(0, |labels| labels.word_bits(at));
-                }
-                matching_rows += u64::from(word.count_ones());
-                if word.count_zeros() <= HOLES_MAX {
-                    lists.iter().for_each(|list| flags[usize::from(*list)] = true);
-                    continue;
-                }
-                while let Some(list) = lists.get(word.trailing_zeros() as usize) {
-                    flags[usize::from(*list)] = true;
-                    word &= word - 1;
-                }
-            }
-        } else if let (Some(selected), Some(all)) = (selected, index.labels()) {
-            for (label_rows, lists) in all.selected(selected) {
-                lists.iter().for_each(|list| flags[usize::from(*list)] = true);
-                matching_rows += (u64::from(label_rows) * in_bitmap).div_ceil(rows);
-            }
-        }
-        let count = flags.iter().map(|flag| usize::from(*flag)).sum();
-        let mut flagged = Vec::with_capacity(count);
-        for (first, flags) in (0..).step_by(64).zip(flags.chunks(64)) {
-            let mut word = bits_of(flags, |flag| flag);
-            while word != 0 {
-                flagged.push(first + word.trailing_zeros());
-                word &= word - 1;
-            }
-        }
-        let rows = flagged.iter().map(|list| u64::from(index.lists[*list as usize].rows)).sum();
-        Self { index, bitmap, labels, count, rows, matching_rows, flags, flagged, span }
+        let (mut count, mut rows) = (0, 0);
+        set.for_each(|list| {
+            (count, rows) = (count + 1, rows + u64::from(index.row_lists.sizes[list as usize]))
+        });
+        Self { set: Some(set), count, rows, ..eligible }
+    }
+
+    pub(super) const fn has_all(&self) -> bool {
+        self.set.is_none()
     }
 
     /// Returns the numbers of the lists in ascending order.
-    pub(super) fn numbers(&self) -> Cow<'_, [u32]> {
-        if self.flags.is_empty() { (0..self.count as u32).collect() } else { Cow::from(&self.flagged) }
+    pub(super) fn numbers(&self) -> Vec<u32> {
+        let mut numbers = Vec::with_capacity(self.count);
+        match &self.set {
+            Some(set) => set.for_each(|list| numbers.push(list)),
+            None => numbers.extend(0..self.count as u32),
+        }
+        numbers
     }
 
     /// Prefetches what [`blocks`](Self::blocks) reads.
@@ -168,6 +152,16 @@ impl<'a> EligibleLists<'a> {
 
     #[inline]
     pub(super) fn contains(&self, list: u32) -> bool {
-        self.flags.get(list as usize).is_none_or(|is_eligible| *is_eligible)
+        self.set.as_ref().is_none_or(|set| set.contains(list))
     }
+}
+
+/// Returns a range that contains all words that are not zero.
+#[inline(always)]
+fn occupied_words(words: &[u64]) -> Range<usize> {
+    const STEP: usize = 16;
+    let is_occupied = |words: &[u64]| words.iter().fold(0, |any, word| any | word) != 0;
+    let Some(first) = words.chunks(STEP).position(is_occupied) else { return 0..0 };
+    let last = words.chunks(STEP).rposition(is_occupied).unwrap_or(first);
+    first * STEP..words.len().min((last + 1) * STEP)
 }

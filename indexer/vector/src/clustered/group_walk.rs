@@ -5,18 +5,29 @@ use super::query::PreparedQuery;
 use super::rotation::round_within;
 use super::router::{Node, key_of, node};
 use super::shared_router::SharedRouter;
-use crate::graph::NONE;
-use crate::kernels::{BLOCK_ROWS, ScanTerms, prefetch, prefetch_pages};
+use crate::kernels::{BLOCK_ROWS, ScanTerms, bits_of, prefetch, prefetch_pages};
 use std::collections::BinaryHeap;
 
-/// This many groups are scanned before the first list is yielded, and N further centres before each later
-/// one.
-const GROUPS_MIN: usize = 48;
-const CENTRES_PER_LIST: isize = 10;
+/// 1/N of the groups, within these limits, are scanned before the first list is yielded.
+const GROUPS_SHARE: usize = 24;
+const GROUPS_MIN: usize = 16;
+const GROUPS_MAX: usize = 48;
+
+/// This many further centres are scanned for each list that is yielded. With fewer, a search must scan more
+/// lists for the same recall.
+const CENTRES_PER_LIST: usize = 20;
 
 /// Centres are ordered by keys in steps of 1/N, which is less than the error of a key. Keys are at most 2.
 const KEY_STEPS: usize = 1_024;
-const BUCKETS: usize = 2 * KEY_STEPS;
+const KEYS: usize = 2 * KEY_STEPS;
+
+/// Replaces the key of a centre that was taken.
+const TAKEN: u16 = u16::MAX;
+
+/// Lists are taken in batches of at least this many, or 1/N of the earlier ones. Each batch is a pass over all
+/// keys. Most centres are never taken, so a heap would cost more.
+const BATCH_MIN: usize = 32;
+const BATCH_SHARE: usize = 4;
 
 /// The numbers of groups and of blocks that are prefetched ahead of their use.
 const GROUPS_AHEAD: u32 = 8;
@@ -27,20 +38,20 @@ pub(super) struct GroupWalk<'a> {
     router: &'a SharedRouter,
     /// The groups that were not scanned yet.
     groups: BinaryHeap<Node>,
-    /// The number of centres that are due to be scanned. It is negative after a large group.
-    centres_due: isize,
-    /// The newest entry of each bucket. Most centres are never yielded, so a heap would cost too much.
-    buckets: Vec<u32>,
-    /// A centre, and the previous entry of its bucket.
-    entries: Vec<(u32, u32)>,
-    /// No earlier bucket has an entry.
-    lowest: usize,
+    /// The scanned centres and their keys.
+    centres: Vec<u32>,
+    keys: Vec<u16>,
+    /// The number of centres with each key.
+    counts: Box<[u32; KEYS]>,
+    taken: usize,
+    /// The keys and centres that were taken but not yielded, in descending order.
+    batch: Vec<(u16, u32)>,
 }
 
 impl<'a> GroupWalk<'a> {
     pub(super) fn new(query: &'a PreparedQuery, router: &'a SharedRouter) -> Self {
         let groups = 0..router.groups.len() as u32;
-        let centres_due = GROUPS_MIN * router.list_count() / groups.len();
+        let expected = 2 * Self::centres_min(router);
         let rank = |group: u32| {
             prefetch(router.groups.row((group + GROUPS_AHEAD).min(router.groups.len() as u32 - 1)));
             node(query.centre_key(&router.groups, group), group)
@@ -49,33 +60,69 @@ impl<'a> GroupWalk<'a> {
             query,
             router,
             groups: groups.map(rank).collect(),
-            centres_due: centres_due as isize,
-            buckets: vec![NONE; BUCKETS],
-            entries: Vec::with_capacity(4 * centres_due),
-            lowest: BUCKETS,
+            centres: Vec::with_capacity(expected),
+            keys: Vec::with_capacity(expected),
+            counts: Box::new([0; KEYS]),
+            taken: 0,
+            batch: Vec::with_capacity(2 * BATCH_MIN),
         }
     }
 
+    fn centres_min(router: &SharedRouter) -> usize {
+        let groups = router.groups.len();
+        (groups / GROUPS_SHARE).clamp(GROUPS_MIN, GROUPS_MAX) * router.list_count() / groups
+    }
+
     pub(super) const fn centres_compared(&self) -> usize {
-        self.entries.len()
+        self.centres.len()
     }
 
     /// Returns the member, the number and the key of the next list, if that key is at most `key_max`.
     pub(super) fn next(&mut self, key_max: f32) -> Option<(usize, u32, f32)> {
-        while self.centres_due > 0
+        if self.batch.is_empty() && self.taken < self.router.list_count() {
+            self.take_batch();
+        }
+        let to_float = |key: u16| f32::from(key) / KEY_STEPS as f32;
+        let (key, centre) = self.batch.pop_if(|(key, _)| to_float(*key) <= key_max)?;
+        Some((centre as usize >> 16, centre & 0xffff, to_float(key)))
+    }
+
+    fn take_batch(&mut self) {
+        let wanted = BATCH_MIN.max(self.taken / BATCH_SHARE);
+        let due = Self::centres_min(self.router) + CENTRES_PER_LIST * (self.taken + wanted / 2);
+        while self.centres.len() < due
             && let Some(group) = self.groups.pop()
         {
             self.scan(group);
         }
-        while *self.buckets.get(self.lowest)? == NONE {
-            self.lowest += 1;
-        }
-        let key = Some(self.lowest as f32 / KEY_STEPS as f32).filter(|key| *key <= key_max)?;
-        let (centre, previous) = self.entries[self.buckets[self.lowest] as usize];
-        self.buckets[self.lowest] = previous;
-        // More centres are scanned than yielded, so the buckets are empty only at the end.
-        self.centres_due += CENTRES_PER_LIST;
-        Some((centre as usize >> 16, centre & 0xffff, key))
+        let mut found = 0;
+        let last = self.counts.iter_mut().position(|count| {
+            found += std::mem::take(count) as usize;
+            found >= wanted
+        });
+        let last = last.unwrap_or(KEYS) as u16;
+        self.keys.resize(self.centres.len().next_multiple_of(64), TAKEN);
+        self.query.kernels.vectorized(
+            #[inline(always)]
+            || {
+                for (keys, centres) in
+                    self.keys.as_chunks_mut::<64>().0.iter_mut().zip(self.centres.chunks(64))
+                {
+                    if keys.iter().fold(TAKEN, |min, key| min.min(*key)) > last {
+                        continue;
+                    }
+                    let mut bits = bits_of(keys, |key| key <= last);
+                    while let Some(key) = keys.get_mut(bits.trailing_zeros() as usize) {
+                        self.batch
+                            .push((std::mem::replace(key, TAKEN), centres[bits.trailing_zeros() as usize]));
+                        bits &= bits - 1;
+                    }
+                }
+            },
+        );
+        self.keys.truncate(self.centres.len());
+        self.taken += self.batch.len();
+        self.batch.sort_unstable_by(|left, right| right.cmp(left));
     }
 
     fn scan(&mut self, group: Node) {
@@ -91,21 +138,18 @@ impl<'a> GroupWalk<'a> {
             offset: query.table_offset,
             threshold: f32::INFINITY,
         };
-        let (mut scores, mut lowest) = ([0.0; BLOCK_ROWS], self.lowest);
-        for (number, block) in bytes.chunks_exact(size).enumerate() {
+        let (mut scores, first) = ([0.0; BLOCK_ROWS], self.keys.len());
+        for block in bytes.chunks_exact(size) {
             prefetch(ahead.next().unwrap_or_default());
             query.kernels.scan_block(block, &query.tables, &terms, &mut scores);
+            let key_of = |score: f32| round_within(-score * KEY_STEPS as f32, 0.0, (KEYS - 1) as f32) as u16;
+            self.keys.extend(scores.map(key_of));
             let centres = block[size - 4 * BLOCK_ROWS..].as_chunks::<4>().0;
-            let first = self.entries.len() as u32;
-            let buckets = scores
-                .map(|score| round_within(-score * KEY_STEPS as f32, 0.0, (BUCKETS - 1) as f32) as usize);
-            let entries = (first..).zip(centres.iter().zip(buckets)).take(count - number * BLOCK_ROWS);
-            self.entries.extend(entries.map(|(entry, (centre, bucket))| {
-                lowest = lowest.min(bucket);
-                (u32::from_le_bytes(*centre), std::mem::replace(&mut self.buckets[bucket], entry))
-            }));
+            self.centres.extend(centres.iter().copied().map(u32::from_le_bytes));
         }
-        self.lowest = lowest;
-        self.centres_due -= *count as isize;
+        // The last block is padded.
+        self.keys.truncate(first + count);
+        self.centres.truncate(first + count);
+        self.keys[first..].iter().for_each(|key| self.counts[usize::from(*key) % KEYS] += 1);
     }
 }

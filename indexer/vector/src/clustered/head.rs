@@ -3,6 +3,7 @@
 use super::encode::{block_bytes, byte_scale, refinement_bytes};
 use super::labels::RowLabels;
 use super::rotation::padded;
+use super::row_lists::RowLists;
 use super::times::RowTimes;
 use crate::codes::{Codes, QuantizationParams};
 use crate::error::VectorError;
@@ -74,8 +75,7 @@ pub struct ClusteredIndex {
     space: VectorSpace,
     pub(super) centres: Codes,
     pub(super) lists: Vec<ListRecord>,
-    /// Lets a filter find the lists with matching rows without reading any list.
-    pub(super) list_of_row: Vec<u16>,
+    pub(super) row_lists: RowLists,
     pub(super) norms: NormCodes,
     /// `None` if there are so few centres that all are compared.
     pub(super) graph: Option<Graph>,
@@ -104,8 +104,8 @@ impl ClusteredIndex {
         Self {
             space,
             lists: lists.zip(0..).scan((0, 0), record).collect(),
+            row_lists: RowLists::new(list_of_row, codes.len()),
             centres: codes,
-            list_of_row,
             norms,
             graph: None,
             labels: None,
@@ -130,7 +130,7 @@ impl ClusteredIndex {
     /// Returns the number of rows, which are numbered from 0.
     #[must_use]
     pub const fn rows(&self) -> u32 {
-        self.list_of_row.len() as u32
+        self.row_lists.of_row.len() as u32
     }
 
     /// Returns the number of lists.
@@ -158,7 +158,8 @@ impl ClusteredIndex {
         size_of::<Self>()
             + self.centres.memory_bytes()
             + self.lists.capacity() * size_of::<ListRecord>()
-            + 4 * self.list_of_row.len()
+            + self.row_lists.memory_bytes()
+            + 2 * self.norms.codes.len()
             + self.labels.as_ref().map_or(0, RowLabels::memory_bytes)
             + self.times.as_ref().map_or(0, RowTimes::memory_bytes)
             + graph
@@ -205,9 +206,15 @@ impl ClusteredIndex {
             .graph
             .as_ref()
             .map_or((0, 0, 0), |graph| (graph.layers[0].degree / 2, graph.layers.len(), graph.entry));
-        let sizes =
-            [self.space.dimension(), self.list_of_row.len(), self.lists.len(), degree, levels, source.len()]
-                .map(|size| size as u32);
+        let sizes = [
+            self.space.dimension(),
+            self.row_lists.of_row.len(),
+            self.lists.len(),
+            degree,
+            levels,
+            source.len(),
+        ]
+        .map(|size| size as u32);
         let numbers = [
             if self.labels.is_some() { VERSION_LABELS } else { VERSION_CLUSTERED },
             0,
@@ -223,8 +230,9 @@ impl ClusteredIndex {
         }
         bytes
             .extend(self.lists.iter().flat_map(|list| [list.rows, list.checksum]).flat_map(u32::to_le_bytes));
-        bytes
-            .extend(self.list_of_row.iter().chain(&self.norms.codes).flat_map(|number| number.to_le_bytes()));
+        bytes.extend(
+            self.row_lists.of_row.iter().chain(&self.norms.codes).flat_map(|number| number.to_le_bytes()),
+        );
         for (level, layer) in self.graph.iter().flat_map(|graph| graph.layers.iter().enumerate()) {
             let mut encoded = Vec::new();
             if level == 0 {

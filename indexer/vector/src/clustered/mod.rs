@@ -21,6 +21,7 @@ mod labels;
 mod query;
 mod rotation;
 mod router;
+mod row_lists;
 mod search;
 mod sections;
 mod shared_router;

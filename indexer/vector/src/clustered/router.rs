@@ -68,6 +68,8 @@ pub(super) const fn key_of(node: Node) -> f32 {
 pub(super) struct ListWalk<'a> {
     query: &'a PreparedQuery,
     eligible: &'a [EligibleLists<'a>],
+    /// Saves a cache miss for each list of a search without a filter.
+    has_all: bool,
     sets: Vec<CentreSet<'a>>,
     shared: Option<GroupWalk<'a>>,
     /// The index in this search of each member of the shared router.
@@ -111,9 +113,10 @@ impl<'a> ListWalk<'a> {
                 first += index.lists.len() as u32;
             }
         }
-        let mut walk = Self {
+        Self {
             query,
             eligible,
+            has_all: eligible.iter().all(EligibleLists::has_all),
             sets,
             shared: router.map(|router| GroupWalk::new(query, router)),
             members: of_member,
@@ -122,11 +125,23 @@ impl<'a> ListWalk<'a> {
             ready: BinaryHeap::with_capacity(2 * SLACK_MIN),
             yielded: 0,
             centres_compared: 0,
+        }
+    }
+
+    /// Predicts how many centres [`start`](Self::start) compares.
+    pub(super) fn start_centres(&self) -> usize {
+        let centres = |set: &CentreSet<'_>| {
+            set.graph.map_or(self.eligible[set.index as usize].count, |_| FLAT_LISTS_MAX)
         };
+        self.sets.iter().map(centres).sum()
+    }
+
+    /// Must be called before [`next`](Self::next).
+    pub(super) fn start(mut self) -> Self {
         let mut nodes = Vec::with_capacity(2 * FLAT_LISTS_MAX);
-        (0..walk.sets.len()).for_each(|set| walk.seed(set, &mut nodes));
-        walk.frontier = nodes.into();
-        walk
+        (0..self.sets.len()).for_each(|set| self.seed(set, &mut nodes));
+        self.frontier = nodes.into();
+        self
     }
 
     /// Finds the first nodes of a set. A graph is searched briefly on its own, because the shared frontier
@@ -212,7 +227,9 @@ impl<'a> ListWalk<'a> {
         while self.ready.len() < slack
             && let Some((index, list, key)) = self.take_nearest()
         {
-            if let Some(index) = index.filter(|index| self.eligible[*index as usize].contains(list)) {
+            if let Some(index) =
+                index.filter(|index| self.has_all || self.eligible[*index as usize].contains(list))
+            {
                 self.ready.push((node(key, list), index));
             }
         }

@@ -22,9 +22,11 @@ const BATCH_LISTS_MAX: usize = 32;
 const BLOCKS_AHEAD: usize = 4;
 const ROWS_AHEAD: usize = 32;
 
-/// Upper bounds are this many standard errors wider, and other bounds narrower, because a row that the scan
-/// drops is lost.
-const SKEW: f32 = 0.25;
+/// The scan's upper bounds are this many standard errors wider, because a row that it drops is lost.
+const SKEW_WIDER: f32 = 0.25;
+
+/// All other bounds are this many narrower. They lose a row only if two estimates are wrong together.
+const SKEW_NARROWER: f32 = 0.7;
 
 /// The smallest number of lists per fetch from a local and from a remote source, and the largest number of
 /// bytes.
@@ -38,6 +40,10 @@ const NORM_RATIO_MAX: f32 = 1.02;
 // Fitted to 4 million vectors of 384 elements, with AVX-512.
 const LIST_NS: f64 = 1_500.0;
 const ROW_NS_PER_ELEMENT: f64 = 0.02;
+const CODE_NS_PER_ELEMENT: f64 = 0.4;
+
+/// The longest step that does not go through [`SectionSource::run_long`].
+const SHORT_NS_MAX: f64 = 10e6;
 
 /// A search for the nearest rows.
 #[derive(Clone, Copy, Debug)]
@@ -109,6 +115,7 @@ impl<'a> ClusteredSearch<'a> {
         request: &ClusteredRequest<'_>,
     ) -> Result<Self, VectorError> {
         let ClusteredRequest { vector, metric, limit, within, recall } = *request;
+        indexes.iter().for_each(|searched| prefetch(std::slice::from_ref(searched.index)));
         let first =
             indexes.first().ok_or(VectorError::Request { reason: "a search needs at least one index" })?;
         let norm = first.index.space().norm(vector).map_err(|reason| VectorError::Query { reason })?;
@@ -153,22 +160,25 @@ impl<'a> ClusteredSearch<'a> {
     /// Predicts the work from the distance of the nearest centre. It reads no list.
     #[must_use]
     pub fn estimate(&self) -> SearchEstimate {
-        let distance = self.walk().next().map_or(0.0, |(.., distance)| distance);
-        self.estimate_at(distance)
-    }
-
-    /// Predicts the work for a query at this cosine distance from its nearest rows.
-    #[must_use]
-    pub fn estimate_at(&self, distance: f32) -> SearchEstimate {
+        let distance = self.walk().start().next().map_or(0.0, |(.., distance)| distance);
         // On average, the result stops improving after a third of the lists.
         let lists_scanned = self.effort.lists(distance, self.effort.lists(distance, 0) / 2);
-        let elements =
-            self.size.rows as f64 / self.size.lists.max(1) as f64 * self.indexes[0].index.padded() as f64;
         SearchEstimate {
             lists: self.size.lists,
             lists_scanned,
-            cpu_ns: lists_scanned as f64 * (LIST_NS + ROW_NS_PER_ELEMENT * elements),
+            cpu_ns: lists_scanned as f64 * self.list_ns(),
         }
+    }
+
+    fn list_ns(&self) -> f64 {
+        let elements = self.size.rows as f64 / self.size.lists.max(1) as f64 * self.query.padded() as f64;
+        LIST_NS + ROW_NS_PER_ELEMENT * elements
+    }
+
+    /// Runs a step that compares this many scattered centres or refinements.
+    fn run_step<T>(&self, source: &impl SectionSource, codes: usize, step: impl FnOnce() -> T) -> T {
+        let ns = (codes * self.query.padded()) as f64 * CODE_NS_PER_ELEMENT;
+        if ns <= SHORT_NS_MAX { step() } else { source.run_long(step) }
     }
 
     /// Returns the rows to score from their full vectors, most promising first.
@@ -181,7 +191,7 @@ impl<'a> ClusteredSearch<'a> {
             return Ok((Vec::new(), work));
         }
         let scanned = self.scan(source, &mut work)?;
-        let refined = self.refine(source, &scanned, &mut work)?;
+        let refined = self.run_step(source, scanned.len(), || self.refine(source, &scanned, &mut work))?;
         Ok((
             refined
                 .iter()
@@ -200,7 +210,9 @@ impl<'a> ClusteredSearch<'a> {
         source: &S,
         work: &mut ClusteredWork,
     ) -> Result<Vec<BoundedRow>, S::Error> {
-        let (mut walk, mut pool) = (self.walk(), CandidatePool::new(self.limit, self.score_min));
+        let walk = self.walk();
+        let mut walk = self.run_step(source, walk.start_centres(), || walk.start());
+        let mut pool = CandidatePool::new(self.limit, self.score_min);
         let (mut reader, mut queue) =
             (SectionReader::new(Section::Lists, self.indexes.len()), VecDeque::<Unit>::new());
         let index_of = |index: u32| self.indexes[index as usize].index;
@@ -210,14 +222,15 @@ impl<'a> ClusteredSearch<'a> {
                 _ => self.size.lists,
             };
         let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
-        while scanned < wanted {
+        // Returns the number of lists so far, or `None` at the end.
+        let mut scan_batch = || {
             let batch = (wanted - scanned).min(scanned).clamp(BATCH_LISTS_MIN, BATCH_LISTS_MAX);
             if queue.is_empty() {
                 let lists = std::iter::from_fn(|| walk.next()).take(batch);
                 queue.extend(lists.map(|(index, list, _)| reader.unit(source, index, list)));
                 queue.iter().for_each(|unit| index_of(unit.index).prefetch_list(unit.number));
             }
-            if queue.iter().take(batch).any(|unit| !reader.has(unit)) {
+            if queue.front().is_some_and(|unit| !reader.has(unit)) {
                 // Until a list was scanned, the need is unknown. Later a remote source reads twice the need,
                 // which may still grow.
                 let needed =
@@ -239,10 +252,7 @@ impl<'a> ClusteredSearch<'a> {
                 }
                 reader.fetch(source, index_of, queue.iter_mut())?;
             }
-            let batch = batch.min(queue.len());
-            if batch == 0 {
-                break;
-            }
+            let batch = queue.iter().take(batch).take_while(|unit| reader.has(unit)).count();
             let units = &queue.make_contiguous()[..batch];
             let (blocks, ends) = self.blocks_of(&reader, units);
             // A scan waits for memory, so each block requests a later one.
@@ -267,7 +277,17 @@ impl<'a> ClusteredSearch<'a> {
                 }
             }
             queue.drain(..batch);
-            source.check()?;
+            source.check().map(|()| (batch > 0 && scanned < wanted).then_some(work.lists_scanned))
+        };
+        let short_lists = (SHORT_NS_MAX / self.list_ns()) as u64;
+        while let Some(lists) = scan_batch()? {
+            if lists > short_lists {
+                source.run_long(|| {
+                    while scan_batch()?.is_some() {}
+                    Ok(())
+                })?;
+                break;
+            }
         }
         work.centres_compared = walk.centres_compared();
         Ok(pool.finish(usize::MAX))
@@ -314,7 +334,7 @@ impl<'a> ClusteredSearch<'a> {
         let error = query.sign_error(centre);
         let norms = [index.norms.min, index.norms.max];
         let (above, below) =
-            (error * (self.effort.deviations + SKEW), error * (self.effort.deviations - SKEW));
+            (error * (self.effort.deviations + SKEW_WIDER), error * (self.effort.deviations - SKEW_NARROWER));
         let mut terms = ScanTerms {
             base: centre.dot,
             scale: query.table_scale,
@@ -401,7 +421,7 @@ impl<'a> ClusteredSearch<'a> {
                     next().for_each(prefetch);
                 }
                 let (cosine, error) = self.query.refine(codes[at], row.centre);
-                let margin = error * (self.effort.deviations - SKEW);
+                let margin = error * (self.effort.deviations - SKEW_NARROWER);
                 let [low, high] = self
                     .query
                     .scores([cosine - margin, cosine + margin], || index_of(row.index).norms.of(row.row));

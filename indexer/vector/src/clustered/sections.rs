@@ -38,6 +38,11 @@ pub trait SectionSource {
         false
     }
 
+    /// Runs a step that may take more than a few milliseconds.
+    fn run_long<T>(&self, step: impl FnOnce() -> T) -> T {
+        step()
+    }
+
     /// Called regularly, so that a long search can be cancelled.
     fn check(&self) -> Result<(), Self::Error>;
 
@@ -61,7 +66,7 @@ impl ClusteredIndex {
         let units = if section == Section::Lists {
             self.lists.len()
         } else {
-            self.list_of_row.len().div_ceil(PAGE_ROWS)
+            (self.rows() as usize).div_ceil(PAGE_ROWS)
         };
         (0..units as u32).try_for_each(|unit| {
             self.check_unit(section, unit, bytes.get(self.unit_range(section, unit)).unwrap_or_default())
@@ -78,7 +83,7 @@ impl ClusteredIndex {
             }
             Section::Refinements => {
                 let (rows, bytes) = (
-                    (self.list_of_row.len() - unit as usize * PAGE_ROWS).min(PAGE_ROWS),
+                    ((self.rows() as usize) - unit as usize * PAGE_ROWS).min(PAGE_ROWS),
                     refinement_bytes(self.padded()),
                 );
                 (unit as usize * (PAGE_ROWS * bytes + 4), rows * bytes + 4)

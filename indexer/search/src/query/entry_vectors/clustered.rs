@@ -2,7 +2,7 @@
 
 use super::indexes::{FilteredIndex, SearchScope};
 use super::neighbours::Neighbour;
-use super::selection::Selection;
+use super::selection::{SelectedRows, Selection};
 use crate::view::ViewContext;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -21,11 +21,6 @@ const CONCURRENT_READS: usize = 512;
 const DEPTH_FACTOR: usize = 8;
 const DEPTH_MAX: usize = 16_384;
 
-/// A search is short if it would take at most this long for a query that is far from all rows. Most take a
-/// tenth of that.
-const SHORT_NS_MAX: f64 = 20e6;
-const FAR_DISTANCE: f32 = 0.5;
-
 /// Returns rows that include the nearest ones, or `None` if too many rows are nearer than the lower bound.
 pub(super) fn search(
     scope: &SearchScope<'_>,
@@ -36,11 +31,7 @@ pub(super) fn search(
     loop {
         let timer = StageTimer::start("vector lists");
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
-            let run = || {
-                let SearchScope { context, selection, .. } = *scope;
-                search.run(&IndexSections { context, selection, indexes })
-            };
-            if search.estimate_at(FAR_DISTANCE).cpu_ns <= SHORT_NS_MAX { run() } else { leave_worker(run) }
+            search.run(&IndexSections { context: scope.context, selection: scope.selection, indexes })
         })??;
         timer.finish(work.rows_scanned);
         let rows =
@@ -85,7 +76,8 @@ fn prepared<T>(
         });
     }
     let opened: Vec<_> = indexes.iter().map(|index| index.opened).collect();
-    let router = scope.context.vector_indexes().shared_router(&opened);
+    let has_bitmap = scope.selection.namespaces.contains(&SelectedRows::Some);
+    let router = scope.context.vector_indexes().shared_router(&opened, has_bitmap);
     let target = &scope.resolved.target;
     let request = ClusteredRequest {
         vector: target.values(),
@@ -139,6 +131,10 @@ impl SectionSource for IndexSections<'_> {
             let words = shared.visible.get_or_init(|| opened.visible_rows(deleted));
             words.get(row as usize / 64).is_some_and(|word| word >> (row % 64) & 1 == 0)
         })
+    }
+
+    fn run_long<T>(&self, step: impl FnOnce() -> T) -> T {
+        leave_worker(step)
     }
 
     fn check(&self) -> Result<(), ReadError> {

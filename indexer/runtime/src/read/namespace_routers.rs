@@ -1,0 +1,78 @@
+//! Routers over the large indexes of one namespace. They build in a fraction of a second, so unlike those
+//! across namespaces (`vector_routers`) they are ordinary items of the memory cache.
+
+use super::OpenedIndex;
+use super::memory::{CacheKey, CacheKind, MemoryCache};
+use super::vector_graphs::background_threads;
+use super::vector_routers::PAUSE_FACTOR;
+use crate::usage::WorkContext;
+use parking_lot::Mutex;
+use siltstone_vector::clustered::{RouterGroups, SharedRouter};
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Fewer graphs are entered about as fast as a router.
+const GRAPHS_MIN: usize = 3;
+
+/// A build takes at most 1/N of the cache.
+const MEMORY_SHARE: u64 = 8;
+
+pub(super) struct NamespaceRouters {
+    /// When the next build may start. `None` during a build.
+    next_build: Arc<Mutex<Option<Instant>>>,
+}
+
+impl NamespaceRouters {
+    pub(super) fn new() -> Self {
+        Self { next_build: Arc::new(Mutex::new(Some(Instant::now()))) }
+    }
+
+    /// Returns the router over exactly those indexes that have a graph, or else may start building it.
+    pub(super) fn get(
+        &self,
+        memory: &Arc<MemoryCache>,
+        indexes: &[&Arc<OpenedIndex>],
+        may_build: bool,
+    ) -> Option<Arc<SharedRouter>> {
+        let members = || indexes.iter().copied().filter(|opened| opened.index.has_graph());
+        let dimension = members().nth(GRAPHS_MIN - 1)?.record.dimension;
+        let key = CacheKey::VectorRouter(members().map(|opened| opened.record.id).collect());
+        if let Some(router) = memory.get_linked(&key) {
+            return Some(router);
+        }
+        let lists = members().map(|opened| opened.index.list_count()).sum();
+        let bytes = SharedRouter::bytes_for(lists, dimension.into()) as u64;
+        if !may_build || bytes > memory.capacity() / MEMORY_SHARE {
+            return None;
+        }
+        let due = self.next_build.try_lock()?.take_if(|at| *at <= Instant::now())?;
+        let (memory, next_build) = (Arc::clone(memory), Arc::clone(&self.next_build));
+        let members = members().cloned().collect();
+        let context = WorkContext::current().detached();
+        let work = move || {
+            let begun = Instant::now();
+            memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
+            context.enter(|| build(&memory, &key, members));
+            memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
+            *next_build.lock() = Some(Instant::now() + begun.elapsed() * PAUSE_FACTOR);
+        };
+        // Not a thread of the runtime, which would delay a shutdown.
+        if std::thread::Builder::new().name("vector-router".to_owned()).spawn(work).is_err() {
+            *self.next_build.lock() = Some(due);
+        }
+        None
+    }
+}
+
+fn build(memory: &MemoryCache, key: &CacheKey, members: Vec<Arc<OpenedIndex>>) {
+    let indexes: Vec<_> = members.iter().map(|opened| (opened.record.id.0, &opened.index)).collect();
+    memory.get_or_load(key, &mut || {
+        let (router, _) = SharedRouter::build(&indexes, &RouterGroups::default(), background_threads())?;
+        let bytes = router.memory_bytes();
+        Some((Arc::new(router), bytes))
+    });
+    // A purge may have evicted an index during the build (DL-2).
+    if !members.into_iter().all(|opened| memory.contains(&CacheKey::VectorIndex(opened.record.id))) {
+        memory.forget(|other| other == key);
+    }
+}
