@@ -226,7 +226,7 @@ async fn check_routed_search(data: VectorData) {
         assert_eq!(router.covers(index.record.id.0), index.index.space().namespace() != purged, "DL-2");
     }
     let index = opened.iter().find(|index| index.index.space().namespace() == purged).unwrap();
-    until("searches no longer share the purged index", || Arc::strong_count(index) == 1).await;
+    until("nothing holds the purged index", || Arc::strong_count(index) == 1).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

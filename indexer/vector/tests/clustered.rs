@@ -161,6 +161,19 @@ fn lists_of_deleted_rows_do_not_end_a_search_with_a_distance_threshold() {
 }
 
 #[test]
+fn large_index_keeps_the_rows_just_below_a_distance_threshold() {
+    let (mut found, mut total) = (0.0, 0.0);
+    for (vector, scanned) in &LARGE.queries {
+        let within = Some(scanned[9].midpoint(scanned[10]) as f32);
+        let request = ClusteredRequest { within, limit: 100, ..request(vector, Metric::Cosine) };
+        let (rows, _) = LARGE.corpus.search(&request, |_| true, Access::Resident).unwrap();
+        found += LARGE.corpus.recall_of(&ClusteredRequest { limit: 10, ..request }, scanned, &rows);
+        total += 1.0;
+    }
+    assert!(found / total >= 0.99, "{found} of {total}");
+}
+
+#[test]
 fn index_with_too_many_or_missing_labels_has_none() {
     let vectors = grouped(3, 4);
     let has_labels = |labels: &[String]| {

@@ -44,10 +44,14 @@ impl Readers {
         // The routers come last, because rebuilding them takes seconds.
         let purged: FxHashSet<_> =
             manifest.delete_requests.values().map(|request| request.namespace).collect();
-        let routers = Arc::clone(&self.indexes.routers);
+        let indexes = Arc::clone(&self.indexes);
         let is_purged =
             move |namespace, index: VectorIndexId| purged.contains(&namespace) && !parts.contains(&index.0);
+        let forget = move || {
+            indexes.namespace_routers.wait();
+            indexes.routers.forget(is_purged);
+        };
         // This fails only when the runtime shuts down.
-        let _ = usage::spawn_blocking(move || routers.forget(is_purged)).await;
+        let _ = usage::spawn_blocking(forget).await;
     }
 }

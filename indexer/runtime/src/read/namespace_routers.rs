@@ -9,6 +9,7 @@ use crate::usage::WorkContext;
 use parking_lot::Mutex;
 use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Instant;
 
 /// Fewer graphs are entered about as fast as a router.
@@ -17,14 +18,28 @@ const GRAPHS_MIN: usize = 3;
 /// A build takes at most 1/N of the cache.
 const MEMORY_SHARE: u64 = 8;
 
-pub(super) struct NamespaceRouters {
-    /// When the next build may start. `None` during a build.
-    next_build: Arc<Mutex<Option<Instant>>>,
+#[derive(Default)]
+pub(super) struct NamespaceRouters(Mutex<Builds>);
+
+#[derive(Default)]
+struct Builds {
+    /// Returns the end of the pause that follows it.
+    running: Option<JoinHandle<Instant>>,
+    paused_until: Option<Instant>,
+}
+
+impl Builds {
+    fn join(&mut self) {
+        if let Some(thread) = self.running.take() {
+            self.paused_until = thread.join().ok();
+        }
+    }
 }
 
 impl NamespaceRouters {
-    pub(super) fn new() -> Self {
-        Self { next_build: Arc::new(Mutex::new(Some(Instant::now()))) }
+    /// Blocks until no build holds an index that was evicted earlier (DL-2).
+    pub(super) fn wait(&self) {
+        self.0.lock().join();
     }
 
     /// Returns the router over exactly those indexes that have a graph, or else may start building it.
@@ -45,8 +60,13 @@ impl NamespaceRouters {
         if !may_build || bytes > memory.capacity() / MEMORY_SHARE {
             return None;
         }
-        let due = self.next_build.try_lock()?.take_if(|at| *at <= Instant::now())?;
-        let (memory, next_build) = (Arc::clone(memory), Arc::clone(&self.next_build));
+        let mut builds =
+            self.0.try_lock().filter(|builds| builds.running.as_ref().is_none_or(JoinHandle::is_finished))?;
+        builds.join();
+        if builds.paused_until.is_some_and(|until| Instant::now() < until) {
+            return None;
+        }
+        let memory = Arc::clone(memory);
         let members = members().cloned().collect();
         let context = WorkContext::current().detached();
         let work = move || {
@@ -54,12 +74,10 @@ impl NamespaceRouters {
             memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
             context.enter(|| build(&memory, &key, members));
             memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
-            *next_build.lock() = Some(Instant::now() + begun.elapsed() * PAUSE_FACTOR);
+            Instant::now() + begun.elapsed() * PAUSE_FACTOR
         };
         // Not a thread of the runtime, which would delay a shutdown.
-        if std::thread::Builder::new().name("vector-router".to_owned()).spawn(work).is_err() {
-            *self.next_build.lock() = Some(due);
-        }
+        builds.running = std::thread::Builder::new().name("vector-router".to_owned()).spawn(work).ok();
         None
     }
 }

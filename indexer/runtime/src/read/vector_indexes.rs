@@ -90,7 +90,7 @@ pub struct VectorIndexCache {
     pub(super) sections: SectionBudget,
     pub(super) graphs: GraphCache,
     pub(super) routers: Arc<RouterCache>,
-    namespace_routers: NamespaceRouters,
+    pub(super) namespace_routers: NamespaceRouters,
     damaged: DamagedIndexes,
 }
 
@@ -103,7 +103,7 @@ impl VectorIndexCache {
             sections: SectionBudget::default(),
             graphs: GraphCache::default(),
             routers,
-            namespace_routers: NamespaceRouters::new(),
+            namespace_routers: NamespaceRouters::default(),
             damaged: DamagedIndexes::default(),
         }
     }
@@ -143,7 +143,7 @@ impl VectorIndexCache {
     }
 
     /// Returns the router over the clustered indexes of a search, and rebuilds it in the background if it
-    /// misses many. A search with a bitmap builds none for its namespace, because each time range would select
+    /// misses many. A search with a bitmap builds none for its namespace, because each filter would select
     /// other indexes.
     pub fn shared_router(
         &self,

@@ -1,7 +1,7 @@
-//! The vector indexes of one field in a list of namespaces, with what searches have found of them in memory.
+//! The vector indexes of one field in a list of namespaces, with their cached headers and sections.
 //!
-//! Searches in many namespaces share this for a moment. Otherwise each would take and release thousands of
-//! references, whose counters all cores write to.
+//! Searches in many namespaces share this for up to a second. Otherwise each would take and release thousands
+//! of references, whose counters all cores write to.
 
 use bytes::Bytes;
 use parking_lot::RwLock;

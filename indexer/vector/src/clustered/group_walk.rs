@@ -24,8 +24,8 @@ const KEYS: usize = 2 * KEY_STEPS;
 /// Replaces the key of a centre that was taken.
 const TAKEN: u16 = u16::MAX;
 
-/// Lists are taken in batches of at least this many, or 1/N of the earlier ones. Each batch is a pass over all
-/// keys. Most centres are never taken, so a heap would cost more.
+/// Lists are taken in batches of at least this many, or 1/N of the earlier ones. Each batch is a pass over
+/// all keys. Most centres are never taken, so a heap would cost more.
 const BATCH_MIN: usize = 32;
 const BATCH_SHARE: usize = 4;
 

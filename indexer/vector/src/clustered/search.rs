@@ -395,6 +395,9 @@ impl<'a> ClusteredSearch<'a> {
             |index: u32| self.indexes[index as usize].index,
             refinement_bytes(self.indexes[0].index.padded()),
         );
+        // A distance threshold is exact, so one wrong estimate would lose a row.
+        let deviations =
+            self.effort.deviations - if self.score_min.is_finite() { 0.0 } else { SKEW_NARROWER };
         let batch = if source.is_remote() { BATCH_BYTES_MAX / (PAGE_ROWS * size) } else { LOCAL_BATCH };
         for rows in rows.chunks(batch) {
             let rows = &rows[..rows.partition_point(|row| row.high >= pool.threshold)];
@@ -421,7 +424,7 @@ impl<'a> ClusteredSearch<'a> {
                     next().for_each(prefetch);
                 }
                 let (cosine, error) = self.query.refine(codes[at], row.centre);
-                let margin = error * (self.effort.deviations - SKEW_NARROWER);
+                let margin = error * deviations;
                 let [low, high] = self
                     .query
                     .scores([cosine - margin, cosine + margin], || index_of(row.index).norms.of(row.row));
