@@ -23,13 +23,15 @@ const ROWS: usize = SEALED + 60;
 const DEPLOYMENTS: [&str; 4] = ["web", "worker", "db", ""];
 
 /// A query, and the deployments that it matches.
-const FILTERS: [(&str, &[&str]); 6] = [
+const FILTERS: [(&str, &[&str]); 8] = [
     ("*", &DEPLOYMENTS),
     ("deployment:db", &["db"]),
     ("deployment:w*", &["web", "worker"]),
     ("-deployment:web", &["worker", "db", ""]),
     ("deployment:db OR -deployment:*", &["db", ""]),
     ("deployment:other", &[]),
+    ("shard deployment:db", &["db"]),
+    ("shard deployment:worker", &["worker"]),
 ];
 
 const fn is_replaced(row: usize) -> bool {
@@ -106,9 +108,11 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
         let indexer = cluster.start_with(WRITER_ROLES, None, Some(directory)).await;
         indexer.write((0..SEALED).map(|row| incoming(row, false))).await;
         indexer.compact().await;
-        // A search caches the deleted rows of each index, which the later replacements outdate.
+        // Searches cache deleted rows and bitmaps, which the later replacements outdate.
         indexer.write([incoming(7, true)]).await;
-        indexer.search(RowsRequest::from(request("*", &(0..ROWS), 0))).await;
+        for (query, _) in FILTERS {
+            indexer.search(RowsRequest::from(request(query, &(0..ROWS), 0))).await;
+        }
         indexer.write((0..SEALED).filter(|row| is_replaced(*row)).map(|row| incoming(row, true))).await;
         indexer.write((SEALED..ROWS).map(|row| incoming(row, false))).await;
         check(&indexer).await;

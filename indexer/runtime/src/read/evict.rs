@@ -27,7 +27,7 @@ impl Readers {
         }
         self.packs.memory.forget(|key| {
             !parts.contains(match key {
-                CacheKey::Footer(id) | CacheKey::OfSegment(id, _) => &id.0,
+                CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => &id.0,
                 CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) => &id.0,
                 CacheKey::VectorSet(id) => &id.0,
                 CacheKey::VectorRouter(ids) => return ids.iter().any(|id| !parts.contains(&id.0)),

@@ -34,6 +34,8 @@ const LINKS_MAX: usize = 1 << 15;
 pub(super) enum CacheKey {
     Footer(SegmentId),
     OfSegment(SegmentId, SegmentKey),
+    /// The encoded result of an encoded plan on a segment.
+    PlanState(SegmentId, bytes::Bytes),
     Pack(PackId),
     /// Repacking moves chunks, and both locations stay valid. The namespace is included so that cached data
     /// was checked for it (NS-1).
@@ -80,7 +82,7 @@ impl CacheKey {
 
     const fn kind(&self) -> CacheKind {
         match self {
-            Self::Footer(_) | Self::OfSegment(..) => CacheKind::Segments,
+            Self::Footer(_) | Self::OfSegment(..) | Self::PlanState(..) => CacheKind::Segments,
             Self::Pack(_) | Self::Chunk(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
             Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) | Self::VectorRouter(_) => {
@@ -91,7 +93,7 @@ impl CacheKey {
 }
 
 #[derive(Default)]
-struct KindUsage {
+struct CacheKindUsage {
     bytes: AtomicU64,
     evictions: watch::Sender<()>,
 }
@@ -100,7 +102,7 @@ struct KindUsage {
 struct CacheItem {
     value: CachedValue,
     bytes: u64,
-    usage: Arc<KindUsage>,
+    usage: Arc<CacheKindUsage>,
 }
 
 impl Drop for CacheItem {
@@ -138,7 +140,7 @@ pub struct MemoryCache {
     /// The part of that which cannot be evicted.
     set_aside: AtomicU64,
     /// By [`CacheKind`].
-    usage: [Arc<KindUsage>; 4],
+    usage: [Arc<CacheKindUsage>; 4],
 }
 
 impl MemoryCache {

@@ -19,16 +19,16 @@ const GRAPHS_MIN: usize = 3;
 const MEMORY_SHARE: u64 = 8;
 
 #[derive(Default)]
-pub(super) struct NamespaceRouters(Mutex<Builds>);
+pub(super) struct NamespaceRouters(Mutex<RouterBuildState>);
 
 #[derive(Default)]
-struct Builds {
+struct RouterBuildState {
     /// Returns the end of the pause that follows it.
     running: Option<JoinHandle<Instant>>,
     paused_until: Option<Instant>,
 }
 
-impl Builds {
+impl RouterBuildState {
     fn join(&mut self) {
         if let Some(thread) = self.running.take() {
             self.paused_until = thread.join().ok();
@@ -63,7 +63,9 @@ impl NamespaceRouters {
         let mut builds =
             self.0.try_lock().filter(|builds| builds.running.as_ref().is_none_or(JoinHandle::is_finished))?;
         builds.join();
-        if builds.paused_until.is_some_and(|until| Instant::now() < until) {
+        if builds.paused_until.is_some_and(|until| Instant::now() < until)
+            || !members().all(|opened| is_cached(memory, opened))
+        {
             return None;
         }
         let memory = Arc::clone(memory);
@@ -82,6 +84,10 @@ impl NamespaceRouters {
     }
 }
 
+fn is_cached(memory: &MemoryCache, opened: &OpenedIndex) -> bool {
+    memory.contains(&CacheKey::VectorIndex(opened.record.id))
+}
+
 fn build(memory: &MemoryCache, key: &CacheKey, members: Vec<Arc<OpenedIndex>>) {
     let indexes: Vec<_> = members.iter().map(|opened| (opened.record.id.0, &opened.index)).collect();
     memory.get_or_load(key, &mut || {
@@ -90,7 +96,7 @@ fn build(memory: &MemoryCache, key: &CacheKey, members: Vec<Arc<OpenedIndex>>) {
         Some((Arc::new(router), bytes))
     });
     // A purge may have evicted an index during the build (DL-2).
-    if !members.into_iter().all(|opened| memory.contains(&CacheKey::VectorIndex(opened.record.id))) {
+    if !members.into_iter().all(|opened| is_cached(memory, &opened)) {
         memory.forget(|other| other == key);
     }
 }

@@ -173,6 +173,17 @@ impl SegmentCache {
         .map(drop)
     }
 
+    /// Returns the cached result of a plan on a segment.
+    #[must_use]
+    pub fn plan_state(&self, segment: SegmentId, plan: Bytes) -> Option<Arc<Vec<u8>>> {
+        self.memory.get(&CacheKey::PlanState(segment, plan))
+    }
+
+    pub fn keep_plan_state(&self, segment: SegmentId, plan: &[u8], state: &[u8]) {
+        let key = CacheKey::PlanState(segment, Bytes::copy_from_slice(plan));
+        self.memory.get_or_load(&key, &mut || Some((Arc::new(state.to_vec()), plan.len() + state.len())));
+    }
+
     /// Whether a segment's footer is cached.
     pub fn is_open(&self, segment: SegmentId) -> bool {
         self.memory.contains(&CacheKey::Footer(segment))
@@ -187,9 +198,11 @@ impl SegmentCache {
     /// Evicts replaced segments.
     pub fn forget(&self, replaced: &[SegmentId]) {
         if !replaced.is_empty() {
-            self.memory.forget(|key| {
-                matches!(key,
-                CacheKey::Footer(id) | CacheKey::OfSegment(id, _) if replaced.contains(id))
+            self.memory.forget(|key| match key {
+                CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => {
+                    replaced.contains(id)
+                }
+                _ => false,
             });
         }
     }

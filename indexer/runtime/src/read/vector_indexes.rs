@@ -142,9 +142,8 @@ impl VectorIndexCache {
         if opened.index.space().namespace() == namespace { Ok(opened) } else { Err(opened.mismatch()) }
     }
 
-    /// Returns the router over the clustered indexes of a search, and rebuilds it in the background if it
-    /// misses many. A search with a bitmap builds none for its namespace, because each filter would select
-    /// other indexes.
+    /// Returns the router over the clustered indexes of a search, and may build one in the background. A
+    /// search with a bitmap builds none for its namespace, because each filter would select other indexes.
     pub fn shared_router(
         &self,
         indexes: &[&Arc<OpenedIndex>],

@@ -73,6 +73,13 @@ impl RouterCache {
         }
         let lists_of = |opened: &&Arc<OpenedIndex>| opened.index.list_count();
         let lists: usize = indexes.iter().map(lists_of).sum();
+        // A much smaller search neither keeps the router alive nor replaces it.
+        if let Some(held) = self.state.read().routers.get(&field)
+            && 2 * lists < held.router.list_count()
+            && now - held.needed_at <= IDLE_MAX
+        {
+            return Some(held.router.clone());
+        }
         let mut state = self.state.write();
         let held = state.routers.get_mut(&field).map(|held| {
             held.needed_at = if 2 * lists >= held.router.list_count() { now } else { held.needed_at };

@@ -39,6 +39,10 @@ pub(super) trait ErasedPlan: Send + Sync {
     fn encode(&self, range: TimeRange) -> Option<Bytes>;
     /// Decodes a peer's response.
     fn decode_response(&self, body: &[u8]) -> Option<PeerResponse<State>>;
+    /// Encodes the collector, if its states are cached.
+    fn cache_key(&self) -> Option<Bytes>;
+    fn encode_state(&self, state: &State) -> Option<Bytes>;
+    fn decode_state(&self, bytes: &[u8]) -> Option<State>;
     /// The summary of no leaves.
     fn empty_state(&self) -> State;
     fn name(&self) -> &'static str;
@@ -66,6 +70,18 @@ impl<C: Collector> ErasedPlan for Plan<C> {
     fn decode_response(&self, body: &[u8]) -> Option<PeerResponse<State>> {
         let PeerResponse::<C::State> { segments, reads, state } = decode(body).ok()?;
         Some(PeerResponse { segments, reads, state: State(Box::new(state)) })
+    }
+
+    fn cache_key(&self) -> Option<Bytes> {
+        self.collector.is_cached().then(|| encode(&(C::NAME, &self.collector)).ok())?
+    }
+
+    fn encode_state(&self, state: &State) -> Option<Bytes> {
+        encode(state.typed::<C>()).ok()
+    }
+
+    fn decode_state(&self, bytes: &[u8]) -> Option<State> {
+        Some(State(Box::new(decode::<C::State>(bytes).ok()?)))
     }
 
     fn empty_state(&self) -> State {

@@ -5,6 +5,7 @@ use super::{LeafTask, QueryError, Round};
 use crate::plan::LeafInput;
 use parking_lot::Mutex;
 use siltstone_query::Expr;
+use siltstone_runtime::cluster::encode;
 use siltstone_runtime::usage;
 use siltstone_segment::{LeafPart, TimeOrder};
 use std::cmp::Reverse;
@@ -16,6 +17,9 @@ const PARTS_PER_THREAD: u64 = 3;
 
 /// The number of threads if segments must be read, because they then mostly wait for the object store.
 const COLD_THREADS: usize = 8;
+
+/// A larger state of a segment is not cached.
+const CACHED_STATE_BYTES_MAX: usize = 128 << 10;
 
 impl Round {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
@@ -72,7 +76,7 @@ impl Round {
 
     fn search(
         &self,
-        LeafTask { namespace, leaf }: &LeafTask,
+        task @ LeafTask { namespace, leaf }: &LeafTask,
         part: LeafPart,
         state: &mut State,
         stop: &AtomicBool,
@@ -86,10 +90,57 @@ impl Round {
         if !range.overlaps(leaf.bounds_ns) {
             return Ok(());
         }
-        let timed = (!range.covers(leaf.bounds_ns))
-            .then(|| Expr::And(vec![Expr::Time(range), namespace.expr.clone()]).simplify());
+        if range.covers(leaf.bounds_ns) {
+            return self.collect_cached(task, part, state);
+        }
+        self.collect(
+            task,
+            &Expr::And(vec![Expr::Time(range), namespace.expr.clone()]).simplify(),
+            part,
+            state,
+        )
+    }
+
+    /// Adds the matches of a leaf that is entirely within the time range.
+    fn collect_cached(
+        &self,
+        task @ LeafTask { namespace, leaf }: &LeafTask,
+        part: LeafPart,
+        state: &mut State,
+    ) -> Result<(), QueryError> {
+        let key = leaf.segment().filter(|_| leaf.index().is_none()).and_then(|segment| {
+            let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
+            Some((segment.id, encode(&(&*self.plan.cache_key()?, input)).ok()?))
+        });
+        let Some((segment, key)) = key else { return self.collect(task, &namespace.expr, part, state) };
+        let cache = self.context.segments();
+        if let Some(found) =
+            cache.plan_state(segment, key.clone()).and_then(|bytes| self.plan.decode_state(&bytes))
+        {
+            self.plan.merge(state, found, &self.memory);
+            return Ok(());
+        }
+        let mut found = self.plan.empty_state();
+        self.collect(task, &namespace.expr, part, &mut found)?;
+        // The state of a stopped query is incomplete.
+        usage::check()?;
+        if let Some(bytes) =
+            self.plan.encode_state(&found).filter(|bytes| bytes.len() <= CACHED_STATE_BYTES_MAX)
+        {
+            cache.keep_plan_state(segment, &key, &bytes);
+        }
+        self.plan.merge(state, found, &self.memory);
+        Ok(())
+    }
+
+    fn collect(
+        &self,
+        LeafTask { namespace, leaf }: &LeafTask,
+        expr: &Expr,
+        part: LeafPart,
+        state: &mut State,
+    ) -> Result<(), QueryError> {
         let opened = self.context.wait(self.context.open(leaf))?;
-        let expr = timed.as_ref().unwrap_or(&namespace.expr);
         let input = LeafInput {
             leaf: &*opened.leaf,
             namespace: namespace.id,

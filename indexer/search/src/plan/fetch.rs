@@ -44,6 +44,10 @@ impl Collector for Bitmaps {
     fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
         state.extend(other);
     }
+
+    fn is_cached(&self) -> bool {
+        true
+    }
 }
 
 /// Reads some fields of the rows that an earlier round selected. No other column or chunk is decoded.

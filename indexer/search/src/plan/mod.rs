@@ -111,6 +111,12 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
     /// Adds the summary of other leaves. The result must not depend on the order of merges.
     fn merge(&self, state: &mut Self::State, other: Self::State, memory: &StateMemory);
 
+    /// Whether the state of a segment that is entirely within the time range may be cached. It must then
+    /// depend only on the collector and its [`LeafInput`].
+    fn is_cached(&self) -> bool {
+        false
+    }
+
     /// Whether threads should share the chunks of a large leaf for this filter.
     fn is_divisible(&self, _expr: &Expr) -> bool {
         false

@@ -14,7 +14,7 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 
 /// The indexes are looked up again after this long, so that the memory cache sees them in use.
-const SHARED_MAX: Duration = Duration::from_secs(1);
+const SHARING_TIME_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(crate) struct FieldIndexes {
@@ -68,7 +68,7 @@ impl SharedIndexes {
         }
         let shared = Arc::downgrade(self);
         runtime.spawn(async move {
-            let _ = tokio::time::timeout(SHARED_MAX, evictions.changed()).await;
+            let _ = tokio::time::timeout(SHARING_TIME_MAX, evictions.changed()).await;
             drop(shared.upgrade().and_then(|shared| shared.0.write().take()));
         });
     }
@@ -85,10 +85,10 @@ mod tests {
         let indexes = Arc::new(FieldIndexes { field: "text".to_owned(), ..FieldIndexes::default() });
         for is_evicted in [true, false] {
             shared.share(&indexes, &Handle::current(), evictions.subscribe());
-            sleep(SHARED_MAX / 4).await;
+            sleep(SHARING_TIME_MAX / 4).await;
             assert!(shared.get("text").is_some() && shared.get("image").is_none());
             evictions.send_if_modified(|()| is_evicted);
-            sleep(if is_evicted { SHARED_MAX / 4 } else { SHARED_MAX }).await;
+            sleep(if is_evicted { SHARING_TIME_MAX / 4 } else { SHARING_TIME_MAX }).await;
             assert_eq!(Arc::strong_count(&indexes), 1);
         }
     }

@@ -152,6 +152,10 @@ impl ViewContext {
         self.views.placement()
     }
 
+    pub(crate) fn segments(&self) -> &SegmentCache {
+        &self.views.inner.segments
+    }
+
     pub(crate) fn vector_indexes(&self) -> &Arc<VectorIndexCache> {
         &self.views.inner.indexes
     }

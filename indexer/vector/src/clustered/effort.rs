@@ -18,8 +18,8 @@ const LIST_COST_ROWS: f64 = 24.0;
 /// Up to this many rows are all scanned, with bounds so wide that the result is in practice exact.
 const THOROUGH_ROWS_MAX: u64 = 10_000;
 
-/// Beyond this many lists, effort grows more slowly, until it has fallen by a quarter.
-const LISTS_MANY: f64 = 150_000.0;
+/// Beyond this many lists, effort is damped, by at most a quarter.
+const UNDAMPED_LISTS_MAX: f64 = 150_000.0;
 
 /// The size of a search.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,6 +43,8 @@ pub(super) struct Effort {
     per_distance: f64,
     /// The half-width of an estimate's bounds, in standard errors.
     pub(super) deviations: f32,
+    /// That of the bounds which lose a row only if two estimates are wrong together.
+    pub(super) narrow_deviations: f32,
     /// The maximum number of candidates that the caller scores.
     pub(super) candidates_max: usize,
 }
@@ -60,9 +62,10 @@ impl Effort {
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
         let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
-        let damping = (LISTS_MANY / lists).powf(0.17 * (1.0 - plain)).clamp(0.75, 1.0);
+        let damping = (UNDAMPED_LISTS_MAX / lists).powf(0.17 * (1.0 - plain)).clamp(0.75, 1.0);
         let factor = strictness.powf(exponent) * depth * overlap * damping * (1.0 + 0.5 * plain);
         let list_rows = (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists;
+        let deviations = if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 };
         Self {
             lists: size.lists,
             lists_min: if is_thorough || !is_routable {
@@ -72,7 +75,8 @@ impl Effort {
             },
             base: factor * 0.21 * lists.powf(0.4),
             per_distance: factor * 1.33 * lists.powf(0.76),
-            deviations: if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 },
+            deviations,
+            narrow_deviations: deviations - 0.7 + 0.45 * plain as f32,
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
         }
     }

@@ -25,9 +25,6 @@ const ROWS_AHEAD: usize = 32;
 /// The scan's upper bounds are this many standard errors wider, because a row that it drops is lost.
 const SKEW_WIDER: f32 = 0.25;
 
-/// All other bounds are this many narrower. They lose a row only if two estimates are wrong together.
-const SKEW_NARROWER: f32 = 0.7;
-
 /// The smallest number of lists per fetch from a local and from a remote source, and the largest number of
 /// bytes.
 const LOCAL_BATCH: usize = 32;
@@ -334,7 +331,7 @@ impl<'a> ClusteredSearch<'a> {
         let error = query.sign_error(centre);
         let norms = [index.norms.min, index.norms.max];
         let (above, below) =
-            (error * (self.effort.deviations + SKEW_WIDER), error * (self.effort.deviations - SKEW_NARROWER));
+            (error * (self.effort.deviations + SKEW_WIDER), error * self.effort.narrow_deviations);
         let mut terms = ScanTerms {
             base: centre.dot,
             scale: query.table_scale,
@@ -397,7 +394,7 @@ impl<'a> ClusteredSearch<'a> {
         );
         // A distance threshold is exact, so one wrong estimate would lose a row.
         let deviations =
-            self.effort.deviations - if self.score_min.is_finite() { 0.0 } else { SKEW_NARROWER };
+            if self.score_min.is_finite() { self.effort.deviations } else { self.effort.narrow_deviations };
         let batch = if source.is_remote() { BATCH_BYTES_MAX / (PAGE_ROWS * size) } else { LOCAL_BATCH };
         for rows in rows.chunks(batch) {
             let rows = &rows[..rows.partition_point(|row| row.high >= pool.threshold)];

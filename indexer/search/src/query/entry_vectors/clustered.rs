@@ -12,9 +12,13 @@ use siltstone_vector::clustered::{
     ClusteredRequest, ClusteredSearch, SearchEstimate, SearchedIndex, Section, SectionSource,
 };
 use siltstone_vector::{ByteRange, VectorError};
+use std::cell::Cell;
 
 /// The number of ranges that are read concurrently.
 const CONCURRENT_READS: usize = 512;
+
+/// A search that reads more ranges than this is not short, even if all are in the page cache.
+const SHORT_READS_MAX: usize = 512;
 
 /// A search with a lower bound on the distance asks for this many times as many rows until enough are beyond
 /// it, up to a limit.
@@ -31,7 +35,12 @@ pub(super) fn search(
     loop {
         let timer = StageTimer::start("vector lists");
         let (candidates, work) = prepared(scope, indexes, recall, depth, |search| {
-            search.run(&IndexSections { context: scope.context, selection: scope.selection, indexes })
+            search.run(&IndexSections {
+                context: scope.context,
+                selection: scope.selection,
+                indexes,
+                reads: Cell::new(0),
+            })
         })??;
         timer.finish(work.rows_scanned);
         let rows =
@@ -97,6 +106,7 @@ struct IndexSections<'a> {
     context: &'a ViewContext,
     selection: &'a Selection,
     indexes: &'a [FilteredIndex<'a>],
+    reads: Cell<usize>,
 }
 
 impl SectionSource for IndexSections<'_> {
@@ -117,7 +127,9 @@ impl SectionSource for IndexSections<'_> {
         let reads = ranges.iter().map(|(index, range)| {
             context.vector_indexes().fetch(&context.manifest, indexes[*index].opened, range.clone())
         });
-        context.wait(stream::iter(reads).buffered(CONCURRENT_READS).try_collect())
+        let read = || context.wait(stream::iter(reads).buffered(CONCURRENT_READS).try_collect());
+        self.reads.update(|count| count + ranges.len());
+        if self.reads.get() <= SHORT_READS_MAX { read() } else { leave_worker(read) }
     }
 
     fn is_remote(&self) -> bool {
