@@ -13,18 +13,28 @@ import os
 import signal
 import sys
 import time
+from collections.abc import Sequence
 from contextlib import ExitStack
 from pathlib import Path
 
 from comparison.cold_s3 import ERRORS_QUERY, TRACE_QUERY, measure_cold_s3
-from comparison.datasets import GENERATED, INCIDENTS, REAL, Dataset
+from comparison.datasets import EXPORT, GENERATED, INCIDENTS, QUERIES, REAL, TRACE, trace
 from comparison.during_ingest import measure_during_ingest
+from comparison.formats import FORMATS
 from comparison.indexers import measure_indexers
 from comparison.ingest import ingest
-from comparison.measure import measure_absent, measure_export, measure_query
-from comparison.queries import EXPORT_COUNT
+from comparison.measure import (
+    REPEATS_MAX,
+    measure_absent,
+    measure_export,
+    measure_identical,
+    measure_recent,
+    measure_variants,
+    saved_recent,
+)
+from comparison.queries import Dataset
 from comparison.reference import Reference
-from comparison.report import Report, cell, memory_mb
+from comparison.report import STATE_TITLES, Report, memory_mb
 from comparison.scale import ScaleRun
 from comparison.servers import ClickHouse, Server, Siltstone, VictoriaLogs
 from comparison.workspace import (
@@ -38,9 +48,10 @@ from comparison.workspace import (
 )
 
 SYSTEMS = [Siltstone.name, VictoriaLogs.name, ClickHouse.name]
-DATASETS = {"compare": GENERATED, "real": REAL, "incidents": INCIDENTS}
+DATASETS = {"compare": GENERATED, "formats": FORMATS, "real": REAL, "incidents": INCIDENTS}
 MODES = {
     "compare": "all three systems on generated lines",
+    "formats": "all three systems on generated lines in many formats, with real free text",
     "real": "all three systems on a file of real logs of databases, brokers and web servers",
     "incidents": "all three systems on a file of logs of the Train Ticket microservices",
     "during-ingest": "Siltstone's query latency while 20,000 lines per second arrive",
@@ -48,6 +59,7 @@ MODES = {
     "indexers": "the throughput of one and three CPU-limited indexers; requires permission to create cgroups",
     "scale": "Siltstone's queries on one day and on many days; continues an interrupted run",
 }
+NAMED_CASES = {"compare": ["dashboard", "absent", "export"], "formats": ["dashboard"]}
 MEMORY_DEFAULTS = {"indexers": "384MiB", "scale": "2GiB"}
 
 
@@ -90,9 +102,9 @@ def add_options(parser: argparse.ArgumentParser, mode: str) -> None:
         add(
             "--lines",
             type=positive,
-            default=10_000_000,
+            default=5_000_000 if mode == "formats" else 10_000_000,
             metavar="N",
-            help="number of lines per day. Default: 10,000,000",
+            help="number of lines per day. Default: %(default)s",
         )
     add(
         "--work",
@@ -101,7 +113,7 @@ def add_options(parser: argparse.ArgumentParser, mode: str) -> None:
         metavar="DIR",
         help=(
             "directory for tools, lines and stores. Finished steps are reused; "
-            "delete DIR/N/SYSTEM to ingest again. Default: target/peers/logs"
+            "delete DIR/DATASET/SYSTEM to ingest again. Default: target/peers/logs"
         ),
     )
     add("--binary", type=Path, metavar="PATH", help="Siltstone binary. Default: build a release binary")
@@ -114,10 +126,9 @@ def add_options(parser: argparse.ArgumentParser, mode: str) -> None:
     )
     numbers = [str(index) for index in range(len(DATASETS.get(mode, GENERATED).queries))]
     if mode in DATASETS:
-        cases = [*numbers, "absent", "export"] if mode == "compare" else numbers
-        choices = f"query numbers from 0 to {numbers[-1]} and ranges" + (
-            ", absent and export, such as 10,13-16,export" if mode == "compare" else ""
-        )
+        named = NAMED_CASES.get(mode, [])
+        cases = [*numbers, *named]
+        choices = ", ".join([f"query numbers from 0 to {numbers[-1]}", "ranges such as 3-5", *named])
         add(
             "--queries",
             type=lambda text: selection(text, cases),
@@ -133,9 +144,11 @@ def add_options(parser: argparse.ArgumentParser, mode: str) -> None:
             help=f"Default: {','.join(SYSTEMS)}",
         )
         add(
-            "--skip-first",
-            action="store_true",
-            help="do not restart the servers for each query, and report only warm times",
+            "--states",
+            type=lambda text: selection(text, list(STATE_TITLES)),
+            default=",".join(STATE_TITLES),
+            metavar="LIST",
+            help="; ".join(map(": ".join, STATE_TITLES.items())) + ". Default: %(default)s",
         )
     if mode == "s3":
         default = f"{TRACE_QUERY},{ERRORS_QUERY}"
@@ -191,9 +204,37 @@ def siltstone_binary(arguments: argparse.Namespace) -> Path:
 
 
 def create_server(name: str, workspace: Workspace, arguments: argparse.Namespace) -> Server:
-    if name != Siltstone.name:
-        return VictoriaLogs(workspace) if name == VictoriaLogs.name else ClickHouse(workspace)
+    if name == ClickHouse.name:
+        return ClickHouse(workspace, DATASETS[arguments.mode].columns)
+    if name == VictoriaLogs.name:
+        return VictoriaLogs(workspace)
     return Siltstone(workspace, siltstone_binary(arguments), arguments.memory)
+
+
+def measure_queries(servers: Sequence[Server], selected: Sequence[str], report: Report) -> None:
+    with Reference(servers[0].workspace, report.dataset) as reference:
+        cases = {int(name): reference.new(int(name)) for name in selected if name.isdigit()}
+        panels = report.dataset.dashboard if "dashboard" in selected else []
+        refreshes = {panel.name: reference.refreshes(panel) for panel in panels}
+        ids = [TRACE, *reference.sample("trace_id")[:REPEATS_MAX]] if "absent" in selected else []
+        lookups = [reference.case(trace(trace_id)) for trace_id in ids]
+        export = reference.case(EXPORT) if "export" in selected else None
+    if cases and "new" in report.states:
+        progress("new queries")
+        report.queries = measure_variants(servers, cases)
+    if refreshes:
+        progress("dashboard")
+        report.dashboard = measure_variants(servers, refreshes)
+    if report.states != ["new"]:
+        for index, variants in cases.items():
+            progress(report.label(index))
+            measure_identical(servers, variants[0], report.states, report.queries.setdefault(index, {}))
+    if lookups:
+        progress("absent trace ids")
+        report.lookups = {server.name: measure_absent(server, *lookups) for server in servers}
+    if export:
+        progress("export")
+        report.exports = measure_export(servers, export.expected)
 
 
 def compare_systems(
@@ -202,10 +243,15 @@ def compare_systems(
     servers = [create_server(name, workspace, arguments) for name in arguments.systems]
     for server in servers:
         cleanup.callback(server.stop)
-    ingests = {server.name: ingest(server) for server in servers}
+
+    def query_recent(loaded: Sequence[Server]) -> None:
+        with Reference(workspace, dataset) as reference:
+            cases = {index: reference.recent(index) for index in dataset.recent}
+        measure_recent(loaded, cases)
+
+    ingests = ingest(servers, query_recent if dataset.recent else None)
     for server in servers:
         server.highest_rss_mb = 0
-    reference = Reference(workspace, dataset)
     text_bytes = workspace.summary()["body_bytes"]
     description = (
         f"{workspace.lines:,} lines, {text_bytes / 1e6:,.0f} MB of text, "
@@ -214,29 +260,10 @@ def compare_systems(
         f"VictoriaLogs {VICTORIA_LOGS_VERSION} and ClickHouse from chdb-core {CHDB_VERSION} with 4 GiB."
     )
     titles = {server.name: server.title for server in servers}
-    report = Report(
-        dataset,
-        arguments.memory,
-        description,
-        titles,
-        text_bytes,
-        ["warm"] if arguments.skip_first else ["warm", "first"],
-        ingests,
-    )
+    report = Report(dataset, arguments.memory, description, titles, text_bytes, arguments.states, ingests)
+    report.recent = saved_recent(servers)
     began = time.monotonic()
-    for index in (int(case) for case in arguments.queries if case.isdigit()):
-        query = dataset.queries[index]
-        results = report.queries[index] = measure_query(servers, query, reference, arguments.skip_first)
-        progress(
-            f"{index}. {query.name}: "
-            + ", ".join(f"{language} {run.failure or cell(run, 'warm')}" for language, run in results.items())
-        )
-    if "absent" in arguments.queries:
-        progress("absent trace ids")
-        report.lookups = {server.name: measure_absent(server, reference) for server in servers}
-    if "export" in arguments.queries:
-        progress("export")
-        report.exports = measure_export(servers, reference.result(EXPORT_COUNT))
+    measure_queries(servers, arguments.queries, report)
     for server in servers:
         server.stop()
         if isinstance(server, Siltstone):
@@ -249,19 +276,17 @@ def measure_copy(arguments: argparse.Namespace, workspace: Workspace, cleanup: E
     """Runs one of the modes that use a temporary copy of Siltstone's store from `compare`."""
     server = Siltstone(workspace, siltstone_binary(arguments), arguments.memory)
     cleanup.callback(server.stop)
-    loaded = ingest(server)
-    reference = Reference(workspace, GENERATED)
+    loaded = ingest([server])[server.name]
+    with Reference(workspace, GENERATED) as reference:
+        traces = reference.sample("trace_id")
+        cases = {
+            index: reference.case(QUERIES[index]) for index in map(int, getattr(arguments, "queries", []))
+        }
     if arguments.mode == "during-ingest":
-        return measure_during_ingest(server, reference.traces, arguments.seconds)
+        return measure_during_ingest(server, traces, arguments.seconds)
     if arguments.mode == "s3":
-        return measure_cold_s3(server, reference, [int(number) for number in arguments.queries])
-    return measure_indexers(
-        server,
-        loaded.sealed_bytes or loaded.stored_bytes,
-        reference.traces,
-        arguments.cores,
-        arguments.seconds,
-    )
+        return measure_cold_s3(server, cases)
+    return measure_indexers(server, loaded.stored_bytes, traces, arguments.cores, arguments.seconds)
 
 
 def run_mode(arguments: argparse.Namespace, cleanup: ExitStack) -> bool:
@@ -275,11 +300,12 @@ def run_mode(arguments: argparse.Namespace, cleanup: ExitStack) -> bool:
         finally:
             print("\n".join(scale.lines()))
         return not scale.failures()
-    workspace = (
-        Workspace(root, mode, arguments.file.resolve())
-        if "file" in arguments
-        else Workspace(root, str(arguments.lines), arguments.lines)
-    )
+    if "file" in arguments:
+        workspace = Workspace(root, mode, arguments.file.resolve())
+    elif mode == "formats":
+        workspace = Workspace(root, f"formats-{arguments.lines}", arguments.lines, has_formats=True)
+    else:
+        workspace = Workspace(root, str(arguments.lines), arguments.lines)
     if mode not in DATASETS:
         print("\n".join(measure_copy(arguments, workspace, cleanup)))
         return True

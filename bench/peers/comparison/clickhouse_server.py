@@ -41,8 +41,7 @@ def main(directory: str, port: str) -> None:
     chdb = importlib.import_module("chdb")
     for _ in range(CONNECTIONS):
         connection = chdb.connect(directory)
-        # Without this cache a repeated filter is evaluated again, as in VictoriaLogs.
-        connection.query("SET use_query_condition_cache = 0, max_memory_usage = 4294967296")
+        connection.query("SET max_memory_usage = 4294967296")
         idle.put(connection)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     ThreadingHTTPServer(("127.0.0.1", int(port)), Handler).serve_forever()

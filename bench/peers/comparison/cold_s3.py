@@ -3,14 +3,14 @@
 import shutil
 import statistics
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import astuple, dataclass
 from pathlib import Path
 
+from .datasets import QUERIES
 from .measure import Measurement, restart, run_query
 from .protocol import languages
-from .queries import QUERIES, Query
-from .reference import Reference
+from .reference import Case
 from .report import figure, summary_row, summary_table, table
 from .s3_server import BUCKET, LoggedRequest, S3Server
 from .servers import Siltstone
@@ -21,6 +21,7 @@ LATENCY_MS = 60
 RUNS = 3
 ROUND_TRIPS_MAX = 5
 TRACE_MB_MAX = 20
+TRACE_REQUESTS_MAX = 150
 ERRORS_MS_MAX = 600
 # Read-ahead that completes within this time after the response counts towards the query's bytes.
 READ_AHEAD_S = 0.5
@@ -69,17 +70,14 @@ def concurrent_max(requests: Sequence[LoggedRequest]) -> int:
     return highest
 
 
-def run_cold(server: Siltstone, s3: S3Server, query: Query, reference: Reference) -> ColdQuery:
+def run_cold(server: Siltstone, s3: S3Server, case: Case) -> ColdQuery:
+    query = case.query
     server.stop()
     shutil.rmtree(server.store / "cache", ignore_errors=True)
     s3.log.clear()
     restart(server)
     began, measurement = time.monotonic(), Measurement()
-    if not (
-        timing := run_query(
-            server, languages(server.name, query)[0], query, reference.result(query), measurement
-        )
-    ):
+    if not (timing := run_query(server, languages(server.name, query)[0], query, case.expected, measurement)):
         raise BenchError(f"{query.name} failed: {measurement.failure}")
     ended = time.monotonic()
     time.sleep(READ_AHEAD_S)
@@ -97,14 +95,14 @@ def run_cold(server: Siltstone, s3: S3Server, query: Query, reference: Reference
     )
 
 
-def measure_cold_s3(original: Siltstone, reference: Reference, indexes: Sequence[int]) -> list[str]:
+def measure_cold_s3(original: Siltstone, cases: Mapping[int, Case]) -> list[str]:
     server = SiltstoneOnS3(original.workspace, original.binary, original.memory, "s3")
     s3 = S3Server(server.store / "objects", LATENCY_MS / 1000)
     medians: dict[int, ColdQuery] = {}
     with s3.running(), server.copy_of(original):
         server.endpoint = f"http://127.0.0.1:{s3.port}"
-        for index in indexes:
-            runs = [run_cold(server, s3, QUERIES[index], reference) for _ in range(RUNS)]
+        for index, case in cases.items():
+            runs = [run_cold(server, s3, case) for _ in range(RUNS)]
             medians[index] = ColdQuery(*map(statistics.median, zip(*map(astuple, runs), strict=True)))
             progress(
                 f"{index}. {QUERIES[index].name}: "
@@ -120,6 +118,9 @@ def measure_cold_s3(original: Siltstone, reference: Reference, indexes: Sequence
             ROUND_TRIPS_MAX,
         ),
         summary_row("trace id over all namespaces: MB", trace.read_mb if trace else None, TRACE_MB_MAX),
+        summary_row(
+            "trace id over all namespaces: requests", trace.requests if trace else None, TRACE_REQUESTS_MAX
+        ),
         summary_row("newest 100 errors: wall ms", errors.wall_ms if errors else None, ERRORS_MS_MAX),
     ]
     return [

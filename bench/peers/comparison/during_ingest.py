@@ -9,8 +9,9 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 
+from .datasets import QUERIES, variant_of
 from .measure import Measurement, run_query
-from .queries import END, QUERIES, shifted
+from .queries import END, shifted
 from .report import figure, summary_row, summary_table, table
 from .servers import PUSH_SENDERS, Siltstone, push_requests
 from .workspace import BenchError, progress
@@ -31,8 +32,9 @@ def run_mix(
     times: dict[int, list[float]] = {index: [] for index in MIX}
     for number in rounds:
         for index in MIX:
-            query, measurement = QUERIES[index].over(QUERIES[index].since, shifted(END, 24)), Measurement()
-            if not (timing := run_query(server, "native", query.repeat(number, traces), None, measurement)):
+            query = variant_of(index, number, traces).over(QUERIES[index].since, shifted(END, 24))
+            measurement = Measurement()
+            if not (timing := run_query(server, "native", query, None, measurement)):
                 raise BenchError(f"query {index} failed: {measurement.failure}")
             times[index].append(timing.wall_ms)
             time.sleep(PAUSE_S)

@@ -15,8 +15,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from .cgroup import cpu_group, enter, hold
+from .datasets import variant_of
 from .protocol import Values, parse, request
-from .queries import QUERIES, START, Query, shifted
+from .queries import START, Query, shifted
 from .report import figure, memory_mb, summary_row, summary_table, table
 from .servers import Siltstone
 from .workspace import BenchError, progress
@@ -84,11 +85,8 @@ def numbered_query(number: int, traces: Sequence[str]) -> Query:
     cache.
     """
     since = shifted(START, random.Random(number).randrange(2 * (24 - WINDOW_HOURS) + 1) / 2)
-    return (
-        QUERIES[MIX[number % len(MIX)]]
-        .over(since, shifted(since, WINDOW_HOURS))
-        .repeat(number // len(MIX), traces)
-    )
+    query = variant_of(MIX[number % len(MIX)], number // len(MIX), traces)
+    return query.over(since, shifted(since, WINDOW_HOURS))
 
 
 def saturate(indexers: Sequence[Indexer], traces: Sequence[str], first: int, seconds: float) -> Throughput:

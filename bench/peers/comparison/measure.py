@@ -6,17 +6,21 @@ Systems take turns, so that noise affects them alike.
 import secrets
 import statistics
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
-from typing import TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import astuple, dataclass, field
+from typing import Literal, TypeVar
 
+from .datasets import trace
 from .protocol import Language, Values, compare, export_request, languages, parse, request, tolerance
-from .queries import REPEATS_MAX, TRACE, Query, trace
-from .reference import Reference
+from .queries import VARIANTS, Query
+from .reference import Case
 from .servers import RequestError, Server
+from .workspace import load, progress, save
 
 T = TypeVar("T")
+State = Literal["new", "first", "repeat"]
 
+REPEATS_MAX = 7
 # A pause after a restart, so that the end of the startup work does not count as query time.
 STARTUP_PAUSE_S = 0.3
 
@@ -33,25 +37,27 @@ class Timing:
 class Measurement:
     """One query in one language. After a failure, it is not run again."""
 
+    variants: list[Timing] = field(default_factory=list)
     first: Timing | None = None
     repeats: list[Timing] = field(default_factory=list)
-    # Of the process, after the first response.
+    # Of the process, after the first response since a restart.
     peak_rss_mb: float = 0
     relative_error: float = 0
     failure: str | None = None
 
-    @property
-    def warm(self) -> Timing | None:
-        if self.failure or not self.repeats:
+    def median(self, state: State) -> Timing | None:
+        runs = {"new": self.variants, "first": [self.first] if self.first else [], "repeat": self.repeats}[
+            state
+        ]
+        if self.failure or not runs:
             return None
         return Timing(
-            statistics.median(run.cpu_ms for run in self.repeats),
-            statistics.median(run.wall_ms for run in self.repeats),
+            statistics.median(run.cpu_ms for run in runs), statistics.median(run.wall_ms for run in runs)
         )
 
     def needs_repeat(self) -> bool:
         """Slow queries vary less, and are repeated less."""
-        warm = self.warm
+        warm = self.median("repeat")
         repeats = REPEATS_MAX if warm is None or warm.wall_ms <= 300 else 3 if warm.wall_ms <= 2000 else 1
         return not self.failure and len(self.repeats) < repeats
 
@@ -79,10 +85,11 @@ def run_query(
     A missing or wrong result is recorded in `measurement`, and has no timing. Without `expected`, any result
     counts.
     """
+    if measurement.failure:
+        return None
     path, body = request(language, query)
     try:
         response, timing = timed(server, lambda: server.call(path, body))
-        measurement.peak_rss_mb = measurement.peak_rss_mb or server.peak_rss_mb()
         result = parse(language, query, response)
         is_checked = language != "victoria" or query.checks_victoria
         error = (
@@ -91,33 +98,78 @@ def run_query(
             else 0
         )
     except (RequestError, ValueError) as failure:
-        measurement.failure = str(failure)
+        measurement.failure = f"{failure}; request: {body!r}"
         return None
     measurement.relative_error = max(measurement.relative_error, error)
     return timing
 
 
-def measure_query(servers: Sequence[Server], query: Query, reference: Reference, skip_first: bool) -> Results:
-    expected = reference.result(query)
-    cases = [(server, language) for server in servers for language in languages(server.name, query)]
-    results = {language: Measurement() for _, language in cases}
-    for server, language in cases:
-        if not skip_first or not server.is_running():
+def measure_variants(servers: Sequence[Server], cases: Mapping[T, Sequence[Case]]) -> dict[T, Results]:
+    """Runs the warm-up of every query, then the first variant of every query, and so on.
+
+    Siltstone uses only its first language, because the query would not be new in the second.
+    """
+    results: dict[T, Results] = {key: {} for key in cases}
+    for number in range(VARIANTS + 1):
+        first = number % len(servers)
+        for key, variants in cases.items():
+            case = variants[number]
+            for server in (*servers[first:], *servers[:first]):
+                if not server.is_running():
+                    restart(server)
+                language = languages(server.name, case.query)[0]
+                measurement = results[key].setdefault(language, Measurement())
+                timing = run_query(server, language, case.query, case.expected, measurement)
+                measurement.variants += [timing] if timing and number else []
+        if number == 0:
+            # Background work that follows a start must not count as query time.
+            for server in filter(Server.is_running, servers):
+                server.wait_until_idle(1)
+    return results
+
+
+def measure_identical(
+    servers: Sequence[Server], case: Case, states: Sequence[State], results: Results
+) -> None:
+    """Adds the states `first` and `repeat` to `results`, if they are selected."""
+    turns = [
+        (server, language, results.setdefault(language, Measurement()))
+        for server in servers
+        for language in languages(server.name, case.query)
+    ]
+    if "first" in states:
+        for server, language, measurement in turns:
             restart(server)
-        timing = run_query(server, language, query, expected, results[language])
-        results[language].first = None if skip_first else timing
-    for server, language in cases:
-        # The restart for a later language has emptied the caches.
-        if not skip_first and language != languages(server.name, query)[-1] and not results[language].failure:
-            run_query(server, language, query, expected, results[language])
-    for number in range(REPEATS_MAX):
-        repeat = query.repeat(number, reference.traces)
-        for server, language in cases:
-            measurement = results[language]
-            if measurement.needs_repeat() and (
-                timing := run_query(server, language, repeat, reference.result(repeat), measurement)
-            ):
-                measurement.repeats.append(timing)
+            measurement.first = run_query(server, language, case.query, case.expected, measurement)
+            measurement.peak_rss_mb = server.peak_rss_mb() if measurement.first else 0
+    for number in range(REPEATS_MAX + 1 if "repeat" in states else 0):
+        for server, language, measurement in turns:
+            if not server.is_running():
+                restart(server)
+            if measurement.needs_repeat():
+                timing = run_query(server, language, case.query, case.expected, measurement)
+                measurement.repeats += [timing] if timing and number else []
+
+
+def measure_recent(servers: Sequence[Server], cases: Mapping[int, Sequence[Case]]) -> None:
+    """Saves the results with each store, because they cannot be measured again after a restart."""
+    progress("queries on the last 15 minutes")
+    results = measure_variants(servers, cases)
+    for server in servers:
+        rows = []
+        for index, variants in cases.items():
+            language = languages(server.name, variants[0].query)[0]
+            measurement = results[index][language]
+            rows.append([index, language, list(map(astuple, measurement.variants)), measurement.failure])
+        save(server.directory / "recent.json", rows)
+
+
+def saved_recent(servers: Sequence[Server]) -> dict[int, Results]:
+    results: dict[int, Results] = {}
+    for server in servers:
+        for index, language, runs, failure in load(server.directory / "recent.json") or []:
+            measurement = Measurement([Timing(*run) for run in runs], failure=failure)
+            results.setdefault(index, {})[language] = measurement
     return results
 
 
@@ -131,23 +183,22 @@ class TraceLookups:
     new: Measurement
 
 
-def measure_absent(server: Server, reference: Reference) -> TraceLookups:
+def measure_absent(server: Server, present: Case, *others: Case) -> TraceLookups:
     """Searches in turn for trace ids that exist and that do not, both repeated and new.
 
     A new id of either kind reads index pages.
     """
-    expected = reference.result(trace(TRACE))
     restart(server)
-    language = languages(server.name, trace(TRACE))[0]
+    language = languages(server.name, present.query)[0]
     lookups = TraceLookups(Measurement(), Measurement(), Measurement(), Measurement())
-    run_query(server, language, trace(TRACE), expected, lookups.present)
+    run_query(server, language, present.query, present.expected, lookups.present)
     absent = secrets.token_hex(16)
     lookups.new.first = run_query(server, language, trace(absent), [], lookups.new)
-    for sampled in map(trace, reference.traces[:REPEATS_MAX]):
+    for sampled in others:
         turns: list[tuple[Measurement, Query, Values]] = [
-            (lookups.present, trace(TRACE), expected),
+            (lookups.present, present.query, present.expected),
             (lookups.repeated, trace(absent), []),
-            (lookups.new_present, sampled, reference.result(sampled)),
+            (lookups.new_present, sampled.query, sampled.expected),
             (lookups.new, trace(secrets.token_hex(16)), []),
         ]
         for measurement, query, lines in turns:

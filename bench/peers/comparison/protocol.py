@@ -8,7 +8,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Literal
 
-from .queries import EXPORT_END, EXPORT_START, SHOP, Query, sql
+from .datasets import EXPORT, SHOP
+from .queries import STEP_S, Query, parse_time, shifted, sql
 from .servers import Body
 
 Language = Literal["native", "logql", "victoria", "clickhouse"]
@@ -37,7 +38,7 @@ def languages(system: str, query: Query) -> list[Language]:
 
 def with_time_range(statement: str, since: str, until: str) -> str:
     since, until = (timestamp.replace("T", " ").rstrip("Z") for timestamp in (since, until))
-    return statement.replace("$TIME", f"Timestamp >= '{since}' AND Timestamp < '{until}'")
+    return statement.replace("$TIME", f"timestamp >= '{since}' AND timestamp < '{until}'")
 
 
 def request(language: Language, query: Query) -> tuple[str, Body]:
@@ -57,7 +58,16 @@ def request(language: Language, query: Query) -> tuple[str, Body]:
                 "limit": 100,
                 "direction": "backward",
             }
-        return "/loki/api/v1/query", {"query": query.logql, "time": until}
+        if query.shape == "series":
+            # A LogQL sample has the time of its bucket's end.
+            return "/loki/api/v1/query_range", {
+                "query": query.logql.replace("$RANGE", f"{STEP_S}s"),
+                "start": shifted(since, seconds=STEP_S),
+                "end": until,
+                "step": STEP_S,
+            }
+        seconds = int((parse_time(until) - parse_time(since)).total_seconds())
+        return "/loki/api/v1/query", {"query": query.logql.replace("$RANGE", f"{seconds}s"), "time": until}
     native = query.native
     assert native
     return f"/api/v1/{native.route}", {
@@ -72,11 +82,13 @@ def request(language: Language, query: Query) -> tuple[str, Body]:
 def export_request(system: str) -> tuple[str, Body]:
     """One request for all lines of the export window as NDJSON. Only Siltstone sorts them."""
     if system == "clickhouse":
-        return "/", with_time_range(sql("*", SHOP.clickhouse, "FORMAT JSONEachRow"), EXPORT_START, EXPORT_END)
+        return "/", with_time_range(
+            sql("*", SHOP.clickhouse, "FORMAT JSONEachRow"), EXPORT.since, EXPORT.until
+        )
     if system == "victoria":
-        return "/select/logsql/query", {"query": SHOP.victoria, "start": EXPORT_START, "end": EXPORT_END}
+        return "/select/logsql/query", {"query": SHOP.victoria, "start": EXPORT.since, "end": EXPORT.until}
     return (
-        f"/api/v1/export?format=ndjson&namespace={SHOP.namespace}&since={EXPORT_START}&until={EXPORT_END}",
+        f"/api/v1/export?format=ndjson&namespace={SHOP.namespace}&since={EXPORT.since}&until={EXPORT.until}",
         None,
     )
 
@@ -113,10 +125,13 @@ def parse_table(language: Language, body: bytes) -> tuple[list[list[Any]], bool]
         ], False
     response = json.loads(body)
     if language == "logql":
-        rows = [
-            [*(value for _, value in sorted(series["metric"].items())), series["value"][1]]
-            for series in response["data"]["result"]
-        ]
+        rows = []
+        for series in response["data"]["result"]:
+            keys = [value for _, value in sorted(series["metric"].items())]
+            if "values" in series:
+                rows += [[int(end) - STEP_S, *keys, value] for end, value in series["values"]]
+            else:
+                rows.append([*keys, series["value"][1]])
         return rows, bool(response.get("warnings"))
     if "columns" in response:
         columns = response["columns"]

@@ -1,26 +1,22 @@
-"""The 33 queries, in the language of each system.
-
-Reports refer to them by their position, so add new ones at the end.
-"""
+"""Builds a query in the language of each system, and its variants."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
-from typing import Literal
+from typing import Literal, TypeVar
+
+T = TypeVar("T")
 
 START, END, LAST_HOUR = "2026-12-24T00:00:00Z", "2026-12-25T00:00:00Z", "2026-12-24T23:00:00Z"
-# In this window, `shop` has a tenth of all lines.
-EXPORT_START, EXPORT_END = "2026-12-24T10:00:00Z", "2026-12-24T13:30:00Z"
-# The generator puts this id in 12 lines.
-TRACE = "7c1e9b52d04a4f6e8b3d5a97e2c60f18"
-REGEX = r"(?i)timed? ?out after \d+ ?ms"
-# The largest number of warm repeats of a query.
-REPEATS_MAX = 7
+# Variant 0 is the warm-up, and this many follow it.
+VARIANTS = 5
+# Of a dashboard's range queries.
+STEP_S = 60
 
-# How results are compared. lines: timestamps, in order. number, table: values by key. top: like table, except
-# for keys that tie for last place.
-Shape = Literal["lines", "number", "table", "top"]
+# How results are compared. lines: timestamps, in order. number, table: values by key. series: like table, by
+# step and key. top: like table, except for keys that tie for last place.
+Shape = Literal["lines", "number", "table", "series", "top"]
 
 
 @dataclass(frozen=True)
@@ -29,388 +25,276 @@ class NativeRequest:
 
     route: str
     namespace: str
-    query: str = "*"
-    options: dict[str, str | int] = field(default_factory=dict)
+    query: str
+    options: dict[str, str | int]
 
 
 @dataclass(frozen=True)
 class Query:
+    """Siltstone has at least one of `native` and `logql`. $RANGE and $TIME are replaced in the request."""
+
     name: str
     shape: Shape
-    # None if the native query language cannot express it.
     native: NativeRequest | None
+    logql: str | None
     victoria: str
     clickhouse: str
-    logql: str | None = None
     since: str = START
+    until: str = END
     # Set if a system may return an estimate.
     estimate: Literal["percentile", "distinct"] | None = None
-    until: str = END
-    # Builds the query with another value, from the number of the repeat and a sample of trace ids that exist.
-    variant: "Callable[[int, Sequence[str]], Query] | None" = None
     checks_victoria: bool = True
 
-    def repeat(self, number: int, traces: Sequence[str]) -> "Query":
-        """The query for a warm repeat.
-
-        Substring, regex and id queries get a new value, so that no system can return a cached result.
-        """
-        if not self.variant:
-            return self
-        return replace(self.variant(number, traces), checks_victoria=self.checks_victoria).over(
-            self.since, self.until
-        )
-
     def over(self, since: str, until: str) -> "Query":
-        """The same query over another time range."""
-        seconds = int((parse_time(until) - parse_time(since)).total_seconds())
-        logql = self.logql and re.sub(r"\[\d+[dhs]\]\)", f"[{seconds}s])", self.logql)
-        return replace(self, since=since, until=until, logql=logql)
+        return replace(self, since=since, until=until)
+
+    def one_hour(self) -> "Query":
+        return replace(self, name=self.name + ", one hour", since=LAST_HOUR)
+
+    def native_only(self) -> "Query":
+        return replace(self, logql=None)
+
+
+@dataclass(frozen=True)
+class Variant:
+    """The source of a query's values. The default serves to inspect a template."""
+
+    number: int = 0
+    # Returns a value that an SQL expression has in the variant's time range.
+    sample: Callable[[str], str] = str
+
+    def pick(self, values: Sequence[T]) -> T:
+        assert len(set(values)) > VARIANTS, "every variant needs its own value"
+        return values[self.number % len(values)]
+
+    def text(self, values: str) -> str:
+        return self.pick(values.split(", "))
+
+    def near(self, threshold: int) -> int:
+        return self.pick(range(threshold, threshold + 70, 7))
+
+    def digits(self) -> str:
+        """A character class of all digits but one."""
+        return "[0123456789]".replace(self.pick("0987654"), "")
+
+
+Template = Callable[[Variant], Query]
+
+
+@dataclass(frozen=True)
+class Dataset:
+    # Reports and seeds use the position of a query, so add new ones at the end.
+    queries: Sequence[Template]
+    # ClickHouse's columns for the queried fields: name and type, and the expression that fills it.
+    columns: Mapping[str, str] = field(default_factory=dict)
+    dashboard: Sequence[Query] = ()
+    # The queries that also run on the last 15 minutes.
+    recent: Sequence[int] = ()
+    has_speed_targets: bool = True
+    checks_victoria: bool = True
 
 
 def parse_time(timestamp: str) -> datetime:
     return datetime.fromisoformat(timestamp.rstrip("Z"))
 
 
-def shifted(timestamp: str, hours: float) -> str:
-    return (parse_time(timestamp) + timedelta(hours=hours)).isoformat(timespec="seconds") + "Z"
-
-
-def newest(namespace: str, query: str = "*", limit: int = 100) -> NativeRequest:
-    return NativeRequest("search", namespace, query, {"order": "newest", "limit": limit})
-
-
-def count(namespace: str, query: str = "*") -> NativeRequest:
-    return NativeRequest("count", namespace, query)
-
-
-def histogram(namespace: str) -> NativeRequest:
-    return NativeRequest("histogram", namespace, options={"by": "severity", "step": "30m"})
-
-
-def last(limit: int = 100) -> str:
-    return f" | sort by (_time desc) limit {limit}"
+def shifted(timestamp: str, hours: float = 0, seconds: int = 0) -> str:
+    moment = parse_time(timestamp) + timedelta(hours=hours, seconds=seconds)
+    return moment.isoformat(timespec="seconds") + "Z"
 
 
 def sql(select: str, where: str, rest: str = "") -> str:
     return f"SELECT {select} FROM otel.logs WHERE $TIME AND {where} {rest}"
 
 
-def sql_lines(where: str, limit: int = 100, order: str = "Timestamp DESC") -> str:
-    return sql("toUnixTimestamp64Nano(Timestamp), *", where, f"ORDER BY {order} LIMIT {limit}")
+def sql_string(value: str) -> str:
+    return "'" + re.sub(r"['\\]", r"\\\g<0>", value) + "'"
 
 
-def text(name: str) -> str:
-    return f"simpleJSONExtractString(Body, '{name}')"
+def flat(names: str) -> str:
+    """The names of nested fields in LogQL and ClickHouse."""
+    return names.replace(".", "_")
 
 
-def number(name: str) -> str:
-    return f"simpleJSONExtractFloat(Body, '{name}')"
+def in_fields(condition: str, fields: Sequence[str]) -> str:
+    """VictoriaLogs splits JSON lines. Its queries name the fields other than the message that can match."""
+    return "(" + " OR ".join([*(f"{name}:{condition}" for name in fields), condition]) + ")"
 
 
 @dataclass(frozen=True)
-class Scope:
-    """One namespace or all of them, in each language."""
+class Selection:
+    """A set of lines in each language. A filter that omits one of Siltstone's languages drops it.
 
-    prefix: str
+    `by` is a comma-separated list of fields in alphabetical order, in which LogQL returns them.
+    """
+
     namespace: str
-    logql: str
+    native: str | None
+    logql: str | None
     victoria: str
     clickhouse: str
-    native_filter: str = ""
 
-    def parsed(self, condition: str) -> str:
-        return f'count_over_time({self.logql} | json | {condition} | __error__="" [1d])'
+    def where(
+        self, victoria: str, clickhouse: str, *, native: str | None = None, logql: str | None = None
+    ) -> "Selection":
+        def both(first: str | None, second: str | None) -> str | None:
+            return None if first is None or second is None else f"{first} {second}".strip()
 
+        return Selection(
+            self.namespace,
+            both(self.native, native),
+            both(self.logql, logql),
+            f"{self.victoria} {victoria}".removeprefix("* "),
+            f"{self.clickhouse} AND {clickhouse}",
+        )
 
-SHOP = Scope("", "shop", '{namespace="shop"}', '{namespace="shop"} ', "Namespace = 'shop'")
-# Siltstone also finds `method`, `path` and `status` in Envoy's access log. The peers only parse JSON.
-SHOP_WITHOUT_ENVOY = Scope(
-    "",
-    "shop",
-    '{namespace="shop", container!="envoy"}',
-    '{namespace="shop", container!="envoy"} ',
-    "Namespace = 'shop' AND Container != 'envoy'",
-    " -container:envoy",
-)
-ALL = Scope("all: ", "*", '{namespace=~".+"}', "", "1")
-COUNT = " | count() n"
+    def native_only(self) -> "Selection":
+        return replace(self, logql=None)
 
+    def logql_only(self) -> "Selection":
+        return replace(self, native=None)
 
-def newest_with_word(name: str, scope: Scope, word: str, limit: int = 100) -> Query:
-    clickhouse = sql_lines(f"{scope.clickhouse} AND hasAllTokens(Body, '{word}')", limit)
-    return Query(
-        scope.prefix + name,
-        "lines",
-        newest(scope.namespace, word, limit),
-        scope.victoria + word + last(limit),
-        clickhouse,
-    )
+    def word(self, word: str, *fields: str) -> "Selection":
+        return self.where(in_fields(word, fields), f"hasAllTokens(body, '{word}')", native=word)
 
+    def word_in_any_case(self, word: str) -> "Selection":
+        return self.where(f"i({word})", f"hasAllTokens(body, '{word}')", native=word)
 
-def phrase_count(scope: Scope, words: str = "connection refused") -> Query:
-    phrase = f'"{words}"'
-    clickhouse = sql(
-        "count()", f"{scope.clickhouse} AND hasAllTokens(Body, '{words}') AND Body ILIKE '%{words}%'"
-    )
-    return Query(
-        scope.prefix + "phrase, count",
-        "number",
-        count(scope.namespace, phrase),
-        scope.victoria + phrase + COUNT,
-        clickhouse,
-    )
+    def phrase(self, words: str, *fields: str) -> "Selection":
+        clickhouse = f"hasAllTokens(body, '{words}') AND body LIKE '%{words}%'"
+        return self.where(in_fields(f'"{words}"', fields), clickhouse, native=f'"{words}"')
 
+    def line_filter(self, words: str, *fields: str) -> "Selection":
+        """Whole words: a substring in LogQL, which has nothing else, and a phrase in the peers."""
+        return replace(self.phrase(words, *fields), native=None, logql=f'{self.logql} |= "{words}"')
 
-def substring_count(scope: Scope, part: str, word: str = "") -> Query:
-    """The repeats search for other parts of `word` with the same length, which match about the same lines."""
-    others = [
-        other
-        for start in range(len(word) - len(part) + 1)
-        if (other := word[start : start + len(part)]) != part
-    ]
-    return Query(
-        scope.prefix + "substring in a word, count",
-        "number",
-        None,
-        f"{scope.victoria}*{part}*{COUNT}",
-        sql("count()", f"{scope.clickhouse} AND Body LIKE '%{part}%'"),
-        f'sum(count_over_time({scope.logql} |= "{part}" [1d]))',
-        variant=lambda number, _: substring_count(scope, others[number]),
-    )
+    def substring(self, part: str, *fields: str) -> "Selection":
+        return self.where(in_fields(f"*{part}*", fields), f"body LIKE '%{part}%'", logql=f'|= "{part}"')
 
+    def regex(self, regex: str) -> "Selection":
+        return self.where(f"~`{regex}`", f"match(body, {sql_string(regex)})", logql=f"|~ `{regex}`")
 
-def regex_count(scope: Scope, regex: str, template: str = "") -> Query:
-    """The repeats use `template`, with # replaced by a class of all digits but one."""
-    escaped = regex.replace("\\", "\\\\")
-    return Query(
-        scope.prefix + "regex, any case, count",
-        "number",
-        None,
-        f"{scope.victoria}~`{regex}`{COUNT}",
-        sql("count()", f"{scope.clickhouse} AND match(Body, '{escaped}')"),
-        f"sum(count_over_time({scope.logql} |~ `{regex}` [1d]))",
-        variant=lambda number, _: regex_count(
-            scope, template.replace("#", f"[{'0123456789'.replace(str(9 - number), '')}]")
-        ),
-    )
+    def json(self, victoria: str, clickhouse: str, native: str, label_filter: str) -> "Selection":
+        parser = "" if "| json" in (self.logql or "") else "| json "
+        logql = f'{parser}| {label_filter} | __error__=""'
+        return self.where(victoria, clickhouse, native=native, logql=logql)
 
+    def equal(self, name: str, value: str) -> "Selection":
+        column = flat(name)
+        return self.json(
+            f'{name}:="{value}"', f"{column} = '{value}'", f"{name}:{value}", f'{column}="{value}"'
+        )
 
-def user(rank: int) -> Query:
-    """The generator's user of this rank by frequency. Users of nearby ranks have about as many lines."""
-    user_id = f"u{100_000 + rank * 7919 % 200_000}"
-    return Query(
-        "user_id = x, newest 100",
-        "lines",
-        newest("shop", f"user_id:{user_id}"),
-        f"{SHOP.victoria}user_id:={user_id}{last()}",
-        sql_lines(
-            f"{SHOP.clickhouse} AND hasAllTokens(Body, '{user_id}') AND {text('user_id')} = '{user_id}'"
-        ),
-        variant=lambda number, _: user(rank + 1 + number),
-    )
+    def above(self, name: str, value: int) -> "Selection":
+        comparison = f"{flat(name)} > {value}"
+        return self.json(f"{name}:>{value}", comparison, f"{name}>{value}", comparison)
 
+    def has(self, name: str, missing: str | int = "") -> "Selection":
+        """`missing` is the value of ClickHouse's column in lines without the field."""
+        return self.json(f"{name}:*", f"{flat(name)} != {missing!r}", f"{name}:*", f'{flat(name)} != ""')
 
-def histogram_by_level(scope: Scope) -> Query:
-    victoria = f"{scope.victoria or '* '}| stats by (_time:30m, severity) count() n"
-    clickhouse = sql(
-        "toUnixTimestamp(toStartOfInterval(Timestamp, INTERVAL 30 MINUTE)) t, SeverityText, count()",
-        scope.clickhouse,
-        "GROUP BY ALL",
-    )
-    return Query(
-        scope.prefix + "histogram by level", "table", histogram(scope.namespace), victoria, clickhouse
-    )
+    def request(self, route: str, stages: str = "", **options: str | int) -> NativeRequest | None:
+        if self.native is None:
+            return None
+        return NativeRequest(route, self.namespace, f"{self.native} {stages}".strip() or "*", options)
 
+    def query(
+        self,
+        name: str,
+        shape: Shape,
+        native: NativeRequest | None,
+        logql: str | None,
+        pipes: str,
+        select: str,
+        rest: str = "",
+    ) -> Query:
+        return Query(
+            ("all: " if self.namespace == "*" else "") + name,
+            shape,
+            native,
+            self.logql and logql,
+            f"{self.victoria} | {pipes}",
+            sql(select, self.clickhouse, rest),
+        )
 
-def slow_count(scope: Scope, since: str = START) -> Query:
-    return Query(
-        scope.prefix + "duration_ms > 2000, count" + ("" if since == START else ", last hour"),
-        "number",
-        count(scope.namespace, "duration_ms>2000"),
-        scope.victoria + "duration_ms:>2000" + COUNT,
-        sql("count()", f"{scope.clickhouse} AND {number('duration_ms')} > 2000"),
-        f"sum({scope.parsed('duration_ms > 2000')})" if since == START else None,
-        since,
-    )
+    def newest(self, name: str, limit: int = 100) -> Query:
+        native = self.request("search", order="newest", limit=limit)
+        pipes, rest = f"sort by (_time desc) limit {limit}", f"ORDER BY timestamp DESC LIMIT {limit}"
+        return self.query(name, "lines", native, None if native else self.logql, pipes, LINE, rest)
 
+    def largest(self, name: str, of: str) -> Query:
+        native = self.request("search", f"| sort {of} desc | limit 10")
+        pipes, rest = f"sort by ({of} desc) limit 10", f"ORDER BY {of} DESC LIMIT 10"
+        return self.query(name, "lines", native, None, pipes, LINE, rest)
 
-def count_by_method_and_status(scope: Scope) -> Query:
-    return Query(
-        "count by method and status",
-        "table",
-        NativeRequest(
-            "search", scope.namespace, f"status:*{scope.native_filter} | stats count() as n by method, status"
-        ),
-        scope.victoria + "status:* | stats by (method, status) count() n",
-        sql(
-            f"{text('method')}, {number('status')} s, count()",
-            f"{scope.clickhouse} AND s > 0",
+    def count(self, name: str) -> Query:
+        logql = f"sum(count_over_time({self.logql} [$RANGE]))"
+        return self.query(name, "number", self.request("count"), logql, "count() n", "count()")
+
+    def logql_counts(self, by: str) -> str:
+        return f"sum by ({flat(by)}) (count_over_time({self.logql} [$RANGE]))"
+
+    def count_by(self, name: str, by: str) -> Query:
+        native = self.request("search", f"| stats count() as n by {by}")
+        pipes, select = f"stats by ({by}) count() n", f"{flat(by)}, count()"
+        return self.query(name, "table", native, self.logql_counts(by), pipes, select, "GROUP BY ALL")
+
+    def top(self, name: str, by: str) -> Query:
+        native = self.request("search", f"| stats count() as n by {by} | sort n desc | limit 10")
+        logql, pipes = f"topk(10, {self.logql_counts(by)})", f"top 10 by ({by}) hits as n"
+        rest = "GROUP BY ALL ORDER BY n DESC LIMIT 10"
+        return self.query(name, "top", native, logql, pipes, f"{flat(by)}, count() n", rest)
+
+    def distinct(self, of: str) -> Query:
+        native = self.request("search", f"| stats count_distinct({of}) as n")
+        logql, select = f"count({self.has(of).logql_counts(of)})", f"uniqExact({flat(of)})"
+        query = self.query(
+            f"distinct {of}", "number", native, logql, f"count_uniq({of}) n", select, f"AND {flat(of)} != ''"
+        )
+        return replace(query, estimate="distinct")
+
+    def p99(self, of: str, by: str) -> Query:
+        lines = self.json(f"{of}:*", f"{of} != 0", f"{of}:*", f"unwrap {of}")
+        query = lines.query(
+            f"p99 by {by}",
+            "table",
+            lines.request("search", f"| stats p99({of}) as n by {by}"),
+            f"quantile_over_time(0.99, {lines.logql} [$RANGE]) by ({flat(by)})",
+            f"stats by ({by}) quantile(0.99, {of}) n",
+            f"{flat(by)}, quantileExactInclusive(0.99)({of})",
             "GROUP BY ALL",
-        ),
-        "sum by (method, status) (" + scope.parsed('status != ""') + ")",
-    )
+        )
+        return replace(query, estimate="percentile")
+
+    def by_level(self, level: str = "severity") -> Query:
+        """`level` is the peers' field."""
+        return replace(self.count_by("lines by level", level), logql=self.logql_counts("detected_level"))
+
+    def histogram(self, level: str = "severity") -> Query:
+        query = per_step(self.count_by("histogram by level", level), 1800)
+        return replace(query, native=self.request("histogram", by="severity", step="30m"), logql=None)
 
 
-def top(scope: Scope, name: str, has_logql: bool) -> Query:
-    lines = scope.parsed(f'{name} != ""')
-    native = f"{name}:*{scope.native_filter}"
-    return Query(
-        f"{scope.prefix}top 10 {name}",
-        "top",
-        NativeRequest(
-            "search", scope.namespace, f"{native} | stats count() as n by {name} | sort n desc | limit 10"
-        ),
-        f"{scope.victoria}{name}:* | top 10 by ({name}) hits as n",
-        sql(
-            f"{text(name)} k, count() n",
-            f"{scope.clickhouse} AND k != ''",
-            "GROUP BY k ORDER BY n DESC LIMIT 10",
-        ),
-        f"topk(10, sum by ({name}) ({lines}))" if has_logql else None,
-    )
+LINE = "toUnixTimestamp64Nano(timestamp), *"
+ALL = Selection("*", "", '{namespace=~".+"}', "*", "1")
 
 
-def distinct(scope: Scope, name: str, has_logql: bool) -> Query:
-    lines = scope.parsed(f'{name} != ""')
-    return Query(
-        f"{scope.prefix}distinct {name}",
-        "number",
-        NativeRequest("search", scope.namespace, f"| stats count_distinct({name}) as n"),
-        f"{scope.victoria}| count_uniq({name}) n",
-        sql(f"uniqExact({text(name)} AS k)", f"{scope.clickhouse} AND k != ''"),
-        f"count(sum by ({name}) ({lines}))" if has_logql else None,
-        estimate="distinct",
-    )
+def stream(namespace: str, **labels: str) -> Selection:
+    """The namespace * selects all."""
+    matched = labels if namespace == "*" else {"namespace": namespace, **labels}
+    selector = "{" + ", ".join(f'{name}="{value}"' for name, value in matched.items()) + "}"
+    native = " ".join(f"{name}:{value}" for name, value in labels.items())
+    clickhouse = " AND ".join(f"{name} = '{value}'" for name, value in matched.items())
+    return Selection(namespace, native, selector, selector, clickhouse)
 
 
-def p99(scope: Scope, since: str = START) -> Query:
-    window, suffix = ("1d", "") if since == START else ("1h", ", last hour")
-    where = f"{scope.clickhouse} AND simpleJSONHas(Body, 'duration_ms')"
-    return Query(
-        f"{scope.prefix}p99 by deployment{suffix}",
-        "table",
-        NativeRequest("search", scope.namespace, "duration_ms:* | stats p99(duration_ms) as n by deployment"),
-        scope.victoria + "duration_ms:* | stats by (deployment) quantile(0.99, duration_ms) n",
-        sql(f"Deployment, quantileExactInclusive(0.99)({number('duration_ms')})", where, "GROUP BY ALL"),
-        f'quantile_over_time(0.99, {scope.logql} | json | unwrap duration_ms | __error__="" [{window}]) by '
-        "(deployment)",
-        since,
-        "percentile",
-    )
-
-
-def trace(trace_id: str) -> Query:
-    victoria = f"(trace_id:={trace_id} OR {trace_id})" + last()
-    clickhouse = sql_lines(f"hasAllTokens(Body, '{trace_id}')")
-    return Query(
-        "all: trace id",
-        "lines",
-        newest("*", trace_id),
-        victoria,
-        clickhouse,
-        variant=lambda number, ids: trace(ids[number % len(ids)]),
-    )
-
-
-def trace_part(trace_id: str) -> Query:
-    """The repeats take ids from the end of the sample, which `trace` does not reach."""
-    part = trace_id[9:23]
-    return Query(
-        "all: part of a trace id",
-        "lines",
-        None,
-        f"(trace_id:*{part}* OR *{part}*)" + last(),
-        sql_lines(f"Body LIKE '%{part}%'"),
-        f'{ALL.logql} |= "{part}"',
-        variant=lambda number, ids: trace_part(ids[-1 - number % len(ids)]),
-    )
-
-
-QUERIES = [
-    newest_with_word("rare word, newest 100", SHOP, "quarantined"),
-    Query(
-        "common word, count",
-        "number",
-        count("shop", "completed"),
-        SHOP.victoria + "completed" + COUNT,
-        sql("count()", f"{SHOP.clickhouse} AND hasAllTokens(Body, 'completed')"),
-    ),
-    phrase_count(SHOP),
-    substring_count(SHOP, "PointerExc", "NullPointerException"),
-    regex_count(SHOP, REGEX, r"(?i)timed? ?out after #\d* ?ms"),
-    Query("newest 100", "lines", newest("shop"), SHOP.victoria + last(), sql_lines(SHOP.clickhouse)),
-    Query(
-        "newest 100 errors of a deployment",
-        "lines",
-        newest("shop", "deployment:checkout severity:error"),
-        '{namespace="shop",deployment="checkout"} severity:=error' + last(),
-        sql_lines(f"{SHOP.clickhouse} AND Deployment = 'checkout' AND SeverityText = 'error'"),
-    ),
-    newest_with_word("newest 1,000 with a word", SHOP, "rejected", 1000),
-    histogram_by_level(SHOP),
-    user(1000),
-    slow_count(SHOP),
-    slow_count(SHOP, LAST_HOUR),
-    Query(
-        "status >= 500 and slow, newest 100",
-        "lines",
-        newest("shop", "status>=500 duration_ms>1000"),
-        SHOP.victoria + "status:>=500 duration_ms:>1000" + last(),
-        sql_lines(f"{SHOP.clickhouse} AND {number('status')} >= 500 AND {number('duration_ms')} > 1000"),
-    ),
-    top(SHOP, "user_id", has_logql=True),
-    top(SHOP_WITHOUT_ENVOY, "path", has_logql=True),
-    distinct(SHOP, "user_id", has_logql=False),
-    distinct(SHOP, "trace_id", has_logql=True),
-    p99(SHOP),
-    count_by_method_and_status(SHOP_WITHOUT_ENVOY),
-    Query(
-        "10 slowest requests",
-        "lines",
-        NativeRequest("search", "shop", "duration_ms:* | sort duration_ms desc | limit 10"),
-        SHOP.victoria + "duration_ms:* | sort by (duration_ms desc) limit 10",
-        sql_lines(SHOP.clickhouse, 10, f"{number('duration_ms')} DESC"),
-    ),
-    Query(
-        "small namespace: word, newest 100",
-        "lines",
-        newest("team-052", "refused"),
-        '{namespace="team-052"} refused' + last(),
-        sql_lines("Namespace = 'team-052' AND hasAllTokens(Body, 'refused')"),
-    ),
-    trace(TRACE),
-    trace_part(TRACE),
-    newest_with_word("rare word, newest 100", ALL, "quarantined"),
-    phrase_count(ALL),
-    regex_count(ALL, REGEX, r"(?i)timed? ?out after #\d+ ?ms"),
-    Query("all: count", "number", count("*"), "*" + COUNT, sql("count()", "1")),
-    Query(
-        "all: newest 100 errors",
-        "lines",
-        newest("*", "severity:error"),
-        "severity:=error" + last(),
-        sql_lines("SeverityText = 'error'"),
-    ),
-    histogram_by_level(ALL),
-    slow_count(ALL),
-    top(ALL, "user_id", has_logql=False),
-    p99(ALL),
-    p99(SHOP, LAST_HOUR),
-]
-
-# The number of lines that an export must return.
-EXPORT_COUNT = Query(
-    "export", "number", None, "", sql("count()", SHOP.clickhouse), since=EXPORT_START, until=EXPORT_END
-)
-
-
-def trace_sample(expression: str) -> Query:
-    """Trace ids that exist, spread over the key space, so that lookups do not share index pages."""
-    return Query(
-        "trace ids",
-        "table",
-        None,
-        "",
-        sql(f"DISTINCT {expression} k, 1", "k != ''", "ORDER BY cityHash64(k) LIMIT 200"),
+def per_step(query: Query, step_s: int = STEP_S) -> Query:
+    """Turns a grouped aggregation into a range query."""
+    bucket = f"toUnixTimestamp(toStartOfInterval(timestamp, INTERVAL {step_s} SECOND))"
+    return replace(
+        query,
+        shape="series",
+        native=None,
+        victoria=query.victoria.replace("stats by (", f"stats by (_time:{step_s}s, "),
+        clickhouse=query.clickhouse.replace("SELECT", f"SELECT {bucket},", 1),
     )

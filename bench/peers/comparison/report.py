@@ -5,17 +5,20 @@ import re
 import statistics
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import Literal
 
-from .datasets import Dataset
 from .ingest import Ingest
-from .measure import Export, Measurement, Results, Timing, TraceLookups
+from .measure import Export, Measurement, Results, State, Timing, TraceLookups
 from .protocol import Language, languages
+from .queries import VARIANTS, Dataset, Variant
 
-WARM_MEAN_MAX = 0.2
-FIRST_MEAN_MAX = 1.0
-WORST_RATIO_MAX = 1.5
-INGEST_RATIO_MAX = 0.8
+PEERS: list[Language] = ["victoria", "clickhouse"]
+# The targets of the geometric means, in the order of PEERS.
+MEANS_MAX = {"new": (0.4, 0.6), "first": (0.5, 0.8), "repeat": (0.2, None)}
+WORST_RATIO_MAX = 2.0
+DASHBOARD_RATIO_MAX = 0.5
+RECENT_RATIO_MAX = 0.8
+STORED_RATIO_MAX = 0.8
+INGEST_RATIO_MAX = 0.85
 LOGQL_RATIO_MAX = 1.3
 ABSENT_RATIO_MAX = 2.0
 EXPORT_RATIO_MAX = 1.0
@@ -23,7 +26,11 @@ LONG_QUERY_MS = 200
 # Two busy cores, less the serial parts of a query and the client's share.
 CORES_MIN = 0.8 * min(2, len(os.sched_getaffinity(0)))
 
-Phase = Literal["warm", "first"]
+STATE_TITLES = {
+    "new": "new query on a warm server",
+    "first": "first query after a restart",
+    "repeat": "identical repeat",
+}
 LANGUAGE_TITLES = {
     "native": "Siltstone",
     "logql": "Siltstone LogQL",
@@ -47,14 +54,43 @@ def ratio(own: Timing | None, other: Timing | None) -> Timing | None:
     return Timing(own.cpu_ms / other.cpu_ms, own.wall_ms / other.wall_ms) if own and other else None
 
 
-def timing_of(measurement: Measurement | None, phase: Phase) -> Timing | None:
-    if measurement is None or measurement.failure:
+def timing_of(measurement: Measurement | None, state: State) -> Timing | None:
+    return measurement.median(state) if measurement else None
+
+
+def own_of(results: Results) -> Measurement | None:
+    """Siltstone's native query, or LogQL if there is none."""
+    return results.get("native") or results.get("logql")
+
+
+def against(results: Results, state: State, peer: Language) -> Timing | None:
+    return ratio(timing_of(own_of(results), state), timing_of(results.get(peer), state))
+
+
+def mean_against(queries: Iterable[Results], state: State, peer: Language) -> float | None:
+    """The geometric mean of the CPU ratios. None if a query failed, since the rest would look better."""
+    ratios = [against(results, state, peer) for results in queries]
+    if not ratios or None in ratios:
         return None
-    return measurement.warm if phase == "warm" else measurement.first
+    return statistics.geometric_mean(value.cpu_ms for value in ratios if value)
 
 
-def cell(measurement: Measurement | None, phase: Phase) -> str:
-    return "**failed**" if measurement and measurement.failure else pair(timing_of(measurement, phase))
+def whole_refresh(panels: Sequence[Results]) -> Results:
+    """Adds up the panels of each refresh. A failed panel leaves no total."""
+    return {
+        language: Measurement(
+            [
+                Timing(sum(run.cpu_ms for run in runs), sum(run.wall_ms for run in runs))
+                for runs in zip(*(panel[language].variants for panel in panels), strict=True)
+            ]
+        )
+        for language in (panels[0] if panels else ())
+        if not any(panel[language].failure for panel in panels)
+    }
+
+
+def cell(measurement: Measurement | None, state: State) -> str:
+    return "**failed**" if measurement and measurement.failure else pair(timing_of(measurement, state))
 
 
 def cores(timing: Timing | None) -> float | None:
@@ -83,7 +119,7 @@ def summary_row(
     name: str, value: float | None, limit: float | None = None, is_minimum: bool = False
 ) -> list[str]:
     """A result and its target. None is a value that was not measured, or a result that has no target."""
-    target = "" if limit is None else f"{'≥' if is_minimum else '≤'} {limit:,.1f}".removesuffix(".0")
+    target = "" if limit is None else f"{'≥' if is_minimum else '≤'} {limit:,.2f}".rstrip("0").rstrip(".")
     if value is None:
         return [name, "not measured", target, ""]
     outcome = (
@@ -92,8 +128,8 @@ def summary_row(
     return [name, figure(value), target, outcome]
 
 
-def summary_table(rows: Iterable[Sequence[str]]) -> Iterator[str]:
-    return table("Summary", ["measure", "result", "target", "outcome"], rows)
+def summary_table(rows: Iterable[Sequence[str]], title: str = "Summary") -> Iterator[str]:
+    return table(title, ["measure", "result", "target", "outcome"], rows)
 
 
 def verdict(target: str, checks: dict[str, tuple[bool, str]]) -> str:
@@ -112,6 +148,19 @@ def at_most(own: Timing | None, other: Timing | None, limit: float) -> tuple[boo
     return (max(ratios.cpu_ms, ratios.wall_ms) <= limit, pair(ratios)) if ratios else (False, "failed")
 
 
+def query_table(title: str, queries: dict[str, Results], state: State) -> Iterator[str]:
+    rows = []
+    for label, results in queries.items():
+        systems = [own_of(results), *map(results.get, PEERS)]
+        # Without a restart, the peak would include earlier queries.
+        peaks = [figure(run.peak_rss_mb or None) for run in systems if run and state == "first"]
+        times = [cell(measurement, state) for measurement in systems]
+        ratios = [pair(against(results, state, peer)) for peer in PEERS]
+        rows.append([label, *times, *ratios, figure(cores(timing_of(systems[0], state))), " / ".join(peaks)])
+    header = ["query", "Siltstone", "VictoriaLogs", "ClickHouse", "S / V", "S / C", "S cores", "peak RSS MB"]
+    return table(title, header, rows)
+
+
 @dataclass
 class Report:
     dataset: Dataset
@@ -119,22 +168,31 @@ class Report:
     description: str
     titles: dict[str, str]
     text_bytes: int
-    phases: list[Phase]
+    states: list[State]
     ingests: dict[str, Ingest]
     queries: dict[int, Results] = field(default_factory=dict)
+    dashboard: dict[str, Results] = field(default_factory=dict)
+    recent: dict[int, Results] = field(default_factory=dict)
     lookups: dict[str, TraceLookups] = field(default_factory=dict)
     exports: dict[str, Export] = field(default_factory=dict)
     # Of Siltstone, after the last query.
     query_rss_mb: float | None = None
     directory_bytes: int | None = None
 
-    def own(self, index: int) -> Measurement | None:
-        """Siltstone's native query, or LogQL if there is none."""
-        return self.queries[index].get(languages("siltstone", self.dataset.queries[index])[0])
-
     def label(self, index: int) -> str:
-        query = self.dataset.queries[index]
+        query = self.dataset.queries[index](Variant())
         return f"{index}. {query.name}" + ("" if query.native else " (LogQL)")
+
+    def labelled(self, queries: dict[int, Results]) -> dict[str, Results]:
+        return {self.label(index): results for index, results in queries.items()}
+
+    def identical_states(self) -> list[State]:
+        """The states in which a query runs in both of Siltstone's languages."""
+        return [state for state in self.states if state != "new"] if self.in_both_languages() else []
+
+    def turns_note(self, *systems: str) -> str:
+        dates = {self.ingests[name].date for name in systems if name in self.ingests}
+        return " (**did not take turns**)" if len(dates) > 1 else ""
 
     def in_both_languages(self) -> dict[int, Results]:
         return {
@@ -144,11 +202,10 @@ class Report:
         }
 
     def measurements(self) -> Iterator[tuple[str, Measurement]]:
-        for index, results in self.queries.items():
-            yield from (
-                (f"query {index}, {LANGUAGE_TITLES[language]}", measurement)
-                for language, measurement in results.items()
-            )
+        for kind, queries in (("query", self.queries), ("panel", self.dashboard), ("recent", self.recent)):
+            for key, results in queries.items():
+                for language, measurement in results.items():
+                    yield f"{kind} {key}, {LANGUAGE_TITLES[language]}", measurement
         for name, lookups in self.lookups.items():
             yield from (
                 (f"{kind} trace id, {self.titles[name]}", measurement)
@@ -179,7 +236,8 @@ class Report:
                 if ingest.unsealed_rows
                 else ["", ""]
             )
-            rows.append([self.titles[name], ingest.date, *map(figure, [*figures, *ratios]), *unsealed])
+            date = ingest.date + ("" if ingest.took_turns else ", did not take turns")
+            rows.append([self.titles[name], date, *map(figure, [*figures, *ratios]), *unsealed])
         header = [
             "system",
             "measured",
@@ -191,62 +249,21 @@ class Report:
             "S / it, CPU",
             "S / it, bytes",
         ]
-        return table("Ingest", [*header, "rows not sealed", "CPU s to seal them"], rows)
-
-    def query_table(self, phase: Phase) -> Iterator[str]:
-        rows = []
-        all_ratios: list[list[Timing]] = [[], []]
-        for index, results in self.queries.items():
-            systems = [self.own(index), results.get("victoria"), results.get("clickhouse")]
-            own, *peers = (timing_of(measurement, phase) for measurement in systems)
-            ratios = [ratio(own, peer) for peer in peers]
-            for collected, value in zip(all_ratios, ratios, strict=True):
-                collected += [value] if value else []
-            # Without a restart, the peak would include earlier queries.
-            peaks = " / ".join(
-                figure(measurement.peak_rss_mb or None)
-                for measurement in systems
-                if measurement and phase == "first"
-            )
-            rows.append(
-                [
-                    self.label(index),
-                    *(cell(measurement, phase) for measurement in systems),
-                    *map(pair, ratios),
-                    figure(cores(own)),
-                    peaks,
-                ]
-            )
-        if any(all_ratios):
-            mean = statistics.geometric_mean
-            means = [
-                Timing(mean(r.cpu_ms for r in ratios), mean(r.wall_ms for r in ratios)) if ratios else None
-                for ratios in all_ratios
-            ]
-            rows.append(
-                [f"geometric mean of {max(map(len, all_ratios))}", "", "", "", *map(pair, means), "", ""]
-            )
-        header = [
-            "query",
-            "Siltstone",
-            "VictoriaLogs",
-            "ClickHouse",
-            "S / V",
-            "S / C",
-            "S cores",
-            "peak RSS MB",
-        ]
-        return table("Queries, warm" if phase == "warm" else "Queries, first after a restart", header, rows)
+        return table(
+            "Ingest" + self.turns_note(*self.ingests),
+            [*header, "rows sealed last", "their part of CPU s"],
+            rows,
+        )
 
     def logql_table(self) -> Iterator[str]:
         header, rows = ["query"], {index: [self.label(index)] for index in self.in_both_languages()}
-        for phase in self.phases:
-            header += [f"native, {phase}", f"LogQL, {phase}", "LogQL / native", "LogQL cores"]
+        for state in self.identical_states():
+            header += [f"native, {state}", f"LogQL, {state}", "LogQL / native", "LogQL cores"]
             for index, results in self.in_both_languages().items():
-                native, logql = timing_of(results["native"], phase), timing_of(results["logql"], phase)
+                native, logql = timing_of(results["native"], state), timing_of(results["logql"], state)
                 rows[index] += [
-                    cell(results["native"], phase),
-                    cell(results["logql"], phase),
+                    cell(results["native"], state),
+                    cell(results["logql"], state),
                     pair(ratio(logql, native)),
                     figure(cores(logql)),
                 ]
@@ -256,13 +273,16 @@ class Report:
         rows = []
         for name, lookups in self.lookups.items():
             pairs = [(lookups.present, lookups.repeated), (lookups.new_present, lookups.new)]
-            times = [cell(measurement, "warm") for both in pairs for measurement in both]
+            times = [cell(measurement, "repeat") for both in pairs for measurement in both]
             rows.append(
                 [
                     self.titles[name],
                     *times,
                     cell(lookups.new, "first"),
-                    *(pair(ratio(absent.warm, found.warm)) for found, absent in pairs),
+                    *(
+                        pair(ratio(absent.median("repeat"), found.median("repeat")))
+                        for found, absent in pairs
+                    ),
                 ]
             )
         kinds = ["present, repeated", "absent, repeated", "present, new", "absent, new", "first absent"]
@@ -273,73 +293,57 @@ class Report:
         own, rows = self.exports.get("siltstone"), []
         for name, export in self.exports.items():
             ratios = [
-                pair(ratio(timing_of(own, phase), timing_of(export, phase))) if own is not export else ""
-                for phase in ("warm", "first")
+                pair(ratio(timing_of(own, state), timing_of(export, state))) if own is not export else ""
+                for state in ("repeat", "first")
             ]
             sizes = [f"{export.lines:,}", figure(export.size_bytes / 1e6), figure(export.peak_rss_mb or None)]
-            rows.append([self.titles[name], cell(export, "warm"), cell(export, "first"), *ratios, *sizes])
+            rows.append([self.titles[name], cell(export, "repeat"), cell(export, "first"), *ratios, *sizes])
         return table(
             "Export",
-            ["system", "warm", "first", "S / it, warm", "S / it, first", "lines", "MB", "peak RSS MB"],
+            ["system", "repeat", "first", "S / it, repeat", "S / it, first", "lines", "MB", "peak RSS MB"],
             rows,
         )
 
-    def cpu_ratios(self, phase: Phase, peer: Language) -> dict[int, float]:
-        ratios = {
-            index: ratio(timing_of(self.own(index), phase), timing_of(results.get(peer), phase))
-            for index, results in self.queries.items()
-        }
-        return {index: value.cpu_ms for index, value in ratios.items() if value}
-
     def summary(self) -> Iterator[list[str]]:
-        def speed_row(name: str, value: float | None, limit: float) -> list[str]:
+        def speed_row(name: str, value: float | None, limit: float | None) -> list[str]:
             return summary_row(name, value, limit if self.dataset.has_speed_targets else None)
 
-        peers: list[Language] = ["victoria", "clickhouse"]
-        for phase in self.phases:
-            for peer in peers:
-                ratios = self.cpu_ratios(phase, peer)
-                name = (
-                    f"{len(ratios)} of {len(self.dataset.queries)} queries, {phase}: "
-                    f"geometric mean against {LANGUAGE_TITLES[peer]}"
-                )
-                mean = statistics.geometric_mean(ratios.values()) if ratios else None
-                yield speed_row(name, mean, WARM_MEAN_MAX if phase == "warm" else FIRST_MEAN_MAX)
-        # The ratio against the faster peer is the higher one.
-        worst = sorted(
-            ((value, index) for peer in peers for index, value in self.cpu_ratios("warm", peer).items()),
-            reverse=True,
-        )
-        missed = ", ".join(
-            dict.fromkeys(
-                str(index)
-                for rank, (value, index) in enumerate(worst)
-                if rank == 0 or value > WORST_RATIO_MAX
-            )
-        )
-        yield speed_row(
-            f"worst warm query against the faster peer ({missed or 'none'})",
-            worst[0][0] if worst else None,
-            WORST_RATIO_MAX,
-        )
+        selected = f"{len(self.queries)} of {len(self.dataset.queries)}"
+        for state in self.states:
+            for peer, limit in zip(PEERS, MEANS_MAX[state], strict=True):
+                name = f"{STATE_TITLES[state]}, geometric mean of {selected} against {LANGUAGE_TITLES[peer]}"
+                yield speed_row(name, mean_against(self.queries.values(), state, peer), limit)
+        # The ratio against the better peer is the higher one.
+        worst = {
+            index: max(ratios)
+            for index, results in self.queries.items()
+            if (ratios := [value.cpu_ms for peer in PEERS if (value := against(results, "new", peer))])
+        }
+        ranked = sorted(worst, key=lambda index: -worst[index])
+        missed = [index for index in ranked if worst[index] > WORST_RATIO_MAX] or ranked[:1]
+        name = f"worst new query against the better peer ({', '.join(map(str, missed)) or 'none'})"
+        yield speed_row(name, max(worst.values(), default=None), WORST_RATIO_MAX)
+        note = self.turns_note("siltstone", "victoria")
+        if self.dataset.has_speed_targets:
+            refresh = mean_against([whole_refresh(list(self.dashboard.values()))], "new", "victoria")
+            yield summary_row("dashboard refresh against VictoriaLogs", refresh, DASHBOARD_RATIO_MAX)
+            name = "last 15 minutes, geometric mean against VictoriaLogs" + note
+            yield summary_row(name, mean_against(self.recent.values(), "new", "victoria"), RECENT_RATIO_MAX)
         own, victoria = self.ingests["siltstone"], self.ingests.get("victoria")
-        for name, size in (("when idle", own.stored_bytes), ("with all rows sealed", own.sealed_bytes)):
-            stored_ratio = size / victoria.stored_bytes if size and victoria else None
-            yield summary_row(
-                f"stored bytes against VictoriaLogs, {name}", stored_ratio, self.dataset.stored_ratio_max
-            )
-        yield speed_row(
-            "ingest CPU against VictoriaLogs",
-            own.cpu_s / victoria.cpu_s if victoria else None,
-            INGEST_RATIO_MAX,
-        )
+        stored = own.stored_bytes / victoria.stored_bytes if victoria else None
+        yield summary_row("stored bytes against VictoriaLogs", stored, STORED_RATIO_MAX)
+        name = "ingest CPU against VictoriaLogs, with sealing and embedding" + note
+        yield speed_row(name, own.cpu_s / victoria.cpu_s if victoria else None, INGEST_RATIO_MAX)
+
+    def resources(self) -> Iterator[list[str]]:
+        own = self.ingests["siltstone"]
         yield summary_row("peak RSS during ingest, MB", own.peak_rss_mb, memory_mb(self.memory))
         yield summary_row("peak RSS during queries, MB", self.query_rss_mb, memory_mb(self.memory))
         yield summary_row(
             "bytes written per byte stored", own.written_bytes and own.written_bytes / own.stored_bytes
         )
         yield summary_row("stored MB", own.stored_bytes / 1e6)
-        yield summary_row("directory after ingest, MB", own.directory_bytes and own.directory_bytes / 1e6)
+        yield summary_row("directory after ingest, MB", own.directory_bytes / 1e6)
         yield summary_row(
             "directory after the queries, MB", self.directory_bytes and self.directory_bytes / 1e6
         )
@@ -354,25 +358,25 @@ class Report:
         yield from (f"  - {name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
         if not self.dataset.has_speed_targets:
             return
-        for phase in self.phases:
+        for state in self.identical_states():
             checks = {
                 f"query {index}": at_most(
-                    timing_of(results["logql"], phase), timing_of(results["native"], phase), LOGQL_RATIO_MAX
+                    timing_of(results["logql"], state), timing_of(results["native"], state), LOGQL_RATIO_MAX
                 )
                 for index, results in self.in_both_languages().items()
             }
-            yield verdict(f"LogQL takes at most {LOGQL_RATIO_MAX} times the native query, {phase}", checks)
-        for phase in self.phases:
+            yield verdict(f"LogQL takes at most {LOGQL_RATIO_MAX} times the native query, {state}", checks)
+        for state in self.states:
             checks = {}
             for index, results in self.queries.items():
-                for language in languages("siltstone", self.dataset.queries[index]):
-                    if used := cores(timing_of(results.get(language), phase)):
+                for language in languages("siltstone", self.dataset.queries[index](Variant())):
+                    if used := cores(timing_of(results.get(language), state)):
                         checks[f"query {index}" + (" LogQL" if language == "logql" else "")] = (
                             used >= CORES_MIN,
                             figure(used),
                         )
             yield verdict(
-                f"queries over {LONG_QUERY_MS} ms use at least {CORES_MIN:.1f} cores, {phase}", checks
+                f"queries over {LONG_QUERY_MS} ms use at least {CORES_MIN:.1f} cores, {state}", checks
             )
         checks = {}
         if lookups := self.lookups.get("siltstone"):
@@ -381,15 +385,17 @@ class Report:
                 "new": (lookups.new, lookups.new_present),
             }
             checks = {
-                kind: at_most(absent.warm, present.warm, ABSENT_RATIO_MAX)
+                kind: at_most(absent.median("repeat"), present.median("repeat"), ABSENT_RATIO_MAX)
                 for kind, (absent, present) in pairs.items()
             }
         yield verdict(f"an absent trace id takes at most {ABSENT_RATIO_MAX:g} times a present one", checks)
         checks = {}
         if "siltstone" in self.exports and "victoria" in self.exports:
-            ratios = ratio(self.exports["siltstone"].warm, self.exports["victoria"].warm)
+            ratios = ratio(
+                self.exports["siltstone"].median("repeat"), self.exports["victoria"].median("repeat")
+            )
             checks = {
-                "warm": (ratios.wall_ms <= EXPORT_RATIO_MAX, figure(ratios.wall_ms))
+                "repeat": (ratios.wall_ms <= EXPORT_RATIO_MAX, figure(ratios.wall_ms))
                 if ratios
                 else (False, "failed")
             }
@@ -403,11 +409,16 @@ class Report:
         )
         yield (
             "below 1, Siltstone is faster. Cores are CPU time over wall time, "
-            f"for queries over {LONG_QUERY_MS} ms."
+            f"for queries over {LONG_QUERY_MS} ms. New queries and refreshes are medians of {VARIANTS}."
         )
         yield from self.ingest_table()
-        for phase in self.phases:
-            yield from self.query_table(phase)
+        for state in self.states:
+            yield from query_table(STATE_TITLES[state].capitalize(), self.labelled(self.queries), state)
+        if self.dashboard:
+            total = {"whole refresh": whole_refresh(list(self.dashboard.values()))}
+            yield from query_table("Dashboard refresh (LogQL)", self.dashboard | total, "new")
+        title = "Last 15 minutes, measured at ingest" + self.turns_note("siltstone", "victoria")
+        yield from query_table(title, self.labelled(self.recent), "new")
         yield from self.logql_table()
         yield from self.lookup_table()
         yield from self.export_table()
@@ -420,4 +431,5 @@ class Report:
         yield "\n## Targets\n"
         yield from self.targets()
         if "siltstone" in self.ingests:
+            yield from summary_table(self.resources(), "Siltstone's memory and disk")
             yield from summary_table(self.summary())

@@ -11,11 +11,12 @@ from collections.abc import Iterator
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from .datasets import QUERIES, variant_of
 from .measure import Measurement, restart, run_query
 from .protocol import Values, languages
-from .queries import QUERIES, START, Query, shifted
+from .queries import START, shifted
 from .report import figure, memory_mb, summary_row, summary_table, table
-from .servers import Body, Siltstone
+from .servers import Body, Siltstone, push_requests
 from .workspace import BenchError, Workspace, load, progress, save
 
 FIRST_DAY = "2026-12-01T00:00:00Z"
@@ -29,6 +30,9 @@ GROWTH_MAX = 1.2
 LAST_HOUR_RATIO_MAX = 1.5
 QUERY_TIMEOUT_S = 600
 HOUR_ALONE = "hour"
+
+# The number and the time range of each query, by name.
+Cases = dict[str, tuple[int, str, str]]
 
 
 @dataclass(frozen=True)
@@ -56,24 +60,24 @@ def day_start(number: int) -> str:
     return shifted(FIRST_DAY, 24 * number)
 
 
-def cases(days: int) -> dict[str, Query]:
+def cases(days: int) -> Cases:
     """The queries over all days, then those over the last hour."""
     end = day_start(days)
     whole = {
-        f"{index}. {query.name}": query.over(FIRST_DAY, end)
+        f"{index}. {query.name}": (index, FIRST_DAY, end)
         for index, query in enumerate(QUERIES)
         if query.since == START
     }
     return whole | last_hour_cases(days)
 
 
-def last_hour_cases(days: int) -> dict[str, Query]:
+def last_hour_cases(days: int) -> Cases:
     end = day_start(days)
     selected = {
         index: query for index, query in enumerate(QUERIES) if query.since != START or index in LAST_HOUR_MIX
     }
     return {
-        f"{index}. {query.name.removesuffix(', last hour')}, last hour": query.over(shifted(end, -1), end)
+        f"{index}. {query.name.removesuffix(', one hour')}, last hour": (index, shifted(end, -1), end)
         for index, query in selected.items()
     }
 
@@ -130,7 +134,7 @@ class ScaleRun:
         ):
             progress(f"ingesting day {number + 1}")
             cpu_before, written_before = server.cpu_s(), server.written_bytes()
-            server.load([path])
+            server.load(push_requests(path))
         server.wait_until_idle(3)
         cpu_s, written_bytes = server.cpu_s() - cpu_before, server.written_bytes() - written_before
         if (count := server.count()) != self.total_lines() + lines:
@@ -163,7 +167,7 @@ class ScaleRun:
         if not self.traces:
             raise BenchError("found no trace id in the first day; use more --lines")
 
-    def measure(self, server: Siltstone, stage: str, queries: dict[str, Query]) -> None:
+    def measure(self, server: Siltstone, stage: str, queries: Cases) -> None:
         costs = self.costs.setdefault(stage, {})
         if not (
             missing := {
@@ -173,23 +177,25 @@ class ScaleRun:
             return
         server.seal()
         restart(server)
-        for name, query in missing.items():
+        for name, (index, since, until) in missing.items():
+            query, *variants = (
+                variant_of(index, number, self.traces).over(since, until) for number in range(REPEATS + 1)
+            )
             if not server.is_running():
                 restart(server)
             language, measurement = languages(server.name, query)[0], Measurement()
-            is_total = query.name == QUERIES[COUNT_QUERY].name and query.since == FIRST_DAY
+            is_total = index == COUNT_QUERY and since == FIRST_DAY
             expected: Values | None = {"": self.days[int(stage) - 1].total_lines} if is_total else None
             first = run_query(server, language, query, expected, measurement)
-            for number in range(REPEATS):
+            for variant in variants:
                 if measurement.needs_repeat() and (
-                    timing := run_query(
-                        server, language, query.repeat(number, self.traces), expected, measurement
-                    )
+                    timing := run_query(server, language, variant, expected, measurement)
                 ):
                     measurement.repeats.append(timing)
+            warm = measurement.median("repeat")
             costs[name] = Cost(
                 first.cpu_ms if first else None,
-                measurement.warm.cpu_ms if measurement.warm else None,
+                warm.cpu_ms if warm else None,
                 measurement.failure,
             )
             progress(f"{name}: {measurement.failure or figure(costs[name].warm_ms)}")
@@ -207,7 +213,7 @@ class ScaleRun:
                 path,
                 _,
             ):
-                server.load([path])
+                server.load(push_requests(path))
             self.measure(server, HOUR_ALONE, last_hour_cases(1))
         finally:
             server.stop()

@@ -17,6 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from urllib.parse import urlencode
 
+from .queries import sql_string
 from .workspace import BenchError, Workspace, progress
 
 Body = bytes | str | Mapping[str, str | int] | None
@@ -41,6 +42,11 @@ def free_ports(count: int) -> list[int]:
         return [listener.getsockname()[1] for listener in sockets]
 
 
+def exited_children_cpu_s() -> float:
+    times = os.times()
+    return times.children_user + times.children_system
+
+
 def push_requests(path: Path) -> Iterator[bytes]:
     with path.open("rb") as file:
         while length := file.read(4):
@@ -54,6 +60,9 @@ class Server(ABC):
     title: str
     push_path: str
     query_timeout_s = 120
+    senders = PUSH_SENDERS
+    # The statements that prepare an empty store, separated by semicolons.
+    schema = ""
 
     def __init__(self, workspace: Workspace, directory: str | None = None) -> None:
         self.workspace = workspace
@@ -79,10 +88,6 @@ class Server(ABC):
     @abstractmethod
     def count(self) -> int:
         """The number of stored lines."""
-
-    def written_bytes(self) -> int | None:
-        """The bytes that this process has written to its store, if it reports them."""
-        return None
 
     def directory_bytes(self) -> int:
         total = 0
@@ -196,11 +201,16 @@ class Server(ABC):
                 return
         raise BenchError(f"{self.title} is still busy {timeout_s} s after ingest")
 
-    def input_files(self) -> list[Path]:
-        return [self.workspace.push_file()]
+    def create_schema(self) -> None:
+        for statement in filter(None, self.schema.split(";")):
+            self.call("/", statement)
 
-    def load(self, files: list[Path]) -> None:
-        requests, lock = push_requests(files[0]), threading.Lock()
+    def input(self) -> tuple[Iterator[bytes], int]:
+        """The requests that load all lines, and their number."""
+        return push_requests(self.workspace.push_file()), self.workspace.summary()["requests"]
+
+    def load(self, requests: Iterator[bytes]) -> None:
+        lock = threading.Lock()
 
         def send(_: int) -> None:
             while True:
@@ -210,8 +220,8 @@ class Server(ABC):
                     return
                 self.push(request)
 
-        with ThreadPoolExecutor(PUSH_SENDERS) as pool:
-            list(pool.map(send, range(PUSH_SENDERS)))
+        with ThreadPoolExecutor(self.senders) as pool:
+            list(pool.map(send, range(self.senders)))
 
     def push(self, request: bytes) -> None:
         for attempt in range(1, PUSH_ATTEMPTS + 1):
@@ -266,18 +276,20 @@ class Siltstone(Server):
     def written_bytes(self) -> int:
         return int(self.metric("store_bytes_total", 'operation="put'))
 
-    def seal(self, timeout_s: int = 300) -> None:
-        """Restarts, which closes the open chunks, and waits until all rows are sealed and the background
-        jobs are idle.
+    def seal(self, timeout_s: int = 900) -> float:
+        """Restarts, which closes the open chunks, and waits until all rows are sealed, all patterns are
+        embedded and the background jobs are idle. Returns the CPU seconds, including those of the shutdown.
         """
         progress("sealing the remaining rows")
+        before = exited_children_cpu_s() + (self.cpu_s() if self.is_running() else 0)
         self.start()
         deadline = time.monotonic() + timeout_s
-        while rows := self.metric("live_rows"):
-            if time.monotonic() > deadline:
-                raise BenchError(f"{rows:,.0f} rows are still not sealed after {timeout_s} s")
-            time.sleep(0.5)
-        self.wait_until_idle(3)
+        while time.monotonic() < deadline:
+            # Longer than the three quiet seconds after which compaction starts.
+            self.wait_until_idle(5)
+            if not self.metric("live_rows") and not self.metric("patterns_waiting"):
+                return exited_children_cpu_s() + self.cpu_s() - before
+        raise BenchError(f"sealing and embedding did not finish within {timeout_s} s")
 
     @contextlib.contextmanager
     def copy_of(self, original: "Siltstone") -> Iterator[None]:
@@ -348,22 +360,25 @@ class VictoriaLogs(Server):
 
 
 class ClickHouse(Server):
-    """Like the others, it has no schema for the fields of a line: queries extract them from the body."""
+    """Stores the body with a text index, and fills a column for each queried field at ingest."""
 
-    name, title = "clickhouse", "ClickHouse"
-    SCHEMA = """CREATE TABLE otel.logs (
-        Timestamp DateTime64(9, 'UTC') CODEC(Delta(8), ZSTD(1)),
-        Namespace LowCardinality(String) CODEC(ZSTD(1)), Deployment LowCardinality(String) CODEC(ZSTD(1)),
-        Pod LowCardinality(String) CODEC(ZSTD(1)), Container LowCardinality(String) CODEC(ZSTD(1)),
-        SeverityText LowCardinality(String) CODEC(ZSTD(1)), Body String CODEC(ZSTD(1)),
-        INDEX words Body TYPE text(tokenizer = splitByNonAlpha, preprocessor = lower(Body))
-    ) ENGINE = MergeTree PARTITION BY toDate(Timestamp) ORDER BY (Namespace, Timestamp) \
-SETTINGS old_parts_lifetime = 5"""
-    INSERT = """INSERT INTO otel.logs (Timestamp, Namespace, Deployment, Pod, Container, SeverityText, Body)
-        SELECT fromUnixTimestamp64Nano(timestamp), namespace, deployment, pod, container, severity, body
-        FROM file('{}', JSONEachRow,
-            'timestamp Int64, severity String, namespace String, deployment String, pod String, \
-container String, body String')"""
+    name, title, push_path = "clickhouse", "ClickHouse", "/"
+    senders = 2
+    LABELS = ("namespace", "deployment", "pod", "container", "severity")
+
+    def __init__(self, workspace: Workspace, columns: Mapping[str, str]) -> None:
+        super().__init__(workspace)
+        definitions = [
+            *(f"{label} LowCardinality(String)" for label in self.LABELS),
+            "body String",
+            *(f"{column} MATERIALIZED {expression}" for column, expression in columns.items()),
+        ]
+        self.schema = f"""CREATE DATABASE otel; CREATE TABLE otel.logs (
+            timestamp DateTime64(9, 'UTC') CODEC(Delta(8), ZSTD(1)),
+            {", ".join(f"{definition} CODEC(ZSTD(1))" for definition in definitions)},
+            INDEX words body TYPE text(tokenizer = splitByNonAlpha, preprocessor = lower(body))
+        ) ENGINE = MergeTree PARTITION BY toDate(timestamp) ORDER BY (namespace, timestamp)
+        SETTINGS old_parts_lifetime = 5"""
 
     def command(self) -> list[str | Path]:
         return [
@@ -377,19 +392,15 @@ container String, body String')"""
         # Tables are opened lazily. This makes that part of the start, not of the first query.
         self.call("/", "SELECT count() FROM system.parts")
 
-    def input_files(self) -> list[Path]:
-        return self.workspace.ndjson_files()
-
-    def load(self, files: list[Path]) -> None:
-        self.call("/", "CREATE DATABASE otel")
-        self.call("/", self.SCHEMA)
-        with ThreadPoolExecutor(2) as pool:
-            list(
-                pool.map(
-                    lambda path: self.call("/", self.INSERT.format(str(path).replace("'", "''")).encode()),
-                    files,
-                )
-            )
+    def input(self) -> tuple[Iterator[bytes], int]:
+        names = [*self.LABELS, "body"]
+        structure = ", ".join(["timestamp Int64", *(f"{name} String" for name in names)])
+        statements = [
+            f"INSERT INTO otel.logs SELECT fromUnixTimestamp64Nano(timestamp), {', '.join(names)} "
+            f"FROM file({sql_string(str(path))}, JSONEachRow, '{structure}')".encode()
+            for path in self.workspace.ndjson_files()
+        ]
+        return iter(statements), len(statements)
 
     def stored_bytes(self) -> int:
         return int(

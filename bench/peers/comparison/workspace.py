@@ -22,6 +22,7 @@ VICTORIA_LOGS_VERSION = "v1.52.2"
 CHDB_VERSION = "26.9.0"
 ROOT = Path(__file__).resolve().parents[3]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
+FREE_TEXT_FILE = ROOT / os.environ.get("SILTSTONE_SHARED", "../shared") / "data" / "logs.jsonl.gz"
 
 
 class BenchError(Exception):
@@ -86,11 +87,11 @@ class Workspace:
     """Tools are shared.
 
     Everything else is stored per data set, in `directory`. `source` is a number of lines to generate, or a
-    file.
+    file. `has_formats` selects the generator's second data set.
     """
 
-    def __init__(self, root: Path, name: str, source: int | Path) -> None:
-        self.source = source
+    def __init__(self, root: Path, name: str, source: int | Path, has_formats: bool = False) -> None:
+        self.source, self.has_formats = source, has_formats
         self.tools = root / "tools"
         self.directory = root / name
         self.input = self.directory / "input"
@@ -143,16 +144,26 @@ class Workspace:
 
     def generate(self) -> None:
         """Writes the same lines as Loki push requests and as NDJSON files."""
-        (self.input / "summary.json").unlink(missing_ok=True)
+        plain = self.input / "source.jsonl"
+        options: list[str | Path]
         if isinstance(self.source, int):
             progress(f"generating {self.source:,} lines")
-            summary = run(self.generator, "-n", str(self.source), "-out", self.input / "lines")
+            options = ["-n", str(self.source)]
         else:
             progress(f"converting {self.source}")
-            plain = self.input / "source.jsonl"
             plain.write_bytes(read_decompressed(self.source))
-            summary = run(self.generator, "-from", plain, "-out", self.input / "lines")
-            plain.unlink()
+            options = ["-from", plain]
+        if self.has_formats:
+            if not FREE_TEXT_FILE.exists():
+                raise BenchError(
+                    f"failed to find the free text of this data set, {FREE_TEXT_FILE}; set SILTSTONE_SHARED "
+                    "to a directory with data/logs.jsonl.gz (NDJSON with namespace and body)"
+                )
+            plain.write_bytes(read_decompressed(FREE_TEXT_FILE))
+            options += ["-formats", plain]
+        (self.input / "summary.json").unlink(missing_ok=True)
+        summary = run(self.generator, *options, "-out", self.input / "lines")
+        plain.unlink(missing_ok=True)
         save(self.input / "summary.json", json.loads(summary))
 
     @contextmanager

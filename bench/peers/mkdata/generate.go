@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"regexp"
@@ -14,6 +15,9 @@ import (
 // The trace that the queries search for: 12 lines, 58 % into the data, half of them in `shop`.
 const needle = "7c1e9b52d04a4f6e8b3d5a97e2c60f18"
 
+const base62 = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+
+// In the text, <name> is a slot, and <a|b> is a choice that favours the first values.
 type template struct {
 	severity string
 	weight   float64
@@ -123,6 +127,10 @@ type workload struct {
 	names                 map[int64]string
 }
 
+func newWorkload(r *rand.Rand, namespace, name, kind string, share float64) *workload {
+	return &workload{namespace, name, kind, 1 + r.IntN(2) + int(share*200), 20000 + r.Int64N(200000), r.Int64N(200000), .5 + 2*r.Float64(), map[int64]*stream{}, map[int64]string{}}
+}
+
 func cumulate(weights []float64) []float64 {
 	for i := 1; i < len(weights); i++ {
 		weights[i] += weights[i-1]
@@ -139,7 +147,7 @@ func cluster() (all []*workload, weights []float64) {
 		}
 		for i, kind := range kindsOf {
 			w := share * math.Pow(float64(i+1), -.8) / sum
-			all = append(all, &workload{namespace, services[(first+i)%len(services)], kind, 1 + r.IntN(2) + int(w*200), 20000 + r.Int64N(200000), r.Int64N(200000), .5 + 2*r.Float64(), map[int64]*stream{}, map[int64]string{}})
+			all = append(all, newWorkload(r, namespace, services[(first+i)%len(services)], kind, w))
 			weights = append(weights, w)
 		}
 	}
@@ -158,7 +166,8 @@ func cluster() (all []*workload, weights []float64) {
 	return all, cumulate(weights)
 }
 
-func generate(n int, seed uint64, start int64, k *sink) {
+// generate writes the data set of formats.go if there are texts for it.
+func generate(n int, seed uint64, start int64, texts []string, k *sink) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	var (
 		b             []byte
@@ -214,7 +223,7 @@ func generate(n int, seed uint64, start int64, k *sink) {
 		},
 		"b64": func() {
 			for range 22 {
-				b = append(b, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"[r.IntN(62)])
+				b = append(b, base62[r.IntN(62)])
 			}
 		},
 		"n5": upTo(5), "n32": upTo(32), "n999": upTo(999), "n99999": upTo(99999), "id": id, "podip": podIP,
@@ -272,13 +281,24 @@ func generate(n int, seed uint64, start int64, k *sink) {
 		"currency": oneOf("USD", "EUR", "GBP", "JPY"), "state": oneOf("NEW", "PAID", "PACKED", "SHIPPED", "RETURNED"),
 		"Class": oneOf("Order", "Payment", "Cart", "Invoice", "Shipment", "Refund", "Coupon"),
 	}
+	all, weights := cluster()
+	if texts != nil {
+		all, weights = formatsCluster()
+		maps.Copy(kinds, formatKinds)
+		for name, value := range formatSlots(r, texts, func() (time.Time, *workload) { return now, w }) {
+			slots[name] = func() { put(value()) }
+		}
+	}
 	compiled, odds := map[string][][]part{}, map[string][]float64{}
-	slot := regexp.MustCompile(`<(\w+)>`)
+	slot := regexp.MustCompile(`<([^<>]+)>`)
 	for kind, templates := range kinds {
 		for _, t := range templates {
 			var parts []part
 			literals := slot.Split(t.text, -1)
 			for i, m := range slot.FindAllStringSubmatch(t.text, -1) {
+				if strings.Contains(m[1], "|") {
+					slots[m[1]] = oneOf(strings.Split(m[1], "|")...)
+				}
 				parts = append(parts, part{literals[i], slots[m[1]]})
 			}
 			compiled[kind] = append(compiled[kind], append(parts, part{literals[len(literals)-1], func() {}}))
@@ -289,7 +309,6 @@ func generate(n int, seed uint64, start int64, k *sink) {
 	draw := func(cumulated []float64) int {
 		return sort.SearchFloat64s(cumulated, r.Float64()*cumulated[len(cumulated)-1])
 	}
-	all, weights := cluster()
 	left := 12
 	for i := range n {
 		u := (float64(i) + .05 + .9*r.Float64()) / float64(n)
@@ -315,6 +334,9 @@ func generate(n int, seed uint64, start int64, k *sink) {
 		}
 		if planted && used {
 			left--
+		}
+		if texts != nil {
+			severity = "" // as from a shipper that does not parse lines
 		}
 		k.add(w.streams[replica], ns, severity, b)
 	}

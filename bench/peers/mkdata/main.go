@@ -2,6 +2,7 @@
 // (Loki push requests, protobuf and snappy, each prefixed with its length: four bytes, little endian).
 //
 //	mkdata -n 10000000 -out DIR/10m                  generated Kubernetes lines over one day
+//	mkdata -formats logs.ndjson -out DIR/formats     many formats, with free text from the file
 //	mkdata -from logs.ndjson -out DIR/real           existing lines, spread evenly over that day
 package main
 
@@ -112,8 +113,10 @@ func (k *sink) add(s *stream, ns int64, severity string, body []byte) {
 	}
 	k.b = binary.AppendUvarint(append(binary.AppendUvarint(append(k.b[:0], 8), uint64(ns/1e9)), 16), uint64(ns%1e9))
 	k.c = field(field(k.c[:0], 1, k.b), 2, body)
-	k.b = field(field(k.b[:0], 1, []byte("severity")), 2, []byte(severity))
-	k.c = field(k.c, 3, k.b)
+	if severity != "" {
+		k.b = field(field(k.b[:0], 1, []byte("severity")), 2, []byte(severity))
+		k.c = field(k.c, 3, k.b)
+	}
 	if len(s.pending) == 0 {
 		s.pending = field(s.pending, 1, []byte(s.labels))
 		k.open[s.node] = append(k.open[s.node], s)
@@ -139,14 +142,19 @@ func (k *sink) flush(node int) {
 	}
 }
 
-func restamp(path string, start int64, k *sink) {
-	type row struct{ Severity, Namespace, Deployment, Pod, Container, Body string }
-	var rows []row
+type row struct{ Severity, Namespace, Deployment, Pod, Container, Body string }
+
+func readRows(path string) (rows []row) {
 	for d := json.NewDecoder(must(os.Open(path))); d.More(); {
 		r := row{Severity: "info", Container: "main"}
 		must(0, d.Decode(&r))
 		rows = append(rows, r)
 	}
+	return rows
+}
+
+func restamp(path string, start int64, k *sink) {
+	rows := readRows(path)
 	streams := map[[4]string]*stream{}
 	for i, r := range rows {
 		key := [4]string{r.Namespace, r.Deployment, r.Pod, r.Container}
@@ -162,6 +170,7 @@ func main() {
 	seed := flag.Uint64("seed", 1, "seed of the lines; the cluster is the same for all seeds")
 	day := flag.String("day", "2026-12-24", "the day of the lines")
 	from := flag.String("from", "", "read the lines from this NDJSON file instead of generating them")
+	formats := flag.String("formats", "", "generate many formats, with free text from this NDJSON file")
 	out := flag.String("out", "lines", "prefix of the files")
 	ndjson := flag.Bool("ndjson", true, "also write the NDJSON files")
 	skip := flag.Duration("skip", 0, "omit the lines of this first part of the day")
@@ -171,8 +180,10 @@ func main() {
 	k.push = bufio.NewWriterSize(k.pushFile, 1<<20)
 	if *from != "" {
 		restamp(*from, start, k)
+	} else if *formats != "" {
+		generate(*n, *seed, start, freeText(*formats), k)
 	} else {
-		generate(*n, *seed, start, k)
+		generate(*n, *seed, start, nil, k)
 	}
 	for node := range nodes {
 		k.flush(node)
