@@ -25,6 +25,7 @@ from scaling import ANY_PORT, ENVIRONMENT, Indexer, run, serving
 from seaweed import CREDENTIALS, s3_server
 from shard_vectors import HOUR_MS, HOURS, Floats, Shards, World, table_lines
 from workloads import (
+    GLOBAL_QUERIES,
     LIMIT,
     MIXED,
     MIXED_RATE,
@@ -61,7 +62,10 @@ def note(text: str) -> None:
 def world_of(data: Path, shards: int, namespaces: int, seed: int) -> tuple[World, list[Queries]]:
     world = World(data, shards, namespaces, seed)
     shard_queries = list(world.shard_queries(SHARD_QUERIES))
-    return world, [queries_of(world, workload, shard_queries) for workload in WORKLOADS]
+    return world, [
+        queries_of(world, workload, shard_queries[: GLOBAL_QUERIES if workload.is_global else None])
+        for workload in WORKLOADS
+    ]
 
 
 def write_table(path: Path, shards: Shards) -> None:
@@ -232,6 +236,8 @@ def load(
         "json",
     ]
     device_reads = page_cache.device_reads(options.work)
+    # Serving the other counters is not a query cost.
+    before["cpu_s"] = server.cpu_s()
     step = json.loads(run("load", *flags, check=False))["steps"][0]["reads"]
     return used_since(server, before, step["requests"] - step["failed"]) | {
         "rate": rate,

@@ -8,7 +8,9 @@ from numpy.typing import NDArray
 from shard_vectors import HOUR_MS, HOURS, START_MS, Floats, Shards, World, unit
 
 LIMIT = 10
-SHARD_QUERIES = 300
+# The queries of each workload whose recall is measured. One over all namespaces costs a scan of all shards.
+SHARD_QUERIES = 1_000
+GLOBAL_QUERIES = 300
 # Every Nth shard is imported with another vector first, and then replaced.
 REPLACED_EVERY = 100
 DAY_MS = 24 * HOUR_MS

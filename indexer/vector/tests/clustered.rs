@@ -174,6 +174,21 @@ fn large_index_keeps_the_rows_just_below_a_distance_threshold() {
 }
 
 #[test]
+fn search_continues_through_lists_of_near_duplicates() {
+    let mut random = Rng::new(5);
+    let template = random.vector(64);
+    let mut duplicate = || template.iter().map(|element| element + 0.1 * random.signed()).collect::<Vec<_>>();
+    let corpus = Corpus::new((0..24_000).map(|_| duplicate()).collect(), 1);
+    let mut sum = 0.0;
+    for vector in (0..QUERIES).map(|_| duplicate()) {
+        let request = request(&vector, Metric::Cosine);
+        let (rows, _) = corpus.search(&request, |_| true, Access::Resident).unwrap();
+        sum += corpus.recall_of(&request, &corpus.scan(&request, |_| true), &rows);
+    }
+    assert!(sum / QUERIES as f64 >= 0.95, "{sum} of {QUERIES}");
+}
+
+#[test]
 fn index_with_too_many_or_missing_labels_has_none() {
     let vectors = grouped(3, 4);
     let has_labels = |labels: &[String]| {

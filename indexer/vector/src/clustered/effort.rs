@@ -21,6 +21,15 @@ const THOROUGH_ROWS_MAX: u64 = 10_000;
 /// Beyond this many lists, effort is damped, by at most a quarter.
 const UNDAMPED_LISTS_MAX: f64 = 150_000.0;
 
+/// Only one in this many near lists counts as effort.
+pub(super) const NEAR_LISTS_PER_LIST: usize = 8;
+
+/// Whether a list's centre is about as near as the last result so far. Near-duplicates fill hundreds of such
+/// lists, and the order of their centres does not show which has the nearest rows.
+pub(super) fn is_near(centre_distance: f32, result_distance: f32) -> bool {
+    result_distance.is_finite() && centre_distance < result_distance + (0.75 * result_distance).min(0.04)
+}
+
 /// The size of a search.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SearchSize {
@@ -58,12 +67,12 @@ impl Effort {
         let plain = size.plain_lists as f64 / lists.max(1.0);
         // A filter moves the nearest matches away, like a larger limit does.
         let depth = (limit.max(10) as f64 / 10.0).powf(0.4)
-            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.25 + 0.15 * plain);
+            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.1 + 0.3 * plain);
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
         let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
         let damping = (UNDAMPED_LISTS_MAX / lists).powf(0.17 * (1.0 - plain)).clamp(0.75, 1.0);
-        let factor = strictness.powf(exponent) * depth * overlap * damping * (1.0 + 0.5 * plain);
+        let factor = strictness.powf(exponent) * depth * overlap * damping;
         let list_rows = (size.rows as f64 * size.matching_rows.max(1) as f64).sqrt() / lists;
         let deviations = if is_thorough { 5.0 } else { (2.2 + 0.2 * strictness.ln()).max(1.0) as f32 };
         Self {
@@ -71,10 +80,10 @@ impl Effort {
             lists_min: if is_thorough || !is_routable {
                 lists
             } else {
-                ROWS_MIN / (list_rows + LIST_COST_ROWS * (1.0 - plain))
+                ROWS_MIN * (0.9 + 0.1 * plain) / (list_rows + LIST_COST_ROWS * (1.0 - plain))
             },
-            base: factor * 0.21 * lists.powf(0.4),
-            per_distance: factor * 1.33 * lists.powf(0.76),
+            base: factor * (0.085 + 0.23 * plain) * lists.powf(0.4),
+            per_distance: factor * (1.0 + plain) * lists.powf(0.76),
             deviations,
             narrow_deviations: deviations - 0.7 + 0.45 * plain as f32,
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
@@ -85,7 +94,7 @@ impl Effort {
     /// last list that improved the result.
     pub(super) fn lists(&self, distance: f32, last_improvement: usize) -> usize {
         let distance = f64::from(distance).clamp(0.0, 1.0);
-        let lists = self.base + self.per_distance * distance.powf(1.5) + last_improvement as f64;
+        let lists = self.base + self.per_distance * distance.powf(1.5) + 1.4 * last_improvement as f64;
         (lists.max(self.lists_min).ceil() as usize).min(self.lists)
     }
 }

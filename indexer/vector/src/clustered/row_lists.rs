@@ -114,7 +114,7 @@ mod tests {
             step in prop_oneof![Just(1), 2..40_usize],
             holes in vec(0..4 * SLICE_ROWS, 0..20),
         ) {
-            let is_set = |row: &usize| (start..end).contains(row) && row % step == 0 && !holes.contains(row);
+            let is_set = |row: &usize| (start..end).contains(row) && row.is_multiple_of(step) && !holes.contains(row);
             let (mut words, mut found) = (vec![0; of_row.len().div_ceil(64)], BTreeSet::new());
             let rows: Vec<_> = (0..of_row.len()).filter(is_set).collect();
             rows.iter().for_each(|row| words[row / 64] |= 1 << (row % 64));

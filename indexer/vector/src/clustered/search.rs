@@ -1,11 +1,11 @@
 //! One search across any number of clustered indexes.
 
 use super::candidates::{BoundedRow, CandidatePool, ClusteredCandidate};
-use super::effort::{Effort, SearchSize};
+use super::effort::{Effort, NEAR_LISTS_PER_LIST, SearchSize, is_near};
 use super::eligible::{EligibleLists, MatchingBlock, SearchedIndex};
 use super::encode::refinement_bytes;
 use super::head::PAGE_ROWS;
-use super::query::PreparedQuery;
+use super::query::{CentreTerms, PreparedQuery};
 use super::router::ListWalk;
 use super::sections::{Section, SectionReader, SectionSource, Unit};
 use super::shared_router::SharedRouter;
@@ -213,15 +213,16 @@ impl<'a> ClusteredSearch<'a> {
         let (mut reader, mut queue) =
             (SectionReader::new(Section::Lists, self.indexes.len()), VecDeque::<Unit>::new());
         let index_of = |index: u32| self.indexes[index as usize].index;
-        let lists_for =
-            |pool: &CandidatePool, scanned: usize| match self.query.cosine_for(pool.threshold, self.norms) {
-                cosine if cosine.is_finite() => self.effort.lists(1.0 - cosine, scanned),
-                _ => self.size.lists,
-            };
+        let distance_of = |pool: &CandidatePool| 1.0 - self.query.cosine_for(pool.threshold, self.norms);
+        let lists_for = |pool: &CandidatePool, scanned: usize| match distance_of(pool) {
+            distance if distance.is_finite() => self.effort.lists(distance, scanned),
+            _ => self.size.lists,
+        };
         let (mut scanned, mut wanted) = (0, lists_for(&pool, 0));
+        let mut near_lists = 0;
         // Returns the number of lists so far, or `None` at the end.
         let mut scan_batch = || {
-            let batch = (wanted - scanned).min(scanned).clamp(BATCH_LISTS_MIN, BATCH_LISTS_MAX);
+            let batch = (wanted - scanned).min(scanned + near_lists).clamp(BATCH_LISTS_MIN, BATCH_LISTS_MAX);
             if queue.is_empty() {
                 let lists = std::iter::from_fn(|| walk.next()).take(batch);
                 queue.extend(lists.map(|(index, list, _)| reader.unit(source, index, list)));
@@ -263,8 +264,15 @@ impl<'a> ClusteredSearch<'a> {
                 let blocks = blocks[std::mem::replace(&mut start, end)..end].iter();
                 let blocks = blocks.copied().inspect(|_| _ = requests.next());
                 let is_deleted = |row| source.is_deleted(unit.index as usize, row);
-                let outcome = self.scan_list(unit, blocks, &is_deleted, &mut pool, work);
-                scanned += usize::from(outcome != ListOutcome::Excluded);
+                let index = index_of(unit.index);
+                let length = index.lists[unit.number as usize].centre_length;
+                let centre = self.query.centre_terms(index.centres.row(unit.number), length);
+                let outcome = self.scan_list((unit, centre), blocks, &is_deleted, &mut pool, work);
+                if outcome != ListOutcome::Excluded {
+                    let is_near = is_near(0.5 * centre.distance.powi(2), distance_of(&pool));
+                    scanned += usize::from(!is_near || near_lists % NEAR_LISTS_PER_LIST == 0);
+                    near_lists += usize::from(is_near);
+                }
                 if outcome == ListOutcome::Improved {
                     wanted = lists_for(&pool, scanned);
                 }
@@ -318,7 +326,7 @@ impl<'a> ClusteredSearch<'a> {
     /// Offers the matching rows of a list.
     fn scan_list<'b>(
         &self,
-        unit: &Unit,
+        (unit, centre): (&Unit, CentreTerms),
         blocks: impl Iterator<Item = MatchingBlock<'b>>,
         is_deleted: &dyn Fn(u32) -> bool,
         pool: &mut CandidatePool,
@@ -326,8 +334,7 @@ impl<'a> ClusteredSearch<'a> {
     ) -> ListOutcome {
         let index = self.indexes[unit.index as usize].index;
         let query = &self.query;
-        let length = index.lists[unit.number as usize].centre_length;
-        let centre = query.centre_terms(index.centres.row(unit.number), length);
+
         let error = query.sign_error(centre);
         let norms = [index.norms.min, index.norms.max];
         let (above, below) =
