@@ -121,6 +121,12 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
         let has_bitmaps = analyzed.unwrap().found.stages.iter().any(|stage| stage.name == "filter bitmaps");
         assert_eq!(has_bitmaps, version == StorageVersion::V2);
 
+        for is_repeat in [false, true] {
+            let analyzed = indexer.engine.analyze(&admin(), request("shard -absent", &(0..ROWS), 0)).await;
+            let stages = analyzed.unwrap().found.stages;
+            assert_eq!(stages.iter().any(|stage| stage.name == "state cache"), is_repeat);
+        }
+
         // Slots are read from the disk cache without its checksums.
         let files: Vec<_> =
             std::fs::read_dir(cache.path()).unwrap().map(|file| file.unwrap().path()).collect();

@@ -133,6 +133,10 @@ impl ChunkEntry {
     /// The row at an offset; `None` if the offset was burned or never assigned.
     #[must_use]
     pub fn row_at(&self, offset: usize) -> Option<usize> {
+        // Most chunks are full, and reading their runs would be a cache miss.
+        if self.rows as usize == CHUNK_ROWS_MAX {
+            return (offset < CHUNK_ROWS_MAX).then_some(offset);
+        }
         let mut before = 0;
         for (first, length) in &self.runs {
             let (first, length) = (usize::from(*first), usize::from(*length));

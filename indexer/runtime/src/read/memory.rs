@@ -34,8 +34,8 @@ const LINKS_MAX: usize = 1 << 15;
 pub(super) enum CacheKey {
     Footer(SegmentId),
     OfSegment(SegmentId, SegmentKey),
-    /// The encoded result of an encoded plan on a segment.
-    PlanState(SegmentId, bytes::Bytes),
+    /// The encoded result of a plan on a segment, by the hash of the plan.
+    PlanState(SegmentId, [u8; 32]),
     Pack(PackId),
     /// Repacking moves chunks, and both locations stay valid. The namespace is included so that cached data
     /// was checked for it (NS-1).

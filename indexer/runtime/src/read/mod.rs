@@ -26,7 +26,7 @@ pub use pack_vectors::FieldVectors;
 pub use packs::{ChunkVectors, CopiedChunk, PackCache, PackedChunk};
 pub use parts::{PartReader, ReadSize};
 pub use pattern_vectors::{VectorSet, VectorSetCache};
-pub use segments::SegmentCache;
+pub use segments::{PlanStateKey, SegmentCache};
 pub use vector_graphs::GraphSlot;
 pub use vector_indexes::{OpenedIndex, VectorIndexCache};
 

@@ -44,6 +44,17 @@ pub struct SegmentCache {
     memory: Arc<MemoryCache>,
 }
 
+/// Identifies the result of a plan on a segment.
+pub struct PlanStateKey(CacheKey);
+
+impl PlanStateKey {
+    /// Keeps only a hash of the plan, which may be long or have the text of a delete (DL-2).
+    #[must_use]
+    pub fn new(segment: SegmentId, plan: &[u8]) -> Self {
+        Self(CacheKey::PlanState(segment, blake3::hash(plan).into()))
+    }
+}
+
 impl SegmentCache {
     pub const fn new(reader: PartReader, memory: Arc<MemoryCache>) -> Self {
         Self { reader, memory }
@@ -175,13 +186,12 @@ impl SegmentCache {
 
     /// Returns the cached result of a plan on a segment.
     #[must_use]
-    pub fn plan_state(&self, segment: SegmentId, plan: Bytes) -> Option<Arc<Vec<u8>>> {
-        self.memory.get(&CacheKey::PlanState(segment, plan))
+    pub fn plan_state(&self, key: PlanStateKey) -> Option<Arc<Vec<u8>>> {
+        self.memory.get(&key.0)
     }
 
-    pub fn keep_plan_state(&self, segment: SegmentId, plan: &[u8], state: &[u8]) {
-        let key = CacheKey::PlanState(segment, Bytes::copy_from_slice(plan));
-        self.memory.get_or_load(&key, &mut || Some((Arc::new(state.to_vec()), plan.len() + state.len())));
+    pub fn keep_plan_state(&self, key: PlanStateKey, state: &[u8]) {
+        self.memory.get_or_load(&key.0, &mut || Some((Arc::new(state.to_vec()), state.len())));
     }
 
     /// Whether a segment's footer is cached.

@@ -4,9 +4,11 @@ use super::erased::State;
 use super::{LeafTask, QueryError, Round};
 use crate::plan::LeafInput;
 use parking_lot::Mutex;
+use rustc_hash::FxHashSet;
 use siltstone_query::Expr;
 use siltstone_runtime::cluster::encode;
-use siltstone_runtime::usage;
+use siltstone_runtime::read::PlanStateKey;
+use siltstone_runtime::usage::{self, StageTimer};
 use siltstone_segment::{LeafPart, TimeOrder};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -25,15 +27,18 @@ impl Round {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
     pub(super) fn search_leaves(&self, tasks: &[LeafTask], stop: &AtomicBool) -> Result<State, QueryError> {
         let (context, config) = (&self.context, self.context.views.config());
-        let cold =
-            tasks.iter().filter(|task| context.has_disk_cache() && !context.is_open(&task.leaf)).count();
-        let lookup = self.plan.lookup();
-        let leaves: Vec<_> =
-            tasks.iter().map(|task| (&task.leaf, lookup.as_ref().unwrap_or(&task.namespace.expr))).collect();
-        context.wait(context.prefetch(&leaves, self.plan.pack_reads(), stop))?;
         let rows: u64 = tasks.iter().map(|task| task.leaf.rows).sum();
         let threads = if rows >= config.split_rows { config.threads } else { 1 };
-        let units = self.divide(tasks, rows, threads);
+        let mut units = self.divide(tasks, rows, threads);
+        let cached = self.take_cached(&mut units);
+        let remaining: FxHashSet<_> = units.iter().map(|(task, _)| std::ptr::from_ref(*task)).collect();
+        let tasks = tasks.iter().filter(|task| remaining.contains(&std::ptr::from_ref(*task)));
+        let lookup = self.plan.lookup();
+        let leaves: Vec<_> =
+            tasks.map(|task| (&task.leaf, lookup.as_ref().unwrap_or(&task.namespace.expr))).collect();
+        let cold =
+            leaves.iter().filter(|(leaf, _)| context.has_disk_cache() && !context.is_open(leaf)).count();
+        context.wait(context.prefetch(&leaves, self.plan.pack_reads(), stop))?;
         let helpers = context
             .views
             .helper_threads(threads.max(cold.min(COLD_THREADS)).min(units.len()).saturating_sub(1));
@@ -49,7 +54,7 @@ impl Round {
         let mut states = results.into_inner().into_iter().collect::<Result<Vec<_>, _>>()?;
         usage::check()?;
         let mut merged = states.pop().unwrap_or_else(|| self.plan.empty_state());
-        states.into_iter().for_each(|state| self.plan.merge(&mut merged, state, &self.memory));
+        states.into_iter().chain(cached).for_each(|state| self.plan.merge(&mut merged, state, &self.memory));
         Ok(merged)
     }
 
@@ -91,7 +96,7 @@ impl Round {
             return Ok(());
         }
         if range.covers(leaf.bounds_ns) {
-            return self.collect_cached(task, part, state);
+            return self.collect_and_cache(task, part, state);
         }
         self.collect(
             task,
@@ -101,25 +106,42 @@ impl Round {
         )
     }
 
+    /// Returns the key of a unit's state, if that may be cached.
+    fn cache_key(&self, LeafTask { namespace, leaf }: &LeafTask, part: LeafPart) -> Option<PlanStateKey> {
+        let collector = self.plan.cache_key()?;
+        let is_covered = namespace.range.intersect(&self.range).covers(leaf.bounds_ns);
+        let segment = leaf.segment().filter(|_| is_covered && leaf.index().is_none())?;
+        let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
+        Some(PlanStateKey::new(segment.id, &encode(&(&*collector, input)).ok()?))
+    }
+
+    /// Removes the units whose state is cached, and returns their merged state.
+    fn take_cached(&self, units: &mut Vec<(&LeafTask, LeafPart)>) -> Option<State> {
+        self.plan.cache_key()?;
+        let (timer, before) = (StageTimer::start("state cache"), units.len());
+        let mut state = self.plan.empty_state();
+        units.retain(|(task, part)| {
+            let bytes = self.cache_key(task, *part).and_then(|key| self.context.segments().plan_state(key));
+            let Some(found) = bytes.and_then(|bytes| self.plan.decode_state(&bytes)) else { return true };
+            self.plan.merge(&mut state, found, &self.memory);
+            false
+        });
+        (units.len() < before).then(|| {
+            timer.finish((before - units.len()) as u64);
+            state
+        })
+    }
+
     /// Adds the matches of a leaf that is entirely within the time range.
-    fn collect_cached(
+    fn collect_and_cache(
         &self,
-        task @ LeafTask { namespace, leaf }: &LeafTask,
+        task @ LeafTask { namespace, .. }: &LeafTask,
         part: LeafPart,
         state: &mut State,
     ) -> Result<(), QueryError> {
-        let key = leaf.segment().filter(|_| leaf.index().is_none()).and_then(|segment| {
-            let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
-            Some((segment.id, encode(&(&*self.plan.cache_key()?, input)).ok()?))
-        });
-        let Some((segment, key)) = key else { return self.collect(task, &namespace.expr, part, state) };
-        let cache = self.context.segments();
-        if let Some(found) =
-            cache.plan_state(segment, key.clone()).and_then(|bytes| self.plan.decode_state(&bytes))
-        {
-            self.plan.merge(state, found, &self.memory);
-            return Ok(());
-        }
+        let Some(key) = self.cache_key(task, part) else {
+            return self.collect(task, &namespace.expr, part, state);
+        };
         let mut found = self.plan.empty_state();
         self.collect(task, &namespace.expr, part, &mut found)?;
         // The state of a stopped query is incomplete.
@@ -127,7 +149,7 @@ impl Round {
         if let Some(bytes) =
             self.plan.encode_state(&found).filter(|bytes| bytes.len() <= CACHED_STATE_BYTES_MAX)
         {
-            cache.keep_plan_state(segment, &key, &bytes);
+            self.context.segments().keep_plan_state(key, &bytes);
         }
         self.plan.merge(state, found, &self.memory);
         Ok(())

@@ -91,7 +91,7 @@ impl Effort {
     }
 
     /// The number of lists to scan, given the cosine distance of the last result so far and the number of the
-    /// last list that improved the result.
+    /// last list that improved the result. [Near](is_near) lists count only in part.
     pub(super) fn lists(&self, distance: f32, last_improvement: usize) -> usize {
         let distance = f64::from(distance).clamp(0.0, 1.0);
         let lists = self.base + self.per_distance * distance.powf(1.5) + 1.4 * last_improvement as f64;

@@ -51,7 +51,7 @@ pub(super) struct GroupWalk<'a> {
 impl<'a> GroupWalk<'a> {
     pub(super) fn new(query: &'a PreparedQuery, router: &'a SharedRouter) -> Self {
         let groups = 0..router.groups.len() as u32;
-        let expected = 2 * Self::centres_min(router);
+        let expected = 4 * Self::centres_min(router);
         let rank = |group: u32| {
             prefetch(router.groups.row((group + GROUPS_AHEAD).min(router.groups.len() as u32 - 1)));
             node(query.centre_key(&router.groups, group), group)

@@ -3,7 +3,7 @@
 use super::candidates::{BoundedRow, CandidatePool, ClusteredCandidate};
 use super::effort::{Effort, NEAR_LISTS_PER_LIST, SearchSize, is_near};
 use super::eligible::{EligibleLists, MatchingBlock, SearchedIndex};
-use super::encode::refinement_bytes;
+use super::encode::{block_bytes, refinement_bytes};
 use super::head::PAGE_ROWS;
 use super::query::{CentreTerms, PreparedQuery};
 use super::router::ListWalk;
@@ -70,7 +70,7 @@ pub struct ClusteredWork {
 pub struct SearchEstimate {
     /// The lists that have a matching row.
     pub lists: usize,
-    /// How many of those it will scan.
+    /// How many of those it will scan. Lists of near-duplicates add to this.
     pub lists_scanned: usize,
     /// The time on one core with everything in memory.
     pub cpu_ns: f64,
@@ -210,8 +210,10 @@ impl<'a> ClusteredSearch<'a> {
         let walk = self.walk();
         let mut walk = self.run_step(source, walk.start_centres(), || walk.start());
         let mut pool = CandidatePool::new(self.limit, self.score_min);
-        let (mut reader, mut queue) =
-            (SectionReader::new(Section::Lists, self.indexes.len()), VecDeque::<Unit>::new());
+        let (mut reader, mut queue) = (
+            SectionReader::new(Section::Lists, self.indexes.len()),
+            VecDeque::<Unit>::with_capacity(BATCH_LISTS_MAX),
+        );
         let index_of = |index: u32| self.indexes[index as usize].index;
         let distance_of = |pool: &CandidatePool| 1.0 - self.query.cosine_for(pool.threshold, self.norms);
         let lists_for = |pool: &CandidatePool, scanned: usize| match distance_of(pool) {
@@ -231,8 +233,11 @@ impl<'a> ClusteredSearch<'a> {
             if queue.front().is_some_and(|unit| !reader.has(unit)) {
                 // Until a list was scanned, the need is unknown. Later a remote source reads twice the need,
                 // which may still grow.
-                let needed =
-                    if pool.threshold.is_finite() && scanned > 0 { wanted - scanned } else { scanned };
+                let needed = if pool.threshold.is_finite() && scanned > 0 {
+                    wanted - scanned + near_lists
+                } else {
+                    scanned
+                };
                 let (count, mut bytes) = (
                     if source.is_remote() {
                         REMOTE_BATCH.max(2 * needed)
@@ -313,7 +318,8 @@ impl<'a> ClusteredSearch<'a> {
         for (unit, bytes) in units.iter().zip(lists) {
             self.eligible[unit.index as usize].prefetch_filter(unit.number, bytes);
         }
-        let (mut blocks, mut ends) = (Vec::with_capacity(8 * BATCH_LISTS_MAX), [0; BATCH_LISTS_MAX]);
+        let count = lists.iter().map(|bytes| bytes.len()).sum::<usize>() / block_bytes(self.query.padded());
+        let (mut blocks, mut ends) = (Vec::with_capacity(count), [0; BATCH_LISTS_MAX]);
         for ((unit, bytes), end) in units.iter().zip(lists).zip(&mut ends) {
             self.eligible[unit.index as usize]
                 .blocks(unit.number, bytes)

@@ -139,8 +139,10 @@ impl SearchScope<'_> {
         let (target, timer) = (&self.resolved.target, StageTimer::start("vector scores"));
         let (mut scored, mut waiting) = (Vec::with_capacity(rows.size_hint().0), Vec::new());
         let mut vector = Vec::new();
-        for (index, row) in rows {
-            let address = index.opened.addresses.get(row).ok_or_else(|| index.opened.mismatch())?;
+        // A separate loop, so that its cache misses overlap.
+        let rows: Vec<_> = rows.map(|(index, row)| (index, index.opened.addresses.get(row))).collect();
+        for (index, address) in rows {
+            let address = address.ok_or_else(|| index.opened.mismatch())?;
             match self.views[index.view].try_indexed_vector(address, &self.resolved.field, &mut vector) {
                 Some(()) if vector.len() == target.values().len() => {
                     scored.push(Neighbour { distance: target.distance(&vector), view: index.view, address });
