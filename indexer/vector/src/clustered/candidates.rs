@@ -32,7 +32,7 @@ pub(super) struct BoundedRow {
 impl BoundedRow {
     /// Ties go to the later row.
     fn best_first(&self, other: &Self) -> Ordering {
-        other.high.total_cmp(&self.high).then((other.index, other.row).cmp(&(self.index, self.row)))
+        other.high.total_cmp(&self.high).then_with(|| (other.index, other.row).cmp(&(self.index, self.row)))
     }
 }
 

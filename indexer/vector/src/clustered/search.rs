@@ -10,7 +10,7 @@ use super::router::ListWalk;
 use super::sections::{Section, SectionReader, SectionSource, Unit};
 use super::shared_router::SharedRouter;
 use crate::error::VectorError;
-use crate::kernels::{self, BLOCK_ROWS, BLOCK_TAIL_BYTES, ScanTerms, prefetch, prefetch_pages};
+use crate::kernels::{self, BLOCK_ROWS, BLOCK_TAIL_BYTES, PAGE_BYTES, ScanTerms, prefetch, prefetch_pages};
 use crate::space::Metric;
 use std::collections::VecDeque;
 
@@ -314,7 +314,16 @@ impl<'a> ClusteredSearch<'a> {
         for (bytes, unit) in lists.iter_mut().zip(units) {
             *bytes = reader.bytes(self.indexes[unit.index as usize].index, unit).unwrap_or_default();
         }
-        lists[..units.len()].iter().copied().for_each(prefetch_pages);
+        let mut has_labels = false;
+        for (unit, bytes) in units.iter().zip(lists) {
+            let SearchedIndex { filter, labels, .. } = self.indexes[unit.index as usize];
+            // Labels exclude most blocks without reading them.
+            if labels.is_some() && filter.is_none() {
+                has_labels = true;
+            } else {
+                prefetch_pages(bytes);
+            }
+        }
         for (unit, bytes) in units.iter().zip(lists) {
             self.eligible[unit.index as usize].prefetch_filter(unit.number, bytes);
         }
@@ -325,6 +334,12 @@ impl<'a> ClusteredSearch<'a> {
                 .blocks(unit.number, bytes)
                 .for_each(|block| blocks.push(block));
             *end = blocks.len();
+        }
+        if has_labels {
+            let page = |block: &MatchingBlock<'_>| block.bytes.as_ptr().addr() / PAGE_BYTES;
+            blocks
+                .chunk_by(|left, right| page(left) == page(right))
+                .for_each(|same| prefetch(&same[0].bytes[..1]));
         }
         (blocks, ends)
     }

@@ -244,11 +244,12 @@ pub(crate) fn bits_of<T: Copy>(items: &[T], test: impl Fn(T) -> bool) -> u64 {
 /// this lets many translations overlap before [`prefetch`] needs them.
 #[inline]
 pub(crate) fn prefetch_pages<T>(items: &[T]) {
-    const PAGE_BYTES: usize = 4_096;
     for item in items.iter().step_by(PAGE_BYTES / size_of::<T>()).chain(items.last()) {
         prefetch(std::slice::from_ref(item));
     }
 }
+
+pub(crate) const PAGE_BYTES: usize = 4_096;
 
 /// Prefetches items into the CPU cache. Does not affect results.
 #[inline]
