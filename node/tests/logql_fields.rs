@@ -76,6 +76,9 @@ fn query() -> impl Strategy<Value = String> {
         "| json | logfmt | drop __error__",
         r#"| json took, http_status="http.status""#,
         "| logfmt --strict",
+        "| pattern `<_>method=<method> took=<took> wait=<wait> <pod>`",
+        r#"| regexp `(?P<method>POST)?.{1,2}took\W+(?P<took>\w*)` | pattern `<method> <took> <method>`"#,
+        "| logfmt | regexp `(?P<method>GET)`",
         "",
     ]);
     let stage = select(vec![
@@ -139,7 +142,7 @@ fn query() -> impl Strategy<Value = String> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn slot_results_match_line_parsing() {
-    const QUERIES: usize = 200;
+    const QUERIES: usize = 280;
     let indexer = TestIndexer::start().await;
     let mut random = TestRunner::deterministic();
     indexer.write(vec(entry(), 900).new_tree(&mut random).unwrap().current()).await;

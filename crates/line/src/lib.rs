@@ -69,6 +69,10 @@ pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
 pub fn field(line: &[u8], name: &str) -> Option<Value> {
     let mut found = String::new();
     let mut all = collect(line, |keys, value, form| {
+        let key = &line[keys.last()?.clone()];
+        if !name.as_bytes().ends_with(key) && !key.contains(&b'\\') {
+            return None;
+        }
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut found);
         if is_named && found == name { form.value(&line[value]) } else { None }
     });

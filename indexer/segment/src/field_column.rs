@@ -4,9 +4,10 @@
 //! Not handled here: extractors on stored chunks (`extract`).
 
 use crate::column::{Column, ColumnBuilder, ValueKind};
+use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
-use siltstone_format::pack::{ChunkBodies, FieldStorage, ValuePlace};
+use siltstone_format::pack::{ChunkBodies, FieldStorage, VALUE_MARKER, ValuePlace};
 use siltstone_format::{DecodeError, Rows};
 use siltstone_line::{FieldTemplate, ValueSyntax};
 use std::any::Any;
@@ -99,6 +100,7 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
     // The code of each stored value, as text and as bare JSON.
     let mut codes = vec![[0; 2]; values.as_ref().map_or(0, |values| values.distinct())];
     builder.reserve(codes.len());
+    let mut of_skeletons = FxHashMap::default();
     for (row, layout) in (0..).zip(bodies.layout_ids()) {
         let index = usize::from(row);
         let code = match (places.get(usize::from(*layout)), &values) {
@@ -120,14 +122,39 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
                 }
                 *code
             }
-            _ => {
-                bodies.read(index, &mut text)?;
-                siltstone_line::field(&text, name).map_or(0, |value| builder.add_value(&value))
+            (place, _) => {
+                let skeletons = bodies.skeletons()?;
+                let key = (skeletons.code(index), *layout);
+                if let Some(code) = of_skeletons.get(&key) {
+                    *code
+                } else {
+                    let is_shared = place.is_some() && is_in_json_skeleton(bodies, index, name);
+                    if is_shared {
+                        text.clear();
+                        skeletons.append(index, &mut text);
+                        text.iter_mut()
+                            .for_each(|byte| *byte = if *byte == VALUE_MARKER { b'0' } else { *byte });
+                    } else {
+                        bodies.read(index, &mut text)?;
+                    }
+                    let code =
+                        siltstone_line::field(&text, name).map_or(0, |value| builder.add_value(&value));
+                    of_skeletons.extend(is_shared.then_some((key, code)));
+                    code
+                }
             }
         };
         builder.set(row, code);
     }
     Ok(builder.finish())
+}
+
+/// Whether a value that has no column is the same in the row's skeleton, with any digit for each marker.
+fn is_in_json_skeleton(bodies: &ChunkBodies, row: usize, name: &str) -> bool {
+    let mut places = bodies.marked_fields(row).map(|(_, place)| place).peekable();
+    places.peek().is_some()
+        && places.all(|place| matches!(place, ValuePlace::JsonText | ValuePlace::JsonBare))
+        && !siltstone_line::is_access_field(name)
 }
 
 fn add_stored(builder: &mut ColumnBuilder, syntax: ValueSyntax, text: &[u8]) -> u16 {

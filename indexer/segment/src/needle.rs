@@ -2,6 +2,7 @@
 
 use memchr::memmem;
 use siltstone_core::pattern::ESCAPE_BYTE;
+use siltstone_format::pack::fold_case;
 use siltstone_query::Needle;
 
 /// A substring searcher with a reusable buffer.
@@ -20,7 +21,7 @@ impl NeedleFinder {
     pub(crate) fn of(text: &[u8], ignores_case: bool) -> Self {
         let mut folded = Vec::new();
         if ignores_case {
-            fold(text, &mut folded);
+            fold_case(text, &mut folded);
         }
         let finder = memmem::Finder::new(if ignores_case { folded.as_slice() } else { text }).into_owned();
         Self { finder, ignores_case, folded: Vec::new() }
@@ -30,36 +31,7 @@ impl NeedleFinder {
         if !self.ignores_case {
             return self.finder.find(text).is_some();
         }
-        fold(text, &mut self.folded);
-        self.finder.find(&self.folded).is_some()
-    }
-}
-
-/// Folds ASCII letters to lowercase, along with the two Unicode characters that fold to them: `ſ` and the
-/// Kelvin sign.
-fn fold(text: &[u8], out: &mut Vec<u8>) {
-    out.clear();
-    if text.is_ascii() {
-        out.extend_from_slice(text);
-        out.make_ascii_lowercase();
-        return;
-    }
-    let mut rest = text;
-    while let Some((first, behind)) = rest.split_first() {
-        rest = match rest {
-            [0xc5, 0xbf, behind @ ..] => {
-                out.push(b's');
-                behind
-            }
-            [0xe2, 0x84, 0xaa, behind @ ..] => {
-                out.push(b'k');
-                behind
-            }
-            _ => {
-                out.push(first.to_ascii_lowercase());
-                behind
-            }
-        };
+        self.finder.find(fold_case(text, &mut self.folded)).is_some()
     }
 }
 
@@ -101,6 +73,36 @@ impl NeedleParts {
         parts.retain(|part| !part.is_whole());
         Self::Any(parts)
     }
+
+    /// Returns parts that the tokens of all matches have, even in rows with escapes or other scripts. `None`
+    /// if there are none, or they would select less well.
+    pub(crate) fn in_all_rows(needle: &Needle) -> Option<Self> {
+        // The time is quadratic in the length.
+        if needle.text.len() > 256 {
+            return None;
+        }
+        let of_token = |part: &NeedlePart| part.of_token(needle);
+        Some(match Self::of(needle) {
+            Self::Any(parts) => Self::Any(parts.iter().map(of_token).collect::<Option<_>>()?),
+            Self::All(parts) if parts.iter().any(NeedlePart::is_whole) => {
+                Self::All(parts.iter().filter(|part| part.is_whole()).map(of_token).collect::<Option<_>>()?)
+            }
+            Self::All(parts) => Self::All(vec![of_token(parts.last()?)?]),
+        })
+    }
+}
+
+const fn is_separator(letter: char) -> bool {
+    letter.is_ascii() && !letter.is_ascii_alphanumeric()
+}
+
+/// Whether a variable after this text may start with an escape or a control sequence.
+fn may_have_context(before: &str) -> bool {
+    let rest = before.trim_end_matches(|letter| matches!(letter, ':'..='?'));
+    match rest.bytes().last() {
+        None | Some(b'\\' | b'{' | b'#' | b'[' | b'(' | b')') => true,
+        Some(last) => (last.is_ascii_alphanumeric() || !last.is_ascii()) && before.ends_with([':', ';']),
+    }
 }
 
 impl NeedlePart {
@@ -109,7 +111,7 @@ impl NeedlePart {
         let text = needle.text.as_str();
         let (mut parts, mut start) = (Vec::new(), 0);
         // Run separators are one byte long.
-        for run in text.split(|letter: char| letter.is_ascii() && !letter.is_ascii_alphanumeric()) {
+        for run in text.split(is_separator) {
             let end = start + run.len();
             if !run.is_empty() {
                 parts.push(Self {
@@ -121,6 +123,27 @@ impl NeedlePart {
             start = end + 1;
         }
         parts
+    }
+
+    /// Returns what a token has if a variable has this part, whatever else that variable contains.
+    fn of_token(&self, needle: &Needle) -> Option<Self> {
+        let lowercase = needle.text.to_ascii_lowercase();
+        let mut start = 0;
+        let has_context = lowercase.split(is_separator).any(|run| {
+            let before = &lowercase[..start];
+            start += run.len() + 1;
+            run == self.text && may_have_context(before)
+        });
+        // Tokens keep `ſ`.
+        if has_context || !self.text.is_ascii() || (needle.ignores_case && self.text.contains('s')) {
+            return None;
+        }
+        let mut part = self.clone();
+        // A combining mark may follow, and change the last letter.
+        if !part.is_last && part.text.ends_with(|last: char| last.is_ascii_alphabetic()) {
+            part.text.pop();
+        }
+        (!part.text.is_empty()).then_some(part)
     }
 
     /// Returns whether this part must be the entire variable.
@@ -164,6 +187,20 @@ mod tests {
                 && !is_in("kiss", false, "KISSES")
         );
         assert!(is_in("é", false, "café") && !is_in("x", true, "café"));
+    }
+
+    #[test]
+    fn only_parts_that_no_escape_can_precede_are_in_the_tokens_of_all_rows() {
+        let part = NeedlePart { text: "3n".to_owned(), is_first: true, is_last: false };
+        for text in ["ch_3Nx", "\"id\":3Nx", "id=3Nx"] {
+            assert_eq!(
+                NeedleParts::in_all_rows(&needle(text, false)),
+                Some(NeedleParts::All(vec![part.clone()]))
+            );
+        }
+        for text in ["3Nx", "#012x", "\\n7", "[31m", "1;31m", "?25l", "[?25l", " é7", " s7", "no digit"] {
+            assert_eq!(NeedleParts::in_all_rows(&needle(text, true)), None, "{text}");
+        }
     }
 
     #[test]

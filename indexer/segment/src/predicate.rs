@@ -31,6 +31,7 @@ pub(crate) fn parents(name: &str) -> impl Iterator<Item = (&str, &str)> {
 /// itself.
 pub(crate) fn has_matching_element(text: &str, member: &str, predicate: &Predicate) -> bool {
     text.starts_with('[')
+        && verbatim_text(predicate).is_none_or(|wanted| text.contains(wanted) || text.contains('\\'))
         && json_elements(text)
             .iter()
             .any(|(name, value)| name == member && is_scalar_matching(value, predicate))

@@ -39,8 +39,8 @@ pub(crate) enum Derived {
     NamedPatterns(Arc<str>),
     /// By the first pattern of the group.
     PatternTokens(u32),
-    /// The rows that contain a substring, and whether case is ignored.
-    Substring(Arc<str>, bool),
+    /// A substring's rows in a chunk or its candidates in the segment, and whether case is ignored.
+    Substring(Option<u32>, Arc<str>, bool),
     /// The rows that have an id token.
     Id(Arc<str>),
     /// The rows that have a matching id token.

@@ -8,13 +8,12 @@ use super::layout::{
 };
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
-use super::texts::{BLOCK, TextList, VariableSearch, corrupt};
+use super::texts::{BLOCK, TextList, corrupt};
 use crate::columns::width_of;
 use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader};
 use bytes::Bytes;
-use siltstone_core::bitmap::Block;
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -43,11 +42,11 @@ struct Piece {
 }
 
 #[derive(Debug, Default)]
-struct StoredColumn {
+pub(super) struct StoredColumn {
     name: Range<usize>,
     bounds: Option<NumberBounds>,
     distinct: usize,
-    variable_bytes_max: usize,
+    pub(super) variable_bytes_max: usize,
     /// The codes, the patterns and the streams.
     pieces: [Piece; 2 + STREAMS],
     values: OnceLock<TextList>,
@@ -191,6 +190,16 @@ impl ChunkBodies {
 
     /// Replaces the contents of `out` with the exact body of a row.
     pub fn read(&self, row: usize, out: &mut Vec<u8>) -> Result<(), DecodeError> {
+        self.read_with(row, |_| true, out)
+    }
+
+    /// Like [`read`](Self::read), but replaces only the markers whose number `is_wanted` accepts.
+    pub(super) fn read_with(
+        &self,
+        row: usize,
+        is_wanted: impl Fn(usize) -> bool,
+        out: &mut Vec<u8>,
+    ) -> Result<(), DecodeError> {
         if row >= self.len() {
             return Err(corrupt("a row number is out of range"));
         }
@@ -198,12 +207,14 @@ impl ChunkBodies {
         self.skeletons()?.append(row, out);
         // The line is assembled behind its skeleton, which is then removed.
         let (length, mut copied) = (out.len(), 0);
-        for (column, _) in self.marked_fields(row) {
+        for (number, (column, _)) in self.marked_fields(row).enumerate() {
             let marker = copied
                 + memchr::memchr(VALUE_MARKER, &out[copied..length])
                     .ok_or(corrupt("a skeleton has too few markers"))?;
             out.extend_from_within(copied..marker);
-            if out.len() <= ROWS_BYTES_MAX {
+            if !is_wanted(number) {
+                out.push(VALUE_MARKER);
+            } else if out.len() <= ROWS_BYTES_MAX {
                 column.values()?.append(row, out);
             }
             copied = marker + 1;
@@ -218,24 +229,14 @@ impl ChunkBodies {
         Ok(())
     }
 
-    /// Returns the rows that have a matching variable. Columns whose variables are all too short are not
-    /// read.
-    pub fn rows_with_variable(&self, search: &VariableSearch<'_>) -> Result<Block, DecodeError> {
-        let mut rows = Block::EMPTY;
-        let fields = (0..).zip(&self.columns).map(|(number, column)| (Some(number), column));
-        for (number, column) in fields
-            .chain([(None, &self.skeletons)])
-            .filter(|(_, column)| column.variable_bytes_max >= search.length_min)
-        {
-            let found = self.values(column)?.find(search);
-            if !found.is_empty() {
-                let codes = (0..).zip(self.decode(column, number)?.codes);
-                codes
-                    .filter(|(_, code)| found.binary_search(&usize::from(**code)).is_ok())
-                    .for_each(|(row, _)| rows.insert(row));
-            }
-        }
-        Ok(rows)
+    /// Returns the fields' columns with their numbers, and then the skeletons.
+    pub(super) fn all_columns(&self) -> impl Iterator<Item = (Option<u16>, &StoredColumn)> {
+        (0..).map(Some).zip(&self.columns).chain([(None, &self.skeletons)])
+    }
+
+    /// Returns the patterns of a field's column, each after its length.
+    pub(super) fn patterns(&self, column: &StoredColumn) -> Result<Vec<u8>, DecodeError> {
+        self.piece(&column.pieces[1])
     }
 
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
@@ -246,7 +247,7 @@ impl ChunkBodies {
     }
 
     #[inline]
-    fn decode<'a>(
+    pub(super) fn decode<'a>(
         &self,
         column: &'a StoredColumn,
         number: Option<u16>,
@@ -259,7 +260,7 @@ impl ChunkBodies {
     }
 
     #[inline]
-    fn values<'a>(&self, column: &'a StoredColumn) -> Result<&'a TextList, DecodeError> {
+    pub(super) fn values<'a>(&self, column: &'a StoredColumn) -> Result<&'a TextList, DecodeError> {
         column
             .values
             .get()
@@ -268,7 +269,7 @@ impl ChunkBodies {
 
     #[cold]
     fn decode_values(&self, column: &StoredColumn) -> Result<TextList, DecodeError> {
-        let (bytes, mut patterns) = (self.piece(&column.pieces[1])?, Vec::new());
+        let (bytes, mut patterns) = (self.patterns(column)?, Vec::new());
         let mut reader = WireReader::new(BLOCK, &bytes);
         while reader.remaining() > 0 && patterns.len() < column.distinct {
             patterns.push(reader.prefixed()?);

@@ -95,6 +95,9 @@ fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
         length_min: 2,
         accepts: &|_| true,
     });
+    for text in ["7", "a\":1", "v1ms"] {
+        let _ = bodies.rows_containing(&super::Substring::new(text.as_bytes(), true));
+    }
     for row in 0..bodies.len() {
         let _ = bodies.read(row, &mut Vec::new());
         for (column, _) in bodies.marked_fields(row) {
@@ -152,6 +155,27 @@ proptest! {
                 "{:?}",
                 version
             );
+        }
+    }
+
+    #[test]
+    fn a_substring_search_finds_the_same_rows_as_a_scan(
+        mut lines in lines(),
+        cuts in prop::collection::vec((any::<[Index; 2]>(), prop_oneof![1..6_usize, 1..40_usize]), 12),
+    ) {
+        lines.extend((0..5).map(|row| format!("a=\u{212a}{row}\u{17f} b=k{row}S 1.1.1.{row}").into_bytes()));
+        let stored = [StorageVersion::V1, StorageVersion::V2]
+            .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0));
+        for (([line, start], length), ignores_case) in cuts.into_iter().zip([false, true].repeat(6)) {
+            let line = line.get(&lines);
+            let text = Vec::from_iter(line.iter().copied().skip(start.index(line.len() + 1)).take(length));
+            let substring = super::Substring::new(&text, ignores_case);
+            let has_text = |row: &u16| substring.is_in(&lines[usize::from(*row)], &mut Vec::new());
+            let wanted = Vec::from_iter((0..lines.len() as u16).filter(has_text));
+            for chunk in &stored {
+                let found = chunk.bodies().unwrap().rows_containing(&substring).unwrap();
+                prop_assert_eq!(&Vec::from_iter(&found), &wanted, "{}", text.escape_ascii());
+            }
         }
     }
 

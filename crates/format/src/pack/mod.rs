@@ -10,6 +10,7 @@
 //! packs.
 
 mod bodies;
+mod body_search;
 mod body_writer;
 mod chunk;
 mod column;
@@ -25,6 +26,7 @@ mod row_slots;
 mod shape;
 mod slots;
 mod streams;
+mod substring;
 mod text_writer;
 mod texts;
 mod vector_layout;
@@ -39,6 +41,7 @@ pub use layout::{NumberBounds, VALUE_MARKER, ValuePlace};
 pub use patterns::PackPatterns;
 pub use reader::PackReader;
 pub use row_slots::{RowSlot, SlotLayout};
+pub use substring::{Substring, fold_case};
 pub use texts::VariableSearch;
 pub use vector_layout::VectorLayout;
 pub use writer::{PackBytes, PackWriter};

@@ -103,6 +103,15 @@ pub(super) fn parse_decimal(digits: &[u8]) -> u64 {
 
 /// Appends a number with at least `digits_min` digits.
 pub(super) fn write_decimal(mut value: u64, digits_min: usize, out: &mut Vec<u8>) {
+    // Building the digits in a register avoids reading bytes that were just stored one by one.
+    if value < 100_000_000 && digits_min <= 8 {
+        let (mut digits, mut length) = (0_u64, 0);
+        while value > 0 || length < digits_min.max(1) {
+            (digits, value, length) = (digits << 8 | (u64::from(b'0') + value % 10), value / 10, length + 1);
+        }
+        out.extend_from_slice(&digits.to_le_bytes());
+        return out.truncate(out.len() - 8 + length);
+    }
     let mut digits = [b'0'; 20];
     let mut start = digits.len();
     while value > 0 {

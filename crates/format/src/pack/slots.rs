@@ -10,6 +10,9 @@ use crate::columns::{get_planes, width_of};
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, unzigzag};
 
+/// Copying this many bytes and dropping the excess is faster than a call to copy fewer.
+pub(super) const SHORT_BYTES: usize = 16;
+
 /// A range of a buffer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Span {
@@ -21,6 +24,17 @@ impl Span {
     #[inline]
     pub(super) fn of(self, bytes: &[u8]) -> &[u8] {
         &bytes[self.start as usize..self.end as usize]
+    }
+
+    #[inline(always)]
+    pub(super) fn append(self, bytes: &[u8], out: &mut Vec<u8>) {
+        match bytes[self.start as usize..].first_chunk::<SHORT_BYTES>() {
+            Some(short) if self.len() <= SHORT_BYTES => {
+                out.extend_from_slice(short);
+                out.truncate(out.len() - SHORT_BYTES + self.len());
+            }
+            _ => out.extend_from_slice(self.of(bytes)),
+        }
     }
 
     const fn len(self) -> usize {
@@ -92,8 +106,31 @@ impl Slot {
         self.append_stored(streams, index, out);
     }
 
-    /// Appends every stored value, unless all are shorter than `length_min`.
-    pub(super) fn append_all(&self, streams: &SlotStreams, length_min: usize, out: &mut Vec<u8>) {
+    /// Whether the type of the values allows them to contain a text, in any case.
+    fn may_contain(&self, streams: &SlotStreams, text: &[u8]) -> bool {
+        let is_of_type = match self.values {
+            SlotValues::Planes { .. } | SlotValues::Numbers { .. } => u8::is_ascii_digit,
+            SlotValues::Hex { .. } => u8::is_ascii_hexdigit,
+            _ => return true,
+        };
+        text.iter().filter(|byte| !is_of_type(byte)).count()
+            <= self
+                .prefix
+                .of(&streams.text)
+                .iter()
+                .chain(self.suffix.of(&streams.text))
+                .filter(|byte| !is_of_type(byte))
+                .count()
+    }
+
+    /// Appends every stored value, unless none can contain `text` or all are shorter than `length_min`.
+    pub(super) fn append_all(
+        &self,
+        streams: &SlotStreams,
+        text: &[u8],
+        length_min: usize,
+        out: &mut Vec<u8>,
+    ) {
         let longest = match self.values {
             SlotValues::Constant => 0,
             SlotValues::Planes { width: width @ ..8, digits, base, .. } => {
@@ -101,10 +138,22 @@ impl Slot {
             }
             SlotValues::Hex { width, .. } => 2 * usize::from(width),
             SlotValues::Fixed { length, .. } => usize::from(length),
-            SlotValues::Planes { .. } | SlotValues::Numbers { .. } | SlotValues::Text { .. } => length_min,
+            SlotValues::Numbers { first, digits } => {
+                let largest = streams.numbers[first as usize..][..self.count.into()]
+                    .iter()
+                    .fold(1_u64, |all, number| all | number);
+                (largest.ilog10() as usize + 1).max(usize::from(digits))
+            }
+            SlotValues::Planes { .. } | SlotValues::Text { .. } => length_min,
         };
         match self.values {
             _ if longest + self.prefix.len() + self.suffix.len() < length_min => {}
+            _ if !self.may_contain(streams, text) => {}
+            SlotValues::Fixed { at, length } if self.prefix.len() + self.suffix.len() == 0 => {
+                out.extend_from_slice(
+                    &streams.text[at as usize..][..usize::from(self.count) * usize::from(length)],
+                );
+            }
             SlotValues::Hex { at, width, is_upper } if self.prefix.len() + self.suffix.len() == 0 => {
                 write_hex(
                     &streams.hex[at as usize..][..usize::from(self.count) * usize::from(width)],
@@ -125,7 +174,7 @@ impl Slot {
     #[inline]
     fn append_stored(&self, streams: &SlotStreams, index: usize, out: &mut Vec<u8>) {
         if self.prefix.len() > 0 {
-            out.extend_from_slice(self.prefix.of(&streams.text));
+            self.prefix.append(&streams.text, out);
         }
         match self.values {
             SlotValues::Constant => {}
@@ -150,11 +199,11 @@ impl Slot {
                 &streams.text[at as usize + index * usize::from(length)..][..length.into()],
             ),
             SlotValues::Text { first, step } => {
-                out.extend_from_slice(streams.spans[first as usize + index * step as usize].of(&streams.text))
+                streams.spans[first as usize + index * step as usize].append(&streams.text, out)
             }
         }
         if self.suffix.len() > 0 {
-            out.extend_from_slice(self.suffix.of(&streams.text));
+            self.suffix.append(&streams.text, out);
         }
     }
 }
@@ -263,9 +312,12 @@ impl<'a> SlotReader<'a> {
             }
             let width = width_of(u64::from(slot.count) - 1);
             let at = self.take(DISTINCT, usize::from(rows) * usize::from(width))?.start;
-            if (0..usize::from(rows))
-                .any(|row| number_at(&self.streams.distinct, at, width, rows, row) >= u64::from(slot.count))
-            {
+            let indexes = &self.streams.distinct;
+            let largest = match width {
+                1 => indexes[at as usize..][..rows.into()].iter().copied().max().map(u64::from),
+                _ => (0..usize::from(rows)).map(|row| number_at(indexes, at, width, rows, row)).max(),
+            };
+            if largest >= Some(slot.count.into()) {
                 return Err(self.heads.corrupt("a dictionary index is out of range"));
             }
             slot.dictionary = Some((at, width, rows));

@@ -1,12 +1,14 @@
 //! A list of texts stored as patterns and slot columns, with random access to each text and each variable.
 
-use super::slots::{Slot, SlotReader, SlotStreams, Span};
+use super::slots::{SHORT_BYTES, Slot, SlotReader, SlotStreams, Span};
 use super::streams::STREAMS;
+use super::substring::{Substring, VariableRun};
 use super::text_writer::COLUMN_ROWS_MIN;
 use crate::columns::{get_planes, width_of};
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader};
 use memchr::memmem;
+use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::{ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
 
 pub(super) const BLOCK: &str = "a pack's body block";
@@ -57,7 +59,8 @@ impl TextList {
         let streams = SlotStreams { planes, distinct, hex, text, ..SlotStreams::default() };
         let mut reader =
             SlotReader::new(WireReader::new(BLOCK, &heads), WireReader::new(BLOCK, &lengths), streams);
-        list.bytes.reserve(patterns.iter().map(|pattern| pattern.len()).sum());
+        list.bytes.reserve(patterns.iter().map(|pattern| pattern.len()).sum::<usize>() + SHORT_BYTES);
+        list.patterns.reserve(patterns.len());
         for (pattern, rows) in patterns.iter().zip(counts) {
             let ListPattern { first_slot, slots, .. } = list.push_pattern(pattern);
             if usize::from(rows) < COLUMN_ROWS_MIN {
@@ -70,6 +73,7 @@ impl TextList {
             }
         }
         list.streams = reader.finish()?;
+        list.bytes.extend([0; SHORT_BYTES]);
         Ok(list)
     }
 
@@ -130,12 +134,10 @@ impl TextList {
             if out.len() > ROWS_BYTES_MAX {
                 return;
             }
-            if literal.end > literal.start {
-                out.extend_from_slice(literal.of(&self.bytes));
-            }
+            literal.append(&self.bytes, out);
             slot.append(&self.streams, usize::from(rank), out);
         }
-        out.extend_from_slice(literals[pattern.slots].of(&self.bytes));
+        literals[pattern.slots].append(&self.bytes, out);
     }
 
     /// Appends one variable of a text, if its pattern has the slot.
@@ -148,13 +150,14 @@ impl TextList {
     }
 
     /// Returns the texts that have a variable that `search` accepts. Each slot is searched as a whole first.
-    pub(super) fn find(&self, search: &VariableSearch<'_>) -> Vec<usize> {
+    pub(super) fn find(&self, search: &VariableSearch<'_>) -> Block {
         let (mut buffer, mut hits) = (Vec::new(), Vec::<(u16, Vec<usize>)>::new());
         for (id, pattern) in (0..).zip(&self.patterns) {
             let has_hit = |slot: &usize| {
                 buffer.clear();
                 self.slots[pattern.first_slot + slot].append_all(
                     &self.streams,
+                    search.part.needle(),
                     search.length_min,
                     &mut buffer,
                 );
@@ -178,7 +181,62 @@ impl TextList {
                 })
             })
         };
-        (0..if hits.is_empty() { 0 } else { self.len() }).filter(has_variable).collect()
+        (0..if hits.is_empty() { 0 } else { self.len() })
+            .filter(has_variable)
+            .map(|index| index as u16)
+            .collect()
+    }
+
+    /// Returns the texts that contain a substring that has shapes.
+    pub(super) fn containing(&self, substring: &Substring) -> Block {
+        let (mut buffer, mut folded, mut folded_pattern) = (Vec::new(), Vec::new(), Vec::new());
+        // The runs to compare with their first slot, or `None` if the whole text must be searched.
+        let mut places = Vec::with_capacity(self.patterns.len());
+        for pattern in &self.patterns {
+            let bytes = substring.fold(pattern.bytes.of(&self.bytes), &mut folded_pattern);
+            places.push(memchr::memchr(ESCAPE_BYTE, bytes).is_none().then(|| {
+                let mut found: Vec<(usize, &[VariableRun])> = Vec::new();
+                for shape in &substring.shapes {
+                    let longest = shape
+                        .runs
+                        .iter()
+                        .map(|run| &run.finder)
+                        .enumerate()
+                        .max_by_key(|(_, run)| run.needle().len());
+                    let has_run = |first: &usize| {
+                        longest.is_none_or(|(at, run)| {
+                            buffer.clear();
+                            self.slots[first + at].append_all(
+                                &self.streams,
+                                run.needle(),
+                                run.needle().len(),
+                                &mut buffer,
+                            );
+                            !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
+                        })
+                    };
+                    let firsts = shape.first_slots(bytes).map(|slot| pattern.first_slot + slot);
+                    found.extend(firsts.filter(has_run).map(|first| (first, &*shape.runs)));
+                }
+                found
+            }));
+        }
+        let is_match = |index: &usize| {
+            let (id, rank) = self.places[*index];
+            let Some(places) = &places[usize::from(id)] else {
+                buffer.clear();
+                self.append(*index, &mut buffer);
+                return substring.is_in(&buffer, &mut folded);
+            };
+            places.iter().any(|(first, runs)| {
+                runs.iter().zip(&self.slots[*first..]).all(|(run, slot)| {
+                    buffer.clear();
+                    slot.append(&self.streams, usize::from(rank), &mut buffer);
+                    run.is_in(substring.fold(&buffer, &mut folded))
+                })
+            })
+        };
+        (0..self.len()).filter(is_match).map(|index| index as u16).collect()
     }
 }
 

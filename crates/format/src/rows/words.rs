@@ -18,8 +18,10 @@ pub struct RowWords {
     patterns: Vec<u32>,
     /// Per row: its number of tokens.
     pub lengths: Vec<u32>,
-    /// The rows that may have a variable that is not one ASCII token with a digit, ascending.
+    /// The rows with a variable that is not ASCII or not itself a token, ascending.
     pub irregular: Vec<u32>,
+    /// The tokens of those variables, back to back.
+    pub irregular_tokens: String,
 }
 
 /// Holds the index once it is built. It is derived from the rows, so copies and comparisons ignore it.
@@ -47,7 +49,10 @@ impl Rows {
     /// Estimates the memory of that index without building it.
     #[must_use]
     pub fn words_bytes(&self) -> usize {
-        4 * self.len() + 2 * self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>()
+        let irregular = if self.variable_bytes.is_ascii() { 0 } else { self.variable_bytes.len() };
+        irregular
+            + 4 * self.len()
+            + 2 * self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>()
     }
 }
 
@@ -83,9 +88,25 @@ impl RowWords {
             if !contexts.are_plain() || !(is_ascii || rows.variables(row).all(<[u8]>::is_ascii)) {
                 let mut reader = contexts.reader();
                 length = *words;
-                rows.variables(row)
-                    .for_each(|variable| reader.tokens(variable, &mut scratch, |_| length += 1));
-                index.irregular.push(row as u32);
+                let mut is_regular = true;
+                for variable in rows.variables(row) {
+                    let (tokens, mut count) = (&mut index.irregular_tokens, 0);
+                    let start = tokens.len();
+                    reader.tokens(variable, &mut scratch, |token| {
+                        tokens.push_str(token);
+                        count += 1;
+                    });
+                    length += count;
+                    if count == 1
+                        && variable.is_ascii()
+                        && variable.eq_ignore_ascii_case(&tokens.as_bytes()[start..])
+                    {
+                        tokens.truncate(start);
+                    } else {
+                        is_regular = false;
+                    }
+                }
+                index.irregular.extend((!is_regular).then_some(row as u32));
             }
             index.lengths.push(length);
         }

@@ -1,5 +1,5 @@
 //! The part of a pipeline that an engine can evaluate on columns. It uses only the labels that the pipeline
-//! names, taken from stored labels and parsed records, without reading lines.
+//! names, taken from stored labels and parsed records.
 //!
 //! It runs up to the first stage that rewrites the line or its labels. Line filters are skipped; the engine
 //! or the evaluator applies them.
@@ -17,6 +17,9 @@ use crate::query::{
 const NAMES_MAX: usize = 16;
 const PARSERS_MAX: usize = 3;
 
+/// The parsers are printed and parsed again, so together they must be within the limit of a query.
+const PARSER_BYTES_MAX: usize = 16 << 10;
+
 /// The part of a query that runs on columns.
 #[derive(Clone, Debug)]
 pub struct ColumnPlan<'q> {
@@ -25,6 +28,8 @@ pub struct ColumnPlan<'q> {
     steps: Vec<ColumnStep<'q>>,
     /// The series labels, if the steps cover the whole range aggregation.
     by: Option<Vec<usize>>,
+    /// Whether its parsers have captures, if it has any parser.
+    reads_lines: Option<bool>,
 }
 
 /// A step of a [`ColumnPlan`]. Labels are identified by their index in [`ColumnPlan::wanted`], where
@@ -71,7 +76,7 @@ impl LogQuery {
             .iter()
             .skip_while(|step| !matches!(step, ColumnStep::Parse))
             .any(|step| matches!(step, ColumnStep::Filter(_)));
-        filters_fields.then_some(plan)
+        (filters_fields && !plan.reads_lines()).then_some(plan)
     }
 }
 
@@ -105,7 +110,8 @@ impl<'q> ColumnPlan<'q> {
     /// Returns the plan, and whether it covers all stages.
     fn of_pipeline(query: &'q LogQuery) -> (Self, bool) {
         let wanted = WantedLabels { parsers: String::new(), names: vec![ERROR_LABEL.to_owned()] };
-        let mut plan = Self { selector: &query.selector, wanted, steps: Vec::new(), by: None };
+        let mut plan =
+            Self { selector: &query.selector, wanted, steps: Vec::new(), by: None, reads_lines: None };
         let is_whole = query.pipeline.stages.iter().all(|stage| plan.add(stage).is_some());
         (plan, is_whole)
     }
@@ -115,11 +121,16 @@ impl<'q> ColumnPlan<'q> {
             Stage::Line(_) | Stage::Near(_) | Stage::ShardLike(_) => return Some(()),
             Stage::Parse(_)
                 if self.steps.iter().filter(|step| matches!(step, ColumnStep::Parse)).count()
-                    == PARSERS_MAX =>
+                    == PARSERS_MAX
+                    || stage.to_string().len() > PARSER_BYTES_MAX =>
             {
                 return None;
             }
-            Stage::Parse(Parser::Json(_) | Parser::Logfmt(_)) => {
+            // Parsers of fields would otherwise have to read whole lines too.
+            Stage::Parse(parser)
+                if !matches!(parser, Parser::Unpack)
+                    && *self.reads_lines.get_or_insert(parser.has_captures()) == parser.has_captures() =>
+            {
                 self.wanted.parsers.push_str(&format!(" {stage}"));
                 ColumnStep::Parse
             }
@@ -164,6 +175,12 @@ impl<'q> ColumnPlan<'q> {
     #[must_use]
     pub const fn makes_samples(&self) -> bool {
         self.by.is_some()
+    }
+
+    /// Whether its parsers read whole lines.
+    #[must_use]
+    pub fn reads_lines(&self) -> bool {
+        self.reads_lines == Some(true)
     }
 
     /// Returns the labels that records must contain.

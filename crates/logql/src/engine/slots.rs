@@ -7,8 +7,9 @@
 //! in a name, and outside JSON quotes. Each case is handled below.
 
 use super::records::{RecordId, Records};
+use crate::ERROR_LABEL;
 use crate::entry::Entry;
-use crate::line::Line;
+use crate::line::{Line, is_label_of};
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
 use siltstone_core::pattern::{PatternPiece, join, pieces};
@@ -64,16 +65,12 @@ impl SlotTemplate {
 }
 
 impl SlotParser {
-    /// Returns `None` if any parser is not `json` or `logfmt`.
+    /// Returns `None` if the parsers are invalid.
     #[must_use]
     pub fn new(wanted: &WantedLabels) -> Option<Self> {
         let Ok(Query::Log(query)) = parse(&format!("{{a=\"b\"}}{}", wanted.parsers)) else { return None };
         let parser = |stage| {
-            if let Stage::Parse(parser @ (Parser::Json(_) | Parser::Logfmt(_))) = stage {
-                Some(parser)
-            } else {
-                None
-            }
+            if let Stage::Parse(parser) = stage { Some(parser) } else { None }
         };
         let parsers = query.pipeline.stages.into_iter().map(parser).collect::<Option<_>>()?;
         let has_digits = wanted.names.iter().chain([&wanted.parsers]).any(|text| has_digit(text.as_bytes()));
@@ -84,6 +81,24 @@ impl SlotParser {
     #[must_use]
     pub const fn width(&self) -> usize {
         self.parsers.len() * self.names.len()
+    }
+
+    /// Whether the parsers need [whole lines](Self::captures), and cannot use patterns.
+    #[must_use]
+    pub fn reads_lines(&self) -> bool {
+        self.parsers.iter().any(Parser::has_captures)
+    }
+
+    /// Calls `each` with the cell and the text of a line's captures. The first text of a cell is its value.
+    pub fn captures(&self, line: &str, mut each: impl FnMut(usize, &str)) {
+        for (number, parser) in self.parsers.iter().enumerate() {
+            parser.captures(line, |name, value| {
+                let is_name = |label: &String| label != ERROR_LABEL && is_label_of(label, name);
+                if let Some(at) = self.names.iter().position(is_name) {
+                    each(number * self.names.len() + at, value);
+                }
+            });
+        }
     }
 
     /// Parses a pattern.
@@ -205,6 +220,7 @@ impl SlotParser {
         let (text, entry) = (String::from_utf8_lossy(text), Entry::default());
         for parser in &self.parsers {
             let mut line = Line::new(&entry);
+            line.wanted = Some(&self.names);
             parser.run(&text, &mut line);
             self.names.iter().for_each(|name| each(line.get(name)));
         }

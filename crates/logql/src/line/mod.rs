@@ -12,7 +12,7 @@ pub use pattern::LinePattern;
 pub use siltstone_core::IpRange;
 
 pub(crate) use json::{Json, quoted};
-pub(crate) use state::{Line, LineError};
+pub(crate) use state::{Line, LineError, is_label_of};
 
 /// The label with the kind of an error.
 pub const ERROR_LABEL: &str = "__error__";

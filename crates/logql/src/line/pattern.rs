@@ -123,7 +123,7 @@ impl LinePattern {
                 },
                 LinePatternPart::Place(name) => {
                     let end = match parts.peek() {
-                        Some(LinePatternPart::Text(text)) => rest.find(text.as_str()).unwrap_or(rest.len()),
+                        Some(LinePatternPart::Text(text)) => find(rest, text).unwrap_or(rest.len()),
                         _ => rest.len(),
                     };
                     if let Some(name) = name {
@@ -142,6 +142,14 @@ fn place(text: &str) -> Option<(&str, &str)> {
     let is_name = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && name.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
     is_name.then_some((name, behind))
+}
+
+/// Like [`str::find`], which takes longer to prepare than to search a short line.
+fn find(line: &str, text: &str) -> Option<usize> {
+    match text.as_bytes() {
+        [byte] => memchr::memchr(*byte, line.as_bytes()),
+        text => memchr::memmem::find(line.as_bytes(), text),
+    }
 }
 
 /// Finds a text in a line, skipping at least one character.

@@ -167,20 +167,32 @@ impl LabelFormat {
 }
 
 impl Parser {
+    /// Whether it is `regexp` or `pattern`.
+    pub(crate) const fn has_captures(&self) -> bool {
+        matches!(self, Self::Regexp(_) | Self::Pattern(_))
+    }
+
+    /// Visits each named capture and its text.
+    pub(crate) fn captures<'t>(&self, text: &'t str, mut each: impl FnMut(&str, &'t str)) {
+        if let Self::Pattern(pattern) = self {
+            pattern.captures(text, each);
+        } else if let Self::Regexp(regex) = self
+            && let Some(captures) = regex.captures(text)
+        {
+            for (name, value) in regex.compiled().capture_names().zip(captures.iter()) {
+                name.zip(value).into_iter().for_each(|(name, value)| each(name, value.as_str()));
+            }
+        }
+    }
+
     /// Extracts labels from a text. Returns the new line if the text contained a packed one.
     pub(crate) fn run(&self, text: &str, line: &mut Line<'_>) -> Option<String> {
         match self {
             Self::Json(fields) => read_json(fields, text, line),
             Self::Logfmt(options) => read_logfmt(options, text, line),
-            Self::Regexp(regex) => {
-                let captures = regex.captures(text)?;
-                for name in regex.names() {
-                    if let Some(value) = captures.name(name) {
-                        line.extract(name, value.as_str());
-                    }
-                }
+            Self::Regexp(_) | Self::Pattern(_) => {
+                self.captures(text, |name, value| line.extract(name, value))
             }
-            Self::Pattern(pattern) => pattern.captures(text, |name, value| line.extract(name, value)),
             Self::Unpack => return unpack(text, line),
         }
         None

@@ -42,6 +42,8 @@ pub(crate) struct Line<'e> {
     implied: &'e [&'static str],
     error: Option<&'static str>,
     error_details: String,
+    /// If set, parsers add only these labels.
+    pub(crate) wanted: Option<&'e [String]>,
 }
 
 impl<'e> Line<'e> {
@@ -67,6 +69,7 @@ impl<'e> Line<'e> {
             implied: &entry.implied,
             error: None,
             error_details: String::new(),
+            wanted: None,
         }
     }
 
@@ -95,6 +98,9 @@ impl<'e> Line<'e> {
 
     /// Adds a parsed field as a label, sanitizing its name. If a name is repeated, the first value wins.
     pub(crate) fn extract(&mut self, name: &str, value: &str) {
+        if self.wanted.is_some_and(|wanted| !wanted.iter().any(|label| is_label_of(label, name))) {
+            return;
+        }
         let mut name = label_name(name);
         if name.is_empty() {
             return;
@@ -164,7 +170,15 @@ impl<'e> Line<'e> {
 
 /// Converts a field name to a label name: letters, digits and `_`, not starting with a digit.
 pub(crate) fn label_name(field: &str) -> String {
+    label_letters(field).collect()
+}
+
+pub(crate) fn is_label_of(label: &str, field: &str) -> bool {
+    label.chars().eq(label_letters(field))
+}
+
+fn label_letters(field: &str) -> impl Iterator<Item = char> {
     let first = field.starts_with(|first: char| first.is_ascii_digit()).then_some('_');
     let letter = |letter: char| if letter.is_ascii_alphanumeric() { letter } else { '_' };
-    first.into_iter().chain(field.trim().chars().map(letter)).collect()
+    first.into_iter().chain(field.trim().chars().map(letter))
 }

@@ -60,7 +60,7 @@ impl LogQlContext {
 }
 
 fn plan_of(query: String, narrowed: &IndexFilter, columns: Option<&ColumnPlan<'_>>) -> LogQlPlan {
-    let lines = match columns {
+    let lines = match columns.filter(|columns| !columns.reads_lines()) {
         Some(columns) if columns.makes_samples() && !narrowed.is_exact => {
             "those that pass the filters on columns"
         }

@@ -107,6 +107,15 @@ pub trait Batch {
     /// Returns the columns that an extractor finds in the bodies.
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError>;
 
+    /// Returns the columns of `build`, or those that an earlier call with this key built for the chunk.
+    fn cached_columns(
+        &self,
+        _key: &Arc<str>,
+        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        build().map(Arc::new)
+    }
+
     /// Returns the bodies of some rows, in row order.
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError>;
 

@@ -137,19 +137,12 @@ impl<'a> SegmentColumns<'a> {
         &self,
         extractor: &dyn BodyExtractor,
         ordinal: u32,
-    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.evaluator.reader.segment.file.cached(
-            Derived::Extracted(ordinal, Arc::clone(extractor.key())),
-            || {
-                let stored = self.stored(ordinal)?;
-                let columns = stored
-                    .bodies()
-                    .and_then(|bodies| extract(bodies, extractor))
-                    .map_err(SegmentError::of_chunk(stored.entry().chunk))?;
-                let bytes = columns.memory_bytes();
-                Ok((columns, bytes))
-            },
-        )
+    ) -> Result<ExtractedColumns, SegmentError> {
+        let stored = self.stored(ordinal)?;
+        stored
+            .bodies()
+            .and_then(|bodies| extract(bodies, extractor))
+            .map_err(SegmentError::of_chunk(stored.entry().chunk))
     }
 
     fn stored(&self, ordinal: u32) -> Result<Arc<StoredChunk>, SegmentError> {

@@ -1,42 +1,85 @@
 //! Exact substring search in bodies.
 //!
 //! If a pattern's words contain the needle, all its rows match. The dictionary names the patterns that may.
-//! Otherwise part of the needle is in variables: the tokens that contain that part produce candidates, which
-//! are verified against their bodies. Rows whose variables differ from their tokens, as after escapes and
-//! color codes, are always verified.
+//! Otherwise part of the needle is in variables, and the tokens that contain that part name the chunks whose
+//! columns are searched. So are the chunks in which a token may lack the part, as after an escape.
 
+use super::eval::within;
 use super::expansion::Expansion;
-use super::{Evaluator, MatchSet, PatternSet, RowRestriction, match_set};
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::error::SegmentError;
+use crate::fetch::ChunkAccess;
 use crate::key;
 use crate::needle::{NeedleFinder, NeedlePart, NeedleParts, has_special};
 use crate::source::Derived;
 use memchr::memmem;
+use siltstone_format::pack::Substring;
+use std::cell::LazyCell;
 
 use siltstone_core::analyze::SlotContexts;
-use siltstone_core::bitmap::{RowSet, RowSetBuilder};
+use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
 use siltstone_query::{Expr, Needle, SpanWord};
 use std::sync::Arc;
 
-/// The rows that contain a needle.
+/// What the index shows about a needle.
 #[derive(Debug)]
-pub(crate) struct NeedleMatches {
-    pub(super) found: Arc<MatchSet>,
-    /// The number of matching rows.
+pub(crate) struct NeedleCandidates {
+    /// Rows that contain it.
+    pub(super) found: MatchSet,
+    /// The chunks in which others may, in ascending order.
+    pub(super) chunks: Vec<u32>,
+    /// An upper bound on the matching rows, which is exact without such chunks.
     pub(super) rows: u64,
 }
 
 impl Evaluator<'_> {
-    /// Returns the rows whose bodies contain the needle.
-    pub(super) fn containing(&self, needle: &Needle) -> Result<Arc<NeedleMatches>, SegmentError> {
-        self.reader.segment.file.cached(
-            Derived::Substring(needle.text.as_str().into(), needle.ignores_case),
-            || {
-                let found = self.find_text(needle)?;
-                let bytes = needle.text.len() + found.patterns.universe() / 8 + found.rows.heap_bytes();
-                Ok((NeedleMatches { rows: found.count(self.reader)?, found: found.into() }, bytes))
-            },
-        )
+    pub(super) fn needle_candidates(&self, needle: &Needle) -> Result<Arc<NeedleCandidates>, SegmentError> {
+        let key = Derived::Substring(None, needle.text.as_str().into(), needle.ignores_case);
+        self.reader.segment.file.cached(key, || {
+            let everywhere = || (MatchSet::nothing(self.reader), self.chunks_of(RowRestriction::All));
+            let (found, chunks) = self.find_text(needle)?.unwrap_or_else(everywhere);
+            let undecided: u64 =
+                chunks.iter().map(|chunk| u64::from(self.reader.layout.chunks.rows(*chunk))).sum();
+            let rows = (found.count(self.reader)? + undecided).min(self.reader.row_count());
+            let bytes = needle.text.len()
+                + found.patterns.universe() / 8
+                + found.rows.heap_bytes()
+                + 4 * chunks.len();
+            Ok((NeedleCandidates { found, chunks, rows }, bytes))
+        })
+    }
+
+    /// Returns the rows whose bodies contain the needle. Rows outside `limits` may be omitted.
+    pub(super) fn eval_substring(
+        &self,
+        needle: &Needle,
+        candidates: &NeedleCandidates,
+        limits: RowRestriction<'_>,
+    ) -> Result<MatchSet, SegmentError> {
+        let (file, text) = (&self.reader.segment.file, Arc::<str>::from(needle.text.as_str()));
+        let substring = LazyCell::new(|| Substring::new(text.as_bytes(), needle.ignores_case));
+        let mut rows = RowSetBuilder::new();
+        for ordinal in candidates.chunks.iter().copied().filter(|chunk| self.is_wanted(*chunk, limits)) {
+            file.check_cancelled()?;
+            let key = Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case);
+            let offsets = file.cached(key, || {
+                let access = if substring.needs_lines() { ChunkAccess::Lines } else { ChunkAccess::Columns };
+                let stored = self.stored(ordinal, access)?;
+                let ranks = stored
+                    .bodies()
+                    .and_then(|bodies| bodies.rows_containing(&substring))
+                    .map_err(SegmentError::of_chunk(stored.entry().chunk))?;
+                let offset = |rank: u16| self.reader.layout.chunks.offset_of_rank(ordinal, rank.into());
+                Ok((ranks.iter().map(offset).collect::<Block>(), size_of::<Block>() + text.len()))
+            })?;
+            rows.push_block(ordinal, &offsets)
+                .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
+        }
+        Ok(candidates.found.or(&MatchSet::of_rows(rows.finish(), self.reader)))
+    }
+
+    fn chunks_of(&self, rows: RowRestriction<'_>) -> Vec<u32> {
+        (0..self.reader.chunks().len() as u32).filter(|chunk| self.is_wanted(*chunk, rows)).collect()
     }
 
     /// Returns the patterns in which an escape or a control sequence precedes a slot.
@@ -74,28 +117,38 @@ impl Evaluator<'_> {
         Ok(PatternSet::from_sorted(accepted, patterns.universe()))
     }
 
-    fn find_text(&self, needle: &Needle) -> Result<MatchSet, SegmentError> {
-        let (mut finder, universe) = (NeedleFinder::new(needle), self.reader.patterns.len());
-        if has_special(needle) {
-            let all = match_set::rows_of(&PatternSet::full(universe), self.reader)?;
-            return Ok(MatchSet::of_rows(self.with_text(&all, &mut finder)?, self.reader));
+    /// Returns matches and the chunks that may have others, or `None` if the index would exclude too few.
+    fn find_text(&self, needle: &Needle) -> Result<Option<(MatchSet, Vec<u32>)>, SegmentError> {
+        let (parts, mut unsure) = match NeedleParts::in_all_rows(needle) {
+            Some(parts) => (parts, MatchSet::nothing(self.reader)),
+            None => (
+                NeedleParts::of(needle),
+                MatchSet {
+                    patterns: (*self.context_patterns()?).clone(),
+                    rows: (*self.reader.irregular_set).clone(),
+                },
+            ),
+        };
+        let count_unsure = || self.chunks_of(RowRestriction::Found(&unsure)).len();
+        if has_special(needle) || (!unsure.is_empty() && 2 * count_unsure() > self.reader.chunks().len()) {
+            return Ok(None);
         }
-        let parts = NeedleParts::of(needle);
-        let by_tokens = self.match_tokens(&parts)?;
-        let whole = match parts {
+        let Some(by_tokens) = self.match_tokens(needle, &parts)? else { return Ok(None) };
+        let patterns = match parts {
             // Patterns have no digits.
-            NeedleParts::All(_) => PatternSet::empty(universe),
-            NeedleParts::Any(_) => self.patterns_containing(needle, by_tokens.patterns, &mut finder)?,
+            NeedleParts::All(_) => PatternSet::empty(self.reader.patterns.len()),
+            NeedleParts::Any(_) => {
+                self.patterns_containing(needle, by_tokens.patterns, &mut NeedleFinder::new(needle))?
+            }
         };
-        let unsure = match_set::rows_of(&self.context_patterns()?.and_not(&whole), self.reader)?
-            .or(&self.reader.irregular_set);
-        let (sure, open) = if is_token_part(needle) {
-            (by_tokens.rows.and_not(&unsure), unsure)
+        let mut rows = RowSet::new();
+        if is_token_part(needle) {
+            rows = MatchSet::of_rows(by_tokens.rows, self.reader).and_not(&unsure, self.reader)?.rows;
         } else {
-            (RowSet::new(), by_tokens.rows.or(&unsure))
-        };
-        let open = match_set::filter(&open, &whole, false, self.reader)?;
-        Ok(MatchSet { patterns: whole, rows: sure.or(&self.with_text(&open, &mut finder)?) })
+            unsure.rows = unsure.rows.or(&by_tokens.rows);
+        }
+        let unsure = unsure.and_not(&MatchSet::of_patterns(patterns.clone()), self.reader)?;
+        Ok(Some((MatchSet { patterns, rows }, self.chunks_of(within(&unsure)))))
     }
 
     /// Returns the patterns that contain a needle without digits. `by_ends` are those with a word that fits
@@ -128,8 +181,8 @@ impl Evaluator<'_> {
     }
 
     /// Returns the rows whose variable tokens may contain the needle, and the patterns that have a word that
-    /// fits one of the parts.
-    fn match_tokens(&self, parts: &NeedleParts) -> Result<MatchSet, SegmentError> {
+    /// fits one of the parts. Returns `None` if ids may contain a part, because the dictionary lacks them.
+    fn match_tokens(&self, needle: &Needle, parts: &NeedleParts) -> Result<Option<MatchSet>, SegmentError> {
         let parts = match parts {
             NeedleParts::Any(parts) => parts.as_slice(),
             NeedleParts::All(parts) => {
@@ -139,17 +192,24 @@ impl Evaluator<'_> {
                     common = Some(common.map_or_else(|| rows.clone(), |common| common.and(&rows)));
                 }
                 if let Some(common) = common {
-                    return Ok(MatchSet::of_rows(common, self.reader));
+                    return Ok(Some(MatchSet::of_rows(common, self.reader)));
                 }
                 // One part is enough. With two or more, the last is a prefix of its variable, so the matching
                 // tokens are adjacent in the dictionary.
                 &parts[parts.len().saturating_sub(1)..]
             }
         };
-        let (mut expansion, mut ids) = (Expansion::new(*self), Vec::new());
+        // A part may lack the last letter of its run, which an id would have.
+        let is_in_ids = |run: &NeedlePart| {
+            self.reader.segment.may_have_ids_with(&run.text)
+                && parts.iter().any(|part| run.text.starts_with(&part.text))
+        };
+        if NeedlePart::all_of(needle).iter().any(is_in_ids) {
+            return Ok(None);
+        }
+        let mut expansion = Expansion::new(*self);
         for part in parts {
             let finder = memmem::Finder::new(&part.text);
-            ids.extend(self.ids_containing(&part.text, &|token| part.is_in(token, &finder))?);
             if part.is_first {
                 expansion.push_words(key::TEXT, &SpanWord::Prefix(part.text.clone()), &|_| true)?;
                 continue;
@@ -162,16 +222,7 @@ impl Evaluator<'_> {
                 }
             })?;
         }
-        Ok(self
-            .eval(&expansion.into_node(&Expr::Nothing)?, RowRestriction::All)?
-            .or(&self.eval_keys(&ids, RowRestriction::All)?))
-    }
-
-    /// Filters `rows` to those whose bodies contain the needle.
-    fn with_text(&self, rows: &RowSet, finder: &mut NeedleFinder) -> Result<RowSet, SegmentError> {
-        self.filter_rows(rows, RowRestriction::All, |ordinal, ranks| {
-            Ok(self.bodies(ordinal, ranks)?.iter().map(|body| finder.is_in(body)).collect())
-        })
+        self.eval(&expansion.into_node(&Expr::Nothing)?, RowRestriction::All).map(Some)
     }
 
     /// Returns the candidates whose bodies have a match. Rows outside `limits` may be omitted.
@@ -190,7 +241,7 @@ impl Evaluator<'_> {
                 .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
         self.filter_rows(&rows.finish(), limits, |ordinal, ranks| {
-            Ok(self.bodies(ordinal, ranks)?.iter().map(|body| is_match(body)).collect())
+            Ok(self.bodies(ordinal, ranks, ChunkAccess::Lines)?.iter().map(|body| is_match(body)).collect())
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use super::match_set::{CellCoverage, LOOKUP_ROWS_MAX};
 use super::plan::{Node, NodeKind};
+use super::time::{Overlap, overlap};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
@@ -21,7 +22,15 @@ impl Evaluator<'_> {
 
     /// Returns the number of matching rows.
     pub(crate) fn count(&self, expr: &Expr) -> Result<u64, SegmentError> {
-        self.count_visible(&self.plan(expr)?)
+        let node = self.plan(expr)?;
+        let NodeKind::And(parts) = &node.kind else { return self.count_visible(&node) };
+        // The time range excludes the other chunks, whatever the other parts find in them.
+        let is_wanted = parts.iter().find_map(|part| {
+            let NodeKind::Time(range) = &part.kind else { return None };
+            let chunks = self.reader.chunks().iter();
+            Some(Vec::from_iter(chunks.map(|chunk| overlap(chunk, range) != Overlap::None)))
+        });
+        Evaluator { chunks: is_wanted.as_deref(), ..*self }.count_visible(&node)
     }
 
     /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which
@@ -48,7 +57,7 @@ impl Evaluator<'_> {
             NodeKind::Not(part) => remainder(self.reader.row_count(), self.count_node(part)?),
             NodeKind::And(parts) => {
                 let Some((last, first)) = parts.split_last() else { return Ok(0) };
-                let found = self.eval_and(first)?;
+                let found = self.eval_and(first, RowRestriction::All)?;
                 if found.is_empty() {
                     return Ok(0);
                 }
@@ -112,6 +121,7 @@ impl Evaluator<'_> {
             NodeKind::Time(range) => Ok(MatchSet::of_rows(self.eval_time(range, limits)?, self.reader)),
             NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
+            NodeKind::Substring(needle, candidates) => self.eval_substring(needle, candidates, limits),
             NodeKind::Found(found) => Ok((**found).clone()),
             NodeKind::Ids(ids) => Ok(MatchSet::of_rows(self.eval_ids(ids, limits)?, self.reader)),
             NodeKind::Span(span) => self.eval_span(span, limits),
@@ -129,7 +139,7 @@ impl Evaluator<'_> {
                 }
                 Ok(shared.found.borrow().clone().unwrap_or_else(|| MatchSet::nothing(self.reader)))
             }
-            NodeKind::And(parts) => self.eval_and(parts),
+            NodeKind::And(parts) => self.eval_and(parts, limits),
             NodeKind::Or(parts) => {
                 let mut found = MatchSet::nothing(self.reader);
                 let mut rows = Vec::new();
@@ -150,11 +160,11 @@ impl Evaluator<'_> {
     }
 
     /// The parts are ordered by cardinality, with exclusions last.
-    fn eval_and(&self, parts: &[Node<'_>]) -> Result<MatchSet, SegmentError> {
+    fn eval_and(&self, parts: &[Node<'_>], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
         let mut found: Option<MatchSet> = None;
         for part in parts {
             let Some(so_far) = &found else {
-                found = Some(self.eval(part, RowRestriction::All)?);
+                found = Some(self.eval(part, limits)?);
                 continue;
             };
             if so_far.is_empty() {

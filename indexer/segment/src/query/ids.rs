@@ -20,7 +20,7 @@ use siltstone_format::pack::VariableSearch;
 use siltstone_query::SpanWord;
 
 /// An id in more chunks than this is common, and its chunks are read like those of a scan.
-const LOOKUP_CHUNKS_MAX: usize = 16;
+pub(super) const LOOKUP_CHUNKS_MAX: usize = 16;
 
 type RowVisitor<'a> = dyn FnMut(u32, &[u32]) -> Result<(), SegmentError> + 'a;
 
@@ -93,25 +93,6 @@ impl Evaluator<'_> {
         };
         let load = || find().map(|rows: RowSet| (rows.heap_bytes(), rows)).map(|(bytes, rows)| (rows, bytes));
         if ordinals.len() < chunks { find() } else { Ok((*file.cached(key, load)?).clone()) }
-    }
-
-    /// Returns the rows that have an id that contains `text` and is accepted, or `None` if no id can contain
-    /// it.
-    pub(super) fn ids_containing(
-        &self,
-        text: &str,
-        accepts: &dyn Fn(&[u8]) -> bool,
-    ) -> Result<Option<KeyEntry>, SegmentError> {
-        let find = || {
-            self.find_ids(
-                &Vec::from_iter(0..self.reader.chunks().len() as u32),
-                ChunkAccess::Columns,
-                text,
-                accepts,
-            )
-        };
-        let found = self.reader.segment.may_have_ids_with(text).then(find).transpose()?;
-        Ok(found.map(|found| entry_of(self.reader.found.add(&found.into()))))
     }
 
     /// Builds the posting of the accepted ids in some chunks. Each of them contains `text`.

@@ -79,8 +79,13 @@ impl Evaluator<'_> {
     }
 
     /// Returns the bodies of some rows of a chunk.
-    fn bodies(&self, ordinal: u32, rows: &[usize]) -> Result<Vec<Vec<u8>>, SegmentError> {
-        let (stored, mut line) = (self.stored(ordinal, ChunkAccess::Lines)?, Vec::new());
+    fn bodies(
+        &self,
+        ordinal: u32,
+        rows: &[usize],
+        access: ChunkAccess,
+    ) -> Result<Vec<Vec<u8>>, SegmentError> {
+        let (stored, mut line) = (self.stored(ordinal, access)?, Vec::new());
         let body = |row: &usize| stored.bodies()?.read(*row, &mut line).map(|()| line.clone());
         rows.iter().map(body).collect::<Result<_, _>>().map_err(SegmentError::of_chunk(stored.entry().chunk))
     }

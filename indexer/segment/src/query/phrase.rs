@@ -8,15 +8,18 @@
 //! contain all the tokens are read, unless their pattern's words already contain the phrase.
 
 use super::alignment::Alignments;
+use super::ids::LOOKUP_CHUNKS_MAX;
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::KeyEntry;
 use crate::error::SegmentError;
+use crate::fetch::ChunkAccess;
 use crate::pattern_tokens::is_slot_token;
 use crate::postings::{TokenChunk, TokenRows};
-use crate::scan::RowText;
+use crate::scan::prose::has_text;
+use siltstone_query::Text;
 
 use siltstone_core::address::CHUNK_ROWS_BITS;
-use siltstone_core::bitmap::RowSet;
+use siltstone_core::bitmap::{Block, RowSet};
 
 /// A row that may contain the phrase, with one bit for each alignment of its pattern that is still possible.
 #[derive(Clone, Copy)]
@@ -85,6 +88,18 @@ impl Evaluator<'_> {
             order.push((self.reader.rows_len(&entries[*token].rows)?, place));
         }
         order.sort_unstable();
+        // Intersecting rows is much cheaper than aligning their patterns.
+        let mut common: Option<RowSet> = None;
+        for (_, place) in order.iter().filter(|_| order.len() > 1) {
+            let limits = common.as_ref().map_or(limits, RowRestriction::Rows);
+            let rows = self.row_set(&entries[slot_tokens[*place]].rows, limits)?;
+            let rows = common.map_or_else(|| rows.clone(), |common| common.and(&rows));
+            if rows.is_empty() {
+                return Ok(rows);
+            }
+            common = Some(rows);
+        }
+        let limits = common.as_ref().map_or(limits, RowRestriction::Rows);
         let mut tokens = Vec::new();
         for (_, place) in &order {
             tokens.push((*place, TokenRows::open(self.reader, &entries[slot_tokens[*place]].rows)?));
@@ -95,15 +110,23 @@ impl Evaluator<'_> {
         let mut candidates = Vec::new();
         let mut rows = Vec::new();
         for chunk in first.chunks() {
-            let is_limited_out =
-                matches!(limits, RowRestriction::Rows(rows) if rows.offsets(chunk).is_none());
-            if is_limited_out
+            if !self.is_wanted(chunk, limits)
                 || !layout.cells.patterns(chunk).iter().any(|pattern| alignments.may_have(*pattern))
             {
                 continue;
             }
+            let among = match &common {
+                Some(rows) => rows.offsets(chunk).map_or(Block::EMPTY, |offsets| offsets.to_block()),
+                None => Block::FULL,
+            };
             first.read(chunk, layout, &mut token_chunk)?;
-            self.collect_phrase_candidates(chunk, &token_chunk, *first_place, alignments, &mut candidates)?;
+            self.collect_phrase_candidates(
+                (chunk, &among),
+                &token_chunk,
+                *first_place,
+                alignments,
+                &mut candidates,
+            )?;
             for (place, token) in others {
                 if !candidates.is_empty() {
                     token.read(chunk, layout, &mut token_chunk)?;
@@ -122,7 +145,7 @@ impl Evaluator<'_> {
     /// Collects the rows of a chunk in which the token at `place` is in a slot that fits an alignment.
     fn collect_phrase_candidates(
         &self,
-        chunk: u32,
+        (chunk, among): (u32, &Block),
         token: &TokenChunk,
         place: usize,
         alignments: &mut Alignments<'_>,
@@ -131,6 +154,9 @@ impl Evaluator<'_> {
         candidates.clear();
         let patterns = self.reader.layout.cells.patterns(chunk);
         for cell in token.cells() {
+            if !token.rows_of(cell).iter().any(|offset| among.contains(*offset)) {
+                continue;
+            }
             let pattern = patterns[cell];
             let places = alignments.of(pattern, self.reader)?;
             if places.is_empty() {
@@ -204,18 +230,15 @@ impl Evaluator<'_> {
         if !found.is_empty() {
             candidates.rows = super::match_set::filter(&candidates.rows, found, false, self.reader)?;
         }
-        let mut kept = Vec::new();
-        let mut text = RowText::default();
-        for (ordinal, offsets) in candidates.rows.chunks() {
-            let chunk = self.rows_of_chunk(ordinal)?;
-            for offset in offsets {
-                let rank = self.reader.layout.chunks.rank_of_offset(ordinal, offset);
-                if rank < chunk.rows.len() && text.has_phrase(&chunk.rows, rank, words) {
-                    kept.push(u64::from(ordinal) << CHUNK_ROWS_BITS | u64::from(offset));
-                }
-            }
-        }
-        RowSet::from_sorted(kept)
-            .map_err(|_| SegmentError::corrupt("irregular rows", "rows are not in ascending order"))
+        let (phrase, mut scratch, mut tokens) = (Text::Phrase(words.to_vec()), String::new(), Vec::new());
+        let access = if candidates.rows.chunks().count() <= LOOKUP_CHUNKS_MAX {
+            ChunkAccess::Lookup
+        } else {
+            ChunkAccess::Lines
+        };
+        self.filter_rows(&candidates.rows, limits, |ordinal, ranks| {
+            let bodies = self.bodies(ordinal, ranks, access)?;
+            Ok(bodies.iter().map(|body| has_text(body, &phrase, &mut scratch, &mut tokens)).collect())
+        })
     }
 }

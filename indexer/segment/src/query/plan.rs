@@ -2,6 +2,7 @@
 //! can be ordered by cardinality.
 
 use super::body::BodyMatch;
+use super::contained::NeedleCandidates;
 use super::ids::IdFilter;
 use super::prose::ProsePhrase;
 use super::span::SpanMatch;
@@ -11,7 +12,7 @@ use crate::error::SegmentError;
 
 use crate::leaf::LeafPlan;
 use rustc_hash::FxHashMap;
-use siltstone_query::{Expr, Field, LineRegex, SpanWord, Text, TimeRange};
+use siltstone_query::{Expr, Field, LineRegex, Needle, SpanWord, Text, TimeRange};
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -42,7 +43,8 @@ pub(crate) enum NodeKind<'e> {
     Patterns(PatternSet),
     /// A field of the body.
     Body(BodyMatch<'e>),
-    /// Matches that were found while planning: of a substring, or of very many keys.
+    Substring(&'e Needle, Arc<NeedleCandidates>),
+    /// Matches that were found while planning, as those of very many keys.
     Found(Arc<MatchSet>),
     /// Id tokens, which are not in the dictionary.
     Ids(IdFilter),
@@ -202,18 +204,11 @@ impl<'e> Evaluator<'_> {
         Ok(if is_all { node(NodeKind::All, total, true) } else { planned })
     }
 
-    fn plan_substring(
-        &self,
-        expr: &'e Expr,
-        needle: &siltstone_query::Needle,
-    ) -> Result<Node<'e>, SegmentError> {
-        let text = self.containing(needle)?;
-        Ok(Node {
-            expr,
-            kind: if text.rows == 0 { NodeKind::Nothing } else { NodeKind::Found(Arc::clone(&text.found)) },
-            rows: text.rows,
-            is_exact: true,
-        })
+    fn plan_substring(&self, expr: &'e Expr, needle: &'e Needle) -> Result<Node<'e>, SegmentError> {
+        let candidates = self.needle_candidates(needle)?;
+        let (rows, is_exact) = (candidates.rows, candidates.chunks.is_empty());
+        let kind = if rows == 0 { NodeKind::Nothing } else { NodeKind::Substring(needle, candidates) };
+        Ok(Node { expr, kind, rows, is_exact })
     }
 
     /// Plans a text search in bodies.
@@ -297,6 +292,7 @@ impl Node<'_> {
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_values(),
+            NodeKind::Substring(..) => !self.is_exact,
             NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) | NodeKind::Unescaped(..) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
@@ -338,6 +334,12 @@ impl Node<'_> {
             }
             NodeKind::Patterns(patterns) => format!("select {} patterns", patterns.len()),
             NodeKind::Body(body) => body.explain(self.expr),
+            NodeKind::Substring(_, candidates) => format!(
+                "find {}: {} whole patterns, others by tokens or in the columns of {} chunks",
+                self.expr,
+                candidates.found.patterns.len(),
+                candidates.chunks.len()
+            ),
             NodeKind::Found(found) => {
                 format!("find {}: {} whole patterns, others by tokens", self.expr, found.patterns.len())
             }

@@ -5,9 +5,11 @@ use super::columns::SegmentColumns;
 use super::time::RowRestriction;
 use crate::column::{Column, intersection};
 use crate::error::SegmentError;
+use crate::fetch::ChunkAccess;
 use crate::field_column::{BodyExtractor, ExtractedColumns};
 use crate::leaf::{Batch, BatchVisitor, ScanRequest, StoredColumn};
 use crate::reader::ChunkSummary;
+use crate::source::Derived;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, RowAddress};
 use siltstone_format::Rows;
@@ -140,11 +142,27 @@ impl Batch for SegmentBatch<'_, '_> {
     }
 
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.columns.extract(extractor, self.ordinal)
+        self.cached_columns(extractor.key(), &|| self.columns.extract(extractor, self.ordinal))
+    }
+
+    fn cached_columns(
+        &self,
+        key: &Arc<str>,
+        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        self.evaluator.reader.segment.file.cached(Derived::Extracted(self.ordinal, Arc::clone(key)), || {
+            let columns = build()?;
+            let bytes = key.len() + columns.memory_bytes();
+            Ok((columns, bytes))
+        })
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {
-        self.evaluator.bodies(self.ordinal, &rows.iter().map(usize::from).collect::<Vec<_>>())
+        self.evaluator.bodies(
+            self.ordinal,
+            &rows.iter().map(usize::from).collect::<Vec<_>>(),
+            ChunkAccess::Lines,
+        )
     }
 
     fn all_rows(&self) -> Result<Arc<Rows>, SegmentError> {

@@ -1,7 +1,6 @@
 //! Word search in bodies that have escaped letters. The dictionary has only the fragments of such words, so
 //! the lines are read and decoded.
 
-use super::contained::NeedleMatches;
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, RowRestriction};
 use crate::error::SegmentError;
@@ -13,6 +12,12 @@ use std::sync::{Arc, LazyLock};
 static NON_ASCII_START: LazyLock<SpanWord> = LazyLock::new(|| {
     SpanWord::Matching(Matcher::regex(r"(?-i:[^\x00-\x7f]).*").expect("the expression is valid"))
 });
+
+/// The rows that may have escaped letters, and their number.
+pub(super) struct EscapedRows {
+    pub(super) found: Arc<MatchSet>,
+    pub(super) rows: u64,
+}
 
 impl<'e> Evaluator<'_> {
     /// Returns `None` if no row can match.
@@ -30,11 +35,11 @@ impl<'e> Evaluator<'_> {
     }
 
     /// Returns the rows that may have escaped letters.
-    pub(super) fn escaped_rows(&self) -> Result<Arc<NeedleMatches>, SegmentError> {
+    pub(super) fn escaped_rows(&self) -> Result<Arc<EscapedRows>, SegmentError> {
         self.reader.segment.file.cached(Derived::EscapedRows, || {
             let found = self.find_escaped_rows()?;
             let bytes = found.patterns.universe() / 8 + found.rows.heap_bytes();
-            Ok((NeedleMatches { rows: found.count(self.reader)?, found: found.into() }, bytes))
+            Ok((EscapedRows { rows: found.count(self.reader)?, found: found.into() }, bytes))
         })
     }
 

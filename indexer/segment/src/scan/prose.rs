@@ -31,7 +31,7 @@ pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Blo
     found
 }
 
-pub(super) fn has_text(value: &[u8], text: &Text, scratch: &mut String, numbers: &mut Vec<u32>) -> bool {
+pub(crate) fn has_text(value: &[u8], text: &Text, scratch: &mut String, numbers: &mut Vec<u32>) -> bool {
     let mut is_found = false;
     match text {
         Text::Term(term) => tokens(value, scratch, |word, _| is_found |= word == term),

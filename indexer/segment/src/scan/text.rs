@@ -127,6 +127,9 @@ impl RowText {
         // than tokenizing.
         let has_regular = (is_prefix || is_slot_token(wanted))
             && NeedleFinder::of(wanted.as_bytes(), true).is_in(&rows.variable_bytes);
+        if !has_regular && !rows.words().irregular_tokens.contains(wanted) {
+            return found;
+        }
         let irregular = irregular_rows(rows, among);
         let is_wanted = |variable: &[u8]| {
             variable.split_at_checked(wanted.len()).is_some_and(|(start, rest)| {
@@ -166,7 +169,7 @@ impl RowText {
     }
 
     /// Returns whether a row contains the words consecutively.
-    pub(crate) fn has_phrase(&mut self, rows: &Rows, row: usize, words: &[String]) -> bool {
+    fn has_phrase(&mut self, rows: &Rows, row: usize, words: &[String]) -> bool {
         let mut tokens = std::mem::take(&mut self.tokens);
         tokens.clear();
         tokens_of_row(&rows.pattern(row).bytes, rows.variables(row), &mut self.scratch, |token| {

@@ -1,12 +1,15 @@
 //! The labels of `| json` and `| logfmt` as columns. Each pattern is parsed once per query, and each row only
-//! contributes its slots.
+//! contributes its slots. `| pattern` and `| regexp` run on assembled lines.
 
 use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::bitmap::Block;
 use siltstone_logql::{Records, SlotParser, SlotTemplate, WantedLabels};
-use siltstone_segment::{BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns, PatternRule};
+use siltstone_segment::{
+    Batch, BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns, PatternRule, SegmentError,
+};
 use std::any::Any;
+use std::borrow::Cow;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
@@ -44,6 +47,32 @@ impl LabelExtractor {
             key: format!("labels {:?}{}", wanted.names, wanted.parsers).into(),
             parser,
             templates: Mutex::default(),
+        })
+    }
+
+    /// Returns columns that are valid for some rows of a batch.
+    pub(super) fn read(
+        &self,
+        batch: &dyn Batch,
+        rows: &Block,
+    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        if !self.parser.reads_lines() {
+            return batch.extract(self);
+        }
+        let hash = xxh3_128_with_seed(rows.0.map(u64::to_le_bytes).as_flattened(), 0);
+        batch.cached_columns(&format!("{hash:x} {}", self.key).into(), &|| {
+            let mut builders: Vec<_> =
+                (0..self.parser.width()).map(|_| ColumnBuilder::new(batch.row_count())).collect();
+            for (row, body) in rows.iter().zip(batch.bodies(rows)?) {
+                self.parser.captures(&line_of(&body), |cell, text| {
+                    if builders[cell].codes()[usize::from(row)] == 0 {
+                        let code = builders[cell].add_text(text);
+                        builders[cell].set(row, code);
+                    }
+                });
+            }
+            let columns = builders.into_iter().map(|builder| Arc::new(builder.finish())).collect();
+            Ok(ExtractedColumns { columns, undecided: Block::EMPTY })
         })
     }
 
@@ -120,4 +149,9 @@ impl BodyExtractor for LabelExtractor {
             undecided,
         }
     }
+}
+
+/// Like [`String::from_utf8_lossy`], which is several times slower on valid text.
+pub(super) fn line_of(body: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed)
 }

@@ -104,7 +104,7 @@ impl<'a> StageFilter<'a> {
                 let (selected, labels) = stored.read(batch, among, plan)?;
                 let parsed = extractor
                     .filter(|_| !selected.is_empty())
-                    .map(|extractor| batch.extract(extractor))
+                    .map(|extractor| extractor.read(batch, &selected))
                     .transpose()?;
                 ColumnState::run(plan, selected, labels, parsed.as_deref())
             }
@@ -112,7 +112,7 @@ impl<'a> StageFilter<'a> {
         let rows = union(&state.passed, &state.undecided);
         if !self.lines.is_empty() && !rows.is_empty() {
             for (row, body) in rows.iter().zip(batch.bodies(&rows)?) {
-                let line = String::from_utf8_lossy(&body);
+                let line = extract::line_of(&body);
                 if !self.lines.iter().all(|filter| filter.passes(&line)) {
                     state.passed.remove(row);
                     state.undecided.remove(row);
