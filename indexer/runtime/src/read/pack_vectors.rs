@@ -54,25 +54,6 @@ impl PackCache {
         self.open(manifest, at, ReadSize::Exact).await.map(drop)
     }
 
-    /// Reads the footers of the packs with an index's rows. Queries report any errors.
-    pub(super) async fn warm_index(
-        &self,
-        manifest: &Manifest,
-        namespace: NamespaceId,
-        record: &VectorIndexRecord,
-    ) {
-        let Some(namespace) = manifest.namespace(namespace) else { return };
-        let wanted: BTreeSet<ChunkId> = record.chunks.iter().collect();
-        for pack in namespace.packs.values() {
-            let chunk = pack.chunks.iter().map(|packed| packed.chunk).find(|chunk| wanted.contains(chunk));
-            if let Some(chunk) = chunk
-                && self.warm(manifest, PackedChunk { namespace: namespace.id, pack, chunk }).await.is_err()
-            {
-                return;
-            }
-        }
-    }
-
     /// Like [`row_slot`](Self::row_slot), but returns `None` where that would wait or fail.
     pub fn try_row_slot(&self, manifest: &Manifest, at: PackedChunk<'_>, offset: usize) -> Option<RowSlot> {
         let opened = self.memory.get_linked::<OpenedPack>(&CacheKey::Pack(at.pack.id))?;

@@ -5,7 +5,7 @@
 //! is left for all headers, and refinements leave room for all lists, which are read more often.
 
 use super::memory::CacheKey;
-use super::{OpenedIndex, PackCache, ReadError, ReadSize, VectorIndexCache};
+use super::{OpenedIndex, ReadError, ReadSize, VectorIndexCache};
 use crate::usage::{self, WorkContext};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -94,11 +94,10 @@ impl VectorIndexCache {
     }
 
     /// Returns a section of a clustered index if it is in memory. Otherwise starts loading it, if there is
-    /// room. Refinements are followed by the footers of the packs that have the rows.
+    /// room.
     pub fn section(
         self: &Arc<Self>,
         runtime: &Handle,
-        packs: &Arc<PackCache>,
         manifest: &Manifest,
         opened: &Arc<OpenedIndex>,
         section: Section,
@@ -110,14 +109,10 @@ impl VectorIndexCache {
         let range = opened.index.section_range(section);
         let reservation = self.admit(manifest, opened.record.id, section, range.end - range.start)?;
         let (cache, opened, manifest) = (self.clone(), opened.clone(), manifest.clone());
-        let packs = Arc::clone(packs);
         runtime.spawn(WorkContext::current().detached().scope(async move {
             if let Err(error) = cache.load(&manifest, &opened, section, reservation).await {
                 // Any error other than damage is reported by the queries that need these bytes.
                 let _ = cache.give_up(&opened.record, error);
-            } else if section == Section::Refinements {
-                let _permit = cache.sections.loads.acquire().await;
-                packs.warm_index(&manifest, opened.index.space().namespace(), &opened.record).await;
             }
         }));
         None

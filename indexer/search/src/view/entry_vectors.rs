@@ -1,7 +1,6 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
 use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, ViewContext};
-use bytes::Bytes;
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, EntryVector, RowAddress};
@@ -9,7 +8,6 @@ use siltstone_format::manifest::{DeletedRows, VectorIndexRecord, VectorLayout, V
 use siltstone_format::{Rows, VectorColumn};
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::read::{GraphSlot, OpenedIndex, ReadError};
-use siltstone_vector::clustered::Section;
 use siltstone_vector::{IndexLayout, Metric};
 use std::sync::Arc;
 
@@ -34,13 +32,6 @@ impl FieldIndexes {
             shared.share(&list, &context.runtime, context.vector_indexes().evictions());
         }
         list
-    }
-}
-
-impl ViewContext {
-    /// Returns a section of an index if it is in memory. Otherwise starts loading it, if there is room.
-    pub(crate) fn vector_section(&self, opened: &Arc<OpenedIndex>, section: Section) -> Option<Bytes> {
-        self.vector_indexes().section(&self.runtime, &self.views.inner.packs, &self.manifest, opened, section)
     }
 }
 

@@ -116,7 +116,8 @@ impl SectionSource for IndexSections<'_> {
         let FilteredIndex { shared, opened, .. } = &self.indexes[index];
         let held = &shared.sections[section as usize];
         if held.get().is_none() {
-            _ = held.set(self.context.vector_section(opened, section)?);
+            let ViewContext { runtime, manifest, .. } = self.context;
+            _ = held.set(self.context.vector_indexes().section(runtime, manifest, opened, section)?);
         }
         held.get().map(AsRef::as_ref)
     }
