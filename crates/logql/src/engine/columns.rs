@@ -119,10 +119,10 @@ impl<'q> ColumnPlan<'q> {
     fn add(&mut self, stage: &'q Stage) -> Option<()> {
         let step = match stage {
             Stage::Line(_) | Stage::Near(_) | Stage::ShardLike(_) => return Some(()),
-            Stage::Parse(_)
+            Stage::Parse(parser)
                 if self.steps.iter().filter(|step| matches!(step, ColumnStep::Parse)).count()
                     == PARSERS_MAX
-                    || stage.to_string().len() > PARSER_BYTES_MAX =>
+                    || (parser.has_captures() && stage.to_string().len() > PARSER_BYTES_MAX) =>
             {
                 return None;
             }
