@@ -99,7 +99,7 @@ def plan(options: argparse.Namespace) -> None:
     cluster_factor = max(1.0, cluster["best"]["cpu_s"] / mixed_cpu_s(small, "arriving"))
     print(f"CPU time compared with one server on a directory: {s3_factor=:.2f}, {cluster_factor=:.2f}")
     for name in (MIXED, next(workload.name for workload in WORKLOADS if workload.is_global)):
-        cpu_s = workloads[name]["once"]["cpu_s"] * s3_factor * cluster_factor
+        cpu_s = workloads[name]["once"]["cpu_s"] * max(1.0, s3_factor) * cluster_factor
         rows = monthly_cost(options, measured, s3, cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "
