@@ -280,7 +280,7 @@ def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
         if workload.is_global:
             for read in of_workload[:100]:
                 run_read(server, "search", read, "-l", LIMIT)
-    # A large namespace has its own router, and the server pauses between their builds.
+    # A large namespace has its own router, and the server builds one at a time.
     for first in range(0, 150, 30):
         wait_until_idle(server)
         for read in reads[0][first : first + 30]:

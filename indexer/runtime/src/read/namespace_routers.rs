@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use siltstone_vector::clustered::{RouterGroups, SharedRouter};
 use std::sync::Arc;
 use std::thread::JoinHandle;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Fewer graphs are entered about as fast as a router.
 const GRAPHS_MIN: usize = 3;
@@ -18,21 +18,30 @@ const GRAPHS_MIN: usize = 3;
 /// A build takes at most 1/N of the cache.
 const MEMORY_SHARE: u64 = 8;
 
+/// Builds follow each other until their pauses add up to this. After a start, every large namespace needs one.
+const DEFERRED_PAUSE_MAX: Duration = Duration::from_secs(60);
+
 #[derive(Default)]
 pub(super) struct NamespaceRouters(Mutex<RouterBuildState>);
 
 #[derive(Default)]
 struct RouterBuildState {
-    /// Returns the end of the pause that follows it.
-    running: Option<JoinHandle<Instant>>,
-    paused_until: Option<Instant>,
+    /// Returns its start and its duration.
+    running: Option<JoinHandle<(Instant, Duration)>>,
+    /// When the last pause would end if none had been deferred.
+    pauses_end: Option<Instant>,
 }
 
 impl RouterBuildState {
     fn join(&mut self) {
-        if let Some(thread) = self.running.take() {
-            self.paused_until = thread.join().ok();
+        if let Some(Ok((begun, elapsed))) = self.running.take().map(JoinHandle::join) {
+            self.pauses_end =
+                Some(self.pauses_end.unwrap_or(begun).max(begun) + elapsed * (1 + PAUSE_FACTOR));
         }
+    }
+
+    fn is_paused(&self, now: Instant) -> bool {
+        self.pauses_end.is_some_and(|end| end > now + DEFERRED_PAUSE_MAX)
     }
 }
 
@@ -63,9 +72,7 @@ impl NamespaceRouters {
         let mut builds =
             self.0.try_lock().filter(|builds| builds.running.as_ref().is_none_or(JoinHandle::is_finished))?;
         builds.join();
-        if builds.paused_until.is_some_and(|until| Instant::now() < until)
-            || !members().all(|opened| is_cached(memory, opened))
-        {
+        if builds.is_paused(Instant::now()) || !members().all(|opened| is_cached(memory, opened)) {
             return None;
         }
         let memory = Arc::clone(memory);
@@ -76,7 +83,7 @@ impl NamespaceRouters {
             memory.set_aside(CacheKind::VectorIndexes, 0, bytes);
             context.enter(|| build(&memory, &key, members));
             memory.set_aside(CacheKind::VectorIndexes, bytes, 0);
-            Instant::now() + begun.elapsed() * PAUSE_FACTOR
+            (begun, begun.elapsed())
         };
         // Not a thread of the runtime, which would delay a shutdown.
         builds.running = std::thread::Builder::new().name("vector-router".to_owned()).spawn(work).ok();
@@ -98,5 +105,25 @@ fn build(memory: &MemoryCache, key: &CacheKey, members: Vec<Arc<OpenedIndex>>) {
     // A purge may have evicted an index during the build (DL-2).
     if !members.into_iter().all(|opened| is_cached(memory, &opened)) {
         memory.forget(|other| other == key);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn builds_pause_only_after_a_burst() {
+        let (mut builds, start) = (RouterBuildState::default(), Instant::now());
+        let mut started = Vec::new();
+        for second in (0..30).chain(1_000..1_008) {
+            let now = start + Duration::from_secs(second);
+            if !builds.is_paused(now) {
+                builds.running = Some(std::thread::spawn(move || (now, Duration::from_secs(1))));
+                builds.join();
+                started.push(second);
+            }
+        }
+        assert_eq!(started, Vec::from_iter((0..=6).chain([17, 28]).chain(1_000..=1_006)));
     }
 }
