@@ -292,6 +292,31 @@ async fn metric_query_stops_reading_at_the_series_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn chunk_counts_once_toward_the_row_limit() {
+    const LINES: i64 = 3_000;
+    // The captures and the lengths both need the lines.
+    let query = r#"sum by (verb) (bytes_over_time({namespace="shop"} | pattern "<_> <verb>" [1h]))"#;
+    for (rows_max, is_accepted) in [(LINES + 100, true), (LINES - 100, false)] {
+        let cluster =
+            TestCluster::default().with_config(|config| config.usage.limits.rows_max = rows_max as u64);
+        let writer = cluster.start().await;
+        let paid = |user: i64| Entry {
+            body: format!("u{user} paid").into_bytes(),
+            timestamp_ns: Some(MONDAY_NS + user),
+            ..line("shop")
+        };
+        writer.write((0..LINES).map(paid)).await;
+        writer.compact().await;
+        let logql = LogQlEngine::new(writer.engine.clone());
+        // A repeat shows that one query's chunks are not remembered for the next.
+        for _ in 0..2 {
+            let error = logql.query_at(&admin(), None, &parse(query).unwrap(), END_NS).await.err();
+            assert_eq!(error.is_none(), is_accepted, "{rows_max} rows: {error:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn series_without_samples_do_not_count_toward_the_limit() {
     let cluster = TestCluster::default().with_config(|config| config.view.small_view_bytes_max = 0);
     let writer = cluster.start().await;

@@ -5,6 +5,9 @@ use siltstone_core::pattern::ESCAPE_BYTE;
 use siltstone_format::pack::fold_case;
 use siltstone_query::Needle;
 
+/// The time of [`NeedleParts::in_all_rows`] is quadratic in the length of the needle.
+const ANALYZED_BYTES_MAX: usize = 256;
+
 /// A substring searcher with a reusable buffer.
 pub(crate) struct NeedleFinder {
     finder: memmem::Finder<'static>,
@@ -77,8 +80,7 @@ impl NeedleParts {
     /// Returns parts that the tokens of all matches have, even in rows with escapes or other scripts. `None`
     /// if there are none, or they would select less well.
     pub(crate) fn in_all_rows(needle: &Needle) -> Option<Self> {
-        // The time is quadratic in the length.
-        if needle.text.len() > 256 {
+        if needle.text.len() > ANALYZED_BYTES_MAX {
             return None;
         }
         let of_token = |part: &NeedlePart| part.of_token(needle);

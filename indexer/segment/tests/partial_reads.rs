@@ -5,7 +5,7 @@ use crate::common::ranges::RangeSource;
 use crate::common::{Formats, Memory};
 use siltstone_core::ChunkId;
 use siltstone_format::pack::StoredChunk;
-use siltstone_query::{Expr, Text};
+use siltstone_query::{Expr, LineRegex, Needle, Text};
 use siltstone_segment::{
     ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, SegmentBytes, SegmentLeaf, SegmentReader, merge,
     required_id,
@@ -53,9 +53,9 @@ static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
     (memory, segment)
 });
 
-/// Records the chunks that are fetched.
+/// Records the chunks that are fetched, and those whose lines are assembled.
 #[derive(Default)]
-struct RecordingFetcher(Mutex<Vec<u64>>);
+struct RecordingFetcher(Mutex<Vec<u64>>, Mutex<Vec<u64>>);
 
 impl RecordingFetcher {
     fn record(&self, chunk: ChunkId) -> &Memory {
@@ -74,6 +74,7 @@ impl ChunkFetcher for RecordingFetcher {
     }
 
     fn stored(&self, chunk: ChunkId, access: ChunkAccess) -> Result<Arc<StoredChunk>, FetchError> {
+        self.1.lock().unwrap().extend((access == ChunkAccess::Lines).then_some(chunk.0));
         self.record(chunk).stored(chunk, access)
     }
 }
@@ -119,6 +120,18 @@ fn a_lookup_reads_a_small_part_of_a_large_segment_once() {
             ((rows, Vec::new()), Vec::new()),
             "{expr} is cached"
         );
+    }
+}
+
+#[test]
+fn a_regular_expression_reads_only_the_chunks_that_a_substring_leaves() {
+    for (text, chunks) in [(id(4000)[2..14].to_owned(), vec![2]), ("no ".repeat(100) + "a", vec![])] {
+        let regex = Expr::Regex(LineRegex::new("trace .* in").unwrap());
+        let expr = Expr::And(vec![regex, Expr::Contains(Needle { text, ignores_case: false })]);
+        let fetcher = Arc::new(RecordingFetcher::default());
+        let leaf = SegmentLeaf::new(RangeSource::new(LARGE.1.clone()).open().unwrap(), fetcher.clone());
+        assert_eq!(leaf.count(&expr).unwrap(), chunks.len() as u64, "{expr}");
+        assert_eq!(*fetcher.1.lock().unwrap(), chunks, "{expr}");
     }
 }
 

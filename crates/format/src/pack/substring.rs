@@ -51,8 +51,7 @@ impl Substring {
     }
 
     /// Whether a search must assemble the lines.
-    #[must_use]
-    pub const fn needs_lines(&self) -> bool {
+    pub(super) const fn needs_lines(&self) -> bool {
         self.shapes.is_empty()
     }
 

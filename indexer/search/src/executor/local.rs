@@ -177,8 +177,8 @@ impl Round {
     }
 }
 
-/// The largest go first, so that threads finish together. A substring is searched once per leaf, and the
-/// leaf's other parts wait for it.
+/// The largest go first, so that threads finish together. A substring's candidates are found once per leaf,
+/// and the leaf's other parts wait for them.
 fn sort_largest_first(units: &mut [(&LeafTask, LeafPart)]) {
     units.sort_by_key(|(task, part)| {
         (part.index > 0 && has_substring(&task.namespace.expr), Reverse(task.leaf.rows / part.count as u64))

@@ -3,6 +3,7 @@
 use super::chunk_places::ChunkPlaces;
 use super::{NamespaceView, ViewContext};
 use parking_lot::Mutex;
+use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{ChunkId, Entry, EntryFlags, EntryVector, NamespaceId, RowAddress};
 use siltstone_format::manifest::{Manifest, NamespaceManifest};
@@ -26,6 +27,8 @@ pub(super) struct SealedChunks {
     runtime: tokio::runtime::Handle,
     pub(super) places: Arc<ChunkPlaces>,
     slots: Mutex<Vec<(RowAddress, RowSlot)>>,
+    /// The chunks whose rows were counted against the query's limit. Several stages may read one chunk.
+    scanned: Mutex<FxHashSet<ChunkId>>,
 }
 
 impl SealedChunks {
@@ -38,6 +41,7 @@ impl SealedChunks {
             runtime: context.runtime.clone(),
             places: summary.and_then(|summary| summary.places.clone()).unwrap_or_default(),
             slots: Mutex::default(),
+            scanned: Mutex::default(),
         }
     }
 
@@ -50,10 +54,11 @@ impl SealedChunks {
         Ok(PackedChunk { namespace: self.namespace.id, pack, chunk })
     }
 
-    /// Locates a chunk that the current query scans, and counts its rows against the query's limit.
+    /// Locates a chunk that the current query scans, and counts its rows against the query's limit once.
     fn place_to_scan(&self, chunk: ChunkId) -> Result<PackedChunk<'_>, ReadError> {
         let at = self.place_of(chunk)?;
-        WorkContext::current().read_rows(at.pack.chunks.get(chunk).map_or(0, |packed| packed.rows.into()))?;
+        let uncounted = at.pack.chunks.get(chunk).filter(|_| self.scanned.lock().insert(chunk));
+        WorkContext::current().read_rows(uncounted.map_or(0, |packed| packed.rows.into()))?;
         Ok(at)
     }
 

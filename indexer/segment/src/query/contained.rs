@@ -63,8 +63,7 @@ impl Evaluator<'_> {
             file.check_cancelled()?;
             let key = Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case);
             let offsets = file.cached(key, || {
-                let access = if substring.needs_lines() { ChunkAccess::Lines } else { ChunkAccess::Columns };
-                let stored = self.stored(ordinal, access)?;
+                let stored = self.stored(ordinal, ChunkAccess::Columns)?;
                 let ranks = stored
                     .bodies()
                     .and_then(|bodies| bodies.rows_containing(&substring))

@@ -176,8 +176,11 @@ impl<'e> Evaluator<'_> {
                 nodes.retain(|node| !matches!(node.kind, NodeKind::All));
                 // Order by ascending row count. Nodes that read values come later, so they read only the
                 // remaining chunks. Exclusions come last, when few rows are left.
+                // The bound of a substring is whole chunks, but it usually leaves few lines to assemble.
+                let has_text = contains_text(expr);
                 nodes.sort_by_key(|node| {
-                    (matches!(node.kind, NodeKind::Not(_)), node.reads_values(), node.rows)
+                    let is_exclusion = matches!(node.kind, NodeKind::Not(_));
+                    (is_exclusion, has_text && node.reads_lines(), node.reads_values(), node.rows)
                 });
                 let rows = nodes.iter().map(|node| node.rows).min().unwrap_or(total);
                 match nodes.len() {
@@ -296,6 +299,17 @@ impl Node<'_> {
             NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) | NodeKind::Unescaped(..) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
+            _ => false,
+        }
+    }
+
+    /// Returns whether evaluation assembles lines, which count toward the row limit of a query.
+    fn reads_lines(&self) -> bool {
+        match &self.kind {
+            NodeKind::Shared(shared) => shared.node.reads_lines(),
+            NodeKind::Regex(..) | NodeKind::Unescaped(..) | NodeKind::Span(_) | NodeKind::Prose(_) => true,
+            NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_lines),
+            NodeKind::Not(part) => part.reads_lines(),
             _ => false,
         }
     }
