@@ -18,7 +18,7 @@ const GRAPHS_MIN: usize = 3;
 /// A build takes at most 1/N of the cache.
 const MEMORY_SHARE: u64 = 8;
 
-/// Builds follow each other until their pauses add up to this. After a start, every large namespace needs one.
+/// Builds follow each other until their pauses add up to this. A start needs one for each large namespace.
 const DEFERRED_PAUSE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
