@@ -125,6 +125,7 @@ fn a_lookup_reads_a_small_part_of_a_large_segment_once() {
 
 #[test]
 fn a_regular_expression_reads_only_the_chunks_that_a_substring_leaves() {
+    // Both needles may end within an id, so no chunk is excluded. The second is too long for columns.
     for (text, chunks) in [(id(4000)[2..14].to_owned(), vec![2]), ("no ".repeat(100) + "a", vec![])] {
         let regex = Expr::Regex(LineRegex::new("trace .* in").unwrap());
         let expr = Expr::And(vec![regex, Expr::Contains(Needle { text, ignores_case: false })]);

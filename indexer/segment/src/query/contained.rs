@@ -63,6 +63,7 @@ impl Evaluator<'_> {
             file.check_cancelled()?;
             let key = Derived::Substring(Some(ordinal), Arc::clone(&text), needle.ignores_case);
             let offsets = file.cached(key, || {
+                // A long needle assembles lines, but counting them would reject queries of earlier releases.
                 let stored = self.stored(ordinal, ChunkAccess::Columns)?;
                 let ranks = stored
                     .bodies()

@@ -177,10 +177,20 @@ impl<'e> Evaluator<'_> {
                 // Order by ascending row count. Nodes that read values come later, so they read only the
                 // remaining chunks. Exclusions come last, when few rows are left.
                 // The bound of a substring is whole chunks, but it usually leaves few lines to assemble.
-                let has_text = contains_text(expr);
+                let is_exclusion = |node: &Node<'_>| matches!(node.kind, NodeKind::Not(_));
+                let scans_substring = nodes.iter().any(|node| {
+                    contains_text(node.expr)
+                        && node.reads_values()
+                        && !node.reads_lines()
+                        && !is_exclusion(node)
+                });
                 nodes.sort_by_key(|node| {
-                    let is_exclusion = matches!(node.kind, NodeKind::Not(_));
-                    (is_exclusion, has_text && node.reads_lines(), node.reads_values(), node.rows)
+                    (
+                        is_exclusion(node),
+                        scans_substring && node.reads_lines(),
+                        node.reads_values(),
+                        node.rows,
+                    )
                 });
                 let rows = nodes.iter().map(|node| node.rows).min().unwrap_or(total);
                 match nodes.len() {
@@ -303,7 +313,7 @@ impl Node<'_> {
         }
     }
 
-    /// Returns whether evaluation assembles lines, which count toward the row limit of a query.
+    /// Returns whether evaluation usually assembles lines, which count toward the row limit of a query.
     fn reads_lines(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_lines(),
