@@ -22,7 +22,7 @@ const THOROUGH_ROWS_MAX: u64 = 10_000;
 const UNDAMPED_LISTS_MAX: f64 = 150_000.0;
 
 /// Only one in this many near lists counts as effort.
-pub(super) const NEAR_LISTS_PER_LIST: usize = 5;
+pub(super) const NEAR_LISTS_PER_LIST: usize = 8;
 
 /// Whether a list's centre is about as near as the last result so far. Near-duplicates fill hundreds of such
 /// lists, and the order of their centres does not show which has the nearest rows.
@@ -67,7 +67,7 @@ impl Effort {
         let plain = size.plain_lists as f64 / lists.max(1.0);
         // A filter moves the nearest matches away, like a larger limit does.
         let depth = (limit.max(10) as f64 / 10.0).powf(0.4)
-            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.03 + 0.37 * plain);
+            * (size.rows as f64 / size.matching_rows.max(1) as f64).powf(0.1 + 0.3 * plain);
         // The lists of different indexes overlap, so the nearest rows are spread over more of them.
         let overlap = (size.indexes as f64).powf(0.06);
         let exponent = if strictness < 1.0 { 0.9 - 0.2 * plain } else { 0.9 };
@@ -80,12 +80,12 @@ impl Effort {
             lists_min: if is_thorough || !is_routable {
                 lists
             } else {
-                ROWS_MIN * (0.65 + 0.35 * plain) / (list_rows + LIST_COST_ROWS * (1.0 - plain))
+                ROWS_MIN * (0.9 + 0.1 * plain) / (list_rows + LIST_COST_ROWS * (1.0 - plain))
             },
             base: factor * (0.085 + 0.23 * plain) * lists.powf(0.4),
             per_distance: factor * (1.0 + plain) * lists.powf(0.76),
             deviations,
-            narrow_deviations: (deviations - 1.1 + 0.85 * plain as f32).max(0.54 * deviations),
+            narrow_deviations: deviations - 0.7 + 0.45 * plain as f32,
             candidates_max: if is_thorough { size.rows as usize } else { 4 * limit + 32 },
         }
     }

@@ -13,11 +13,9 @@ const GROUPS_SHARE: usize = 24;
 const GROUPS_MIN: usize = 16;
 const GROUPS_MAX: usize = 48;
 
-/// For each list that is yielded, one further centre is scanned for every N groups, within these limits. With
-/// fewer, a search must scan more lists for the same recall.
-const GROUPS_PER_CENTRE: usize = 64;
-const CENTRES_PER_LIST_MIN: usize = 8;
-const CENTRES_PER_LIST_MAX: usize = 20;
+/// This many further centres are scanned for each list that is yielded. With fewer, a search must scan more
+/// lists for the same recall.
+const CENTRES_PER_LIST: usize = 20;
 
 /// Centres are ordered by keys in steps of 1/N, which is less than the error of a key. Keys are at most 2.
 const KEY_STEPS: usize = 1_024;
@@ -91,9 +89,7 @@ impl<'a> GroupWalk<'a> {
 
     fn take_batch(&mut self) {
         let wanted = BATCH_MIN.max(self.taken / BATCH_SHARE);
-        let per_list =
-            (self.router.groups.len() / GROUPS_PER_CENTRE).clamp(CENTRES_PER_LIST_MIN, CENTRES_PER_LIST_MAX);
-        let due = Self::centres_min(self.router) + per_list * (self.taken + wanted / 2);
+        let due = Self::centres_min(self.router) + CENTRES_PER_LIST * (self.taken + wanted / 2);
         while self.centres.len() < due
             && let Some(group) = self.groups.pop()
         {
