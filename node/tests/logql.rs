@@ -293,7 +293,6 @@ async fn metric_query_stops_reading_at_the_series_limit() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn chunk_counts_once_toward_the_row_limit() {
-    // Only full chunks are sealed, and live rows do not count.
     const LINES: i64 = 2 * siltstone_core::CHUNK_ROWS_MAX as i64;
     // The captures and the lengths both need the lines.
     let query = r#"sum by (verb) (bytes_over_time({namespace="shop"} | pattern "<_> <verb>" [1h]))"#;
@@ -308,7 +307,8 @@ async fn chunk_counts_once_toward_the_row_limit() {
         };
         writer.write((0..LINES).map(paid)).await;
         writer.compact().await;
-        let logql = LogQlEngine::new(writer.engine.clone());
+        let usage = siltstone_runtime::usage::UsageTracker::new(cluster.config.usage);
+        let logql = LogQlEngine::new(writer.engine.clone().with_usage(usage));
         // A repeat shows that one query's chunks are not remembered for the next.
         for _ in 0..2 {
             let error = logql.query_at(&admin(), None, &parse(query).unwrap(), END_NS).await.err();
