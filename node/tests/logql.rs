@@ -267,6 +267,19 @@ async fn lines_are_filtered_by_similarity_and_caller_scope() {
     assert!(near > 0.0 && near <= ENTRIES as f64, "{near}");
 }
 
+/// Starts an indexer, and seals one line for each user.
+async fn store_payments(cluster: &TestCluster, users: i64) -> TestIndexer {
+    let writer = cluster.start().await;
+    let paid = |user: i64| Entry {
+        body: format!("user=u{user} paid").into_bytes(),
+        timestamp_ns: Some(MONDAY_NS + user),
+        ..line("shop")
+    };
+    writer.write((0..users).map(paid)).await;
+    writer.compact().await;
+    writer
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn metric_query_stops_reading_at_the_series_limit() {
     const USERS: i64 = 20_000;
@@ -274,14 +287,7 @@ async fn metric_query_stops_reading_at_the_series_limit() {
         config.usage.limits.rows_max = USERS as u64 / 2;
         config.view.small_view_bytes_max = 0;
     });
-    let writer = cluster.start().await;
-    let paid = |user: i64| Entry {
-        body: format!("user=u{user} paid").into_bytes(),
-        timestamp_ns: Some(MONDAY_NS + user),
-        ..line("shop")
-    };
-    writer.write((0..USERS).map(paid)).await;
-    writer.compact().await;
+    let writer = store_payments(&cluster, USERS).await;
     let query = parse(r#"sum by (user) (count_over_time({namespace="shop"} | logfmt [1h]))"#).unwrap();
     // One of the two searchers gets the segment's groups from the other.
     for indexer in cluster.join_searchers(2).await.iter().chain([&writer]) {
@@ -299,16 +305,8 @@ async fn chunk_counts_once_toward_the_row_limit() {
     for (rows_max, is_accepted) in [(LINES + 100, true), (LINES - 100, false)] {
         let cluster =
             TestCluster::default().with_config(|config| config.usage.limits.rows_max = rows_max as u64);
-        let writer = cluster.start().await;
-        let paid = |user: i64| Entry {
-            body: format!("u{user} paid").into_bytes(),
-            timestamp_ns: Some(MONDAY_NS + user),
-            ..line("shop")
-        };
-        writer.write((0..LINES).map(paid)).await;
-        writer.compact().await;
-        let usage = siltstone_runtime::usage::UsageTracker::new(cluster.config.usage);
-        let logql = LogQlEngine::new(writer.engine.clone().with_usage(usage));
+        let writer = store_payments(&cluster, LINES).await;
+        let logql = LogQlEngine::new(writer.engine.clone());
         // A repeat shows that one query's chunks are not remembered for the next.
         for _ in 0..2 {
             let error = logql.query_at(&admin(), None, &parse(query).unwrap(), END_NS).await.err();

@@ -122,7 +122,8 @@ impl<C: Clock + 'static> TestCluster<C> {
             Indexer::start_with_peers(port, cache, roles, config, store, group.clone(), clock.clone())
                 .await
                 .expect("the indexer starts");
-        let engine = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone());
+        let engine = SearchEngine::new(indexer.views().clone(), indexer.models().clone(), clock.clone())
+            .with_usage(indexer.usage().clone());
         TestIndexer { indexer, engine, group, clock }
     }
 }
