@@ -84,7 +84,7 @@ def main() -> None:
     )
     command = commands.add_parser("plan", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     command.set_defaults(run=run_plan)
-    command.add_argument("measured", type=Path, help="the output of measure")
+    command.add_argument("measured", type=Path, help="the output of measure, without --no-arrivals")
     command.add_argument("small", type=Path, help="the output of measure at the size of the next two")
     command.add_argument("s3", type=Path, help="the output of measure --s3")
     command.add_argument("cluster", type=Path, help="the output of cluster")

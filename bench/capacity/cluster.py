@@ -24,6 +24,7 @@ from measure import (
     import_all,
     note,
     status_of,
+    summary_of,
     unseen_reads,
     wait_for_pattern_check,
     warm_up,
@@ -33,6 +34,7 @@ from scaling import ANY_PORT, ENVIRONMENT, Indexer, run, serving
 from workloads import MIXED, WORKLOADS, reads_of
 
 INDEXERS = 3
+ARRIVING_PER_S = 500
 P99_MS_MAX = 420
 GROWTH = 1.19
 # The first rate, for each core of the cluster.
@@ -77,18 +79,24 @@ class Member:
 
 @contextmanager
 def cluster_of(options: argparse.Namespace, count: int, cores: float) -> Iterator[list[Member]]:
-    certificate, key = create_certificate(options.work)
-    ENVIRONMENT["SILTSTONE_CA"] = str(certificate)
+    """A single indexer is the baseline, and has no TLS."""
+    tls: list[object] = []
+    serve_tls: list[object] = []
+    ENVIRONMENT.pop("SILTSTONE_CA", None)
+    if count > 1:
+        certificate, key = create_certificate(options.work)
+        ENVIRONMENT["SILTSTONE_CA"] = str(certificate)
+        tls = ["--tls-ca", certificate, "--tls-cert", certificate, "--tls-key", key]
+        serve_tls = ["--serve-cert", certificate, "--serve-key", key]
     # With a single worker, every query would move to another thread, unlike on a large pod.
     ENVIRONMENT["TOKIO_WORKER_THREADS"] = "2"
-    tls: list[object] = ["--tls-ca", certificate, "--tls-cert", certificate, "--tls-key", key]
     saved = options.work / "group"
     group = saved.read_text() if saved.exists() else free_address()
     saved.write_text(group)
     with ExitStack() as stack:
         member = ["--id", 1, "--listen", group, "--members", f"1={group}", "--data", options.work / "member"]
         stack.enter_context(serving("metadata", "serve", *member, *tls))
-        flags = [*tls, "--serve-cert", certificate, "--serve-key", key, "--group", group]
+        flags = [*tls, *serve_tls, "--group", group]
         flags += ["--store", options.work / "objects", "--memory", options.memory]
         flags += ["--listen-http", ANY_PORT, "--listen-metrics", ANY_PORT, "--slow-query", 0]
         members = []
@@ -134,12 +142,19 @@ def load_with_restart(
         members[-1].kill()
         time.sleep(options.step_s / 4)
         members[-1].start()
-        return step.result()
+        result = step.result()
+    return result | {"served_after_restart": members[-1].server.metric("call_seconds_count", 'call="search"')}
 
 
 def passes(step: dict[str, Any]) -> bool:
     note(json.dumps(step))
-    return bool(step["p99_ms"] <= P99_MS_MAX and not step["failed"])
+    return bool(step["p99_ms"] <= P99_MS_MAX and not step["failed"] and step.get("served_after_restart", 1))
+
+
+def prepare(members: list[Member], known: list[list[Read]]) -> None:
+    for member in members:
+        warm_up(member.server, known)
+        wait_for_pattern_check(member.server)
 
 
 def measure_cluster(options: argparse.Namespace) -> dict[str, Any]:
@@ -156,19 +171,24 @@ def measure_cluster(options: argparse.Namespace) -> dict[str, Any]:
     steady: list[dict[str, Any]] = []
     restarts: list[dict[str, Any]] = []
     with cluster_of(options, INDEXERS, options.cores) as members:
-        for member in members:
-            warm_up(member.server, known)
-            wait_for_pattern_check(member.server)
+        prepare(members, known)
         rate = RATE_PER_CORE * INDEXERS * options.cores
         steady_load(options, members, reads, rate)
-        with arriving_shards(options, world, members[0].server):
+        with arriving_shards(options, world, members[0].server, ARRIVING_PER_S):
             while passes(step := steady_load(options, members, reads, round(rate))):
                 steady.append(step)
                 rate *= GROWTH
             for step in reversed(steady):
                 restarts.append(load_with_restart(options, members, reads, step["rate"]))
                 if passes(restarts[-1]):
-                    return {"shards": options.shards, "best": step, "steady": steady, "restarts": restarts}
+                    break
                 # The next step starts with three warm members again.
                 load(options, members, reads, steady[0]["rate"])
-    sys.exit(f"no rate had a p99 within {P99_MS_MAX} ms without failures")
+            else:
+                sys.exit(f"no rate had a p99 within {P99_MS_MAX} ms without failures")
+    with cluster_of(options, 1, options.cores) as members:
+        prepare(members, known)
+        runs = [steady_load(options, members, reads, step["rate"] // INDEXERS) for _ in range(4)]
+    # The first run fills the caches.
+    alone = summary_of(runs[1:])
+    return {"shards": options.shards, "best": step, "alone": alone, "steady": steady, "restarts": restarts}

@@ -29,7 +29,9 @@ from workloads import (
     LIMIT,
     MIXED,
     MIXED_RATE,
+    PROJECTED,
     SHARD_QUERIES,
+    STARTING,
     WORKLOADS,
     Queries,
     Workload,
@@ -47,7 +49,10 @@ Read = dict[str, Any]
 TOLERANCE = 1e-6
 # The queries of each workload whose predicted time is read from `explain`.
 EXPLAINED = 10
-ARRIVING_PER_S = 500
+# A chunk is sealed at this size, or after a day.
+CHUNK_ROWS = 2_048
+# The unsealed shards of a namespace are imported in this many requests.
+UNSEALED_TABLES = 128
 # `siltstone load` repeats no query of a file that has this many lines for each request.
 LINES_PER_REQUEST = 3
 # A rate at which the disk keeps up with queries that miss the page cache.
@@ -196,22 +201,20 @@ def run_read(server: Indexer, command: str, read: Read, *flags: object) -> str:
 
 
 def recall_of(server: Indexer, reads: list[Read], truth: list[list[float]]) -> dict[str, float]:
-    """A row is a hit if it is as near as the tenth true one."""
+    """A row is a hit if it is as near as the tenth true one. A result is wrong if a row is nearer than the
+    true one of its rank, which shows an ignored filter or a replaced row.
+    """
 
-    def recall(read: Read, best: list[float]) -> float:
-        rows, best = (
-            run_read(server, "search", read, "-l", LIMIT, "-o", "json").splitlines(),
-            [cosine for cosine in best if cosine > -2],
-        )
-        return (
-            sum(1 - json.loads(row)["distance"] >= best[0] - TOLERANCE for row in rows) / len(best)
-            if best
-            else float(not rows)
-        )
+    def check(read: Read, best: list[float]) -> tuple[float, bool]:
+        rows = run_read(server, "search", read, "-l", LIMIT, "-o", "json").splitlines()
+        found = np.array([1 - json.loads(row)["distance"] for row in rows])
+        is_wrong = any(found > np.array(best[::-1][: len(found)]) + 10 * TOLERANCE)
+        best = [cosine for cosine in best if cosine > -2]
+        return (np.sum(found >= best[0] - TOLERANCE) / len(best) if best else 1.0), is_wrong
 
     with ThreadPoolExecutor(3) as pool:
-        recalls = np.array(list(pool.map(recall, reads, truth)))
-    return {"recall": recalls.mean(), "share_below_7_of_10": (recalls < 0.7).mean()}
+        recalls, wrong = np.array(list(pool.map(check, reads, truth))).T
+    return {"recall": recalls.mean(), "share_below_7_of_10": (recalls < 0.7).mean(), "wrong": wrong.sum()}
 
 
 def load(
@@ -248,7 +251,7 @@ def load(
 
 
 @contextmanager
-def arriving_shards(options: argparse.Namespace, world: World, server: Indexer) -> Iterator[None]:
+def arriving_shards(options: argparse.Namespace, world: World, server: Indexer, per_s: int) -> Iterator[None]:
     """Imports a table each second, into the ten largest namespaces in turn."""
     stop, rng = threading.Event(), np.random.default_rng()
 
@@ -257,9 +260,7 @@ def arriving_shards(options: argparse.Namespace, world: World, server: Indexer) 
             due, table = time.monotonic() + 1, options.work / "arriving"
             write_table(
                 table,
-                world.draw(
-                    number % min(10, options.namespaces), np.full(ARRIVING_PER_S, HOURS * HOUR_MS - 1), rng
-                ),
+                world.draw(number % min(10, options.namespaces), np.full(per_s, HOURS * HOUR_MS - 1), rng),
             )
             run("import", "shards", table.with_suffix(".ndjson"), "--strict", "--server", server.grpc)
             if stop.wait(due - time.monotonic()):
@@ -272,6 +273,25 @@ def arriving_shards(options: argparse.Namespace, world: World, server: Indexer) 
         finally:
             stop.set()
         sending.result()
+
+
+def import_unsealed(options: argparse.Namespace, world: World, server: Indexer) -> None:
+    """Imports the shards that are unsealed on average when all arrive evenly: half a chunk or half a day."""
+    rng = np.random.default_rng(options.seed)
+    lines: list[str] = []
+    parts = []
+    for namespace, size in enumerate(world.sizes):
+        rows = max(1, min(CHUNK_ROWS, size * 24 // HOURS) // 2)
+        shards = world.draw(namespace, HOURS * HOUR_MS - 1 - np.arange(rows), rng)
+        lines += table_lines(shards)
+        parts.append(shards.vectors)
+    vectors = np.vstack(parts)
+    with tempfile.TemporaryDirectory(dir=options.work) as tables:
+        for number in range(min(UNSEALED_TABLES, len(lines))):
+            Path(tables, f"{number}.ndjson").write_text("".join(lines[number::UNSEALED_TABLES]))
+            np.save(Path(tables, f"{number}.npy"), vectors[number::UNSEALED_TABLES])
+        run("import", "shards", tables, "--strict", "--server", server.grpc)
+    wait_until_idle(server)
 
 
 def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
@@ -305,10 +325,16 @@ def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dic
         shards = list(islice(unseen, round(rate / 2 * seconds * LINES_PER_REQUEST)))
         return reads_of(world, workload, queries_of(world, workload, shards))
 
-    mixed = [read for workload in WORKLOADS for read in reads(workload, MIXED_RATE * workload.share)]
-    random.Random(1).shuffle(mixed)
-    single = [] if is_mixed_only else WORKLOADS
-    return {workload.name: reads(workload, workload.rate) for workload in single} | {MIXED: mixed}
+    def mixed_reads() -> list[Read]:
+        mixed = [read for workload in WORKLOADS for read in reads(workload, MIXED_RATE * workload.share)]
+        random.Random(1).shuffle(mixed)
+        return mixed
+
+    mixed = {MIXED: mixed_reads()}
+    if is_mixed_only:
+        return mixed
+    single = {workload.name: reads(workload, workload.rate) for workload in WORKLOADS}
+    return {STARTING: mixed_reads()} | single | mixed
 
 
 def summary_of(runs: list[dict[str, float]]) -> dict[str, float]:
@@ -329,8 +355,9 @@ def measure_queries(
         reads_of(world, workload, queries) for workload, queries in zip(WORKLOADS, all_queries, strict=True)
     ]
     unseen = unseen_reads(world, options.step_s)
-    results: dict[str, dict[str, Any]] = {MIXED: {}}
-    rates = {workload.name: workload.rate / 2 for workload in WORKLOADS} | {MIXED: MIXED_RATE / 2}
+    results: dict[str, dict[str, Any]] = {MIXED: {}, STARTING: {}}
+    rates = {workload.name: workload.rate / 2 for workload in WORKLOADS}
+    rates[MIXED] = rates[STARTING] = MIXED_RATE / 2
     data, pages = options.work / "data", {}
     shutil.rmtree(data / "cache", ignore_errors=True)
     with server_of(options, memory, store) as server:
@@ -358,7 +385,6 @@ def measure_queries(
         with server_of(options, memory, store) as server:
             warm_up(server, known)
             measured["warm_up_s"] = max(measured["warm_up_s"], time.monotonic() - started)
-            wait_for_pattern_check(server)
             page_cache.read(footers)
             for name, reads in unseen.items():
                 page_cache.read(pages[name])
@@ -366,23 +392,30 @@ def measure_queries(
                 runs.append(load(options, server, reads, rates[name], options.step_s))
                 results[name]["once"] = summary_of(runs)
                 note(f"{name}: recall {results[name].get('recall')}, {json.dumps(runs[-1])}")
+                if name == STARTING:
+                    wait_for_pattern_check(server)
             if restart < options.restarts - 1:
                 continue
-            mixed_load = partial(load, options, server, unseen[MIXED], rates[MIXED], options.step_s)
             if options.contention:
-                mixed_load()
+                # Queries overlap only if they need more than one core.
+                rate = round(1.2 / results[MIXED]["once"]["cpu_s"])
+                load(options, server, unseen[MIXED], rate, options.step_s)
                 with contended_locks(server.pid) as counts:
-                    mixed_load()
-                queries = rates[MIXED] * options.step_s
+                    failed = load(options, server, unseen[MIXED], rate, options.step_s)["failed"]
+                queries = rate * options.step_s - failed
                 measured["contended_per_query"] = {kind: count / queries for kind, count in counts.items()}
             page_cache.evict(data)
             cold = load(options, server, unseen[WORKLOADS[0].name], COLD_RATE, options.step_s)
             measured["cold_device_reads"] = cold["device_reads"]
             # Last, because new shards change the exact results.
             if memory == options.memory[-1] and not options.no_arrivals:
-                mixed_load()
-                with arriving_shards(options, world, server):
-                    results[MIXED]["arriving"] = mixed_load()
+                import_unsealed(options, world, server)
+                measured["unsealed_shards"] = server.metric("live_rows")
+                with arriving_shards(options, world, server, max(1, options.shards // (HOURS * 3600))):
+                    for name in PROJECTED:
+                        step = partial(load, options, server, unseen[name], rates[name], options.step_s)
+                        step()
+                        results[name]["arriving"] = summary_of([step() for _ in range(options.restarts)])
             measured["peak_rss_bytes"] = memory_bytes(server, "VmHWM")
             measured["prices"] = json.loads(run("cost", "--settings", "--server", server.grpc))["prices"]
     return measured

@@ -5,7 +5,7 @@ import json
 import math
 from typing import Any
 
-from workloads import MIXED, WORKLOADS
+from workloads import MIXED, PROJECTED, WORKLOADS
 
 GIB = 1 << 30
 MONTH_HOURS = 730
@@ -28,6 +28,7 @@ def print_workloads(memory: str, measured: dict[str, Any]) -> None:
     )
     for name, result in measured["workloads"].items():
         recall = f"{result['recall']:.3f}" if "recall" in result else ""
+        recall += f", **{result['wrong']:.0f} wrong results**" if result.get("wrong") else ""
         for key, suffix in (("once", ""), ("arriving", ", while shards arrive")):
             if load := result.get(key):
                 print(
@@ -79,8 +80,8 @@ def monthly_cost(
     }
 
 
-def mixed_cpu_s(measured: dict[str, Any], load: str = "once") -> float:
-    return float(list(measured["memory"].values())[-1]["workloads"][MIXED][load]["cpu_s"])
+def mixed_cpu_s(measured: dict[str, Any]) -> float:
+    return float(list(measured["memory"].values())[-1]["workloads"][MIXED]["once"]["cpu_s"])
 
 
 def plan(options: argparse.Namespace) -> None:
@@ -95,11 +96,11 @@ def plan(options: argparse.Namespace) -> None:
         f"{', '.join(f'{hard_share(workloads, ms):.1%} at {ms} ms' for ms in (50, 10, 1))}"
     )
     s3_factor = mixed_cpu_s(s3) / mixed_cpu_s(small)
-    # Both repeat their queries while shards arrive. A cluster is cheaper only by noise or by its higher rate.
-    cluster_factor = max(1.0, cluster["best"]["cpu_s"] / mixed_cpu_s(small, "arriving"))
+    cluster_factor = cluster["best"]["cpu_s"] / cluster["alone"]["cpu_s"]
     print(f"CPU time compared with one server on a directory: {s3_factor=:.2f}, {cluster_factor=:.2f}")
-    for name in (MIXED, next(workload.name for workload in WORKLOADS if workload.is_global)):
-        cpu_s = workloads[name]["once"]["cpu_s"] * max(1.0, s3_factor) * cluster_factor
+    for name in PROJECTED:
+        cpu_s = max(workloads[name][key]["cpu_s"] for key in ("once", "arriving"))
+        cpu_s *= max(1.0, s3_factor) * max(1.0, cluster_factor)
         rows = monthly_cost(options, measured, s3, cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "

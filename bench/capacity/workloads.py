@@ -46,6 +46,8 @@ WORKLOADS = [
 MIXED = "the mixed load"
 # Its target in queries per CPU second.
 MIXED_RATE = 667
+STARTING = "the mixed load, first after a start"
+PROJECTED = (MIXED, next(workload.name for workload in WORKLOADS if workload.is_global))
 
 
 @dataclass(frozen=True)
