@@ -100,7 +100,7 @@ impl RouterCache {
             && missing.map(lists_of).sum::<usize>() * MISSING_LISTS_SHARE >= lists
             && others + bytes <= self.memory.held(CacheKind::VectorIndexes).bytes_max / MEMORY_SHARE
         {
-            let (cache, context, indexes) = (
+            let (cache, context, mut indexes) = (
                 self.clone(),
                 WorkContext::current().detached(),
                 indexes.iter().copied().cloned().collect::<Vec<_>>(),
@@ -109,6 +109,8 @@ impl RouterCache {
             // Not a thread of the runtime, which would delay a shutdown until the build ends.
             let build = move || {
                 let _turn = cache.build_turn.lock();
+                // A purge may have evicted some since the search opened them (DL-2).
+                indexes.retain(|opened| cache.memory.contains(&CacheKey::VectorIndex(opened.record.id)));
                 let begun = Instant::now();
                 context.enter(|| cache.build(field, &indexes, bytes));
                 let mut state = cache.state.write();
