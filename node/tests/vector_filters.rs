@@ -114,8 +114,23 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
             indexer.search(RowsRequest::from(request(query, &(0..ROWS), 0))).await;
         }
         indexer.write((0..SEALED).filter(|row| is_replaced(*row)).map(|row| incoming(row, true))).await;
-        indexer.write((SEALED..ROWS).map(|row| incoming(row, false))).await;
+        // Each search extends the codes of the live chunk by a slice.
+        for first in (SEALED..ROWS).step_by(20) {
+            indexer.write((first..first + 20).map(|row| incoming(row, false))).await;
+            let response = indexer.search(RowsRequest::from(request("*", &(0..ROWS), first))).await;
+            assert_eq!(response.found[0].entry.body, entry_of(first, false).body);
+        }
         check(&indexer).await;
+
+        let stages = indexer
+            .engine
+            .analyze(&admin(), request("*", &(0..ROWS), SEALED + 2))
+            .await
+            .unwrap()
+            .found
+            .stages;
+        let compared = stages.iter().find(|stage| stage.name == "vector scan").unwrap().rows;
+        assert!((1..75).contains(&compared), "{compared} of 150 live vectors were compared");
 
         let analyzed = indexer.engine.analyze(&admin(), request("deployment:db", &(100..3_000), 0)).await;
         let has_bitmaps = analyzed.unwrap().found.stages.iter().any(|stage| stage.name == "filter bitmaps");

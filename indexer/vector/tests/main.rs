@@ -5,6 +5,7 @@
 mod clustered;
 mod clustered_damage;
 mod common;
+mod flat_codes;
 mod golden;
 mod gpu;
 mod row_graph;

@@ -80,6 +80,7 @@ pub struct LiveConfig {
 
 impl Default for LiveConfig {
     fn default() -> Self {
-        Self { bytes_max: 512 << 20 }
+        // Each writer can have 512 MiB of open chunks, and small slices take more in memory.
+        Self { bytes_max: 2 << 30 }
     }
 }

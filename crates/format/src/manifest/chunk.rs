@@ -109,6 +109,15 @@ impl SliceList {
         self.len() == 0
     }
 
+    /// Returns the slice that has the row at an offset.
+    #[must_use]
+    pub fn at_offset(&self, offset: u16) -> Option<&SliceRef> {
+        let is_before = |slice: &SliceRef| slice.first_offset.saturating_add(slice.rows) <= offset;
+        let number = self.full.partition_point(|block| block.last().is_some_and(is_before));
+        let block = self.full.get(number).map_or(&*self.tail, AsRef::as_ref);
+        block.get(block.partition_point(is_before)).filter(|slice| slice.first_offset <= offset)
+    }
+
     /// Iterates over the slices in offset order.
     pub fn iter(&self) -> impl Iterator<Item = &SliceRef> {
         self.full.iter().flat_map(|block| block.iter()).chain(&self.tail)
@@ -135,5 +144,30 @@ impl PartialEq for SliceList {
 impl std::fmt::Debug for SliceList {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn at_offset_finds_slices_across_blocks_and_no_burned_offset() {
+        let mut list = SliceList::default();
+        for count in 0..=2 * BLOCK_LEN as u16 + 1 {
+            for offset in 0..3 * count + 3 {
+                let expected = (offset < 3 * count && offset % 3 < 2).then_some(offset / 3 * 3);
+                assert_eq!(list.at_offset(offset).map(|slice| slice.first_offset), expected);
+            }
+            let (batch, range) = (BatchId(1), CheckedRange::default());
+            list.push(SliceRef {
+                batch,
+                range,
+                first_offset: 3 * count,
+                rows: 2,
+                timestamp_min_ns: 0,
+                timestamp_max_ns: 0,
+            });
+        }
     }
 }

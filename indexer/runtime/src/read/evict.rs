@@ -29,6 +29,11 @@ impl Readers {
             !parts.contains(match key {
                 CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => &id.0,
                 CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) => &id.0,
+                CacheKey::LiveCodes(namespace, chunk, _) => {
+                    return manifest
+                        .namespace(*namespace)
+                        .is_none_or(|found| found.chunks.get(chunk).is_none());
+                }
                 CacheKey::VectorSet(id) => &id.0,
                 CacheKey::VectorRouter(ids) => return ids.iter().any(|id| !parts.contains(&id.0)),
                 CacheKey::VectorIndex(id) | CacheKey::VectorSection(id, _) | CacheKey::VectorCodes(id) => {

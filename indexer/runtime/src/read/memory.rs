@@ -40,6 +40,8 @@ pub(super) enum CacheKey {
     /// Repacking moves chunks, and both locations stay valid. The namespace is included so that cached data
     /// was checked for it (NS-1).
     Chunk(NamespaceId, PackId, ChunkId, ChunkForm),
+    /// By vector field. The value is replaced as the chunk grows.
+    LiveCodes(NamespaceId, ChunkId, Box<str>),
     VectorSet(VectorSetId),
     VectorIndex(VectorIndexId),
     VectorSection(VectorIndexId, Section),
@@ -83,7 +85,7 @@ impl CacheKey {
     const fn kind(&self) -> CacheKind {
         match self {
             Self::Footer(_) | Self::OfSegment(..) | Self::PlanState(..) => CacheKind::Segments,
-            Self::Pack(_) | Self::Chunk(..) => CacheKind::Chunks,
+            Self::Pack(_) | Self::Chunk(..) | Self::LiveCodes(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
             Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) | Self::VectorRouter(_) => {
                 CacheKind::VectorIndexes
@@ -270,6 +272,11 @@ impl MemoryCache {
         let (value, bytes) = load()?;
         let _ = guard.map(|guard| guard.insert(self.item(key, Arc::clone(&value), bytes)));
         Some(value)
+    }
+
+    pub(super) fn replace(&self, key: CacheKey, value: CachedValue, bytes: usize) {
+        let item = self.item(&key, value, bytes);
+        self.items.insert(key, item);
     }
 
     fn item(&self, key: &CacheKey, value: CachedValue, bytes: usize) -> Arc<CacheItem> {

@@ -285,3 +285,18 @@ impl PackCache {
         stream::iter(chunks).map(read).buffered(CONCURRENT_CHUNKS)
     }
 }
+
+/// Returns the rows of a chunk or slice that have a vector in a field, each with that vector.
+pub fn field_vectors<'a>(
+    chunk: ChunkId,
+    columns: &'a [VectorColumn],
+    (field, dimension): (&str, usize),
+) -> Result<impl Iterator<Item = (u32, &'a [f32])> + use<'a>, ReadError> {
+    let column = columns.iter().find(|column| column.field == field);
+    if column.is_some_and(|column| column.dimension as usize != dimension || !column.is_loaded()) {
+        return Err(ReadError::VectorDimension { chunk, field: field.to_owned() });
+    }
+    Ok(column
+        .into_iter()
+        .flat_map(|column| column.rows.iter().enumerate().map(|(at, row)| (*row, column.vector(at)))))
+}

@@ -1,15 +1,15 @@
 //! Access to the entry vectors of a namespace, whether live or sealed.
 
-use super::{FieldIndex, FieldIndexes, NamespaceView, ResolvedNamespaces, ViewContext};
+use super::{FieldIndex, FieldIndexes, LiveChunk, NamespaceView, ResolvedNamespaces, ViewContext};
 use rustc_hash::FxHashSet;
 use siltstone_core::bitmap::Block;
-use siltstone_core::{ChunkId, EntryVector, RowAddress};
-use siltstone_format::manifest::{DeletedRows, VectorIndexRecord, VectorLayout, VectorMetric};
-use siltstone_format::{Rows, VectorColumn};
+use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, EntryVector, RowAddress};
+use siltstone_format::VectorColumn;
+use siltstone_format::manifest::{ChunkRecord, DeletedRows, VectorIndexRecord, VectorLayout, VectorMetric};
 use siltstone_query::{Expr, TimeRange};
-use siltstone_runtime::read::{GraphSlot, OpenedIndex, ReadError};
+use siltstone_runtime::read::{GraphSlot, LiveCodes, OpenedIndex, ReadError, field_vectors};
 use siltstone_vector::{IndexLayout, Metric};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 impl FieldIndexes {
     /// Returns the indexes of a field.
@@ -24,6 +24,11 @@ impl FieldIndexes {
             for record in view.manifest().clustered_indexes(field) {
                 unindexed = unindexed.saturating_sub(record.vectors.into());
                 list.indexes.push(FieldIndex::new(at, view.manifest(), record));
+            }
+            for (&id, record) in view.manifest().chunks.iter() {
+                let ChunkRecord { rows, next_offset, .. } = **record;
+                unindexed = unindexed.saturating_sub(rows.into());
+                list.live.push(LiveChunk { id, view: at, rows, next_offset, codes: OnceLock::new() });
             }
             list.unindexed.push(unindexed);
         }
@@ -200,35 +205,67 @@ impl NamespaceView {
         self.chunks().offsets_within(chunk, range).await
     }
 
-    /// Returns the offsets of a chunk's rows that pass a test of their timestamp or tags. Blocks if they are
-    /// not in memory.
-    pub(crate) fn offsets_where(
-        &self,
-        chunk: ChunkId,
-        test: &dyn Fn(&Rows, usize) -> bool,
-    ) -> Result<Block, ReadError> {
-        if !self.is_live(chunk) {
-            let stored = self.chunks().for_rows(chunk, false)?;
-            let columns = stored.columns().map_err(|source| ReadError::Chunk { chunk, source })?;
-            let rows = stored.entry().offsets().enumerate();
-            return Ok(rows
-                .filter(|(row, _)| test(columns, *row))
-                .map(|(_, offset)| offset as u16)
-                .collect());
+    /// Returns the offsets of a live chunk's rows that are within a time range. Blocks if a slice at an end
+    /// of the range is not in memory.
+    pub(crate) fn live_offsets_within(&self, chunk: ChunkId, range: TimeRange) -> Result<Block, ReadError> {
+        let (mut offsets, mut partial) = (Block::EMPTY, Vec::new());
+        for slice in self.manifest().chunks.get(&chunk).into_iter().flat_map(|record| record.slices.iter()) {
+            let bounds = (slice.timestamp_min_ns, slice.timestamp_max_ns);
+            if range.covers(bounds) {
+                let end = slice.first_offset.saturating_add(slice.rows).min(CHUNK_ROWS_MAX as u16);
+                (slice.first_offset..end).for_each(|offset| offsets.insert(offset));
+            } else if range.overlaps(bounds) {
+                partial.push((chunk, *slice));
+            }
         }
-        let mut offsets = Block::EMPTY;
-        for slice in self.live_slices(chunk, 0)? {
-            let rows = (0..slice.rows.len()).filter(|row| test(&slice.rows, *row));
-            rows.for_each(|row| offsets.insert(slice.first_offset + row as u16));
+        for slice in self.context.slices(self.id(), &partial)? {
+            let times = (slice.first_offset..).zip(&slice.rows.timestamps_ns);
+            times.filter(|(_, time)| range.contains(**time)).for_each(|(offset, _)| offsets.insert(offset));
         }
         Ok(offsets)
+    }
+
+    /// Returns the codes of a live chunk, which may include rows of later versions. Blocks if a new slice is
+    /// not in memory.
+    pub(crate) fn live_codes(
+        &self,
+        chunk: &LiveChunk,
+        field: (&str, usize),
+    ) -> Result<Arc<LiveCodes>, ReadError> {
+        if let Some(codes) = chunk.codes.get().and_then(Weak::upgrade) {
+            return Ok(codes);
+        }
+        let read = |first_offset| self.live_slices(chunk.id, first_offset);
+        let codes = self.context.vector_indexes().live_codes(
+            (self.id(), chunk.id, chunk.next_offset),
+            field,
+            &read,
+        )?;
+        _ = chunk.codes.set(Arc::downgrade(&codes));
+        Ok(codes)
+    }
+
+    /// Returns the offsets of a sealed chunk's rows whose deployment passes a test. Blocks if they are not in
+    /// memory.
+    pub(crate) fn sealed_offsets_of_deployments(
+        &self,
+        chunk: ChunkId,
+        test: &dyn Fn(&str) -> bool,
+    ) -> Result<Block, ReadError> {
+        let stored = self.chunks().for_rows(chunk, false)?;
+        let columns = stored.columns().map_err(|source| ReadError::Chunk { chunk, source })?;
+        let rows = stored.entry().offsets().enumerate();
+        Ok(rows
+            .filter(|(row, _)| test(columns.deployment.value(*row)))
+            .map(|(_, offset)| offset as u16)
+            .collect())
     }
 
     /// Visits a field's vectors at some offsets of a chunk. Blocks if they are not in memory.
     pub(crate) fn scan_vectors<F>(
         &self,
         chunk: ChunkId,
-        (field, dimension): (&str, usize),
+        field: (&str, usize),
         offsets: &Block,
         mut visit: F,
     ) -> Result<(), ReadError>
@@ -237,18 +274,26 @@ impl NamespaceView {
     {
         let is_wanted = |address: &RowAddress| offsets.contains(address.offset() as u16);
         let mut column_of = |columns: &[VectorColumn], address_of: &dyn Fn(u32) -> Option<RowAddress>| {
-            let Some(column) = columns.iter().find(|column| column.field == field) else { return Ok(()) };
-            if column.dimension as usize != dimension || !column.is_loaded() {
-                return Err(ReadError::VectorDimension { chunk, field: field.to_owned() });
-            }
-            for (index, row) in column.rows.iter().enumerate() {
-                if let Some(address) = address_of(*row).filter(is_wanted) {
-                    visit(address, column.vector(index));
+            for (row, vector) in field_vectors(chunk, columns, field)? {
+                if let Some(address) = address_of(row).filter(is_wanted) {
+                    visit(address, vector);
                 }
             }
-            Ok(())
+            Ok::<_, ReadError>(())
         };
-        for slice in self.live_slices(chunk, 0)? {
+        let mut slices = Vec::new();
+        if let Some(record) = self.manifest().chunks.get(&chunk) {
+            let mut end = 0;
+            for offset in offsets.iter().take_while(|offset| *offset < record.next_offset) {
+                if offset >= end
+                    && let Some(slice) = record.slices.at_offset(offset)
+                {
+                    end = slice.first_offset.saturating_add(slice.rows);
+                    slices.push((chunk, *slice));
+                }
+            }
+        }
+        for slice in self.context.slices(self.id(), &slices)? {
             let address_of =
                 |row: u32| Some(RowAddress::new(chunk, usize::from(slice.first_offset) + row as usize));
             column_of(&slice.rows.vectors, &address_of)?;

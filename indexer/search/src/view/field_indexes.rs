@@ -5,10 +5,10 @@
 
 use bytes::Bytes;
 use parking_lot::RwLock;
-use siltstone_core::VectorIndexId;
+use siltstone_core::{ChunkId, VectorIndexId};
 use siltstone_format::manifest::{NamespaceManifest, VectorIndexRecord};
-use siltstone_runtime::read::OpenedIndex;
-use std::sync::{Arc, OnceLock};
+use siltstone_runtime::read::{LiveCodes, OpenedIndex};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -20,8 +20,19 @@ const SHARING_TIME_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct FieldIndexes {
     pub(crate) field: String,
     pub(crate) indexes: Vec<FieldIndex>,
-    /// For each namespace, the rows that are in none of its indexes.
+    /// For each namespace, the sealed rows that are in none of its indexes.
     pub(crate) unindexed: Vec<u64>,
+    pub(crate) live: Vec<LiveChunk>,
+}
+
+/// An unsealed chunk.
+pub(crate) struct LiveChunk {
+    pub(crate) id: ChunkId,
+    /// The position of its namespace.
+    pub(crate) view: usize,
+    pub(crate) rows: u16,
+    pub(super) next_offset: u16,
+    pub(super) codes: OnceLock<Weak<LiveCodes>>,
 }
 
 pub(crate) struct FieldIndex {

@@ -26,7 +26,7 @@ mod streams;
 pub use follow::TailCursor;
 pub use namespace::NamespaceView;
 
-pub(crate) use field_indexes::{FieldIndex, FieldIndexes};
+pub(crate) use field_indexes::{FieldIndex, FieldIndexes, LiveChunk};
 pub(crate) use leaves::{LeafRef, ViewContext};
 pub(crate) use namespace::LastChunk;
 pub(crate) use placement::{Placement, ViewSize};

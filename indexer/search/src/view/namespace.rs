@@ -154,7 +154,7 @@ impl NamespaceView {
                 slice.chunk == address.chunk() && covers(slice.first_offset, slice.rows.len())
             };
             if !last.live.iter().any(|slice| has_row(&slice)) {
-                let slice = record.slices.iter().find(|slice| covers(slice.first_offset, slice.rows.into()));
+                let slice = record.slices.at_offset(offset as u16);
                 last.live = match slice
                     .and_then(|slice| self.context.cached_slice(self.id(), &(address.chunk(), *slice)))
                 {

@@ -95,15 +95,28 @@ pub(super) fn encode_list(
 
         encode_signs(&residual, &centre, [squared, along_centre], *row, at, blocks);
 
-        let per_step = 1.0 / (LEVEL_STEP * (squared / padded as f32).sqrt()).max(1e-20);
-        for ((level, code), element) in levels.iter_mut().zip(&mut code).zip(&residual) {
-            let rounded = round_within(element * per_step + LEVEL_MIDDLE, 0.0, 15.0);
-            (*level, *code) = (rounded as u8, rounded as f32 - LEVEL_MIDDLE);
-        }
-        let factor = squared / sum_of(&code, &residual, |a, b| a * b).max(f32::MIN_POSITIVE);
-        let addend = along_centre - factor * sum_of(&code, &centre, |a, b| a * b);
-        let ((terms, packed), (low, high)) = (refinement.split_at_mut(8), levels.split_at(padded / 2));
-        terms.copy_from_slice([addend.to_le_bytes(), factor.to_le_bytes()].as_flattened());
-        packed.iter_mut().zip(low.iter().zip(high)).for_each(|(byte, (low, high))| *byte = low | high << 4);
+        encode_levels(&residual, &centre, [squared, along_centre], (&mut code, &mut levels), refinement);
     }
+}
+
+/// Writes the 4-bit code of a residual. `code` and `levels` are buffers of its length.
+#[inline(always)]
+pub(super) fn encode_levels(
+    residual: &[f32],
+    centre: &[f32],
+    [squared, along_centre]: [f32; 2],
+    (code, levels): (&mut [f32], &mut [u8]),
+    refinement: &mut [u8],
+) {
+    let padded = centre.len();
+    let per_step = 1.0 / (LEVEL_STEP * (squared / padded as f32).sqrt()).max(1e-20);
+    for ((level, code), element) in levels.iter_mut().zip(&mut *code).zip(residual) {
+        let rounded = round_within(element * per_step + LEVEL_MIDDLE, 0.0, 15.0);
+        (*level, *code) = (rounded as u8, rounded as f32 - LEVEL_MIDDLE);
+    }
+    let factor = squared / sum_of(code, residual, |a, b| a * b).max(f32::MIN_POSITIVE);
+    let addend = along_centre - factor * sum_of(code, centre, |a, b| a * b);
+    let ((terms, packed), (low, high)) = (refinement.split_at_mut(8), levels.split_at(padded / 2));
+    terms.copy_from_slice([addend.to_le_bytes(), factor.to_le_bytes()].as_flattened());
+    packed.iter_mut().zip(low.iter().zip(high)).for_each(|(byte, (low, high))| *byte = low | high << 4);
 }

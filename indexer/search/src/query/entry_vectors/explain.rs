@@ -122,7 +122,5 @@ fn explain_namespace(
     let scanned = matches(view.chunks_outside(&scope.resolved.field, |record| {
         indexes.iter().any(|(index, _)| index.opened.record.id == record.id)
     }));
-    lines.push(format!(
-        "    {scanned} rows without a usable index: those with a vector are compared one by one"
-    ));
+    lines.push(format!("    {scanned} rows without a usable index: those with a vector are scanned"));
 }

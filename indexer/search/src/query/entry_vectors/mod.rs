@@ -15,6 +15,7 @@ mod parts;
 mod request;
 mod routing;
 mod row_graph;
+mod scan;
 mod selection;
 mod target;
 
@@ -27,12 +28,8 @@ use super::{Counts, QueryError, RowFilter};
 use crate::gpu::GpuPool;
 use crate::view::{FieldIndexes, NamespaceView};
 use indexes::{SearchProgress, SearchScope};
-use neighbours::Neighbour;
-use request::ResolvedVectorQuery;
 use selection::{SelectedRows, Selection};
-use siltstone_core::ChunkId;
-use siltstone_runtime::read::ReadError;
-use siltstone_runtime::usage::{StageTimer, leave_worker};
+use siltstone_runtime::usage::leave_worker;
 
 /// Scanning more rows than this, in all namespaces, is not a short query.
 const SHORT_SCAN_ROWS_MAX: u64 = 16_384;
@@ -81,14 +78,16 @@ pub fn search_entry_vectors(
                 continue;
             }
             // An index without a match was not searched, and leaves nothing to scan.
-            let chunks = view.chunks_outside(&resolved.field, |record| {
+            let mut chunks = view.chunks_outside(&resolved.field, |record| {
                 searched.len() == wanted || searched.contains(&record.id)
             });
-            scan(view, &resolved, (&selection, at), chunks, |row| rows.offer(row))?;
+            chunks.retain(|(chunk, _)| !view.is_live(*chunk));
+            scan::exactly(view, &resolved, (&selection, at), chunks, |row| rows.offer(row))?;
         }
-        Ok::<_, ReadError>(())
+        scan::live(&scope, &all.live, &mut rows)
     };
-    if searched.len() == wanted && unindexed.iter().sum::<u64>() <= SHORT_SCAN_ROWS_MAX {
+    let live_rows: u64 = all.live.iter().map(|chunk| u64::from(chunk.rows)).sum();
+    if searched.len() == wanted && live_rows + unindexed.iter().sum::<u64>() <= SHORT_SCAN_ROWS_MAX {
         scan_rest()?;
     } else {
         leave_worker(scan_rest)?;
@@ -114,37 +113,14 @@ pub fn count_entry_vectors(
     let (selection, mut counts) = (Selection::of(views, filter, &resolved.field)?, Counts::default());
     for (at, view) in views.iter().enumerate() {
         let mut count = 0;
-        scan(view, &resolved, (&selection, at), view.chunks_outside(&resolved.field, |_| false), |row| {
-            count += u64::from(resolved.distances.contains(row.distance))
-        })?;
+        scan::exactly(
+            view,
+            &resolved,
+            (&selection, at),
+            view.chunks_outside(&resolved.field, |_| false),
+            |row| count += u64::from(resolved.distances.contains(row.distance)),
+        )?;
         counts.by_namespace.push((view.name().to_owned(), count));
     }
     Ok(counts)
-}
-
-/// Compares the matching vectors of some chunks of the namespace with this number.
-fn scan(
-    view: &NamespaceView,
-    resolved: &ResolvedVectorQuery,
-    (selection, at): (&Selection, usize),
-    chunks: Vec<(ChunkId, u64)>,
-    mut visit: impl FnMut(Neighbour),
-) -> Result<(), ReadError> {
-    for (chunk, rows) in chunks {
-        let Some(mut offsets) = selection.offsets(at, chunk) else { continue };
-        if let Some(test) = selection.deployments(at) {
-            let matching = view.offsets_where(chunk, &|rows, row| test(rows.deployment.value(row)))?;
-            offsets.0.iter_mut().zip(matching.0).for_each(|(word, other)| *word &= other);
-        }
-        if offsets.is_empty() {
-            continue;
-        }
-        let (timer, field) =
-            (StageTimer::start("vector scan"), (resolved.field.as_str(), resolved.target.values().len()));
-        view.scan_vectors(chunk, field, &offsets, |address, vector| {
-            visit(Neighbour { distance: resolved.target.distance(vector), view: at, address })
-        })?;
-        timer.finish(rows);
-    }
-    Ok(())
 }

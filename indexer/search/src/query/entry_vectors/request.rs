@@ -80,12 +80,16 @@ impl ResolvedVectorQuery {
 
     /// The upper bound for an index, which rounds differently.
     pub(super) fn index_within(&self) -> Option<f32> {
-        self.distances.within.map(|within| within + ROUNDING * within.abs().max(1.0))
+        self.distances.within.map(with_rounding)
     }
 }
 
 /// The maximum difference between a cosine distance computed by an index and the exact one.
 pub(super) const ROUNDING: f32 = 1e-4;
+
+pub(super) fn with_rounding(distance: f32) -> f32 {
+    distance + ROUNDING * distance.abs().max(1.0)
+}
 
 fn error(reason: String) -> QueryError {
     QueryError::EntryVectors { reason }

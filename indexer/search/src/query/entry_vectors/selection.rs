@@ -274,9 +274,7 @@ fn time_bitmaps(
             if range.covers(bounds) {
                 bitmaps.push(bitmap(view, chunk, &Block::FULL));
             } else if view.is_live(chunk) {
-                let offsets =
-                    view.offsets_where(chunk, &|rows, row| range.contains(rows.timestamps_ns[row]))?;
-                bitmaps.push(bitmap(view, chunk, &offsets));
+                bitmaps.push(bitmap(view, chunk, &view.live_offsets_within(chunk, range)?));
             } else if let Some(offsets) =
                 indexes.iter().find_map(|index| index.offsets_within(chunk, &closed))
             {
