@@ -18,7 +18,7 @@ spec:
     storageClassName: gp2
   retention: 30d
   indexers:
-    replicas: 3
+    replicas: 5
     # The whole store. The memory holds the indexes, and the page cache holds these files.
     cacheSize: 64Gi
     resources:
