@@ -155,3 +155,21 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
         check(&indexer).await;
     }
 }
+
+/// DL-2.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn purge_evicts_the_codes_of_a_chunk_once_it_is_sealed() {
+    let indexer = TestCluster::default().start_with(WRITER_ROLES, None, None).await;
+    indexer.write([incoming(0, false)]).await;
+    let response = indexer.search(RowsRequest::from(request("*", &(0..ROWS), 0))).await;
+    let (readers, metadata) = (indexer.views().readers(), indexer.views().metadata());
+    let chunk =
+        (metadata.manifest().namespace_by_name("shop").unwrap().id, response.found[0].address.chunk(), 1);
+    for is_live in [true, false] {
+        readers.evict_unreferenced(metadata).await;
+        // Without slices, only cached codes have a row.
+        let codes = readers.indexes.live_codes(chunk, ("text", DIMENSION), &|_| Ok(Vec::new())).unwrap();
+        assert_eq!(codes.vectors.memory_bytes() > 0, is_live);
+        indexer.compact().await;
+    }
+}
