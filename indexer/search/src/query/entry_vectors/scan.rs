@@ -9,6 +9,7 @@ use siltstone_core::ChunkId;
 use siltstone_core::bitmap::Block;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::StageTimer;
+use siltstone_segment::{difference, intersection};
 use siltstone_vector::clustered::FlatQuery;
 use std::cell::LazyCell;
 
@@ -26,7 +27,7 @@ pub(super) fn exactly(
     for (chunk, rows) in chunks {
         let Some(mut offsets) = selection.offsets(at, chunk) else { continue };
         if let Some(test) = selection.deployments(at) {
-            intersect(&mut offsets, &view.sealed_offsets_of_deployments(chunk, &test)?);
+            offsets = intersection(&offsets, &view.sealed_offsets_of_deployments(chunk, &test)?);
         }
         if !offsets.is_empty() {
             let timer = StageTimer::start(STAGE);
@@ -66,10 +67,10 @@ pub(super) fn live(
         codes.vectors.within(&query, distance, &mut |offset| offsets.insert(offset as u16));
         if !offsets.is_empty() {
             let timer = StageTimer::start(STAGE);
-            intersect(&mut offsets, &selected);
+            offsets = intersection(&offsets, &selected);
             if let Some(test) = selection.deployments(at) {
                 for (_, excluded) in codes.deployments.iter().filter(|(name, _)| !test(name)) {
-                    intersect(&mut offsets, &Block(excluded.0.map(|word| !word)));
+                    offsets = difference(&offsets, excluded);
                 }
             }
             compare((&views[at], at), resolved, (id, &offsets), |row| rows.offer(row))?;
@@ -89,8 +90,4 @@ fn compare(
     view.scan_vectors(chunk, (field, target.values().len()), offsets, |address, vector| {
         visit(Neighbour { distance: target.distance(vector), view: at, address })
     })
-}
-
-fn intersect(offsets: &mut Block, other: &Block) {
-    offsets.0.iter_mut().zip(other.0).for_each(|(word, other)| *word &= other);
 }
