@@ -158,7 +158,7 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
 
 /// DL-2.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn purge_evicts_the_codes_of_a_chunk_once_it_is_sealed() {
+async fn codes_of_a_chunk_are_unreferenced_once_it_is_sealed() {
     let indexer = TestCluster::default().start_with(WRITER_ROLES, None, None).await;
     indexer.write([incoming(0, false)]).await;
     let response = indexer.search(RowsRequest::from(request("*", &(0..ROWS), 0))).await;
