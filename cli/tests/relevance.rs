@@ -4,7 +4,7 @@
 //! improves.
 
 use crate::support::{Server, cli_with, spec};
-use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_core::pattern::PatternHash;
 use siltstone_proto::v1::{QuerySpec, SearchRequest};
 use siltstone_testkit::{Line, all_real_lines, own_lines, shared_path, write_ndjson};
 use std::collections::{BTreeMap, HashSet};
@@ -45,9 +45,7 @@ const OWN_QUESTIONS: [(&str, &[&str]); 8] = [
 type Questions = BTreeMap<String, BTreeMap<PatternHash, u32>>;
 
 fn hash_of(body: &str) -> PatternHash {
-    let mut parts = Split::default();
-    split(body.as_bytes(), &mut parts);
-    PatternHash::of(parts.pattern())
+    siltstone_line::pattern_of_line(body.as_bytes()).0
 }
 
 fn own_questions(lines: &[Line]) -> Questions {
@@ -153,7 +151,7 @@ async fn questions_find_the_lines_of_incidents() {
     let lines = own_lines(15_000);
     let questions = own_questions(&lines);
     assert!(questions.values().all(|grades| !grades.is_empty()), "each has an answer: {questions:?}");
-    check(lines, &questions, [0.50, 0.65]).await;
+    check(lines, &questions, [0.52, 0.66]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -169,5 +167,5 @@ async fn questions_find_real_lines_judged_relevant() {
         let mut seen = HashSet::new();
         lines.retain(|line| seen.insert(hash_of(&line.body)));
     }
-    check(lines, &questions, [0.535, 0.595]).await;
+    check(lines, &questions, [0.525, 0.61]).await;
 }

@@ -308,7 +308,7 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
         );
         cluster.upgrade_next(&new);
         let begun = Instant::now();
-        while cluster.upgraded == INDEXERS && cluster.versions().await != (StorageVersion::NEWEST, 3, 3) {
+        while cluster.upgraded == INDEXERS && cluster.versions().await != (StorageVersion::NEWEST, 4, 4) {
             assert!(
                 begun.elapsed() < WAIT_TIMEOUT,
                 "timed out waiting for the rewrite: {:?}",
@@ -318,6 +318,6 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
         }
         cluster.assert_all_return(&expected).await;
     }
-    assert_eq!(cluster.versions().await, (StorageVersion::NEWEST, 3, 3));
+    assert_eq!(cluster.versions().await, (StorageVersion::NEWEST, 4, 4));
     cluster.assert_rejects(&old);
 }

@@ -56,11 +56,21 @@ async fn replay(release: &Path, name: &str, mode: ReplayMode, target: &Target<'_
     assert!(text.is_empty(), "{}, {name}, replayed as {mode:?}:\n{text}", release.display());
 }
 
+/// Masked patterns are embedded after the start, and ranked by words alone until then.
+fn wait_for_vectors(binary: &Binary, dir: &Path, grpc: &str) {
+    for model in binary.ok(dir, grpc, &["model", "list", "-o", "json"]).lines() {
+        let model: Value = serde_json::from_str(model).unwrap();
+        let id = model["id"].as_str().unwrap();
+        binary.ok(dir, grpc, &["search", "-n", "*", "near:error", "--wait-vectors", "--model", id]);
+    }
+}
+
 /// Replays the steps recorded on the data directory.
 pub async fn requests(binary: &Binary, release: &Path, mode: ReplayMode) {
     let dir = unpack(release, "data");
     let server = binary.dev(dir.path(), &[]);
     let (grpc, http) = (server.address("grpc="), server.address("http="));
+    wait_for_vectors(binary, dir.path(), grpc);
     replay(
         release,
         "data",
@@ -90,6 +100,7 @@ pub async fn http_routes_and_metrics(binary: &Binary, release: &Path) {
     let dir = unpack(release, "data");
     let server = binary.dev(dir.path(), &["--listen-metrics", "127.0.0.1:0"]);
     let (grpc, http) = (server.address("grpc="), server.address("http="));
+    wait_for_vectors(binary, dir.path(), grpc);
     replay(
         release,
         "http",

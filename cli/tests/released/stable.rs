@@ -85,6 +85,8 @@ const VOLATILE_WITH: &[(&str, &[&str])] = &[
     // The result of a delete, in JSON and gRPC.
     ("dry_run", &["id", "deadline"]),
     ("commit_token", &["id", "deadline_ms"]),
+    // A model. The size of its vectors depends on their format, and a job removes unused ones.
+    ("vector_bytes", &["vector_bytes", "vectors"]),
     // A named index, whose id is a log position and whose size and progress depend on background work.
     ("defined_at_ms", &["defined_at_ms", "id", "status"]),
     ("defined_at", &["defined_at", "id", "bytes", "cpu_s", "state", "fields_indexed"]),
@@ -124,10 +126,6 @@ pub fn without_volatile(value: Value) -> Value {
             {
                 let rest = rest.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '#');
                 *message = format!("{before}the namespace uses #{rest}");
-            }
-            // The size of pattern vectors depends on their format.
-            if let Some(bytes) = fields.get_mut("vector_bytes").filter(|bytes| bytes.is_number()) {
-                *bytes = json!("#");
             }
             fields.into_iter().map(|(name, value)| (name, without_volatile(value))).collect()
         }

@@ -116,6 +116,7 @@ impl Step {
             ["metadata", "backup" | "snapshot", ..]
                 | ["metadata", "backups", "copy", ..]
                 | ["metadata", "gpu-pool", "set", ..]
+                | ["model", "list"]
         )
     }
 

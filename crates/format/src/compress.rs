@@ -7,6 +7,7 @@ use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, put_varint};
 use std::cell::RefCell;
 use zstd::bulk::{Compressor, Decompressor};
+use zstd::zstd_safe::{CParameter, InBuffer, OutBuffer};
 
 const CODEC_STORED: u8 = 0;
 const CODEC_ZSTD: u8 = 1;
@@ -19,7 +20,7 @@ const EXPANSION_MAX: usize = 128 * 1024 / 4;
 /// for per-row data.
 const RAW_BYTES_MAX: usize = 3 * ROWS_BYTES_MAX + (1 << 20);
 
-/// Compresses blocks at a fixed level, reusing its memory.
+/// Compresses blocks, reusing its memory.
 pub(crate) struct BlockCompressor {
     zstd: Compressor<'static>,
 }
@@ -32,8 +33,20 @@ impl BlockCompressor {
         Self { zstd }
     }
 
+    /// Returns a compressor for numbers, in which short matches are accidental and cost more than they save.
+    pub(crate) fn for_numbers() -> Self {
+        let mut compressor = Self::new(1);
+        compressor.zstd.set_parameter(CParameter::MinMatch(7)).expect("zstd supports this parameter");
+        compressor
+    }
+
     /// Appends `raw` to `out` as a block.
     pub(crate) fn block(&mut self, raw: &[u8], out: &mut Vec<u8>) {
+        self.block_in_parts(raw, &[], out);
+    }
+
+    /// Like [`block`](Self::block), with new entropy tables from each of some ascending positions.
+    pub(crate) fn block_in_parts(&mut self, raw: &[u8], cuts: &[usize], out: &mut Vec<u8>) {
         assert!(
             raw.len() <= RAW_BYTES_MAX,
             "a block of {} bytes exceeds the size that can be decoded",
@@ -43,11 +56,12 @@ impl BlockCompressor {
         out.push(CODEC_ZSTD);
         put_varint(out, raw.len() as u64);
         let frame = out.len();
-        out.resize(frame + zstd::zstd_safe::compress_bound(raw.len()), 0);
-        let length = self
-            .zstd
-            .compress_to_buffer(raw, &mut out[frame..])
-            .expect("the buffer has the size of the compression bound");
+        out.resize(frame + zstd::zstd_safe::compress_bound(raw.len()) + 16 * cuts.len(), 0);
+        let length = match cuts {
+            [] => self.zstd.compress_to_buffer(raw, &mut out[frame..]).ok(),
+            _ => self.stream(raw, cuts, &mut out[frame..]),
+        };
+        let length = length.expect("the buffer has the size of the compression bound");
         out.truncate(frame + length);
         if length >= raw.len() {
             out.truncate(frame);
@@ -55,6 +69,27 @@ impl BlockCompressor {
             out.extend_from_slice(raw);
         }
     }
+
+    fn stream(&mut self, raw: &[u8], cuts: &[usize], out: &mut [u8]) -> Option<usize> {
+        let (context, mut out) = (self.zstd.context_mut(), OutBuffer::around(out));
+        context.set_pledged_src_size(Some(raw.len() as u64)).ok()?;
+        let mut start = 0;
+        for end in cuts.iter().copied().chain([raw.len()]) {
+            context.compress_stream(&mut out, &mut InBuffer::around(&raw[start..end])).ok()?;
+            context.flush_stream(&mut out).ok().filter(|unwritten| *unwritten == 0)?;
+            start = end;
+        }
+        (context.end_stream(&mut out) == Ok(0)).then(|| out.pos())
+    }
+}
+
+/// Returns the bounds of the planes that end at `end`, unless they are too short for tables of their own.
+pub(crate) fn plane_cuts(end: usize, values: usize, width: u8) -> impl Iterator<Item = usize> {
+    const VALUES_MIN: usize = 256;
+    (0..=usize::from(width))
+        .rev()
+        .filter(move |_| values >= VALUES_MIN)
+        .map(move |planes| end - planes * values)
 }
 
 thread_local! {

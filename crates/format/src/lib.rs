@@ -19,7 +19,7 @@ pub mod vectors;
 mod wire;
 
 pub use rows::{
-    AttributeColumn, AttributeValues, CachedRowWords, EntryRef, Pattern, RowWords, Rows, RowsBuilder,
+    AttributeColumn, AttributeValues, DerivedValue, EntryRef, Pattern, RowWords, Rows, RowsBuilder,
     RowsError, TagColumn, VectorColumn,
 };
 pub use wire::DecodeError;

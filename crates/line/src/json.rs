@@ -2,6 +2,7 @@
 
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
+pub(crate) use siltstone_core::pattern::is_run;
 use std::ops::Range;
 
 /// Objects nested deeper than this are kept as JSON text, because such paths are impractical to query.
@@ -164,24 +165,32 @@ impl JsonWalker<'_, '_, '_> {
     }
 }
 
-/// Whether a byte belongs to a run as defined by the pattern splitter, and so can be part of a variable.
-pub(crate) const fn is_run(byte: u8) -> bool {
-    byte.is_ascii_alphanumeric() || byte >= 0x80
-}
-
 /// Returns the end of the quoted string that starts at `at`, including the quotes, or `None` if there is none
 /// or it is unterminated.
+#[inline]
 pub(crate) fn text_end(text: &[u8], at: usize) -> Option<usize> {
     if text.get(at) != Some(&b'"') {
         return None;
     }
     let mut at = at + 1;
     loop {
-        at += memchr::memchr2(b'"', b'\\', text.get(at..)?)?;
+        at += quote_or_backslash(text.get(at..)?)?;
         if text[at] == b'"' {
             return Some(at + 1);
         }
         at += 2;
+    }
+}
+
+/// Most keys and values end within 16 bytes, for which a call of `memchr` costs more than the search.
+#[inline]
+fn quote_or_backslash(text: &[u8]) -> Option<usize> {
+    const ONES: u128 = u128::from_ne_bytes([1; 16]);
+    let word = text.first_chunk().map_or(0, |start| u128::from_le_bytes(*start));
+    let zeros = |word: u128| word.wrapping_sub(ONES) & !word & (0x80 * ONES);
+    match zeros(word ^ (u128::from(b'"') * ONES)) | zeros(word ^ (u128::from(b'\\') * ONES)) {
+        0 => memchr::memchr2(b'"', b'\\', text),
+        found => Some(found.trailing_zeros() as usize / 8),
     }
 }
 

@@ -16,6 +16,7 @@ mod entry;
 mod json;
 mod keys;
 mod logfmt;
+mod mask;
 mod message;
 mod pattern;
 pub mod plain;
@@ -33,6 +34,7 @@ pub use entry::{complete_entry, severity_of_fields};
 pub use json::{json_elements, json_fields, object_in};
 pub use keys::{ConventionalKeys, HeaderKey, HeaderKeys, KeyRole, RAW_LINE_KEYS, SEVERITY_KEYS, TIME_KEYS};
 pub use logfmt::{LogfmtPair, LogfmtPairs, is_logfmt, logfmt};
+pub use mask::{mask, masked_pattern, masked_ranges, pattern_of_line};
 pub use message::{ERROR_KEYS, LineMessage, MESSAGE_KEYS, message};
 pub use pattern::{
     FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate,

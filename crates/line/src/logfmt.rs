@@ -70,7 +70,15 @@ impl LogfmtPairs<'_> {
     /// Returns the key and value ranges of the next pair. Letters and digits are not distinguished, so here a
     /// key may start with a digit.
     pub(crate) fn next_place(&mut self) -> Option<(Range<usize>, Range<usize>, ValueSyntax)> {
+        let mut mark = 0;
         loop {
+            if self.at >= mark {
+                // Words before the next `=` or quote are not pairs.
+                let rest = &self.line[self.at..];
+                let length = memchr::memchr2(b'=', b'"', rest)?;
+                mark = self.at + length + 1;
+                self.at += rest[..length].iter().rposition(u8::is_ascii_whitespace).unwrap_or(0);
+            }
             self.at += self.line[self.at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count();
             let rest = &self.line[self.at..];
             if rest.is_empty() {

@@ -13,7 +13,7 @@ use crate::timestamp::{ParsedTimestamp, iso_timestamp_at_start, month_first_at_s
 use crate::trace::trace_at_start;
 use crate::value_syntax::{ValueSyntax, unescaped};
 use siltstone_core::Severity;
-use std::borrow::Cow;
+
 use std::ops::Range;
 
 /// A container's name, a tool's timestamp and syslog's header can precede the same line.
@@ -274,14 +274,23 @@ impl LayerReader<'_> {
     fn object(self, line: &[u8], prefixes: usize) -> Option<LineHeader> {
         line.trim_ascii_start().first().filter(|first| **first == b'{')?;
         let mut path = String::new();
+        let plain = crate::value_syntax::plain_start(line);
         object_ranges(line).find_map(|place| {
             let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
-            let is_valid = for_each_place(line, place.clone(), &mut |keys, value, syntax| {
+            let mut message = None;
+            let is_valid = for_each_place(line, place, &mut |keys, value, syntax| {
                 let name = match keys {
-                    [name] => str::from_utf8(&line[name.clone()]).unwrap_or_default(),
-                    _ if syntax.name_of(keys.iter().map(|key| &line[key.clone()]), &mut path) => &path,
-                    _ => return,
+                    [name] => plain.get(name.clone()).or_else(|| str::from_utf8(&line[name.clone()]).ok()),
+                    _ => syntax.name_in(line, plain, keys, &mut path),
                 };
+                let Some(name) = name else { return };
+                // Such a value may be an application's entire line.
+                if keys.len() == 1
+                    && syntax == ValueSyntax::JsonText
+                    && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(name))
+                {
+                    message.get_or_insert(value.clone());
+                }
                 let Some(key) = self.keys.header_key(name) else { return };
                 let Some(text) = str::from_utf8(&line[value])
                     .ok()
@@ -314,9 +323,10 @@ impl LayerReader<'_> {
                 prefix: None,
             })?;
             if (timestamp.is_none() || severity.is_none())
-                && let Some(message) = raw_message(line, place).filter(|_| prefixes > 0)
+                && let Some(message) =
+                    message.filter(|_| prefixes > 0).and_then(|value| str::from_utf8(&line[value]).ok())
             {
-                let inner = self.read_colored(message.as_bytes(), prefixes - 1);
+                let inner = self.read_colored(unescaped(message, false).as_bytes(), prefixes - 1);
                 header.timestamp =
                     timestamp.or_else(|| inner.timestamp_ns(self.context).map(ParsedTimestamp::At));
                 header.severity = severity.or(inner.severity);
@@ -324,19 +334,6 @@ impl LayerReader<'_> {
             Some(header)
         })
     }
-}
-
-/// Returns the message of an object if it may be an application's entire line.
-fn raw_message(line: &[u8], object: Range<usize>) -> Option<Cow<'_, str>> {
-    let mut found = None;
-    for_each_place(line, object, &mut |keys, value, syntax| {
-        if let ([name], ValueSyntax::JsonText) = (keys, syntax)
-            && RAW_LINE_KEYS.iter().any(|key| key.as_bytes().eq_ignore_ascii_case(&line[name.clone()]))
-        {
-            found.get_or_insert(value);
-        }
-    });
-    Some(unescaped(str::from_utf8(&line[found?]).ok()?, false))
 }
 
 fn format_of(line: &[u8], behind_time: Option<&[u8]>) -> LineFormat {

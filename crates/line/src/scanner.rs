@@ -1,6 +1,6 @@
 //! Locates the fields of many lines without decoding their values.
 
-use crate::value_syntax::ValueSyntax;
+use crate::value_syntax::{ValueSyntax, plain_start};
 use crate::{access, json, logfmt};
 use std::ops::Range;
 
@@ -26,7 +26,10 @@ pub struct FieldScanner {
 
 impl FieldScanner {
     /// Returns the fields of a line in order. If a name occurs more than once, the last value wins.
-    pub fn scan(&mut self, line: &[u8]) -> impl DoubleEndedIterator<Item = LineField<'_>> + use<'_> {
+    pub fn scan(
+        &mut self,
+        line: &[u8],
+    ) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + use<'_> {
         self.names.clear();
         self.places.clear();
         for (name, value) in access::places(line) {
@@ -37,18 +40,19 @@ impl FieldScanner {
                 ValueSyntax::Positional,
             ));
         }
+        let plain = plain_start(line);
         let positional = self.places.len();
         let is_json = json::object_ranges(line).any(|object| {
             self.places.truncate(positional);
             json::for_each_place(line, object, &mut |keys, value, syntax| {
-                self.push(line, keys, value, syntax)
+                self.push((line, plain), keys, value, syntax)
             })
         });
         if !is_json {
             self.places.truncate(positional);
-            let mut pairs = logfmt(line);
+            let mut pairs = logfmt(if memchr::memchr(b'=', line).is_some() { line } else { &[] });
             while let Some((key, value, syntax)) = pairs.next_place() {
-                self.push(line, &[key], value, syntax);
+                self.push((line, plain), &[key], value, syntax);
             }
         }
         self.places.iter().map(|(name, value, syntax)| LineField {
@@ -58,11 +62,18 @@ impl FieldScanner {
         })
     }
 
-    fn push(&mut self, line: &[u8], keys: &[Range<usize>], value: Range<usize>, syntax: ValueSyntax) {
+    #[inline]
+    fn push(
+        &mut self,
+        (line, plain): (&[u8], &str),
+        keys: &[Range<usize>],
+        value: Range<usize>,
+        syntax: ValueSyntax,
+    ) {
         let is_null = syntax == ValueSyntax::JsonBare && line[value.clone()] == *b"null";
-        if !is_null && syntax.name_of(keys.iter().map(|key| &line[key.clone()]), &mut self.name) {
-            self.names.push_str(&self.name);
-            self.places.push((self.names.len() - self.name.len()..self.names.len(), value, syntax));
+        if !is_null && let Some(name) = syntax.name_in(line, plain, keys, &mut self.name) {
+            self.names.push_str(name);
+            self.places.push((self.names.len() - name.len()..self.names.len(), value, syntax));
         }
     }
 }

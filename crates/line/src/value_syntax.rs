@@ -38,7 +38,7 @@ impl ValueSyntax {
     /// verbatim strings: leading zeros and integers beyond 64 bits. Invalid UTF-8 is replaced.
     #[must_use]
     pub fn value(self, raw: &[u8]) -> Option<Value> {
-        let text = String::from_utf8_lossy(raw);
+        let text = str::from_utf8(raw).map_or_else(|_| String::from_utf8_lossy(raw), Cow::Borrowed);
         Some(match self {
             Self::JsonText | Self::PairText => Value::Str(unescaped(&text, false).into_owned()),
             Self::JsonNested | Self::Pair | Self::Positional => Value::Str(text.into_owned()),
@@ -49,6 +49,31 @@ impl ValueSyntax {
                 _ => number(&text).unwrap_or_else(|| Value::Str(text.into_owned())),
             },
         })
+    }
+
+    /// Like [`name_of`](Self::name_of), and faster for keys within the line's [`plain_start`].
+    #[inline]
+    pub(crate) fn name_in<'n>(
+        self,
+        line: &[u8],
+        plain: &'n str,
+        keys: &[std::ops::Range<usize>],
+        buffer: &'n mut String,
+    ) -> Option<&'n str> {
+        let (last, outer) = keys.split_last()?;
+        let Some(mut name) = plain.get(last.clone()).filter(|_| self.is_json()) else {
+            return self.name_of(keys.iter().map(|key| &line[key.clone()]), buffer).then_some(buffer);
+        };
+        if !outer.is_empty() {
+            buffer.clear();
+            for key in outer {
+                buffer.push_str(plain.get(key.clone())?);
+                buffer.push('.');
+            }
+            buffer.push_str(name);
+            name = buffer;
+        }
+        (name != TENANT_ATTRIBUTE).then_some(name)
     }
 
     /// Builds a field's name from the keys of its enclosing objects and its own key. Returns false if it has
@@ -72,6 +97,11 @@ impl ValueSyntax {
         }
         name != TENANT_ATTRIBUTE
     }
+}
+
+/// Returns the start of a line, up to its first backslash, if that is valid UTF-8.
+pub(crate) fn plain_start(line: &[u8]) -> &str {
+    str::from_utf8(&line[..memchr::memchr(b'\\', line).unwrap_or(line.len())]).unwrap_or_default()
 }
 
 /// Characters that no writer escapes numerically (`\u0061`). Such an escape in a name is left undecoded, so
@@ -102,7 +132,7 @@ pub(crate) fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
     }
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(at) = rest.find('\\') {
+    while let Some(at) = rest.bytes().position(|byte| byte == b'\\') {
         out.push_str(&rest[..at]);
         let escape = &rest[at + 1..];
         let is_undone =

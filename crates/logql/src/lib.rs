@@ -29,7 +29,7 @@ mod generate;
 
 pub use engine::{
     ColumnFilter, ColumnPlan, ColumnStep, Count, CountBy, FILTER_ERROR, LabelOrigin, LabelPushdown,
-    PushdownFilters, RecordId, Records, SAMPLE_ERROR, SlotParser, SlotTemplate, WantedLabels,
+    PushdownFilters, SAMPLE_ERROR, SlotParser, SlotTemplate, WantedLabels,
 };
 pub use entry::{Direction, Entry, LogLine, Stream, StreamForm, StreamLine, streams};
 pub use labels::Labels;

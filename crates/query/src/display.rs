@@ -90,7 +90,7 @@ impl fmt::Display for Expr {
             }
             Self::Severity(first, last) => severity(f, *first, *last),
             Self::Time(range) => range.fmt(f),
-            Self::Patterns(hashes) => patterns(f, hashes),
+            Self::Patterns(hashes) | Self::MaskedPatterns(hashes) => patterns(f, hashes),
             Self::Namespace(predicate) => predicate_of(f, "namespace", predicate),
         }
     }

@@ -45,6 +45,9 @@ pub enum Expr {
     /// An unquoted `name:value`. Like [`Expr::Field`], but a prose attribute (see [`Text`]) also matches if
     /// it contains the [words](Predicate::words): `stack_trace:ConnectException`.
     FieldOrWords(Field, Predicate),
+    /// Like [`Patterns`](Self::Patterns), for ids that a query has just found. Unmasked patterns are not
+    /// searched.
+    MaskedPatterns(Arc<[PatternHash]>),
 }
 
 /// A factor of 0 or more, in thousandths.

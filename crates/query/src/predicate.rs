@@ -29,7 +29,7 @@ impl Predicate {
             Self::Equals(literal) => literal.text == text,
             Self::Prefix(prefix) => text.starts_with(prefix),
             Self::Matches(matcher) => matcher.is_match(text),
-            Self::Span(query) => !query.find(&tokens_of(text)).is_empty(),
+            Self::Span(query) => query.may_be_in(text) && !query.find(&tokens_of(text)).is_empty(),
             Self::Network(network) => network.contains_text(text) || network.as_str() == text,
             Self::TextRange(lower, upper) => {
                 (lower.as_ref().map(String::as_str), upper.as_ref().map(String::as_str)).contains(&text)

@@ -100,6 +100,16 @@ impl SpanQuery {
         spans
     }
 
+    /// Returns `false` for most texts without a span, without tokenizing them.
+    pub(crate) fn may_be_in(&self, text: &str) -> bool {
+        let Self::Sloppy(words, _) = self else { return true };
+        // Only the Kelvin sign is lowercased to an ASCII letter alone.
+        let lowercase =
+            if text.as_bytes().contains(&0xe2) { text.to_lowercase() } else { text.to_ascii_lowercase() };
+        // An escape may stand for the first character.
+        words.iter().all(|word| !word.is_ascii() || word.get(1..).is_none_or(|rest| lowercase.contains(rest)))
+    }
+
     /// Returns lists of conditions such that a text with a span satisfies at least one of each list.
     #[must_use]
     pub fn required(&self) -> Vec<Vec<SpanWord>> {

@@ -39,11 +39,12 @@ impl SealingError {
 
 /// Returns the version of the built-in `default` index, which covers body text, tags, severity, time and
 /// attributes. It equals the version of its segments: 1 used the first analyzer and did not index words
-/// within attributes, and 2 was read whole.
+/// within attributes, 2 was read whole, and 3 had unmasked patterns.
 pub const fn definition_version(version: StorageVersion) -> u32 {
     match version {
         StorageVersion::V1 => 2,
-        StorageVersion::V2 | StorageVersion::V3 => 3,
+        StorageVersion::V2 => 3,
+        StorageVersion::V3 => 4,
     }
 }
 const _: () = assert!(ANALYZER_VERSION == 2, "a new analyzer version needs a new index version");

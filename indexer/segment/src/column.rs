@@ -267,6 +267,7 @@ impl ColumnBuilder {
     }
 
     pub(crate) fn reserve(&mut self, values: usize) {
+        self.column.text.reserve(8 * values);
         self.column.ends.reserve_exact(values);
         self.column.kinds.reserve_exact(values);
         self.column.numbers.reserve_exact(values);

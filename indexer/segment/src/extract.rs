@@ -1,155 +1,330 @@
-//! Runs an extractor on a stored chunk without assembling lines.
+//! Runs an extractor without assembling lines.
 //!
 //! A skeleton's pattern, with a further slot for each value that is in a column, serves as the pattern of its
-//! rows. Only the slots that the extractor reads are decoded. Rows for which it rejects such a pattern are
-//! assembled and split.
+//! rows. Only the slots that the extractor reads are decoded, and each distinct value is converted once. Rows
+//! whose pattern does not determine the result are assembled and parsed.
 
-use crate::column::first_rows;
-use crate::field_column::{BodyExtractor, ChunkVariables, ExtractedColumns, PatternRule};
+use crate::column::{Column, ColumnBuilder, ValueKind};
 use rustc_hash::FxHashMap;
-use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, Split, split};
-use siltstone_format::DecodeError;
-use siltstone_format::pack::{ChunkBodies, ColumnValues, VALUE_MARKER, ValuePlace};
+use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE};
+use siltstone_format::pack::{ChunkBodies, ColumnValues, FieldColumn, VALUE_MARKER, ValuePlace};
+use siltstone_format::{DecodeError, Rows};
+use std::borrow::Cow;
 use std::sync::Arc;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
+
+/// Analyzing a pattern costs about as much as parsing this many lines.
+const RULE_ROWS_MIN: usize = 3;
+
+/// Several columns can repeat a long value, so their total size is limited.
+const TEXT_BYTES_MAX: usize = 16 << 20;
+
+/// Extracts columns from bodies by rules that the caller defines, such as the parsers of a query language.
+pub trait BodyExtractor: Sync {
+    /// Returns the cache key. For a given chunk, the same key always yields the same columns.
+    fn key(&self) -> &Arc<str>;
+
+    /// Returns the number of columns.
+    fn width(&self) -> usize;
+
+    /// Analyzes the shape that has a hash. Returns `None` if its lines must be parsed.
+    fn rule(&self, hash: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>>;
+
+    /// Calls `each` with the column and the text of a line's values. The first text of a column counts.
+    fn parse(&self, line: &[u8], each: &mut dyn FnMut(usize, &str));
+}
+
+/// A pattern in which some slots may stand for whole values. A JSON number or boolean is then in quotes.
+#[derive(Default)]
+pub struct LineShape {
+    /// The pattern.
+    pub pattern: Vec<u8>,
+    /// Whether any slot stands for a value.
+    pub has_values: bool,
+    /// Whether those values all belong to `key=value` pairs or words, and the line has no other quotes.
+    pub is_logfmt: bool,
+    /// The slots that stand for the elements of a JSON array, ascending.
+    pub arrays: Vec<u32>,
+}
+
+/// Appends the text of a slot.
+pub type SlotWriter<'a> = dyn Fn(u32, &mut Vec<u8>) + 'a;
+
+/// How a [`BodyExtractor`] reads the rows of one pattern.
+pub trait PatternRule: Send + Sync {
+    /// Returns the slots that must have only digits for the rule to apply to a row.
+    fn numbers(&self) -> &[u32];
+
+    /// Returns the slots that a column reads, and whether it depends on nothing else in the pattern.
+    fn slots(&self, column: usize) -> (&[u32], bool);
+
+    /// Returns the value of a column, or `None` if the line must be parsed.
+    fn value<'b>(
+        &self,
+        column: usize,
+        slot: &SlotWriter<'_>,
+        buffer: &'b mut Vec<u8>,
+    ) -> Option<Option<Cow<'b, str>>>;
+}
+
+/// The columns extracted from the bodies of one chunk.
+#[derive(Debug)]
+pub struct ExtractedColumns {
+    /// The columns.
+    pub columns: Vec<Arc<Column>>,
+    /// The rows whose values did not fit.
+    pub undecided: Block,
+}
+
+impl ExtractedColumns {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        size_of::<Self>() + self.columns.iter().map(|column| column.memory_bytes()).sum::<usize>()
+    }
+}
+
+/// Builds the columns of an extractor.
+pub struct Extraction<'a> {
+    extractor: &'a dyn BodyExtractor,
+    builders: Vec<ColumnBuilder>,
+    buffer: Vec<u8>,
+    text_bytes: usize,
+    undecided: Block,
+}
+
+impl<'a> Extraction<'a> {
+    /// Starts columns of this many rows.
+    #[must_use]
+    pub fn new(extractor: &'a dyn BodyExtractor, rows: usize) -> Self {
+        let builders = (0..extractor.width()).map(|_| ColumnBuilder::new(rows)).collect();
+        Self { extractor, builders, buffer: Vec::new(), text_bytes: 0, undecided: Block::EMPTY }
+    }
+
+    /// Sets the values of a row from its line.
+    pub fn parse(&mut self, row: u16, line: &[u8]) {
+        if self.text_bytes > TEXT_BYTES_MAX {
+            return self.undecided.insert(row);
+        }
+        self.builders.iter_mut().for_each(|builder| builder.set(row, 0));
+        self.extractor.parse(line, &mut |column, text| {
+            let builder = &mut self.builders[column];
+            if builder.codes()[usize::from(row)] == 0 {
+                self.text_bytes += text.len();
+                let code = builder.add_text(text);
+                builder.set(row, code);
+            }
+        });
+    }
+
+    /// Returns the columns.
+    #[must_use]
+    pub fn finish(self) -> ExtractedColumns {
+        let columns = self.builders.into_iter().map(|builder| Arc::new(builder.finish())).collect();
+        ExtractedColumns { columns, undecided: self.undecided }
+    }
+
+    /// Applies a rule to its rows, and adds those that must be parsed to `unread`. `shared` returns the
+    /// stored values of a slot.
+    fn apply<'v>(
+        &mut self,
+        (rule, rows): (&dyn PatternRule, &[u16]),
+        slot: &dyn Fn(u16, u32, &mut Vec<u8>),
+        shared: &dyn Fn(u32) -> Option<(ColumnValues<'v>, ValueSource)>,
+        known: &mut KnownCodes,
+        unread: &mut Block,
+    ) {
+        for (number, row) in
+            rule.numbers().iter().flat_map(|number| rows.iter().map(move |row| (*number, *row)))
+        {
+            self.buffer.clear();
+            slot(row, number, &mut self.buffer);
+            if !self.buffer.iter().all(u8::is_ascii_digit) {
+                unread.insert(row);
+            }
+        }
+        for (column, builder) in self.builders.iter_mut().enumerate() {
+            let (slots, is_alone) = rule.slots(column);
+            let mut table =
+                slots.first().filter(|_| is_alone).and_then(|slot| shared(*slot)).map(|(values, source)| {
+                    (values, known.entry((column, source)).or_insert_with(|| vec![None; values.distinct()]))
+                });
+            let is_distinct = table.is_some();
+            let mut last = None;
+            for row in rows.iter().copied() {
+                last = last.filter(|_| slots.is_empty());
+                let stored =
+                    table.as_mut().and_then(|(values, codes)| codes.get_mut(values.code(row.into())?));
+                let code = stored.unwrap_or(&mut last);
+                if code.is_none() && self.text_bytes <= TEXT_BYTES_MAX {
+                    let add = |text: Cow<'_, str>| {
+                        self.text_bytes += text.len();
+                        if is_distinct {
+                            builder.add_new(ValueKind::Text, &text)
+                        } else {
+                            builder.add_text(&text)
+                        }
+                    };
+                    let value = rule.value(column, &|number, out| slot(row, number, out), &mut self.buffer);
+                    *code = value.map(|value| value.map_or(0, add));
+                }
+                match *code {
+                    Some(code) => builder.set(row, code),
+                    None => unread.insert(row),
+                }
+            }
+        }
+    }
+}
+
+/// The number of a stored column, and the place of a value in it.
+type ValueSource = (u16, ValuePlace);
+
+/// For each extracted column and source: the code of each stored value that was converted.
+type KnownCodes = FxHashMap<(usize, ValueSource), Vec<Option<u16>>>;
+
+/// Returns rows sorted by their pattern, of which there are `patterns`.
+fn by_pattern(
+    rows: impl Iterator<Item = u16> + Clone,
+    patterns: usize,
+    id: impl Fn(u16) -> usize,
+) -> Vec<u16> {
+    let mut starts = vec![0; patterns + 1];
+    rows.clone().for_each(|row| starts[id(row) + 1] += 1);
+    (0..patterns).for_each(|pattern| starts[pattern + 1] += starts[pattern]);
+    let mut sorted = vec![0; starts[patterns]];
+    for row in rows {
+        let next = &mut starts[id(row)];
+        sorted[*next] = row;
+        *next += 1;
+    }
+    sorted
+}
+
+/// Returns the columns that an extractor finds in rows in memory.
+pub(crate) fn extract_rows(rows: &Rows, extractor: &dyn BodyExtractor) -> ExtractedColumns {
+    let mut found = Extraction::new(extractor, rows.len());
+    let mut unread = Block::EMPTY;
+    let id = |row: u16| rows.pattern_ids[usize::from(row)] as usize;
+    let slot = |row: u16, slot: u32, out: &mut Vec<u8>| {
+        out.extend_from_slice(rows.variable_of(row.into(), slot as usize))
+    };
+    let sorted = by_pattern(0..rows.len() as u16, rows.patterns.len(), id);
+    for group in sorted.chunk_by(|left, right| id(*left) == id(*right)) {
+        let pattern = rows.pattern(group[0].into());
+        let shape = || LineShape { pattern: pattern.bytes.to_vec(), ..LineShape::default() };
+        match (group.len() >= RULE_ROWS_MIN).then(|| extractor.rule(pattern.hash.0, &shape)).flatten() {
+            Some(rule) => {
+                found.apply((&*rule, group), &slot, &|_| None, &mut KnownCodes::default(), &mut unread)
+            }
+            None => group.iter().for_each(|row| unread.insert(*row)),
+        }
+    }
+    let mut line = Vec::new();
+    for row in &unread {
+        line.clear();
+        rows.body(row.into(), &mut line);
+        found.parse(row, &line);
+    }
+    found.finish()
+}
 
 /// Where the text of a slot is stored.
+#[derive(Clone, Copy)]
 enum SlotSource<'a> {
-    Skeleton(usize),
-    Column(ColumnValues<'a>),
+    Skeleton(ColumnValues<'a>, usize),
+    Column(ColumnValues<'a>, ValueSource),
 }
 
-/// The requested variables of all rows.
-#[derive(Default)]
-struct RequestedVariables {
-    pattern_ids: Vec<u32>,
-    rules: Vec<Arc<dyn PatternRule>>,
-    /// The requested slots of each pattern, ascending.
-    slots: Vec<Vec<u32>>,
-    /// The index in `ends` of each row's first variable.
-    starts: Vec<usize>,
-    ends: Vec<usize>,
-    bytes: Vec<u8>,
-}
-
-impl RequestedVariables {
-    fn add_rule(&mut self, rule: Arc<dyn PatternRule>) -> u32 {
-        let mut slots = rule.slots();
-        slots.sort_unstable();
-        slots.dedup();
-        self.slots.push(slots);
-        self.rules.push(rule);
-        self.rules.len() as u32 - 1
-    }
-}
-
-impl ChunkVariables for RequestedVariables {
-    fn pattern_ids(&self) -> &[u32] {
-        &self.pattern_ids
-    }
-
-    fn variable(&self, row: usize, slot: u32) -> &[u8] {
-        let Ok(place) = self.slots[self.pattern_ids[row] as usize].binary_search(&slot) else { return &[] };
-        let index = self.starts[row] + place;
-        &self.bytes[index.checked_sub(1).map_or(0, |before| self.ends[before])..self.ends[index]]
-    }
-}
-
-/// Returns the columns that an extractor finds in all rows of a chunk.
+/// Returns the columns that an extractor finds in all rows of a stored chunk.
 pub(crate) fn extract(
     bodies: &ChunkBodies,
     extractor: &dyn BodyExtractor,
 ) -> Result<ExtractedColumns, DecodeError> {
-    let (skeletons, mut found) = (bodies.skeletons()?, RequestedVariables::default());
-    let mut groups = FxHashMap::<(u16, u16), Option<(u32, Vec<SlotSource<'_>>)>>::default();
-    let (mut whole, mut line, mut parts) =
-        (FxHashMap::<Box<[u8]>, u32>::default(), Vec::new(), Split::default());
-    for (row, layout) in bodies.layout_ids().iter().enumerate() {
-        let (number, skeleton) = skeletons.pattern(row).unwrap_or_default();
-        let group = match groups.entry((number, *layout)) {
-            std::collections::hash_map::Entry::Occupied(known) => known.into_mut(),
-            std::collections::hash_map::Entry::Vacant(new) => {
-                new.insert(plan_group(bodies, row, skeleton, extractor, &mut found)?)
-            }
-        };
-        found.starts.push(found.ends.len());
-        if let Some((id, sources)) = group {
-            for source in sources {
-                match source {
-                    SlotSource::Skeleton(slot) => skeletons.append_variable(row, *slot, &mut found.bytes),
-                    SlotSource::Column(values) => values.append(row, &mut found.bytes),
-                }
-                found.ends.push(found.bytes.len());
-            }
-            found.pattern_ids.push(*id);
-            continue;
-        }
-        bodies.read(row, &mut line)?;
-        split(&line, &mut parts);
-        let known = whole.get(parts.pattern()).copied();
-        let id = known.unwrap_or_else(|| {
-            *whole.entry(parts.pattern().into()).or_insert(found.add_rule(extractor.rule(parts.pattern())))
+    let mut found = Extraction::new(extractor, bodies.len());
+    let mut unread = Block::EMPTY;
+    let mut known = KnownCodes::default();
+    let patterns = bodies.skeleton_patterns()?;
+    let mut layouts = FxHashMap::default();
+    let (mut slots, mut sources) = (Vec::new(), Vec::new());
+    let key = |row: u16| (patterns.id(row.into()), bodies.layout_ids()[usize::from(row)]);
+    let sorted = by_pattern(0..bodies.len() as u16, patterns.count(), |row| key(row).0.into());
+    for group in sorted.chunk_by(|left, right| key(*left) == key(*right)) {
+        let skeleton = patterns.get(key(group[0]).0);
+        let (fields, seed) = &*layouts.entry(key(group[0]).1).or_insert_with(|| {
+            let fields = Vec::from_iter(bodies.marked_fields(group[0].into()));
+            let seed = xxh3_64(&Vec::from_iter(fields.iter().map(|(_, place)| *place as u8)));
+            (fields, seed)
         });
-        let variables: Vec<&[u8]> = parts.variables(&line).collect();
-        for slot in &found.slots[id as usize] {
-            found.bytes.extend_from_slice(variables.get(*slot as usize).copied().unwrap_or_default());
-            found.ends.push(found.bytes.len());
+        let hash = xxh3_128_with_seed(skeleton, *seed);
+        let is_plain = memchr::memchr(ESCAPE_BYTE, skeleton).is_none();
+        let Some(rule) = is_plain.then(|| extractor.rule(hash, &|| shape_of(skeleton, fields))).flatten()
+        else {
+            group.iter().for_each(|row| unread.insert(*row));
+            continue;
+        };
+        let read = (0..extractor.width()).flat_map(|column| rule.slots(column).0).chain(rule.numbers());
+        slots.clear();
+        slots
+            .extend(slots_of(skeleton, fields).take(read.clone().max().map_or(0, |last| *last as usize + 1)));
+        sources.clear();
+        sources.resize(slots.len(), None);
+        for slot in read.map(|slot| *slot as usize).filter(|slot| *slot < slots.len()) {
+            sources[slot] = Some(match slots[slot].1 {
+                Ok((column, place)) => SlotSource::Column(column.values()?, (column.number(), place)),
+                Err(variable) => SlotSource::Skeleton(bodies.skeletons()?, variable),
+            });
         }
-        found.pattern_ids.push(id);
+        let source = |slot: u32| sources.get(slot as usize).copied().flatten();
+        let slot = |row: u16, slot: u32, out: &mut Vec<u8>| match source(slot) {
+            Some(SlotSource::Column(values, _)) => values.append(row.into(), out),
+            Some(SlotSource::Skeleton(values, variable)) => values.append_variable(row.into(), variable, out),
+            None => {}
+        };
+        let shared = |slot: u32| match source(slot)? {
+            SlotSource::Column(values, source) => Some((values, source)),
+            SlotSource::Skeleton(..) => None,
+        };
+        found.apply((&*rule, group), &slot, &shared, &mut known, &mut unread);
     }
-    Ok(extractor.extract(
-        &found,
-        &found.rules.iter().map(|rule| Some(&**rule)).collect::<Vec<_>>(),
-        &first_rows(bodies.len()),
-    ))
+    let mut line = Vec::new();
+    for row in &unread {
+        bodies.read(row.into(), &mut line)?;
+        found.parse(row, &line);
+    }
+    Ok(found.finish())
 }
 
-/// Returns the rule for the rows that share a row's skeleton pattern and layout, and the source of each slot
-/// that it reads.
-fn plan_group<'a>(
-    bodies: &'a ChunkBodies,
-    row: usize,
+type MarkedField<'a> = (FieldColumn<'a>, ValuePlace);
+
+/// Returns the position of each slot in a skeleton's pattern, with its field or else its variable's number.
+fn slots_of<'a>(
     skeleton: &[u8],
-    extractor: &dyn BodyExtractor,
-    found: &mut RequestedVariables,
-) -> Result<Option<(u32, Vec<SlotSource<'a>>)>, DecodeError> {
-    let mut fields = bodies.marked_fields(row).peekable();
-    if fields.peek().is_none() {
-        let id = found.add_rule(extractor.rule(skeleton));
-        return Ok(Some((
-            id,
-            found.slots[id as usize].iter().map(|slot| SlotSource::Skeleton(*slot as usize)).collect(),
-        )));
+    fields: &[MarkedField<'a>],
+) -> impl Iterator<Item = (usize, Result<MarkedField<'a>, usize>)> {
+    let (mut fields, mut variables) = (fields.iter().copied(), 0..);
+    memchr::memchr2_iter(SLOT_BYTE, VALUE_MARKER, skeleton).filter_map(move |at| {
+        Some((at, if skeleton[at] == SLOT_BYTE { Err(variables.next()?) } else { Ok(fields.next()?) }))
+    })
+}
+
+fn shape_of(skeleton: &[u8], fields: &[MarkedField<'_>]) -> LineShape {
+    let are_pairs = fields.iter().all(|(_, place)| matches!(place, ValuePlace::Pair | ValuePlace::Compound));
+    let is_logfmt = are_pairs && has_only_quotes_of_pairs(skeleton);
+    let mut shape = LineShape { has_values: !fields.is_empty(), is_logfmt, ..LineShape::default() };
+    let mut copied = 0;
+    for (slot, (at, field)) in (0..).zip(slots_of(skeleton, fields)) {
+        let place = field.ok().map(|(_, place)| place);
+        shape.pattern.extend_from_slice(&skeleton[copied..at]);
+        shape.pattern.extend_from_slice(if place == Some(ValuePlace::JsonBare) {
+            &[b'"', SLOT_BYTE, b'"']
+        } else {
+            &[SLOT_BYTE]
+        });
+        shape.arrays.extend((place == Some(ValuePlace::JsonArray)).then_some(slot));
+        copied = at + 1;
     }
-    let (mut pattern, mut sources) = (Vec::with_capacity(skeleton.len() + 64), Vec::with_capacity(32));
-    let (mut skeleton_slots, mut are_pairs, mut is_escaped) = (0, true, false);
-    for byte in skeleton.iter().copied() {
-        let was_escaped = std::mem::replace(&mut is_escaped, false);
-        if byte == VALUE_MARKER
-            && let Some((column, place)) = fields.next()
-        {
-            pattern.extend_from_slice(if place == ValuePlace::JsonBare {
-                &[b'"', SLOT_BYTE, b'"']
-            } else {
-                &[SLOT_BYTE]
-            });
-            are_pairs &= place == ValuePlace::Pair;
-            sources.push(Err(column));
-            continue;
-        }
-        if byte == SLOT_BYTE && !was_escaped {
-            sources.push(Ok(skeleton_slots));
-            skeleton_slots += 1;
-        }
-        is_escaped = byte == ESCAPE_BYTE && !was_escaped;
-        pattern.push(byte);
-    }
-    let rule = extractor.rule_with_values(&pattern, are_pairs && has_only_quotes_of_pairs(skeleton));
-    let Some(id) = rule.map(|rule| found.add_rule(rule)) else { return Ok(None) };
-    let source = |slot: &u32| match sources.get(*slot as usize) {
-        Some(Err(column)) => column.values().map(SlotSource::Column),
-        slot => Ok(SlotSource::Skeleton(slot.and_then(|slot| slot.ok()).unwrap_or(usize::MAX))),
-    };
-    Ok(Some((id, found.slots[id as usize].iter().map(source).collect::<Result<_, _>>()?)))
+    shape.pattern.extend_from_slice(&skeleton[copied..]);
+    shape
 }
 
 /// Whether all quotes of a skeleton enclose the marker or the empty value of a pair, which ends its word.

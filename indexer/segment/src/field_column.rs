@@ -1,92 +1,24 @@
 //! Columns that are extracted from the bodies of one chunk, from either its stored field columns or its rows
 //! in memory.
 //!
-//! Not handled here: extractors on stored chunks (`extract`).
+//! Not handled here: extractors (`extract`).
 
 use crate::column::{Column, ColumnBuilder, ValueKind};
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
-use siltstone_format::pack::{ChunkBodies, FieldStorage, VALUE_MARKER, ValuePlace};
+use siltstone_format::pack::{ChunkBodies, ColumnValues, FieldStorage, VALUE_MARKER, ValuePlace};
 use siltstone_format::{DecodeError, Rows};
 use siltstone_line::{FieldTemplate, ValueSyntax};
-use std::any::Any;
-use std::sync::Arc;
 
 /// A decimal with at most this many digits is the shortest form of its float.
 const FLOAT_DIGITS_MAX: usize = 15;
-
-/// Extracts columns from bodies by rules that the caller defines, such as the parsers of a query language.
-pub trait BodyExtractor: Sync {
-    /// Returns the cache key. For a given chunk, the same key always yields the same columns.
-    fn key(&self) -> &Arc<str>;
-
-    /// Analyzes a pattern.
-    fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule>;
-
-    /// Analyzes a pattern in which some slots stand for whole field values, which have no quotes, escapes or
-    /// control characters. A JSON number or boolean is then in quotes. Returns `None` if the result may
-    /// depend on the text of the values that it does not read. `is_logfmt` is set if those values all belong
-    /// to `key=value` pairs, and the line has no other quotes than theirs.
-    fn rule_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<Arc<dyn PatternRule>>;
-
-    /// Builds the columns, with values for the given rows. `rules` has this extractor's rule for each pattern
-    /// id of those rows.
-    fn extract(
-        &self,
-        variables: &dyn ChunkVariables,
-        rules: &[Option<&dyn PatternRule>],
-        rows: &Block,
-    ) -> ExtractedColumns;
-}
-
-/// How a [`BodyExtractor`] reads the rows of one pattern.
-pub trait PatternRule: Any + Send + Sync {
-    /// Returns the slots that it reads.
-    fn slots(&self) -> Vec<u32>;
-}
-
-/// The columns extracted from the bodies of one chunk.
-#[derive(Clone, PartialEq, Debug)]
-pub struct ExtractedColumns {
-    /// The columns.
-    pub columns: Vec<Arc<Column>>,
-    /// The rows whose values can only be determined from the whole body.
-    pub undecided: Block,
-}
-
-impl ExtractedColumns {
-    /// Returns the memory usage in bytes.
-    #[must_use]
-    pub fn memory_bytes(&self) -> usize {
-        size_of::<Self>() + self.columns.iter().map(|column| column.memory_bytes()).sum::<usize>()
-    }
-}
 
 /// Where the rows of a pattern have a field.
 #[derive(Clone, Copy)]
 pub(crate) enum FieldPlace<'a> {
     Constant(&'a Value),
     Slots(&'a FieldTemplate),
-}
-
-/// Access to the variables of a chunk's rows, backed by whole rows or by single slots.
-pub trait ChunkVariables {
-    /// Returns the pattern id of each row.
-    fn pattern_ids(&self) -> &[u32];
-
-    /// Returns the variable in a slot of a row, or an empty slice if there is none.
-    fn variable(&self, row: usize, slot: u32) -> &[u8];
-}
-
-impl ChunkVariables for Rows {
-    fn pattern_ids(&self) -> &[u32] {
-        &self.pattern_ids
-    }
-
-    fn variable(&self, row: usize, slot: u32) -> &[u8] {
-        if slot < self.pattern(row).slots { self.variable_of(row, slot as usize) } else { &[] }
-    }
 }
 
 /// Builds the column of a field for all rows of a stored chunk.
@@ -96,9 +28,15 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
         FieldStorage::InLines => (Vec::new(), None),
         FieldStorage::Column(column) => (column.places(), Some(column.values()?)),
     };
+    let mut syntaxes = places.iter().flatten().map(|place| place.is_in_column().then(|| syntax_of(*place).1));
+    if let (Some(Some(syntax)), Some(values)) = (syntaxes.next(), &values)
+        && syntaxes.all(|other| other == Some(syntax))
+    {
+        return Ok(uniform_column(values, syntax, bodies.len()));
+    }
     let (mut builder, mut text) = (ColumnBuilder::new(bodies.len()), Vec::new());
-    // The code of each stored value, as text and as bare JSON.
-    let mut codes = vec![[0; 2]; values.as_ref().map_or(0, |values| values.distinct())];
+    // The code of each stored value, as text, as bare JSON and as an array.
+    let mut codes = vec![[0; 3]; values.as_ref().map_or(0, |values| values.distinct())];
     builder.reserve(codes.len());
     let mut of_skeletons = FxHashMap::default();
     for (row, layout) in (0..).zip(bodies.layout_ids()) {
@@ -107,18 +45,13 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
             (Some(None), _) => continue,
             (Some(Some(ValuePlace::Empty)), _) => builder.add_text(""),
             (Some(Some(place)), Some(values)) if place.is_in_column() => {
-                let is_bare = *place == ValuePlace::JsonBare;
-                let Some(code) = values.code(index).map(|code| &mut codes[code][usize::from(is_bare)]) else {
-                    continue;
-                };
+                let (kind, syntax) = syntax_of(*place);
+                let Some(stored) = values.code(index) else { continue };
+                let code = &mut codes[stored][kind];
                 if *code == 0 {
                     text.clear();
-                    values.append(index, &mut text);
-                    *code = add_stored(
-                        &mut builder,
-                        if is_bare { ValueSyntax::JsonBare } else { ValueSyntax::Pair },
-                        &text,
-                    );
+                    append_stored(values, stored, syntax, &mut text);
+                    *code = add_stored(&mut builder, syntax, &text);
                 }
                 *code
             }
@@ -149,12 +82,52 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
     Ok(builder.finish())
 }
 
+/// Returns how the values of a place are decoded, after a number for that.
+const fn syntax_of(place: ValuePlace) -> (usize, ValueSyntax) {
+    match place {
+        ValuePlace::JsonBare => (1, ValueSyntax::JsonBare),
+        ValuePlace::JsonArray => (2, ValueSyntax::JsonNested),
+        _ => (0, ValueSyntax::JsonText),
+    }
+}
+
+#[inline]
+fn append_stored(values: &ColumnValues<'_>, code: usize, syntax: ValueSyntax, out: &mut Vec<u8>) {
+    let is_array = syntax == ValueSyntax::JsonNested;
+    out.extend(is_array.then_some(b'['));
+    values.append_distinct(code, out);
+    out.extend(is_array.then_some(b']'));
+}
+
+/// Converts a stored column whose values all have one syntax. Their text is validated in one pass.
+fn uniform_column(values: &ColumnValues<'_>, syntax: ValueSyntax, rows: usize) -> Column {
+    let mut bytes = Vec::with_capacity(16 * values.distinct());
+    let ranges = Vec::from_iter((0..values.distinct()).map(|code| {
+        let start = bytes.len();
+        append_stored(values, code, syntax, &mut bytes);
+        start..bytes.len()
+    }));
+    let plain = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\\')).unwrap_or_default();
+    let mut builder = ColumnBuilder::new(0);
+    builder.reserve(ranges.len());
+    let kind_of = |text| {
+        if syntax == ValueSyntax::JsonBare { canonical_kind(syntax, text) } else { Some(ValueKind::Text) }
+    };
+    let added = ranges.into_iter().map(|range| {
+        match plain.get(range.clone()).and_then(|text| Some((kind_of(text)?, text))) {
+            Some((kind, text)) => builder.add_new(kind, text),
+            None => add_stored(&mut builder, syntax, &bytes[range]),
+        }
+    });
+    let codes = Vec::from_iter([0].into_iter().chain(added));
+    *builder.codes() = (0..rows).map(|row| codes[values.code(row).map_or(0, |code| code + 1)]).collect();
+    builder.finish()
+}
+
 /// Whether a value that has no column is the same in the row's skeleton, with any digit for each marker.
 fn is_in_json_skeleton(bodies: &ChunkBodies, row: usize, name: &str) -> bool {
     let mut places = bodies.marked_fields(row).map(|(_, place)| place).peekable();
-    places.peek().is_some()
-        && places.all(|place| matches!(place, ValuePlace::JsonText | ValuePlace::JsonBare))
-        && !siltstone_line::is_access_field(name)
+    places.peek().is_some() && places.all(ValuePlace::is_json) && !siltstone_line::is_access_field(name)
 }
 
 fn add_stored(builder: &mut ColumnBuilder, syntax: ValueSyntax, text: &[u8]) -> u16 {
@@ -165,12 +138,8 @@ fn add_stored(builder: &mut ColumnBuilder, syntax: ValueSyntax, text: &[u8]) -> 
 }
 
 /// Builds the column of a field for some rows, given its place in each pattern of the chunk.
-pub(crate) fn field_column<V: ChunkVariables>(
-    variables: &V,
-    places: &[Option<FieldPlace<'_>>],
-    rows: &Block,
-) -> Column {
-    let ids = variables.pattern_ids();
+pub(crate) fn field_column(variables: &Rows, places: &[Option<FieldPlace<'_>>], rows: &Block) -> Column {
+    let ids = &variables.pattern_ids;
     let (mut builder, mut constants) = (ColumnBuilder::new(ids.len()), vec![None; places.len()]);
     for row in rows {
         let id = ids[usize::from(row)] as usize;
@@ -180,7 +149,8 @@ pub(crate) fn field_column<V: ChunkVariables>(
                 *constants[id].get_or_insert_with(|| builder.add_value(value))
             }
             Some(FieldPlace::Slots(template)) => {
-                let Some((form, text)) = template.written(&|slot| variables.variable(usize::from(row), slot))
+                let Some((form, text)) =
+                    template.written(&|slot| variables.variable_of(usize::from(row), slot as usize))
                 else {
                     continue;
                 };
@@ -203,7 +173,7 @@ fn canonical_kind(form: ValueSyntax, text: &str) -> Option<ValueKind> {
     }
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let is_whole = |part: &str| is_digits(part) && (part == "0" || !part.starts_with('0'));
-    match text.split_once('.') {
+    match text.bytes().position(|byte| byte == b'.').map(|at| (&text[..at], &text[at + 1..])) {
         _ if text.len() > FLOAT_DIGITS_MAX => None,
         None => is_whole(text).then_some(ValueKind::Int),
         Some((whole, fraction)) => {

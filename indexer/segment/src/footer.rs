@@ -9,7 +9,9 @@ use crate::layout::{ChunkSummary, ChunkTable};
 use crate::wire::{
     BLOCKS, BlockKind, Cursor, Envelope, EnvelopeWriter, PageTable, PagedBlock, put_bytes, put_varint,
 };
-use crate::wire::{HEADER_BYTES, HEADER_MAGIC, TRAILER_MAGIC, VERSION, WHOLE_VERSION, header};
+use crate::wire::{
+    HEADER_BYTES, HEADER_MAGIC, POSITIONS_VERSION, TRAILER_MAGIC, VERSION, WHOLE_VERSION, header,
+};
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
 use std::collections::BTreeSet;
@@ -85,8 +87,10 @@ impl SegmentSummary {
         if self.version <= WHOLE_VERSION {
             return SegmentBytes { bytes: self.encode_whole(&meta, chunks, blocks, keys), footer_at: 0 };
         }
-        let (mut bytes, mut footer) =
-            (header(HEADER_MAGIC, VERSION, self.namespace), header(FOOTER_MAGIC, VERSION, self.namespace));
+        let (mut bytes, mut footer) = (
+            header(HEADER_MAGIC, self.version, self.namespace),
+            header(FOOTER_MAGIC, self.version, self.namespace),
+        );
         bytes.reserve(blocks.iter().map(|block| block.bytes.len() + block.bytes.len() / 128).sum());
         put_varint(&mut footer, DEFAULT_INDEX);
         footer.extend_from_slice(&meta);
@@ -185,7 +189,7 @@ impl SegmentFooter {
         let mut cursor = Cursor::new(BLOCK, content);
         cursor.take(FOOTER_MAGIC.len())?;
         let (version, namespace) = (cursor.fixed_u32()?, NamespaceId(cursor.fixed_u32()?));
-        if version != VERSION {
+        if !(POSITIONS_VERSION..=VERSION).contains(&version) {
             return Err(SegmentError::Version { version, known: VERSION });
         }
         if cursor.varint()? != DEFAULT_INDEX {
@@ -219,7 +223,9 @@ impl SegmentFooter {
 
     /// Decodes the footer of a whole segment of any version, and verifies all checksums.
     pub(crate) fn of_segment(bytes: &Bytes) -> Result<Self, SegmentError> {
-        if !bytes.starts_with(&header(HEADER_MAGIC, VERSION, NamespaceId(0))[..HEADER_BYTES - 4]) {
+        let has_version =
+            |version| bytes.starts_with(&header(HEADER_MAGIC, version, NamespaceId(0))[..HEADER_BYTES - 4]);
+        if !(POSITIONS_VERSION..=VERSION).any(has_version) {
             return Self::open_whole(bytes.clone());
         }
         let length =
@@ -228,7 +234,8 @@ impl SegmentFooter {
             bytes.len().checked_sub(length as usize).ok_or(SegmentError::corrupt(BLOCK, "invalid length"))?;
         let footer = Self::open(bytes.slice(footer_at..))?;
         let is_placed = footer.tables.iter().map(|table| table.range().end).max() <= Some(footer_at as u64);
-        if !is_placed || !bytes.starts_with(&header(HEADER_MAGIC, VERSION, footer.namespace())) {
+        if !is_placed || !bytes.starts_with(&header(HEADER_MAGIC, footer.summary.version, footer.namespace()))
+        {
             return Err(SegmentError::corrupt("header", "does not match the footer"));
         }
         for (kind, table) in BlockKind::ALL.iter().zip(&*footer.tables) {
@@ -349,6 +356,11 @@ impl SegmentFooter {
     /// Whether the segment has an id filter and lists of special patterns.
     pub(crate) const fn is_paged(&self) -> bool {
         self.summary.version > WHOLE_VERSION
+    }
+
+    /// Whether its patterns are masked. It then has no positions, and no numbers in its dictionary.
+    pub(crate) const fn is_masked(&self) -> bool {
+        self.summary.version > POSITIONS_VERSION
     }
 }
 

@@ -1,12 +1,13 @@
 //! The id filter, which maps the hashes of id tokens to the chunks that may have them.
 //!
 //! Trace ids and similar tokens are random and nearly unique, so a dictionary would store them a second time.
-//! The filter takes about three bytes for each token and chunk, and a search verifies the chunks that it
+//! The filter takes two or three bytes for each token and chunk, and a search verifies the chunks that it
 //! names.
 
 use crate::error::SegmentError;
-use crate::wire::{Cursor, PagedBlock, put_varint};
-use xxhash_rust::xxh3::xxh3_64;
+use crate::wire::{Cursor, POSITIONS_VERSION, PagedBlock, put_varint};
+use siltstone_core::pattern::PatternHash;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 const BLOCK: &str = "ids";
 
@@ -28,8 +29,67 @@ pub(crate) fn is_id(token: &str) -> bool {
         && token.bytes().any(|byte| byte.is_ascii_digit())
 }
 
-pub(crate) fn id_hash(token: &str) -> u32 {
-    (xxh3_64(token.as_bytes()) >> 32) as u32
+/// Whether a token is a *number*, in any case: digits with an optional `z`, an id, or a group of a UUID.
+/// Version 4 finds numbers in columns.
+#[inline]
+pub(crate) fn is_number(token: &[u8]) -> bool {
+    match token.iter().take_while(|byte| byte.is_ascii_digit()).count() {
+        digits @ 1.. if matches!(token[digits..], [] | [b'z' | b'Z']) => true,
+        _ => {
+            (token.len() == 4 || token.len() >= ID_BYTES_MIN)
+                && token.iter().all(u8::is_ascii_hexdigit)
+                && token.iter().any(u8::is_ascii_digit)
+        }
+    }
+}
+
+/// Whether the filter has a number. The others occur in most chunks, or only in times.
+#[inline]
+pub(crate) fn is_selective(number: &[u8]) -> bool {
+    number.len() > 4 && !matches!(number, [.., b'z' | b'Z'])
+}
+
+/// Returns the value of a token that can be a part of an IPv4 address.
+#[inline]
+pub(crate) fn octet(token: &[u8]) -> Option<u8> {
+    let push = |value: u8, digit: &u8| {
+        value.checked_mul(10)?.checked_add(digit.is_ascii_digit().then(|| digit - b'0')?)
+    };
+    matches!(token, [_] | [b'1'..=b'9', _] | [b'1' | b'2', _, _]).then(|| token.iter().try_fold(0, push))?
+}
+
+/// The lengths of span and trace ids. Without longer numbers, a substring of this length is a whole token.
+pub(crate) const ID_LENGTHS: [usize; 2] = [16, 32];
+
+/// What the filter records of a chunk. Version 3 has only tokens.
+#[derive(Clone, Copy)]
+pub(crate) enum FilterKey<'a> {
+    /// A number, or the last [`ID_BYTES_MIN`] bytes of one before a dash, which may be those of a UUID.
+    Token(&'a [u8]),
+    /// Four consecutive tokens.
+    Address(u32),
+    /// An unmasked pattern that differs from its masked form.
+    Pattern(PatternHash),
+    /// A number that is longer than one of [`ID_LENGTHS`].
+    Longer(usize),
+}
+
+impl FilterKey<'_> {
+    #[inline]
+    pub(crate) fn hash(self, version: u32) -> u32 {
+        let hash = match self {
+            Self::Token(token) => xxh3_64(token),
+            Self::Address(octets) => xxh3_64_with_seed(&octets.to_be_bytes(), 1),
+            Self::Pattern(hash) => hash.0 as u64,
+            Self::Longer(length) => xxh3_64_with_seed(&[length as u8], 2),
+        };
+        (hash >> (64 - hash_bits(version))) as u32
+    }
+}
+
+/// With 25 bits and 6,000 keys per chunk, a lookup names one wrong chunk in 5,600.
+const fn hash_bits(version: u32) -> u32 {
+    if version > POSITIONS_VERSION { 25 } else { 32 }
 }
 
 /// An entry of the filter: the hash in the high half, and the chunk ordinal in the low half.
@@ -38,22 +98,23 @@ pub(crate) const fn id_entry(hash: u32, ordinal: u32) -> u64 {
 }
 
 /// Returns the page that has a hash. Pages divide the hashes into equal ranges.
-pub(crate) const fn page_of(hash: u32, pages: usize) -> usize {
-    ((hash as u64 * pages as u64) >> 32) as usize
+pub(crate) const fn page_of(hash: u32, pages: usize, version: u32) -> usize {
+    ((hash as u64 * pages as u64) >> hash_bits(version)) as usize
 }
 
 /// Encodes entries. A page has their count, the first as `hash * chunks + ordinal`, a Rice parameter, and the
 /// Rice-coded gaps.
-pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize) -> PagedBlock {
-    entries.sort_unstable();
+pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> PagedBlock {
+    // A merge provides sorted runs, which this sort detects.
+    entries.sort();
     entries.dedup();
     let (pages, mut block, mut rest) =
         (entries.len().div_ceil(PAGE_ENTRIES), PagedBlock::default(), entries.as_slice());
     let value = |entry: &u64| (entry >> 32) * chunks as u64 + u64::from(*entry as u32);
     for number in 0..pages {
         let own;
-        (own, rest) =
-            rest.split_at(rest.partition_point(|entry| page_of((entry >> 32) as u32, pages) == number));
+        (own, rest) = rest
+            .split_at(rest.partition_point(|entry| page_of((entry >> 32) as u32, pages, version) == number));
         let (first, last) = (own.first().map_or(0, value), own.last().map_or(0, value));
         let shift = ((last - first) / own.len().max(1) as u64).max(1).ilog2();
         let mut page = BitWriter::default();
@@ -167,7 +228,7 @@ mod tests {
             let entries: BTreeSet<_> =
                 entries.into_iter().map(|(hash, ordinal)| (hash, ordinal % chunks as u32)).collect();
             let block =
-                encode(entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal)).collect(), chunks);
+                encode(entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal)).collect(), chunks, 3);
             let mut rest = block.bytes.as_slice();
             let pages: Vec<&[u8]> =
                 block.lengths.iter().map(|(_, bytes)| rest.split_off(..*bytes).unwrap()).collect();
@@ -184,7 +245,7 @@ mod tests {
                 let expected: Vec<u32> =
                     entries.range((*hash, 0)..=(*hash, u32::MAX)).map(|(_, ordinal)| *ordinal).collect();
                 prop_assert_eq!(
-                    look_up(pages[page_of(*hash, pages.len())], chunks, *hash).unwrap(),
+                    look_up(pages[page_of(*hash, pages.len(), 3)], chunks, *hash).unwrap(),
                     expected
                 );
             }

@@ -1,8 +1,8 @@
 //! Irregular rows: rows with a variable that is not exactly one token containing an ASCII digit. Their length
 //! differs from their pattern's, or their slots are not sufficient for phrase matching.
 //!
-//! Color codes, escapes and scripts without spaces produce such variables, so a log has either none of these
-//! rows or many.
+//! Masked values, color codes, escapes and scripts without spaces produce such slots, so a log has either
+//! none of these rows or many. They are decoded only for ranking and for positions.
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, compress, decompress, put_varint, unzigzag, zigzag};
@@ -22,6 +22,10 @@ impl IrregularRows {
     pub(crate) fn push(&mut self, row: u32, extra_tokens: i32) {
         self.rows.push(row);
         self.extra_tokens.push(extra_tokens);
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&u32, &i32)> {
+        self.rows.iter().zip(&self.extra_tokens)
     }
 
     pub(crate) fn contains(&self, row: u32) -> bool {

@@ -15,6 +15,15 @@ pub(crate) const CONTEXT_PATTERNS: &[u8] = b"E\0";
 /// The key of the patterns whose words may differ from their text in more than ASCII case.
 pub(crate) const SPECIAL_PATTERNS: &[u8] = b"E\x01";
 
+/// The rows in which a number is not a whole variable, or a variable only looks like a number.
+pub(crate) const IRREGULAR_NUMBERS: &[u8] = b"E\x02";
+
+/// The rows that may have an escaped letter.
+pub(crate) const ESCAPED_LETTERS: &[u8] = b"E\x03";
+
+/// The rows in which a slot may have no token, so that a phrase can span it.
+pub(crate) const EMPTY_SLOTS: &[u8] = b"E\x04";
+
 /// Whether a text has bytes that can start an escape or a control sequence, or is not ASCII.
 pub(crate) fn is_special(text: &[u8]) -> bool {
     text.iter().fold(false, |found, byte| {
@@ -26,6 +35,8 @@ pub(crate) fn is_special(text: &[u8]) -> bool {
 pub(crate) const FIELD: u8 = b'F';
 /// The kind byte for words within attributes.
 pub(crate) const PROSE: u8 = b'P';
+/// An ASCII run that is not a token, as after an escape.
+pub(crate) const RUN: u8 = b'R';
 /// The kind byte for severities.
 pub(crate) const SEVERITY: u8 = b'S';
 /// The kind byte for words and variable tokens.

@@ -23,6 +23,7 @@ mod named;
 mod needle;
 mod pattern_tokens;
 mod patterns;
+mod phrase_finder;
 mod postings;
 mod predicate;
 mod query;
@@ -36,8 +37,8 @@ mod words;
 pub use build::SegmentBuilder;
 pub use column::{Column, ColumnBuilder, difference, intersection, union};
 pub use error::{FetchError, SegmentError};
+pub use extract::{BodyExtractor, ExtractedColumns, Extraction, LineShape, PatternRule, SlotWriter};
 pub use fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
-pub use field_column::{BodyExtractor, ChunkVariables, ExtractedColumns, PatternRule};
 pub use footer::{SegmentBytes, SegmentFooter};
 pub use leaf::{
     Batch, BatchVisitor, Leaf, LeafPart, LeafPatterns, LeafPlan, Matches, OutdatedSegment, PatternCount,

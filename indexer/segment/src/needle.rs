@@ -5,9 +5,6 @@ use siltstone_core::pattern::ESCAPE_BYTE;
 use siltstone_format::pack::fold_case;
 use siltstone_query::Needle;
 
-/// The time of [`NeedleParts::in_all_rows`] is quadratic in the length of the needle.
-const ANALYZED_BYTES_MAX: usize = 256;
-
 /// A substring searcher with a reusable buffer.
 pub(crate) struct NeedleFinder {
     finder: memmem::Finder<'static>,
@@ -53,6 +50,7 @@ pub(crate) struct NeedlePart {
     pub(crate) is_first: bool,
     /// Whether the variable must end with it.
     pub(crate) is_last: bool,
+    pub(crate) is_before_dash: bool,
 }
 
 /// The parts of a needle that are in variables when the match is not entirely within a pattern's words.
@@ -76,76 +74,29 @@ impl NeedleParts {
         parts.retain(|part| !part.is_whole());
         Self::Any(parts)
     }
-
-    /// Returns parts that the tokens of all matches have, even in rows with escapes or other scripts. `None`
-    /// if there are none, or they would select less well.
-    pub(crate) fn in_all_rows(needle: &Needle) -> Option<Self> {
-        if needle.text.len() > ANALYZED_BYTES_MAX {
-            return None;
-        }
-        let of_token = |part: &NeedlePart| part.of_token(needle);
-        Some(match Self::of(needle) {
-            Self::Any(parts) => Self::Any(parts.iter().map(of_token).collect::<Option<_>>()?),
-            Self::All(parts) if parts.iter().any(NeedlePart::is_whole) => {
-                Self::All(parts.iter().filter(|part| part.is_whole()).map(of_token).collect::<Option<_>>()?)
-            }
-            Self::All(parts) => Self::All(vec![of_token(parts.last()?)?]),
-        })
-    }
-}
-
-const fn is_separator(letter: char) -> bool {
-    letter.is_ascii() && !letter.is_ascii_alphanumeric()
-}
-
-/// Whether a variable after this text may start with an escape or a control sequence.
-fn may_have_context(before: &str) -> bool {
-    let rest = before.trim_end_matches(|letter| matches!(letter, ':'..='?'));
-    match rest.bytes().last() {
-        None | Some(b'\\' | b'{' | b'#' | b'[' | b'(' | b')') => true,
-        Some(last) => (last.is_ascii_alphanumeric() || !last.is_ascii()) && before.ends_with([':', ';']),
-    }
 }
 
 impl NeedlePart {
-    /// Returns all runs of a needle.
+    /// Returns the ASCII runs of a needle, after folding its case.
     pub(crate) fn all_of(needle: &Needle) -> Vec<Self> {
-        let text = needle.text.as_str();
+        let mut folded = Vec::new();
+        let text = fold_case(needle.text.as_bytes(), &mut folded);
         let (mut parts, mut start) = (Vec::new(), 0);
-        // Run separators are one byte long.
-        for run in text.split(is_separator) {
+        for run in text.split(|byte| !byte.is_ascii_alphanumeric()) {
             let end = start + run.len();
             if !run.is_empty() {
+                let (is_first, is_last, is_before_dash) =
+                    (start > 0, end < text.len(), text.get(end) == Some(&b'-'));
                 parts.push(Self {
-                    text: run.to_ascii_lowercase(),
-                    is_first: start > 0,
-                    is_last: end < text.len(),
+                    text: String::from_utf8_lossy(run).into_owned(),
+                    is_first,
+                    is_last,
+                    is_before_dash,
                 });
             }
             start = end + 1;
         }
         parts
-    }
-
-    /// Returns what a token has if a variable has this part, whatever else that variable contains.
-    fn of_token(&self, needle: &Needle) -> Option<Self> {
-        let lowercase = needle.text.to_ascii_lowercase();
-        let mut start = 0;
-        let has_context = lowercase.split(is_separator).any(|run| {
-            let before = &lowercase[..start];
-            start += run.len() + 1;
-            run == self.text && may_have_context(before)
-        });
-        // Tokens keep `ſ`.
-        if has_context || !self.text.is_ascii() || (needle.ignores_case && self.text.contains('s')) {
-            return None;
-        }
-        let mut part = self.clone();
-        // A combining mark may follow, and change the last letter.
-        if !part.is_last && part.text.ends_with(|last: char| last.is_ascii_alphabetic()) {
-            part.text.pop();
-        }
-        (!part.text.is_empty()).then_some(part)
     }
 
     /// Returns whether this part must be the entire variable.
@@ -192,22 +143,13 @@ mod tests {
     }
 
     #[test]
-    fn only_parts_that_no_escape_can_precede_are_in_the_tokens_of_all_rows() {
-        let part = NeedlePart { text: "3n".to_owned(), is_first: true, is_last: false };
-        for text in ["ch_3Nx", "\"id\":3Nx", "id=3Nx"] {
-            assert_eq!(
-                NeedleParts::in_all_rows(&needle(text, false)),
-                Some(NeedleParts::All(vec![part.clone()]))
-            );
-        }
-        for text in ["3Nx", "#012x", "\\n7", "[31m", "1;31m", "?25l", "[?25l", " é7", " s7", "no digit"] {
-            assert_eq!(NeedleParts::in_all_rows(&needle(text, true)), None, "{text}");
-        }
-    }
-
-    #[test]
     fn needle_parts_in_variables_have_digits_or_are_partial() {
-        let part = |text: &str, is_first, is_last| NeedlePart { text: text.to_owned(), is_first, is_last };
+        let part = |text: &str, is_first, is_last| NeedlePart {
+            text: text.to_owned(),
+            is_first,
+            is_last,
+            is_before_dash: false,
+        };
         let of = |text: &str| NeedleParts::of(&needle(text, false));
         assert_eq!(of("refused"), NeedleParts::Any(vec![part("refused", false, false)]));
         assert_eq!(

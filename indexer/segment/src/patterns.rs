@@ -14,6 +14,9 @@ use std::sync::{Arc, OnceLock};
 /// better and still open quickly.
 const PATTERN_PAGE_BYTES: usize = 128 << 10;
 
+/// About the size of two decoded columns.
+const CACHED_BYTES_PER_ROW: u64 = 16;
+
 const META: &str = "pattern meta";
 
 /// The metadata of a pattern.
@@ -278,6 +281,24 @@ impl PatternTable {
     pub(crate) fn bytes(&self, pattern: u32) -> Result<&[u8], SegmentError> {
         let (starts, pattern) = (&self.sizes()?.starts, pattern as usize);
         self.bytes.entry(starts[pattern], starts[pattern + 1] - starts[pattern])
+    }
+
+    /// Visits patterns in ascending order. If they are large for a segment of this many rows, their pages are
+    /// not cached, because they would displace the columns of those rows.
+    pub(crate) fn scan(
+        &self,
+        patterns: impl Iterator<Item = u32>,
+        rows: u64,
+        each: &mut dyn FnMut(u32, &[u8]),
+    ) -> Result<(), SegmentError> {
+        let mut page = None;
+        for pattern in patterns {
+            let starts = &self.sizes()?.starts;
+            let (start, end) = (starts[pattern as usize], starts[pattern as usize + 1]);
+            let is_large = starts[self.len()] > CACHED_BYTES_PER_ROW * rows + PATTERN_PAGE_BYTES as u64;
+            each(pattern, self.bytes.entry_in(start, end - start, is_large.then_some(&mut page))?);
+        }
+        Ok(())
     }
 
     pub(crate) fn hash(&self, pattern: u32) -> Result<PatternHash, SegmentError> {

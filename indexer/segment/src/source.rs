@@ -17,7 +17,10 @@ impl SegmentKey {
     /// Whether the value is the result of a part of a query, and of no use to other queries.
     #[must_use]
     pub const fn is_result(&self) -> bool {
-        matches!(self.0, Derived::Substring(..) | Derived::Id(_) | Derived::MatchingIds(_))
+        matches!(
+            self.0,
+            Derived::Substring(..) | Derived::Phrase(..) | Derived::Id(_) | Derived::MatchingIds(..)
+        )
     }
 }
 
@@ -30,21 +33,25 @@ pub(crate) enum Derived {
     PatternSizes,
     PatternTimes,
     ShortestRows,
-    PatternsByHash,
+    /// Whether the patterns are masked first.
+    PatternsByHash(bool),
+    Irregular,
     ContextPatterns,
     EscapedRows,
     FieldNames,
     AttributeNames,
-    /// The patterns that may have a field.
-    NamedPatterns(Arc<str>),
+    /// The chunks that may have a field.
+    NamedChunks(Arc<str>),
     /// By the first pattern of the group.
     PatternTokens(u32),
     /// A substring's rows in a chunk or its candidates in the segment, and whether case is ignored.
     Substring(Option<u32>, Arc<str>, bool),
     /// The rows that have an id token.
     Id(Arc<str>),
-    /// The rows that have a matching id token.
-    MatchingIds(siltstone_query::SpanWord),
+    /// A phrase's rows in a chunk, or its candidates in the segment.
+    Phrase(Option<u32>, Arc<[String]>),
+    /// The rows of a chunk that have a matching id token.
+    MatchingIds(u32, siltstone_query::SpanWord),
     /// By the version of the deleted rows.
     Deletions(u64),
     /// By chunk ordinal and field name.

@@ -5,14 +5,11 @@ use crate::common::{Formats, referee};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use siltstone_core::Value;
-use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{join, slot_count};
+
+use siltstone_core::pattern::{PatternPiece, pieces, slot_count};
 use siltstone_query::{Expr, Field, Literal, Number, Predicate};
-use siltstone_segment::{
-    BodyExtractor, ChunkVariables, ColumnBuilder, ExtractedColumns, Leaf, PatternRule, ScanRequest,
-    StoredColumn,
-};
-use std::any::Any;
+use siltstone_segment::{BodyExtractor, Leaf, LineShape, PatternRule, ScanRequest, SlotWriter, StoredColumn};
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -29,7 +26,7 @@ fn value() -> impl Strategy<Value = String> {
     ]
 }
 
-fn line() -> impl Strategy<Value = Vec<u8>> {
+pub(crate) fn line() -> impl Strategy<Value = Vec<u8>> {
     let name = || select(vec!["a", "a", "b", "a.a", "p99", "status", "", "é", "\\u00e9", "a\\tb", "7", "_"]);
     let members = |format: fn(&str, &str) -> String, separator| {
         prop::collection::vec((name(), value()), 0..5).prop_map(move |all| {
@@ -56,7 +53,7 @@ fn line() -> impl Strategy<Value = Vec<u8>> {
         })
 }
 
-fn case_of(chunks: Vec<Vec<Vec<u8>>>) -> Case {
+pub(crate) fn case_of(chunks: Vec<Vec<Vec<u8>>>) -> Case {
     let row = |body| Row { body, timestamp_ns: 0, severity: 9, tags: ["", "", ""], attributes: Vec::new() };
     // Every other chunk has burned offsets.
     let chunk = |(id, lines): (u64, Vec<Vec<u8>>)| ChunkOfEntries {
@@ -123,11 +120,30 @@ struct LineExtractor {
     accepts_values: bool,
 }
 
-struct LineRule(Vec<u8>);
+struct LineRule(Vec<u8>, Vec<u32>);
 
 impl PatternRule for LineRule {
-    fn slots(&self) -> Vec<u32> {
-        (0..slot_count(&self.0) as u32).collect()
+    fn numbers(&self) -> &[u32] {
+        &[]
+    }
+
+    fn slots(&self, _: usize) -> (&[u32], bool) {
+        (&self.1, false)
+    }
+
+    fn value<'b>(
+        &self,
+        _: usize,
+        slot: &SlotWriter<'_>,
+        line: &'b mut Vec<u8>,
+    ) -> Option<Option<Cow<'b, str>>> {
+        line.clear();
+        let mut slots = 0..;
+        pieces(&self.0).for_each(|piece| match piece {
+            PatternPiece::Literal(text) => line.extend(text),
+            PatternPiece::Slot => slot(slots.next().unwrap(), line),
+        });
+        Some(Some(String::from_utf8_lossy(line)))
     }
 }
 
@@ -136,35 +152,18 @@ impl BodyExtractor for LineExtractor {
         &self.key
     }
 
-    fn rule(&self, pattern: &[u8]) -> Arc<dyn PatternRule> {
-        Arc::new(LineRule(pattern.to_vec()))
+    fn width(&self) -> usize {
+        1
     }
 
-    fn rule_with_values(&self, pattern: &[u8], _: bool) -> Option<Arc<dyn PatternRule>> {
-        self.accepts_values.then(|| self.rule(pattern))
+    fn rule(&self, _: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>> {
+        let LineShape { pattern, has_values, .. } = shape();
+        let slots = (0..slot_count(&pattern) as u32).collect();
+        (self.accepts_values || !has_values).then(|| Arc::new(LineRule(pattern, slots)) as _)
     }
 
-    fn extract(
-        &self,
-        variables: &dyn ChunkVariables,
-        rules: &[Option<&dyn PatternRule>],
-        rows: &Block,
-    ) -> ExtractedColumns {
-        let mut builder = ColumnBuilder::new(variables.pattern_ids().len());
-        for row in rows {
-            let (rule, mut line) =
-                (rules[variables.pattern_ids()[usize::from(row)] as usize].unwrap(), Vec::new());
-            let LineRule(pattern) = (rule as &dyn Any).downcast_ref().unwrap();
-            join(
-                pattern,
-                rule.slots().into_iter().map(|slot| variables.variable(usize::from(row), slot)),
-                &mut line,
-            )
-            .unwrap();
-            let code = builder.add_text(&String::from_utf8_lossy(&line));
-            builder.set(row, code);
-        }
-        ExtractedColumns { columns: vec![Arc::new(builder.finish())], undecided: Block::EMPTY }
+    fn parse(&self, line: &[u8], each: &mut dyn FnMut(usize, &str)) {
+        each(0, &String::from_utf8_lossy(line));
     }
 }
 
@@ -214,9 +213,24 @@ fn fields_beyond_the_column_limit_are_parsed_from_lines() {
     );
     let narrow = (0..600).map(|row| format!("a={} n{row}={row}", row % 3).into_bytes()).collect();
     let case = case_of(vec![narrow, vec![wide.into_bytes(), b"a=7 n599=x".to_vec()]]);
-    let memory = case.memory(Formats::V2);
+    let memory = case.memory(Formats::V3);
     let source = memory.source(memory.build(|_| true));
     ["a", "n0", "n510", "n511", "n599", "n600"]
         .into_iter()
         .for_each(|name| check_field(&case, &source, name));
+}
+
+#[test]
+fn rows_beyond_the_size_limit_of_an_extraction_are_undecided() {
+    let case =
+        case_of(vec![(0..20).map(|row| format!("{row} {}", "x".repeat(1 << 20)).into_bytes()).collect()]);
+    let extractor = LineExtractor { key: "lines".into(), accepts_values: true };
+    let mut undecided = Vec::new();
+    let memory = case.memory(Formats::V3);
+    let scanned = memory.source(memory.build(|_| true)).scan(&ScanRequest::of(&Expr::All), &mut |batch| {
+        undecided.extend(&batch.extract(&extractor)?.undecided);
+        Ok(true)
+    });
+    scanned.expect("a scan");
+    assert_eq!(undecided, [16, 17, 18, 19]);
 }

@@ -8,7 +8,6 @@ use crate::differential::arrangements;
 use proptest::prelude::*;
 use proptest::sample::select;
 use siltstone_core::Value;
-use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_segment::{LeafPart, RowPosition, ScanRequest, StoredColumn, TimeOrder};
 use std::collections::BTreeSet;
 
@@ -44,11 +43,7 @@ fn value_of(column: &StoredColumn, row: &Row) -> Option<String> {
             row.attributes.iter().rev().find(|(other, _)| other == name).map(|(_, value)| text_of(value))
         }
         StoredColumn::InBody(name) => siltstone_line::field(&row.body, name).as_ref().map(text_of),
-        StoredColumn::Pattern => {
-            let mut parts = Split::default();
-            split(&row.body, &mut parts);
-            Some(PatternHash::of(parts.pattern()).to_string())
-        }
+        StoredColumn::Pattern => Some(siltstone_line::pattern_of_line(&row.body).0.to_string()),
     }
 }
 

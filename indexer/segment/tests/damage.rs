@@ -141,7 +141,7 @@ fn run_all_queries(case: &Case, memory: &Memory, segment: Segment) {
 
 #[test]
 fn every_changed_byte_is_detected() {
-    for formats in [Formats::V1, Formats::V2] {
+    for formats in [Formats::V1, Formats::V2, Formats::V3] {
         let memory = sample().memory(formats);
         let segment = memory.build(|_| true).bytes;
         assert!(SegmentReader::open(segment.clone().into()).is_ok());
@@ -161,7 +161,7 @@ fn every_changed_byte_is_detected() {
 
 #[test]
 fn every_length_change_is_detected() {
-    for formats in [Formats::V1, Formats::V2] {
+    for formats in [Formats::V1, Formats::V2, Formats::V3] {
         let segment = sample().memory(formats).build(|_| true).bytes;
         for length in 0..segment.len() {
             assert!(
@@ -303,7 +303,7 @@ fn a_merge_reports_empty_and_misordered_keys_as_corruption() {
 
 #[test]
 fn empty_segment_is_queryable() {
-    for formats in [Formats::V1, Formats::V2] {
+    for formats in [Formats::V1, Formats::V2, Formats::V3] {
         let memory = Memory::new([], formats);
         let source = memory.source(memory.build(|_| true));
         assert_eq!(source.namespace(), NAMESPACE);
@@ -350,7 +350,7 @@ proptest! {
             prop_oneof![any::<u8>(), 0..4_u8]), 1..4),
         is_in_footer in proptest::bool::weighted(0.3),
     ) {
-        let memory = case.memory(Formats::V2);
+        let memory = case.memory([Formats::V2, Formats::V3][case.limit % 2]);
         let mut damaged = memory.build(|_| true);
         let range = if is_in_footer {
             damaged.footer_at..damaged.bytes.len() - FOOTER_TRAILER_BYTES

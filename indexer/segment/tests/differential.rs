@@ -116,7 +116,7 @@ pub(crate) fn joined(sources: &[Box<dyn Leaf>], case: &Case) -> Vec<PatternCount
             let count = found.lookup.pattern(of.number).expect("a pattern");
             assert_eq!(
                 (count.hash, count.count, &*count.bytes),
-                (of.hash, of.rows, found.lookup.bytes(of.number).expect("bytes"))
+                (of.hash, of.rows, &*found.lookup.bytes(of.number).expect("bytes"))
             );
             assert!(count.last_ns <= of.latest_ns, "none is later than {}: {count:?}", of.latest_ns);
             match all.iter_mut().find(|other| other.hash == count.hash) {

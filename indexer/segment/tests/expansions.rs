@@ -17,7 +17,7 @@ use std::sync::{Arc, LazyLock};
 const CHUNKS: u64 = 20;
 const CHUNK_ROWS: u64 = 1500;
 
-/// The only chunk whose rows have `7` twice.
+/// The only chunk whose rows have `v7` twice.
 const BEST_CHUNK: u64 = 3;
 
 /// Distinct tokens with many shared prefixes, some of them accented.
@@ -28,7 +28,7 @@ fn user(row: u64) -> String {
 
 static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
     let row = |row: u64| {
-        let body = format!("{} got 7 of {}", user(row), if row / CHUNK_ROWS == BEST_CHUNK { 7 } else { 8 })
+        let body = format!("{} got v7 of v{}", user(row), if row / CHUNK_ROWS == BEST_CHUNK { 7 } else { 8 })
             .into_bytes();
         Row { body, timestamp_ns: row as i64, severity: 9, tags: ["", "", ""], attributes: Vec::new() }
     };
@@ -43,7 +43,7 @@ static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
         before: None,
         deleted: Default::default(),
     };
-    let memory = case.memory(Formats::V2);
+    let memory = case.memory(Formats::V3);
     let halves = [0, 1].map(|half| memory.reader(memory.build(|id| id.0 % 2 == half)));
     let merged = siltstone_segment::merge(&[&halves[0], &halves[1]]).unwrap();
     (memory, merged)
@@ -110,7 +110,9 @@ fn a_literal_start_skips_most_pages_and_a_cancelled_expansion_is_an_error() {
             .unwrap()
     };
     let (few, all) = (pages("g?t"), pages("*ot"));
-    assert!(0 < few && 3 * few < 2 * all, "{few} and {all} pages");
+    // Every expansion reads the tables, and the keys that start with an accent.
+    let base = pages("q?t");
+    assert!(3 * few.abs_diff(base) < all - base, "{base}, {few} and {all} pages");
     assert_eq!([count_within("g?t", few), count_within("*ot", all)], [Ok(CHUNKS * CHUNK_ROWS); 2]);
 }
 
@@ -136,7 +138,7 @@ impl ChunkFetcher for CountingFetcher {
 #[test]
 fn ranking_reads_only_the_chunk_with_the_best_bound_and_none_below_the_threshold() {
     for segment in [LARGE.1.clone(), LARGE.0.build(|_| true)] {
-        let (fetcher, expr) = (Arc::new(CountingFetcher::default()), Expr::Text(Text::Term("7".to_owned())));
+        let (fetcher, expr) = (Arc::new(CountingFetcher::default()), Expr::Text(Text::Term("v7".to_owned())));
         let (leaf, terms) = (
             SegmentLeaf::new(RangeSource::new(segment).open().unwrap(), fetcher.clone()),
             ScoringTerms::of(&expr),
@@ -179,7 +181,7 @@ fn thousands_of_terms_on_thousands_of_patterns_rank_as_a_scan_does() {
         before: None,
         deleted: Default::default(),
     };
-    let (memory, terms) = (case.memory(Formats::V2), ScoringTerms::of(&case.expr));
+    let (memory, terms) = (case.memory(Formats::V3), ScoringTerms::of(&case.expr));
     let segment = memory.source_by_range(memory.build(|_| true));
     let ranking = Ranking {
         terms: &terms,

@@ -103,11 +103,13 @@ fn explain_reports_how_bodies_are_searched() {
                 .to_string()
         };
         assert!(
-            explain("level:error").contains("in bodies: read the field's column for 4 patterns"),
+            explain("level:error").contains("in bodies: read the field's column in 1 chunks"),
             "{}",
             explain("level:error")
         );
-        assert!(explain("trace_id:a1-b2").contains("narrowed by 2 tokens"), "{}", explain("trace_id:a1-b2"));
+        let reads =
+            ["trace_id:a1-b2", "trace_id:a1-absent"].map(|query| explain(query).contains("in 1 chunks"));
+        assert_eq!(reads, [true, false]);
     }
 }
 

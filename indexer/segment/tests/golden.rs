@@ -109,21 +109,48 @@ fn a_segment_of_version_2_is_read() {
     }
 }
 
-/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
 #[test]
 fn a_segment_of_version_3_is_read() {
+    check_paged(3, Formats::V2, &[]);
+}
+
+#[test]
+fn a_segment_of_version_4_is_read() {
+    let line = r#"{"msg":"tea served","peer":"10.2.3.4","tags":["green leaf"],"note":"a\nsecond\n77001"}"#;
+    let source = check_paged(4, Formats::V3, &[line]);
+    let ids = [
+        crate::common::referee::pattern_of(line.as_bytes()),
+        siltstone_line::pattern_of_line(line.as_bytes()).0,
+    ];
+    let texts = [
+        term("77001"),
+        phrase(&["10", "2", "3", "4"]),
+        phrase(&["green", "leaf"]),
+        Expr::Contains(Needle { text: "nsec".to_owned(), ignores_case: false }),
+    ];
+    for expr in texts.into_iter().chain(ids.map(|id| Expr::Patterns([id].into()))) {
+        assert_eq!(source.count(&expr).unwrap(), 1, "{expr}");
+    }
+}
+
+/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
+fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
     let mut chunks = chunks_with_prose();
     let bodies = [
         r#"{"trace":"4BF92F3577B34DA6","took":12}"#,
         "span 550e8400-e29b-41d4-a716-446655440000 took=30",
         "child of 4bf92f3577b34da6",
     ];
-    chunks.extend((20..).zip(bodies).map(|(id, body)| ChunkOfEntries { id, rows: vec![(0, row(1, body))] }));
-    let memory = memory(chunks, Formats::V2);
-    if !golden(3).exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
-        std::fs::write(golden(3), memory.build(|_| true).bytes).expect("write the golden file");
+    chunks.extend(
+        (20..)
+            .zip(bodies.iter().chain(more))
+            .map(|(id, body)| ChunkOfEntries { id, rows: vec![(0, row(1, body))] }),
+    );
+    let memory = memory(chunks, formats);
+    if !golden(version).exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
+        std::fs::write(golden(version), memory.build(|_| true).bytes).expect("write the golden file");
     }
-    let (whole, bytes) = (source(3, &memory), std::fs::read(golden(3)).unwrap());
+    let (whole, bytes) = (source(version, &memory), std::fs::read(golden(version)).unwrap());
     // The footer's length precedes the final magic.
     let footer_at =
         bytes.len() - u32::from_le_bytes(*bytes[bytes.len() - 12..].first_chunk().unwrap()) as usize;
@@ -147,6 +174,7 @@ fn a_segment_of_version_3_is_read() {
             ["latency_ms", "region", "stack_trace"]
         );
     }
+    source(version, &memory)
 }
 
 /// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.

@@ -51,7 +51,11 @@ fn check_lines(lines: &[Line], referee: &TextSearchOracle, queries: &[TextQuery]
     let expected_of =
         |query: &TextQuery| (expr_of(query), referee.matching(query).into_iter().map(address).collect());
     let truth: Vec<(Expr, Vec<RowAddress>)> = queries.iter().map(expected_of).collect();
-    check_formats(lines, &truth, Formats::V1).max(check_formats(lines, &truth, Formats::V2))
+    [Formats::V1, Formats::V2, Formats::V3]
+        .iter()
+        .map(|formats| check_formats(lines, &truth, *formats))
+        .max()
+        .unwrap()
 }
 
 fn check_formats(lines: &[Line], truth: &[(Expr, Vec<RowAddress>)], formats: Formats) -> usize {

@@ -11,6 +11,7 @@ mod expansions;
 mod fields;
 mod golden;
 mod lines;
+mod masked;
 mod named;
 mod partial_reads;
 mod patterns;

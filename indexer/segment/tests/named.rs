@@ -231,7 +231,7 @@ proptest! {
 
     #[test]
     fn built_and_scanned_leaves_agree_with_the_oracle(case in with_deletions(), declared in declared()) {
-        let (index, memory, expr) = (Arc::new(declared.mapping()), case.memory(Formats::V2), &case.expr);
+        let (index, memory, expr) = (Arc::new(declared.mapping()), case.memory(Formats::V3), &case.expr);
         let scanning =
             |leaf: Arc<dyn Leaf>| vec![Box::new(IndexLeaf::scanning(index.clone(), leaf)) as Box<dyn Leaf>];
         let (live, terms) = (scanning(Arc::new(case.scan(|_| true))), index.scoring_terms(expr));
@@ -298,7 +298,7 @@ fn catalog() -> (Arc<IndexMapping>, Box<dyn Leaf>) {
     let memory = Memory::of_lines(
         &LINES.map(|body| Line { body: body.to_owned(), ..Line::default() }),
         1,
-        Formats::V2,
+        Formats::V3,
     );
     (index.clone(), built(&index, &memory, None, 100).remove(0))
 }
@@ -341,7 +341,7 @@ fn the_stop_words_of_one_field_remain_words_of_the_others() {
     let memory = Memory::of_lines(
         &LINES.map(|body| Line { body: body.to_owned(), ..Line::default() }),
         1,
-        Formats::V2,
+        Formats::V3,
     );
     let leaf = built(&index, &memory, None, 100).remove(0);
     let counts = ["the", "refund -the", "refund \"was the\"", "the refund"]

@@ -48,7 +48,7 @@ static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
         before: None,
         deleted: Default::default(),
     }
-    .memory(Formats::V2);
+    .memory(Formats::V3);
     let segment = memory.build(|_| true);
     (memory, segment)
 });
@@ -157,9 +157,13 @@ fn one_page_of_the_id_filter_names_the_chunks_with_an_id() {
                 )
                 .unwrap()
         };
-        (0..CHUNKS * CHUNK_ROWS)
-            .step_by(101)
-            .for_each(|row| assert_eq!(chunks_with(id(row)), [ChunkId(row / CHUNK_ROWS)]));
+        let mut false_positives = 0;
+        for row in (0..CHUNKS * CHUNK_ROWS).step_by(101) {
+            let chunks = chunks_with(id(row));
+            assert!(chunks.contains(&ChunkId(row / CHUNK_ROWS)), "{row}");
+            false_positives += chunks.len() - 1;
+        }
+        assert!(false_positives <= 3, "{false_positives}");
         assert_eq!(chunks_with("0123abcd".to_owned()), (0..CHUNKS).map(ChunkId).collect::<Vec<_>>());
     }
 }

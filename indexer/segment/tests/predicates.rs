@@ -138,7 +138,7 @@ fn a_name_can_specify_the_unit_of_its_numbers() {
     let rows = names
         .map(|name| [row(name, "1500.5", Place::Json, ""), row(name, "2", Place::Attribute, "")])
         .concat();
-    for leaf in leaves(&case_of(&rows, 3), Formats::V2) {
+    for leaf in leaves(&case_of(&rows, 3), Formats::V3) {
         assert_eq!(names.map(|name| leaf.count(&expr(&format!("{name}>1.5s"))).unwrap()), [1, 1, 2, 0, 0]);
     }
 }

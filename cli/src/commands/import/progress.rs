@@ -79,7 +79,7 @@ impl ImportProgress {
             self.body_bytes += entry.body.len() as u64;
             if self.patterns.len() < PATTERNS_MAX {
                 split(&entry.body, &mut self.split);
-                self.patterns.insert(PatternHash::of(self.split.pattern()));
+                self.patterns.insert(PatternHash::of(&siltstone_line::masked_pattern(self.split.pattern())));
             }
         }
         self.bar.inc(raw_bytes_read);

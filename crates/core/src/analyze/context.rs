@@ -46,11 +46,17 @@ impl SlotContexts {
     #[must_use]
     pub fn of(pattern: &[u8]) -> Self {
         let mut all = Vec::new();
-        if has_context(pattern) {
-            parts_in_context(pattern, |part| {
-                if let PatternElement::Slot(before) = part {
-                    all.push(before);
-                }
+        if has_slot_context(pattern) {
+            all.reserve(32);
+            let marked = marked(pattern);
+            let mut stretch = Stretch::default();
+            crate::pattern::for_each_slot(&marked, |start| {
+                all.push(before(
+                    &marked,
+                    start,
+                    &mut stretch,
+                    all.last().copied().unwrap_or(WordContext::Other),
+                ));
             });
         }
         if all.iter().all(|before| *before == WordContext::Other) {
@@ -73,6 +79,20 @@ impl SlotContexts {
 }
 
 impl VariableReader<'_> {
+    /// If the next variable is one token except for its ASCII case, skips it and returns true.
+    #[inline]
+    pub fn skip_plain(&mut self, variable: &[u8]) -> bool {
+        let mut is_open = self.is_open;
+        let escape =
+            self.before.as_slice().first().and_then(|before| before.leading_escape(variable, &mut is_open));
+        let is_plain = escape.is_none() && variable.is_ascii();
+        if is_plain {
+            self.before.next();
+            self.is_open = false;
+        }
+        is_plain
+    }
+
     /// Calls `each` with the tokens of the next variable: one call for each slot, in order.
     #[inline]
     pub fn tokens<F>(&mut self, variable: &[u8], scratch: &mut String, mut each: F)
@@ -177,10 +197,15 @@ pub(super) enum PatternElement<'a> {
 /// Whether a text or a pattern may have an escape or a control sequence.
 #[must_use]
 pub fn has_context(text: &[u8]) -> bool {
-    // Without an early exit, the loop is vectorized.
-    text.iter().fold(false, |found, byte| {
-        found | (*byte == ESC) | (*byte == b'\\') | (*byte == b'#') | (*byte == b'^')
-    })
+    memchr::memchr3(ESC, b'\\', b'#', text).is_some() || memchr::memchr(b'^', text).is_some()
+}
+
+/// Whether any slot of a pattern may have a context.
+fn has_slot_context(pattern: &[u8]) -> bool {
+    let precedes_slot =
+        |at: usize| matches!(pattern[at + 1..], [SLOT_BYTE | b'[', ..] | [b'u', b'{', ..] | [b'e', b'[', ..]);
+    memchr::memchr(ESC, pattern).is_some()
+        || memchr::memchr3_iter(b'\\', b'#', b'^', pattern).any(precedes_slot)
 }
 
 /// Calls `each` with the runs and slots of a pattern, in order.
@@ -189,17 +214,10 @@ where
     F: FnMut(PatternElement<'_>),
 {
     let marked = marked(pattern);
-    let (mut at, mut stretch_end, mut is_escaped, mut last) = (0, 0, false, WordContext::Other);
+    let (mut at, mut stretch, mut last) = (0, Stretch::default(), WordContext::Other);
     while let Some(distance) = marked[at..].iter().position(|byte| is_part(*byte)) {
         let start = at + distance;
-        if start >= stretch_end {
-            let is_quote = |byte: &u8| *byte == b'"';
-            let stretch_start = marked[..start].iter().rposition(is_quote).map_or(0, |quote| quote + 1);
-            stretch_end =
-                marked[start..].iter().position(is_quote).map_or(marked.len(), |distance| start + distance);
-            is_escaped = !has_path(&marked[stretch_start..stretch_end]);
-        }
-        let before = before(&marked, start, is_escaped, last);
+        let before = before(&marked, start, &mut stretch, last);
         if marked[start] == SLOT_BYTE {
             last = before;
             each(PatternElement::Slot(before));
@@ -213,9 +231,31 @@ where
     }
 }
 
+/// The text between quotation marks that was examined last.
+#[derive(Default)]
+struct Stretch {
+    end: usize,
+    has_escapes: bool,
+}
+
+impl Stretch {
+    /// Whether backslashes start escapes at a position. Positions must not decrease.
+    fn has_escapes(&mut self, marked: &[u8], at: usize) -> bool {
+        if at >= self.end {
+            let start = memchr::memrchr(b'"', &marked[..at]).map_or(0, |quote| quote + 1);
+            self.end = memchr::memchr(b'"', &marked[at..]).map_or(marked.len(), |distance| at + distance);
+            self.has_escapes = !has_path(&marked[start..self.end]);
+        }
+        self.has_escapes
+    }
+}
+
 /// Flattens a pattern so that the slot byte marks only slots. Escaped bytes are not letters, so any separator
 /// can replace them.
-fn marked(pattern: &[u8]) -> Vec<u8> {
+fn marked(pattern: &[u8]) -> std::borrow::Cow<'_, [u8]> {
+    if memchr::memchr(ESCAPE_BYTE, pattern).is_none() {
+        return pattern.into();
+    }
     let mut marked = Vec::with_capacity(pattern.len());
     for piece in pieces(pattern) {
         match piece {
@@ -225,7 +265,7 @@ fn marked(pattern: &[u8]) -> Vec<u8> {
             }
         }
     }
-    marked
+    marked.into()
 }
 
 /// Whether a byte is a slot or a word byte.
@@ -243,10 +283,11 @@ fn begins_longer_escape(run: &[u8], behind: &[u8]) -> bool {
 }
 
 /// Returns the context of the run or slot at `start`. `last` is the context of the previous slot.
-fn before(marked: &[u8], start: usize, is_escaped: bool, last: WordContext) -> WordContext {
+fn before(marked: &[u8], start: usize, stretch: &mut Stretch, last: WordContext) -> WordContext {
     let is_slot = marked[start] == SLOT_BYTE;
     let behind = &marked[..start];
-    let is_escape = |text: Option<&[u8]>| is_escaped && text.is_some_and(ends_with_escape);
+    let mut is_escape =
+        |text: Option<&[u8]>| text.is_some_and(ends_with_escape) && stretch.has_escapes(marked, start);
     if is_escape(Some(behind)) {
         return WordContext::Backslash;
     }

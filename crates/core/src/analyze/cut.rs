@@ -27,6 +27,7 @@ const CLASSES: [u8; 256] = {
 };
 
 /// Whether a byte may be part of a word.
+#[inline]
 pub(super) const fn is_of_word(byte: u8) -> bool {
     CLASSES[byte as usize] != SEPARATOR
 }
@@ -36,6 +37,8 @@ pub(super) fn words<F>(text: &[u8], scratch: &mut String, each: &mut F)
 where
     F: FnMut(&str),
 {
+    // Validating each word would take longer.
+    let valid = str::from_utf8(text).unwrap_or_default();
     let mut rest = text;
     loop {
         let Some(start) = rest.iter().position(|byte| is_of_word(*byte)) else { return };
@@ -55,7 +58,11 @@ where
             unicode_run(run, scratch, &mut |word, _| each(word));
             continue;
         }
-        let run = str::from_utf8(run).expect("the run contains only ASCII letters and digits");
+        let end = text.len() - rest.len();
+        let run = valid
+            .get(end - length..end)
+            .or_else(|| str::from_utf8(run).ok())
+            .expect("the run contains only ASCII letters and digits");
         if seen & UPPER != 0 {
             scratch.clear();
             scratch.push_str(run);

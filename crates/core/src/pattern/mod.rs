@@ -11,6 +11,7 @@
 //!
 //! Not handled here: pattern numbering (each block of rows numbers its own), storage, and tokens (`analyze`).
 
+mod copy;
 mod hash;
 mod pieces;
 mod scan;
@@ -20,8 +21,10 @@ mod split;
 #[path = "pattern_test.rs"]
 mod tests;
 
+pub use copy::{SHORT_BYTES, append_range};
 pub use hash::PatternHash;
 pub use pieces::{JoinError, PatternPiece, PatternPieces, join, literal_bytes, pieces, slot_count};
+pub use scan::for_each_slot;
 pub use split::{BODY_BYTES_MAX, Split, split};
 
 /// The version of the splitting rules and of the pattern's escapes. Patterns of different versions never
@@ -34,3 +37,10 @@ pub const SLOT_BYTE: u8 = 0x11;
 
 /// Marks the next byte of a pattern as a literal rather than a slot or an escape. ASCII "data link escape".
 pub const ESCAPE_BYTE: u8 = 0x10;
+
+/// Whether a byte belongs to a run, and so can be part of a variable.
+#[must_use]
+#[inline]
+pub const fn is_run(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || !byte.is_ascii()
+}

@@ -28,12 +28,29 @@ const fn at_least(word: u64, least: u8) -> u64 {
 
 /// The high bits of eight bytes, gathered into the low eight bits: the multiplication moves bit `8·i + 7` to
 /// bit `56 + i`.
+#[inline]
 const fn gather(word: u64) -> u64 {
     ((word & HIGH) >> 7).wrapping_mul(0x0102_0408_1020_4080) >> 56
 }
 
-/// The classes of a block.
-pub(super) fn classify(block: &[u8; BLOCK_BYTES]) -> ByteClasses {
+/// Calls `each` with the position of every slot byte in a pattern. Slots are too dense for `memchr`.
+#[inline]
+pub fn for_each_slot(pattern: &[u8], mut each: impl FnMut(usize)) {
+    for (number, block) in pattern.chunks(BLOCK_BYTES).enumerate() {
+        let mut flags = [0_u8; BLOCK_BYTES];
+        flags.iter_mut().zip(block).for_each(|(flag, byte)| *flag = u8::from(*byte == super::SLOT_BYTE) << 7);
+        let mut slots =
+            flags.as_chunks().0.iter().rfold(0, |slots, word| slots << 8 | gather(u64::from_le_bytes(*word)));
+        while slots != 0 {
+            each(number * BLOCK_BYTES + slots.trailing_zeros() as usize);
+            slots &= slots - 1;
+        }
+    }
+}
+
+/// The classes of the first words of a block.
+#[inline(always)]
+pub(super) fn classify(block: &[u8]) -> ByteClasses {
     let mut classes = ByteClasses::default();
     for (index, bytes) in block.as_chunks::<8>().0.iter().enumerate() {
         let word = u64::from_le_bytes(*bytes);

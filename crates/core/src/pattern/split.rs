@@ -1,6 +1,6 @@
 //! Splits a body into a pattern and the positions of its variables.
 
-use super::scan::{BLOCK_BYTES, classify};
+use super::scan::{BLOCK_BYTES, ByteClasses, classify};
 use super::{ESCAPE_BYTE, SLOT_BYTE};
 
 /// The longest body that can be split, because variable positions are 32-bit.
@@ -38,7 +38,13 @@ impl Split {
     /// # Panics
     /// When `body` is shorter than the body that was split.
     pub fn variables<'a>(&'a self, body: &'a [u8]) -> impl ExactSizeIterator<Item = &'a [u8]> {
-        self.variables.iter().map(|variable| &body[variable.start as usize..variable.end as usize])
+        self.ranges().map(|range| &body[range])
+    }
+
+    /// The positions of its variables.
+    #[inline]
+    pub fn ranges(&self) -> impl ExactSizeIterator<Item = std::ops::Range<usize>> {
+        self.variables.iter().map(|variable| variable.start as usize..variable.end as usize)
     }
 }
 
@@ -53,12 +59,12 @@ pub fn split(body: &[u8], out: &mut Split) {
     let mut cutter = Cutter { body, out, copied: 0, run_start: 0, open_with_digit: 0 };
     let (blocks, rest) = body.as_chunks::<BLOCK_BYTES>();
     for (index, block) in blocks.iter().enumerate() {
-        cutter.block(index * BLOCK_BYTES, block);
+        cutter.block(index * BLOCK_BYTES, classify(block));
     }
     // Zero padding closes any open run. There is always at least one byte of padding.
     let mut last = [0; BLOCK_BYTES];
     last[..rest.len()].copy_from_slice(rest);
-    cutter.block(blocks.len() * BLOCK_BYTES, &last);
+    cutter.block(blocks.len() * BLOCK_BYTES, classify(&last[..rest.len().next_multiple_of(8)]));
     cutter.literal_until(body.len());
 }
 
@@ -75,8 +81,7 @@ struct Cutter<'a> {
 }
 
 impl Cutter<'_> {
-    fn block(&mut self, base: usize, block: &[u8; BLOCK_BYTES]) {
-        let classes = classify(block);
+    fn block(&mut self, base: usize, classes: ByteClasses) {
         // Adding a run's digit bits to the run carries a bit to the position just past its end; a run without
         // digits is unchanged. A run from the previous block that already had a digit carries into bit 0.
         let (sum, carry) = classes.run.carrying_add_once(classes.digit, self.open_with_digit);
@@ -96,6 +101,7 @@ impl Cutter<'_> {
         }
     }
 
+    #[inline(always)]
     fn variable(&mut self, base: usize, run: u64, end: u32) {
         // Zeros of `run` below `end`: the highest is just before the run that ends there.
         let before = !run & ((1 << end) - 1);
@@ -125,8 +131,9 @@ impl Cutter<'_> {
         }
     }
 
+    #[inline(always)]
     fn literal_until(&mut self, end: usize) {
-        self.out.pattern.extend_from_slice(&self.body[self.copied..end]);
+        super::append_range(self.body, self.copied..end, &mut self.out.pattern);
         self.copied = end;
     }
 }

@@ -105,6 +105,7 @@ fn get_rows(reader: &mut WireReader<'_>) -> Result<Rows, DecodeError> {
             hash: PatternHash::of(bytes),
             bytes: bytes.into(),
             slots: slot_count(bytes) as u32,
+            mask: crate::rows::DerivedValue::default(),
         });
     }
     let mut variables = 0_usize;

@@ -4,15 +4,17 @@
 //! In packs before version 3, the skeleton is the whole line and no field has a column.
 
 use super::layout::{
-    COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, NumberBounds, RowLayout, VALUE_MARKER, ValuePlace,
+    COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, RowLayout, VALUE_MARKER,
+    ValuePlace, place_bits,
 };
+use super::meta::get_meta_timestamps;
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
-use super::texts::{BLOCK, TextList, corrupt};
+use super::texts::{BLOCK, PatternList, TextList, corrupt};
 use crate::columns::width_of;
 use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
-use crate::wire::{DecodeError, WireReader};
+use crate::wire::{DecodeError, WireReader, put_bytes};
 use bytes::Bytes;
 use std::ops::Range;
 use std::sync::OnceLock;
@@ -27,6 +29,9 @@ pub struct ChunkBodies {
     /// The start of the small pieces in `head`.
     pieces_at: usize,
     blocks: Bytes,
+    /// The verified meta block, whose timestamps complete the times in the lines.
+    meta: Bytes,
+    timestamps_ns: OnceLock<Vec<i64>>,
     flags: u8,
     layouts: Vec<RowLayout>,
     layout_ids: Vec<u16>,
@@ -46,10 +51,13 @@ pub(super) struct StoredColumn {
     name: Range<usize>,
     bounds: Option<NumberBounds>,
     distinct: usize,
+    has_forward_codes: bool,
     pub(super) variable_bytes_max: usize,
     /// The codes, the patterns and the streams.
     pieces: [Piece; 2 + STREAMS],
-    values: OnceLock<TextList>,
+    patterns: OnceLock<PatternList>,
+    pattern_ids: OnceLock<Vec<u16>>,
+    values: OnceLock<Box<TextList>>,
     codes: OnceLock<Vec<u16>>,
 }
 
@@ -70,26 +78,35 @@ pub struct FieldColumn<'a> {
     number: u16,
 }
 
+/// The patterns of a column's values.
+pub struct ColumnPatterns<'a> {
+    patterns: &'a PatternList,
+    ids: &'a [u16],
+    codes: &'a [u16],
+}
+
 /// The decoded values of a column.
+#[derive(Clone, Copy)]
 pub struct ColumnValues<'a> {
     values: &'a TextList,
     codes: &'a [u16],
 }
 
 impl ChunkBodies {
-    /// Opens the body block of a version 3 pack.
-    pub(super) fn open(bytes: &Bytes, rows: usize) -> Result<Self, DecodeError> {
+    /// Opens the body block of a pack since version 3.
+    pub(super) fn open(bytes: &Bytes, meta: Bytes, rows: usize) -> Result<Self, DecodeError> {
         let mut block = WireReader::new(BLOCK, bytes);
         let head = decompress(BLOCK, block.prefixed()?)?;
-        let mut bodies = Self { blocks: bytes.slice(bytes.len() - block.remaining()..), ..Self::default() };
+        let mut bodies =
+            Self { blocks: bytes.slice(bytes.len() - block.remaining()..), meta, ..Self::default() };
         let mut directory = DirectoryReader { reader: WireReader::new(BLOCK, &head), used: [0; 2], rows };
         bodies.flags = directory.reader.u8()?;
         let columns = directory.reader.varint_max(COLUMNS_MAX)?;
         bodies.layouts = (0..directory.reader.varint_max(rows)?)
-            .map(|_| directory.layout(columns))
+            .map(|_| directory.layout(columns, place_bits(bodies.flags)))
             .collect::<Result<_, _>>()?;
         let ids = directory.piece()?;
-        bodies.skeletons = directory.column()?;
+        bodies.skeletons = directory.column(bodies.flags)?;
         bodies.columns.reserve(columns);
         for _ in 0..columns {
             let length = directory.reader.prefixed()?.len();
@@ -101,18 +118,17 @@ impl ChunkBodies {
                     max: f64::from_bits(directory.reader.u64()?),
                 }),
             };
-            bodies.columns.push(StoredColumn { name: end - length..end, bounds, ..directory.column()? });
+            bodies.columns.push(StoredColumn {
+                name: end - length..end,
+                bounds,
+                ..directory.column(bodies.flags)?
+            });
         }
         if directory.used != [directory.reader.remaining(), bodies.blocks.len()] {
             return Err(corrupt("the pieces do not fill the block"));
         }
         (bodies.pieces_at, bodies.head) = (head.len() - directory.used[0], head);
-        bodies.layout_ids =
-            planes(&bodies.piece(&ids)?, rows, width_of(bodies.layouts.len().saturating_sub(1) as u64))?;
-        if bodies.layout_ids.iter().max().is_some_and(|id| usize::from(*id) >= bodies.layouts.len()) {
-            return Err(corrupt("a layout number is out of range"));
-        }
-
+        bodies.layout_ids = indexes(&bodies.piece(&ids)?, rows, bodies.layouts.len())?;
         Ok(bodies)
     }
 
@@ -129,12 +145,19 @@ impl ChunkBodies {
             *stream = decompress(BLOCK, reader.prefixed()?)?;
         }
         reader.end()?;
-        let (values, codes) = (
-            TextList::open(&shared.of_chunk(&own)?, streams, rows)?.into(),
-            Vec::from_iter(0..rows as u16).into(),
-        );
-        let skeletons =
-            StoredColumn { variable_bytes_max: usize::MAX, values, codes, ..StoredColumn::default() };
+        let mut patterns = Vec::new();
+        shared.of_chunk(&own)?.into_iter().for_each(|pattern| put_bytes(&mut patterns, pattern));
+        let patterns = PatternList::open(patterns, u16::MAX.into())?;
+        let [ids, streams @ ..] = streams;
+        let ids = indexes(&ids, rows, patterns.len())?;
+        let skeletons = StoredColumn {
+            variable_bytes_max: usize::MAX,
+            values: Box::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
+            patterns: patterns.into(),
+            pattern_ids: ids.into(),
+            codes: Vec::from_iter(0..rows as u16).into(),
+            ..StoredColumn::default()
+        };
         Ok(Self {
             flags: HAS_OTHER_FIELDS,
             layouts: vec![Vec::new()],
@@ -172,7 +195,16 @@ impl ChunkBodies {
 
     /// Returns the lines without the values that are in columns.
     pub fn skeletons(&self) -> Result<ColumnValues<'_>, DecodeError> {
-        self.decode(&self.skeletons, None)
+        self.decode(None)
+    }
+
+    /// Returns the patterns of the skeletons, without decoding their variables.
+    pub fn skeleton_patterns(&self) -> Result<ColumnPatterns<'_>, DecodeError> {
+        Ok(ColumnPatterns {
+            patterns: self.patterns(None)?,
+            ids: self.pattern_ids(None)?,
+            codes: self.codes(None)?,
+        })
     }
 
     /// Looks up a field.
@@ -204,6 +236,7 @@ impl ChunkBodies {
             return Err(corrupt("a row number is out of range"));
         }
         out.clear();
+        out.reserve(1024);
         self.skeletons()?.append(row, out);
         // The line is assembled behind its skeleton, which is then removed.
         let (length, mut copied) = (out.len(), 0);
@@ -229,14 +262,14 @@ impl ChunkBodies {
         Ok(())
     }
 
-    /// Returns the fields' columns with their numbers, and then the skeletons.
-    pub(super) fn all_columns(&self) -> impl Iterator<Item = (Option<u16>, &StoredColumn)> {
-        (0..).map(Some).zip(&self.columns).chain([(None, &self.skeletons)])
+    /// Returns the numbers of the fields' columns, and then `None` for the skeletons, which every row has.
+    pub(super) fn all_columns(&self) -> impl Iterator<Item = Option<u16>> {
+        (0..self.columns.len() as u16).map(Some).chain([None])
     }
 
-    /// Returns the patterns of a field's column, each after its length.
-    pub(super) fn patterns(&self, column: &StoredColumn) -> Result<Vec<u8>, DecodeError> {
-        self.piece(&column.pieces[1])
+    #[inline]
+    pub(super) fn column(&self, number: Option<u16>) -> &StoredColumn {
+        number.map_or(&self.skeletons, |number| &self.columns[usize::from(number)])
     }
 
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
@@ -247,44 +280,54 @@ impl ChunkBodies {
     }
 
     #[inline]
-    pub(super) fn decode<'a>(
-        &self,
-        column: &'a StoredColumn,
-        number: Option<u16>,
-    ) -> Result<ColumnValues<'a>, DecodeError> {
-        let codes = match column.codes.get() {
-            Some(codes) => codes,
-            None => self.decode_codes(column, number).map(|codes| column.codes.get_or_init(|| codes))?,
-        };
-        Ok(ColumnValues { values: self.values(column)?, codes })
+    pub(super) fn decode(&self, number: Option<u16>) -> Result<ColumnValues<'_>, DecodeError> {
+        Ok(ColumnValues { values: self.values(number)?, codes: self.codes(number)? })
+    }
+
+    pub(super) fn patterns(&self, number: Option<u16>) -> Result<&PatternList, DecodeError> {
+        let column = self.column(number);
+        decoded(&column.patterns, || PatternList::open(self.piece(&column.pieces[1])?, column.distinct))
+    }
+
+    fn pattern_ids(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
+        let column = self.column(number);
+        decoded(&column.pattern_ids, || {
+            indexes(&self.piece(&column.pieces[2])?, column.distinct, self.patterns(number)?.len())
+        })
     }
 
     #[inline]
-    pub(super) fn values<'a>(&self, column: &'a StoredColumn) -> Result<&'a TextList, DecodeError> {
-        column
-            .values
-            .get()
-            .map_or_else(|| self.decode_values(column).map(|values| column.values.get_or_init(|| values)), Ok)
+    fn codes(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
+        decoded(&self.column(number).codes, || self.decode_codes(number))
     }
 
-    #[cold]
-    fn decode_values(&self, column: &StoredColumn) -> Result<TextList, DecodeError> {
-        let (bytes, mut patterns) = (self.patterns(column)?, Vec::new());
-        let mut reader = WireReader::new(BLOCK, &bytes);
-        while reader.remaining() > 0 && patterns.len() < column.distinct {
-            patterns.push(reader.prefixed()?);
-        }
-        reader.end()?;
-        let mut streams = [const { Vec::new() }; STREAMS];
-        for (stream, piece) in streams.iter_mut().zip(&column.pieces[2..]) {
+    #[inline]
+    pub(super) fn values(&self, number: Option<u16>) -> Result<&TextList, DecodeError> {
+        Ok(decoded(&self.column(number).values, || self.decode_values(number))?)
+    }
+
+    #[inline(never)]
+    fn decode_values(&self, number: Option<u16>) -> Result<Box<TextList>, DecodeError> {
+        let mut streams = [const { Vec::new() }; STREAMS - 1];
+        for (stream, piece) in streams.iter_mut().zip(&self.column(number).pieces[3..]) {
             *stream = self.piece(piece)?;
         }
-        TextList::open(&patterns, streams, column.distinct)
+        let times = || {
+            let of_rows = decoded(&self.timestamps_ns, || get_meta_timestamps(&self.meta, self.len()))?;
+            let mut times = Vec::with_capacity(self.column(number).distinct);
+            for (code, time_ns) in self.codes(number)?.iter().zip(of_rows) {
+                if usize::from(*code) == times.len() {
+                    times.push(*time_ns);
+                }
+            }
+            Ok(times)
+        };
+        TextList::open(self.patterns(number)?, self.pattern_ids(number)?, streams, &times).map(Box::new)
     }
 
-    /// `number` is `None` for the skeletons, which every row has.
-    #[cold]
-    fn decode_codes(&self, column: &StoredColumn, number: Option<u16>) -> Result<Vec<u16>, DecodeError> {
+    #[inline(never)]
+    fn decode_codes(&self, number: Option<u16>) -> Result<Vec<u16>, DecodeError> {
+        let column = self.column(number);
         let has_value = |layout: &RowLayout| {
             number.is_none_or(|number| {
                 layout.iter().any(|(other, place)| *other == number && place.is_in_column())
@@ -298,14 +341,18 @@ impl ChunkBodies {
         }
         let (bytes, mut codes) = (self.piece(&column.pieces[0])?, vec![NO_VALUE; self.len()]);
         let (mut next, mut is_valid) = (0_u16, true);
-        if column.distinct == 1 {
+        if column.distinct == 1 && count > 0 {
             rows[..count].iter().for_each(|row| codes[usize::from(*row)] = 0);
             return Ok(codes);
         }
         for (row, back) in rows.iter().zip(planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?)
         {
             is_valid &= back <= next;
-            codes[usize::from(*row)] = next.wrapping_sub(back);
+            codes[usize::from(*row)] = std::hint::select_unpredictable(
+                column.has_forward_codes & (back != 0),
+                back.wrapping_sub(1),
+                next.wrapping_sub(back),
+            );
             next += u16::from(back == 0);
         }
         if is_valid && usize::from(next) == column.distinct {
@@ -313,6 +360,26 @@ impl ChunkBodies {
         } else {
             Err(corrupt("a value number is out of range"))
         }
+    }
+}
+
+/// Returns the value of a cell, which is decoded on first use.
+#[inline]
+pub(super) fn decoded<T>(
+    cell: &OnceLock<T>,
+    decode: impl FnOnce() -> Result<T, DecodeError>,
+) -> Result<&T, DecodeError> {
+    cell.get().map_or_else(|| decode().map(|value| cell.get_or_init(|| value)), Ok)
+}
+
+/// Decodes a plane column of numbers below `end`.
+fn indexes(bytes: &[u8], count: usize, end: usize) -> Result<Vec<u16>, DecodeError> {
+    let numbers = planes(bytes, count, width_of(end.saturating_sub(1) as u64))?;
+    match numbers.iter().copied().max() {
+        Some(largest) if usize::from(largest) >= end => {
+            Err(corrupt("a layout or pattern number is out of range"))
+        }
+        _ => Ok(numbers),
     }
 }
 
@@ -352,11 +419,17 @@ impl<'a> FieldColumn<'a> {
     /// Returns the values that are in the column.
     #[inline]
     pub fn values(self) -> Result<ColumnValues<'a>, DecodeError> {
-        self.bodies.decode(&self.bodies.columns[usize::from(self.number)], Some(self.number))
+        self.bodies.decode(Some(self.number))
+    }
+
+    /// Returns the number of the column within its chunk.
+    #[must_use]
+    pub const fn number(self) -> u16 {
+        self.number
     }
 }
 
-impl<'a> ColumnValues<'a> {
+impl ColumnValues<'_> {
     /// Returns the number of distinct values.
     #[must_use]
     pub fn distinct(&self) -> usize {
@@ -368,6 +441,12 @@ impl<'a> ColumnValues<'a> {
     #[must_use]
     pub fn code(&self, row: usize) -> Option<usize> {
         self.codes.get(row).filter(|code| **code != NO_VALUE).map(|code| usize::from(*code))
+    }
+
+    /// Appends one of the distinct values.
+    #[inline]
+    pub fn append_distinct(&self, code: usize, out: &mut Vec<u8>) {
+        self.values.append(code, out);
     }
 
     /// Appends the value of a row, if it has one.
@@ -384,12 +463,26 @@ impl<'a> ColumnValues<'a> {
             self.values.append_variable(code, slot, out);
         }
     }
+}
 
-    /// Returns the pattern of a row's value, and the pattern's number in the column.
+impl<'a> ColumnPatterns<'a> {
+    /// Returns the number of patterns.
     #[must_use]
-    pub fn pattern(&self, row: usize) -> Option<(u16, &'a [u8])> {
-        let id = self.values.pattern_id(self.code(row)?);
-        Some((id, self.values.pattern(id)))
+    pub const fn count(&self) -> usize {
+        self.patterns.len()
+    }
+
+    /// Returns the number of a row's pattern.
+    #[must_use]
+    #[inline]
+    pub fn id(&self, row: usize) -> u16 {
+        self.ids[usize::from(self.codes[row])]
+    }
+
+    /// Returns a pattern.
+    #[must_use]
+    pub fn get(&self, id: u16) -> &'a [u8] {
+        self.patterns.get(id)
     }
 }
 
@@ -401,17 +494,18 @@ struct DirectoryReader<'a> {
 }
 
 impl DirectoryReader<'_> {
-    fn layout(&mut self, columns: usize) -> Result<RowLayout, DecodeError> {
+    fn layout(&mut self, columns: usize, bits: usize) -> Result<RowLayout, DecodeError> {
         let count = self.reader.varint_max(columns)?;
         let field = |_| {
             let code = self.reader.varint()? as usize;
             let place = ValuePlace::ALL
-                .get(code & 7)
-                .filter(|_| code >> 3 < columns)
+                .get(code & ((1 << bits) - 1))
+                .filter(|_| code >> bits < columns)
                 .ok_or(corrupt("a layout has an unknown field"))?;
-            Ok(((code >> 3) as u16, *place))
+            Ok(((code >> bits) as u16, *place))
         };
-        (0..count).map(field).collect()
+        let mut layout = Vec::with_capacity(count);
+        (0..count).map(field).try_for_each(|field| field.map(|field| layout.push(field))).map(|()| layout)
     }
 
     fn piece(&mut self) -> Result<Piece, DecodeError> {
@@ -421,10 +515,11 @@ impl DirectoryReader<'_> {
         Ok(Piece { is_block: code & 1 == 1, range: *used - (code >> 1)..*used })
     }
 
-    fn column(&mut self) -> Result<StoredColumn, DecodeError> {
+    fn column(&mut self, flags: u8) -> Result<StoredColumn, DecodeError> {
         let (distinct, variable_bytes_max) =
             (self.reader.varint_max(self.rows)?, self.reader.varint_max(ROWS_BYTES_MAX)?);
         let mut column = StoredColumn { distinct, variable_bytes_max, ..StoredColumn::default() };
+        column.has_forward_codes = flags & HAS_TYPED_VALUES != 0 && self.reader.u8()? != 0;
         for piece in &mut column.pieces {
             *piece = self.piece()?;
         }

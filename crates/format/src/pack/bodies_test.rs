@@ -34,7 +34,7 @@ fn line() -> impl Strategy<Value = Vec<u8>> {
     let pairs =
         members().prop_map(|all| all.iter().map(|(name, value)| format!("{name}={value} ")).collect());
     let intact = (
-        select(vec!["", "", "I7 ", "a=1 "]),
+        select(vec!["", "", "I7 ", "a=1 ", "1.2.3 a=4:5:6,7 ", "[1-abcd-2 0123456789abcdef] "]),
         prop_oneof![3 => json, 3 => pairs, 1 => Just(ACCESS.to_owned())],
     );
     let byte = prop_oneof![select(b"\x10\x11\x12\"\\{}=: \n7\xff".to_vec()), any::<u8>()];
@@ -62,16 +62,37 @@ fn lines() -> impl Strategy<Value = Vec<Vec<u8>>> {
         };
         (0..count).map(line).collect()
     });
-    prop_oneof![5 => prop::collection::vec(line(), 0..40), 1 => uniform]
+    prop_oneof![5 => prop::collection::vec(line(), 0..40), 1 => uniform, 1 => (1..60_usize).prop_map(timed_lines)]
+}
+
+const fn time_ns(row: usize) -> i64 {
+    (row as i64 + 1).pow(3) * 7_654_321_987
+}
+
+/// Lines with a time in three precisions, slightly before their timestamps.
+fn timed_lines(count: usize) -> Vec<Vec<u8>> {
+    let line = |row| {
+        let ns = time_ns(row) - (row % 3) as i64;
+        let (second, fraction) = (ns / 1_000_000_000 % 60, format!("{:09}", ns % 1_000_000_000));
+        format!("1:2:{second:02}.{}Z {} {}", fraction.trim_end_matches('0'), &fraction[..6], &fraction[..3])
+            .into_bytes()
+    };
+    (0..count).map(line).collect()
+}
+
+#[test]
+fn times_near_their_timestamps_take_less_than_a_byte() {
+    assert!(block_of(&timed_lines(1000)).len() < 1000);
 }
 
 fn rows_of(lines: &[Vec<u8>]) -> Rows {
-    build(&lines.iter().map(|line| Sample::of_body(line)).collect::<Vec<_>>())
+    let rows = build(&lines.iter().map(|line| Sample::of_body(line)).collect::<Vec<_>>());
+    Rows { timestamps_ns: (0..lines.len()).map(time_ns).collect(), ..rows }
 }
 
 fn block_of(lines: &[Vec<u8>]) -> Vec<u8> {
     let mut block = Vec::new();
-    BodyWriter::default().put(&rows_of(lines), &mut BlockCompressor::new(1), &mut block);
+    BodyWriter::new(StorageVersion::V3).put(&rows_of(lines), &mut BlockCompressor::new(1), &mut block);
     block
 }
 
@@ -86,6 +107,12 @@ fn with_edited_head(block: &[u8], edit: impl FnOnce(&mut [u8])) -> bytes::Bytes 
     put_bytes(&mut edited, &compressed);
     edited.extend_from_slice(&block[block.len() - reader.remaining()..]);
     edited.into()
+}
+
+fn open(block: &bytes::Bytes, rows: usize) -> Result<ChunkBodies, DecodeError> {
+    let mut meta = Vec::new();
+    super::meta::put_meta(&rows_of(&vec![Vec::new(); rows]), true, &mut BlockCompressor::new(1), &mut meta);
+    ChunkBodies::open(block, meta.into(), rows)
 }
 
 /// Calls every accessor. Errors are acceptable.
@@ -109,14 +136,34 @@ fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
         }
     }
     let _ = bodies.field("a");
-    bodies.skeletons().map(|skeletons| (0..bodies.len()).for_each(|row| _ = skeletons.pattern(row)))
+    let _ = bodies.count_variables(b"17");
+    bodies
+        .skeleton_patterns()
+        .map(|patterns| (0..bodies.len()).for_each(|row| _ = patterns.get(patterns.id(row))))
 }
 
 proptest! {
     #[test]
-    fn bodies_are_read_back_byte_for_byte(chunks in prop::collection::vec(lines(), 1..3)) {
+    fn equal_variables_are_counted_as_by_a_scan(lines in lines(), picks in any::<[Index; 8]>()) {
+        let rows = rows_of(&lines);
+        let stored = Opened::new(&pack_of(std::slice::from_ref(&rows), StorageVersion::V3)).stored(0);
+        let variables = (0..rows.len()).flat_map(|row| rows.variables(row));
+        let variables = Vec::from_iter(variables.chain([b"7".as_slice()]));
+        let picked = picks.map(|pick| pick.get(&variables).to_ascii_lowercase());
+        for text in picked.iter().flat_map(|text| [text, &text[usize::from(text.len() > 1)..]]) {
+            let count = |row| rows.variables(row).filter(|own| own.eq_ignore_ascii_case(text)).count() as u32;
+            let wanted = Vec::from_iter((0..rows.len()).map(count));
+            prop_assert_eq!(stored.bodies().unwrap().count_variables(text).unwrap(), wanted);
+        }
+    }
+
+    #[test]
+    fn bodies_are_read_back_byte_for_byte(
+        chunks in prop::collection::vec(lines(), 1..3),
+        version in select(vec![StorageVersion::V2, StorageVersion::V3]),
+    ) {
         let rows = chunks.iter().map(|lines| rows_of(lines)).collect::<Vec<_>>();
-        let (opened, mut body) = (Opened::new(&pack_of(&rows, StorageVersion::V2)), Vec::new());
+        let (opened, mut body) = (Opened::new(&pack_of(&rows, version)), Vec::new());
         for (index, lines) in chunks.iter().enumerate() {
             let stored = opened.stored(index);
             for (row, line) in lines.iter().enumerate().rev() {
@@ -146,7 +193,7 @@ proptest! {
         };
         let wanted = (0..rows.len() as u16)
             .filter(|row| rows.variables(usize::from(*row)).map(<[u8]>::to_ascii_lowercase).any(is_match));
-        for version in [StorageVersion::V1, StorageVersion::V2] {
+        for version in [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3] {
             let stored = Opened::new(&pack_of(std::slice::from_ref(&rows), version)).stored(0);
             let found = stored.bodies().unwrap().rows_with_variable(&search).unwrap();
             prop_assert_eq!(
@@ -164,7 +211,7 @@ proptest! {
         cuts in prop::collection::vec((any::<[Index; 2]>(), prop_oneof![1..6_usize, 1..40_usize]), 12),
     ) {
         lines.extend((0..5).map(|row| format!("a=\u{212a}{row}\u{17f} b=k{row}S 1.1.1.{row}").into_bytes()));
-        let stored = [StorageVersion::V1, StorageVersion::V2]
+        let stored = [StorageVersion::V1, StorageVersion::V2, StorageVersion::V3]
             .map(|version| Opened::new(&pack_of(&[rows_of(&lines)], version)).stored(0));
         for (([line, start], length), ignores_case) in cuts.into_iter().zip([false, true].repeat(6)) {
             let line = line.get(&lines);
@@ -187,9 +234,9 @@ proptest! {
         let block = block_of(&lines);
         for (at, byte) in edits {
             let damaged = with_edited_head(&block, |head| *at.get_mut(head) = byte);
-            let _ = ChunkBodies::open(&damaged, lines.len()).and_then(|bodies| read_all(&bodies));
+            let _ = open(&damaged, lines.len()).and_then(|bodies| read_all(&bodies));
             prop_assert!(
-                ChunkBodies::open(&block[..at.index(block.len())].to_vec().into(), lines.len()).is_err()
+                open(&block[..at.index(block.len())].to_vec().into(), lines.len()).is_err()
             );
         }
     }
@@ -241,11 +288,8 @@ fn access_log_fields_are_read_from_the_lines_unless_the_writer_knew_proxies() {
     let envoy = r#"[2026-03-02T04:02:21.373Z] "GET /tea HTTP/1.1" 503 - 0 91 12 11 "-" "kettle/1.0""#;
     let lines = [envoy, "status=200 cups=2"].map(|line| line.as_bytes().to_vec());
     let storage = |flags_mask: u8| {
-        let bodies = ChunkBodies::open(
-            &with_edited_head(&block_of(&lines), |head| head[0] &= flags_mask),
-            lines.len(),
-        )
-        .unwrap();
+        let bodies =
+            open(&with_edited_head(&block_of(&lines), |head| head[0] &= flags_mask), lines.len()).unwrap();
         ["status", "referer", "cups", "pots"].map(|name| match bodies.field(name) {
             FieldStorage::Column(column) => {
                 format!("column in {} layouts", column.places().iter().flatten().count())

@@ -1,6 +1,6 @@
 //! Searches the bodies of a chunk column by column, without assembling their lines.
 
-use super::bodies::{ChunkBodies, StoredColumn};
+use super::bodies::ChunkBodies;
 use super::substring::Substring;
 use super::texts::VariableSearch;
 use crate::wire::DecodeError;
@@ -11,10 +11,26 @@ impl ChunkBodies {
     /// Returns the rows that have a matching variable. Columns whose variables are all too short are not
     /// read.
     pub fn rows_with_variable(&self, search: &VariableSearch<'_>) -> Result<Block, DecodeError> {
-        self.rows_with(&|column, _| {
-            let is_possible = column.variable_bytes_max >= search.length_min;
+        self.rows_with(&|column| {
+            let is_possible = self.column(column).variable_bytes_max >= search.length_min;
             Ok(if is_possible { self.values(column)?.find(search) } else { Block::EMPTY })
         })
+    }
+
+    /// Returns how many variables of each row equal a text, ignoring ASCII case.
+    pub fn count_variables(&self, text: &[u8]) -> Result<Vec<u32>, DecodeError> {
+        let mut counts = vec![0_u32; self.len()];
+        for column in
+            self.all_columns().filter(|column| self.column(*column).variable_bytes_max >= text.len())
+        {
+            if let Some(of_values) = self.values(column)?.count_equal(text) {
+                let values = self.decode(column)?;
+                for (row, count) in counts.iter_mut().enumerate() {
+                    *count = count.saturating_add(values.code(row).map_or(0, |code| of_values[code]));
+                }
+            }
+        }
+        Ok(counts)
     }
 
     /// Returns the rows whose body contains a substring.
@@ -29,23 +45,25 @@ impl ChunkBodies {
             }
             return Ok(rows);
         }
-        let mut rows = self.rows_with(&|column, is_field| {
-            let is_possible = !is_field
-                || (substring.fits_in_value()
-                    && substring.fits_in_patterns(&self.patterns(column)?, column.variable_bytes_max));
+        let mut rows = self.rows_with(&|column| {
+            let is_possible = substring.fits_in_patterns(self.column(column).variable_bytes_max, || {
+                Ok(&self.patterns(column)?.bytes)
+            })?;
             Ok(if is_possible { self.values(column)?.containing(substring) } else { Block::EMPTY })
         })?;
-        self.add_crossing(substring, &mut rows)?;
+        if !substring.is_one_run() {
+            self.add_crossing(substring, &mut rows)?;
+        }
         Ok(rows)
     }
 
     /// Returns the rows with one of the values that `find` selects in each field and in the skeletons.
     fn rows_with(&self, find: &ValueFinder<'_>) -> Result<Block, DecodeError> {
         let mut rows = Block::EMPTY;
-        for (number, column) in self.all_columns() {
-            let found = find(column, number.is_some())?;
+        for column in self.all_columns() {
+            let found = find(column)?;
             if !found.is_empty() {
-                let values = self.decode(column, number)?;
+                let values = self.decode(column)?;
                 (0..self.len())
                     .filter(|row| values.code(*row).is_some_and(|code| found.contains(code as u16)))
                     .for_each(|row| rows.insert(row as u16));
@@ -56,24 +74,34 @@ impl ChunkBodies {
 
     /// Adds the rows with a match that is partly in the skeleton and partly in values.
     fn add_crossing(&self, substring: &Substring, rows: &mut Block) -> Result<(), DecodeError> {
-        let skeletons = self.skeletons()?;
+        let patterns = self.skeleton_patterns()?;
         let (mut line, mut folded) = (Vec::new(), Vec::new());
-        let mut crossed = vec![None; self.len()];
+        let mut crossed = vec![(None, Vec::new(), None); patterns.count()];
         let mut known = FxHashMap::default();
-        for row in (0..self.len()).filter(|row| self.marked_fields(*row).next().is_some()) {
-            let Some((id, pattern)) = skeletons.pattern(row) else { continue };
-            let Some(markers) = crossed.get_mut(usize::from(id)) else { continue };
-            let markers = markers
-                .get_or_insert_with(|| substring.crossed_markers(substring.fold(pattern, &mut folded)));
+        for (row, layout) in self.layout_ids().iter().enumerate() {
+            let (of_layout, markers, only) = &mut crossed[usize::from(patterns.id(row))];
+            if of_layout.replace(layout) != Some(layout) {
+                let pattern = substring.fold(patterns.get(patterns.id(row)), &mut folded);
+                *markers =
+                    substring.crossed_markers(pattern, self.marked_fields(row).map(|(_, place)| place));
+                let field = markers
+                    .first()
+                    .filter(|_| markers.len() == 1)
+                    .and_then(|marker| self.marked_fields(row).nth(*marker));
+                *only = match field {
+                    Some((column, _)) => Some([self.skeletons()?, column.values()?]),
+                    None => None,
+                };
+            }
+            if markers.is_empty() {
+                continue;
+            }
             // Many rows share a skeleton and one value, as in `"status":404`.
-            let key = match markers.as_slice() {
-                [] => continue,
-                [marker] => {
-                    let Some((column, _)) = self.marked_fields(row).nth(*marker) else { continue };
-                    Some((skeletons.code(row), self.layout_ids()[row], column.values()?.code(row)))
-                }
-                _ => None,
-            };
+            let key = only.map(|columns| {
+                columns
+                    .iter()
+                    .fold(usize::from(*layout), |key, values| key << 16 | values.code(row).unwrap_or(0))
+            });
             let is_match = if let Some(is_match) = key.and_then(|key| known.get(&key)) {
                 *is_match
             } else {
@@ -90,5 +118,5 @@ impl ChunkBodies {
     }
 }
 
-/// Selects distinct values of a column, given whether it is that of a field.
-type ValueFinder<'a> = dyn Fn(&StoredColumn, bool) -> Result<Block, DecodeError> + 'a;
+/// Selects distinct values of a column.
+type ValueFinder<'a> = dyn Fn(Option<u16>) -> Result<Block, DecodeError> + 'a;

@@ -1,6 +1,6 @@
 //! A chunk that was read from a pack. Its blocks are verified and decoded when they are first needed.
 
-use super::bodies::ChunkBodies;
+use super::bodies::{ChunkBodies, decoded};
 use super::footer::{ChunkEntry, PackColumn};
 use super::meta::{ChunkMeta, get_meta};
 use super::patterns::PackPatterns;
@@ -77,25 +77,19 @@ impl StoredChunk {
 
     /// Returns the bodies.
     pub fn bodies(&self) -> Result<&ChunkBodies, DecodeError> {
-        if let Some(bodies) = self.bodies.get() {
-            return Ok(bodies);
-        }
-        let (bytes, rows) = (self.block(PackColumn::Body, BLOCK)?, self.entry.rows as usize);
-        let bodies = match self.entry.has_field_columns {
-            true => ChunkBodies::open(&bytes, rows)?,
-            false => ChunkBodies::open_without_fields(&bytes, &self.patterns, rows)?,
-        };
-        Ok(self.bodies.get_or_init(|| bodies))
+        decoded(&self.bodies, || {
+            let (bytes, rows) = (self.block(PackColumn::Body, BLOCK)?, self.entry.rows as usize);
+            match self.entry.has_field_columns {
+                true => ChunkBodies::open(&bytes, self.block(PackColumn::Meta, META)?, rows),
+                false => ChunkBodies::open_without_fields(&bytes, &self.patterns, rows),
+            }
+        })
     }
 
     /// Returns all columns except the bodies, so methods of the result that read patterns or variables must
     /// not be called.
     pub fn columns(&self) -> Result<&Rows, DecodeError> {
-        if let Some(columns) = self.columns.get() {
-            return Ok(columns);
-        }
-        let columns = self.decode_columns()?;
-        Ok(self.columns.get_or_init(|| columns))
+        decoded(&self.columns, || self.decode_columns())
     }
 
     fn decode_columns(&self) -> Result<Rows, DecodeError> {

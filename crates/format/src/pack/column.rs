@@ -3,6 +3,7 @@
 //! A head byte describes the encoding: the low four bits are the layout and the higher bits are modifiers.
 //! See `docs/internals/formats/pack.md`.
 
+use super::clock::ClockPart;
 use super::shape::{ValueShape, common_affixes, parse_decimal, shape_of};
 use super::streams::BodyStreams;
 use crate::columns::{put_planes, width_of};
@@ -29,6 +30,8 @@ pub(super) const HEX_UPPER: u8 = 7;
 pub(super) const TEXT_FIXED: u8 = 8;
 /// Variable-length strings.
 pub(super) const TEXT: u8 = 9;
+/// A part of a time, as differences from the timestamps.
+pub(super) const CLOCK: u8 = 10;
 
 /// The layout applies to the values with their common prefix and suffix removed.
 pub(super) const WITH_AFFIXES: u8 = 0x10;
@@ -49,11 +52,14 @@ pub(super) struct ColumnWriter {
     numbers: Vec<u64>,
     /// The hash of each column written so far for the current pattern.
     columns: Vec<u64>,
+    times_ns: Vec<i64>,
 }
 
 impl ColumnWriter {
     /// Begins the next pattern.
-    pub(super) fn begin_pattern(&mut self) {
+    pub(super) fn begin_pattern(&mut self, times_ns: impl Iterator<Item = i64>) {
+        self.times_ns.clear();
+        self.times_ns.extend(times_ns);
         self.columns.clear();
     }
 
@@ -70,6 +76,9 @@ impl ColumnWriter {
             streams.text.extend_from_slice(values[0]);
             return;
         }
+        if self.put_clock(values, streams) {
+            return self.columns.push(0);
+        }
         let hash = self.number_values(values);
         let same = self.columns.iter().rposition(|other| *other == hash);
         let slot = self.columns.len();
@@ -82,23 +91,13 @@ impl ColumnWriter {
             return;
         }
         let (prefix, suffix) = common_affixes(values);
-        let mut head = 0;
-        if prefix + suffix > 0 {
-            head |= WITH_AFFIXES;
-        }
         let middle = |value: &&'a [u8]| &value[prefix..value.len() - suffix];
         let distinct = self.distinct.iter().map(|row| &values[*row as usize]).map(middle);
         let shape = shape_of(distinct.clone());
         let is_dictionary = values.len() >= DICTIONARY_ROWS_MIN
             && self.is_dictionary_shorter(values.len(), shape, distinct.clone());
         let start = streams.heads.len();
-        streams.heads.push(head);
-        if prefix + suffix > 0 {
-            put_varint(&mut streams.heads, prefix as u64);
-            put_varint(&mut streams.heads, suffix as u64);
-            streams.text.extend_from_slice(&values[0][..prefix]);
-            streams.text.extend_from_slice(&values[0][values[0].len() - suffix..]);
-        }
+        let mut head = put_head(0, values[0], (prefix, suffix), streams);
         if is_dictionary {
             head |= WITH_DICTIONARY;
             put_varint(&mut streams.heads, self.distinct.len() as u64);
@@ -108,6 +107,27 @@ impl ColumnWriter {
             head |= put_values(shape, values.iter().map(middle), &mut self.numbers, streams);
         }
         streams.heads[start] = head;
+    }
+
+    /// Returns whether the values are a part of a time, and were written.
+    fn put_clock(&mut self, values: &[&[u8]], streams: &mut BodyStreams) -> bool {
+        if self.times_ns.len() < DICTIONARY_ROWS_MIN {
+            return false;
+        }
+        let has_zone = values[0].ends_with(b"Z");
+        let digits = values
+            .iter()
+            .map(|value| if has_zone { value.strip_suffix(b"Z").unwrap_or_default() } else { *value });
+        let timed = digits.zip(self.times_ns.iter().copied());
+        let Some(part) = ClockPart::ALL.iter().position(|part| part.encode(timed.clone(), &mut self.numbers))
+        else {
+            return false;
+        };
+        put_head(CLOCK, values[0], (0, usize::from(has_zone)), streams);
+        let width = width_of(self.numbers.iter().copied().max().unwrap_or(0));
+        streams.heads.push(part as u8);
+        streams.put_numbers(&self.numbers, width);
+        true
     }
 
     /// Numbers the distinct values by first appearance and returns a hash of the whole column.
@@ -152,6 +172,19 @@ impl ColumnWriter {
         let id_bits = (usize::BITS - (count - 1).leading_zeros()) as usize;
         eighths + rows * id_bits * 8 < eighths / count * rows
     }
+}
+
+/// Writes a head with the affixes of a value, and returns its first byte.
+fn put_head(layout: u8, value: &[u8], (prefix, suffix): (usize, usize), streams: &mut BodyStreams) -> u8 {
+    let head = if prefix + suffix > 0 { layout | WITH_AFFIXES } else { layout };
+    streams.heads.push(head);
+    if prefix + suffix > 0 {
+        put_varint(&mut streams.heads, prefix as u64);
+        put_varint(&mut streams.heads, suffix as u64);
+        streams.text.extend_from_slice(&value[..prefix]);
+        streams.text.extend_from_slice(&value[value.len() - suffix..]);
+    }
+    head
 }
 
 fn hash_value(value: &[u8]) -> u64 {
@@ -220,12 +253,11 @@ fn put_numbers(numbers: &mut [u64], streams: &mut BodyStreams) -> u8 {
         before = value;
     }
     let width = width_of(if is_delta { delta_max } else { above_max });
-    streams.heads.push(width);
-    put_planes(&mut streams.planes, numbers, width);
+    streams.put_numbers(numbers, width);
     u8::from(is_delta)
 }
 
-fn nibble(digit: u8) -> u8 {
+pub(super) fn nibble(digit: u8) -> u8 {
     match digit {
         b'0'..=b'9' => digit - b'0',
         _ => (digit & 0xdf) - b'A' + 10,

@@ -173,10 +173,10 @@ pub(super) struct PackFooter {
 }
 
 impl PackFooter {
-    pub(super) fn encode(&self) -> Vec<u8> {
+    pub(super) fn encode(&self, is_newest: bool) -> Vec<u8> {
         // The oldest version that can represent the chunks.
         let version_of = |entry: &ChunkEntry| match entry {
-            ChunkEntry { slots: Some(_), .. } => PACK_VERSION_SLOTS,
+            _ if is_newest || entry.slots.is_some() => PACK_VERSION_SLOTS,
             ChunkEntry { has_field_columns: true, .. } => PACK_VERSION_FIELDS,
             _ if entry.has_vectors() => PACK_VERSION_VECTORS,
             _ => PACK_VERSION,

@@ -1,7 +1,9 @@
 //! How a line is divided: its plain field values are stored in one column per name, and the rest of the line
 //! in the *skeleton*.
 
+use serde::de::IgnoredAny;
 use siltstone_line::ValueSyntax;
+use std::ops::Range;
 
 /// Replaces each value in a skeleton that is stored in a column.
 pub const VALUE_MARKER: u8 = 0x12;
@@ -12,6 +14,17 @@ pub(super) const HAS_OTHER_FIELDS: u8 = 1;
 /// A flag of a body block: its writer knew the access logs of proxies. Otherwise, the columns of access log
 /// fields may lack rows.
 pub(super) const HAS_PROXY_FIELDS: u8 = 2;
+
+/// A flag of a body block: it may have the places and the clock layout of version 4.
+pub(super) const HAS_TYPED_VALUES: u8 = 4;
+
+/// With more brackets, an array could exceed the nesting limit of LogQL's parser.
+const BRACKETS_MAX: usize = 80;
+
+/// Returns the number of bits that a layout has for each place.
+pub(super) const fn place_bits(flags: u8) -> usize {
+    if flags & HAS_TYPED_VALUES == 0 { 3 } else { 4 }
+}
 
 /// The maximum number of field columns per chunk. Names that are ids would otherwise make a column for each
 /// row.
@@ -31,14 +44,59 @@ pub enum ValuePlace {
     Positional,
     /// Nowhere, because it is the empty text.
     Empty,
-    /// In the skeleton, because it is an array or has escapes or other special characters. Reading it means
-    /// parsing the line.
+    /// In the skeleton, because it has special characters. Reading it means parsing the line.
     Skeleton,
+    /// In the column: a JSON string with valid escapes.
+    JsonEscaped,
+    /// In the column: a valid JSON array, without its brackets.
+    JsonArray,
+    /// In a column that is not a field: a time, an address or an id within text.
+    Compound,
 }
 
 impl ValuePlace {
-    pub(super) const ALL: [Self; 6] =
-        [Self::JsonText, Self::JsonBare, Self::Pair, Self::Positional, Self::Empty, Self::Skeleton];
+    pub(super) const ALL: [Self; 9] = [
+        Self::JsonText,
+        Self::JsonBare,
+        Self::Pair,
+        Self::Positional,
+        Self::Empty,
+        Self::Skeleton,
+        Self::JsonEscaped,
+        Self::JsonArray,
+        Self::Compound,
+    ];
+
+    /// Whether the value is in the column, and belongs to a JSON object.
+    #[must_use]
+    pub const fn is_json(self) -> bool {
+        matches!(self, Self::JsonText | Self::JsonBare) || self.has_quotes()
+    }
+
+    /// Whether the value in the column may have quotes and backslashes.
+    pub(super) const fn has_quotes(self) -> bool {
+        matches!(self, Self::JsonEscaped | Self::JsonArray)
+    }
+
+    /// Returns the place and the stored range of an array or an escaped string that every parser accepts.
+    pub(super) fn of_json(
+        syntax: ValueSyntax,
+        line: &[u8],
+        value: &Range<usize>,
+    ) -> Option<(Self, Range<usize>)> {
+        let (place, inner) = match (syntax, &line[value.clone()]) {
+            (ValueSyntax::JsonText, _) => (Self::JsonEscaped, value.clone()),
+            (ValueSyntax::JsonNested, array @ [b'[', _, .., b']'])
+                if memchr::memchr2_iter(b'[', b'{', array).nth(BRACKETS_MAX).is_none() =>
+            {
+                (Self::JsonArray, value.start + 1..value.end - 1)
+            }
+            _ => return None,
+        };
+        let json = str::from_utf8(&line[inner.start - 1..=inner.end]).ok()?;
+        let has_control = json.bytes().fold(false, |found, byte| found | (byte < b' '));
+        (!has_control && serde_json::from_str::<IgnoredAny>(json).is_ok()).then_some((place, inner))
+    }
 
     /// Whether the value is in the column, and a marker in the skeleton.
     #[must_use]

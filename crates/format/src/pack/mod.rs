@@ -13,7 +13,9 @@ mod bodies;
 mod body_search;
 mod body_writer;
 mod chunk;
+mod clock;
 mod column;
+mod compounds;
 mod error;
 mod footer;
 mod layout;
@@ -33,7 +35,7 @@ mod vector_layout;
 mod vectors;
 mod writer;
 
-pub use bodies::{ChunkBodies, ColumnValues, FieldColumn, FieldStorage};
+pub use bodies::{ChunkBodies, ColumnPatterns, ColumnValues, FieldColumn, FieldStorage};
 pub use chunk::StoredChunk;
 pub use error::PackError;
 pub use footer::{ChunkEntry, PackColumn, footer_of_pack};
@@ -52,10 +54,10 @@ pub const PACK_VERSION: u32 = 1;
 /// The version written for storage version 1 if any row has vectors.
 pub const PACK_VERSION_VECTORS: u32 = 2;
 
-/// The version written since storage version 2, if no chunk has slots.
+/// The version written for storage version 2.
 pub const PACK_VERSION_FIELDS: u32 = 3;
 
-/// The version written since storage version 3, if any chunk has slots.
+/// The version written since storage version 3.
 pub const PACK_VERSION_SLOTS: u32 = 4;
 
 #[cfg(test)]

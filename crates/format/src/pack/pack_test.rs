@@ -154,7 +154,7 @@ proptest! {
         // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
         let mut streams = streams::BodyStreams::default();
-        text_writer::TextWriter::default().put(&rows, &mut streams);
+        text_writer::TextWriter::default().put(&rows, &[], &mut streams);
         let mut patterns = patterns::PatternCollector::default();
         let numbers = patterns.add(&rows.patterns);
         let mut compressor = crate::compress::BlockCompressor::new(1);
@@ -205,7 +205,7 @@ proptest! {
             prop_assert!(reader.chunks().len() <= bytes.len());
         }
         prop_assert!(ChunkBodies::open_without_fields(&bytes, &PackPatterns::default(), 5).is_err());
-        prop_assert!(ChunkBodies::open(&bytes.clone().into(), 5).is_err());
+        prop_assert!(ChunkBodies::open(&bytes.clone().into(), bytes.clone().into(), 5).is_err());
         prop_assert!(meta::get_meta(&bytes, 5).is_err());
         if let Ok(patterns) = PackPatterns::decode(&bytes) {
             prop_assert!(patterns.memory_bytes() <= 32 * bytes.len());
@@ -342,6 +342,8 @@ fn a_truncated_chunk_or_footer_is_rejected() {
         let (opened, footer) = (Opened::new(&pack), pack.footer_at(BEFORE));
         let entry = &opened.reader.chunks()[0];
         let (all, columns) = (entry.range_of_all(), entry.range_without_vectors());
+        // Times in bodies are relative to the timestamps.
+        let last = if entry.has_field_columns { PackColumn::Meta } else { PackColumn::Body };
         for length in 0..all.len as usize {
             let bytes = &opened.object[all.offset as usize..][..length];
             assert!(opened.reader.decode_rows(entry, &opened.patterns, bytes).is_err(), "{length} bytes");
@@ -349,7 +351,7 @@ fn a_truncated_chunk_or_footer_is_rejected() {
                 StoredChunk::new(NamespaceId(7), entry, &opened.patterns, Bytes::copy_from_slice(bytes));
             assert_eq!(
                 stored.bodies().is_ok(),
-                length >= entry.range(PackColumn::Body).len as usize,
+                length as u64 >= entry.range(last).range().end() - all.offset,
                 "{length} bytes"
             );
             assert_eq!(stored.columns().is_ok(), length >= columns.len as usize, "{length} bytes");

@@ -102,14 +102,17 @@ pub(super) fn parse_decimal(digits: &[u8]) -> u64 {
 }
 
 /// Appends a number with at least `digits_min` digits.
+#[inline]
 pub(super) fn write_decimal(mut value: u64, digits_min: usize, out: &mut Vec<u8>) {
-    // Building the digits in a register avoids reading bytes that were just stored one by one.
+    // All eight digits are computed in one register, because a loop would mispredict its length.
     if value < 100_000_000 && digits_min <= 8 {
-        let (mut digits, mut length) = (0_u64, 0);
-        while value > 0 || length < digits_min.max(1) {
-            (digits, value, length) = (digits << 8 | (u64::from(b'0') + value % 10), value / 10, length + 1);
-        }
-        out.extend_from_slice(&digits.to_le_bytes());
+        let fours = (value / 10_000) | (value % 10_000) << 32;
+        let hundreds = (fours * 10_486) >> 20 & 0x7f_0000_007f;
+        let pairs = hundreds | (fours - 100 * hundreds) << 16;
+        let tens = (pairs * 103) >> 10 & 0x000f_000f_000f_000f;
+        let digits = tens | (pairs - 10 * tens) << 8;
+        let length = (8 - digits.trailing_zeros() as usize / 8).max(digits_min).max(1);
+        out.extend_from_slice(&((digits | 0x3030_3030_3030_3030) >> (64 - 8 * length)).to_le_bytes());
         return out.truncate(out.len() - 8 + length);
     }
     let mut digits = [b'0'; 20];

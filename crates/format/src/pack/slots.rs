@@ -1,17 +1,16 @@
 //! Random access to the variables in a list of texts. Opening a slot only locates its values, which are
 //! printed on request.
 
+use super::clock::ClockPart;
 use super::column::{
-    CONSTANT, DECIMAL, DECIMAL_DELTA, DIGITS, DIGITS_DELTA, HEX_LOWER, HEX_UPPER, LAYOUT_MASK, SAME, TEXT,
-    TEXT_FIXED, WITH_AFFIXES, WITH_DICTIONARY,
+    CLOCK, CONSTANT, DECIMAL, DECIMAL_DELTA, DIGITS, DIGITS_DELTA, HEX_LOWER, HEX_UPPER, LAYOUT_MASK, SAME,
+    TEXT, TEXT_FIXED, WITH_AFFIXES, WITH_DICTIONARY, nibble,
 };
-use super::shape::write_decimal;
+use super::shape::{DIGITS_MAX, parse_decimal, write_decimal};
 use crate::columns::{get_planes, width_of};
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, unzigzag};
-
-/// Copying this many bytes and dropping the excess is faster than a call to copy fewer.
-pub(super) const SHORT_BYTES: usize = 16;
+use siltstone_core::pattern::append_range;
 
 /// A range of a buffer.
 #[derive(Clone, Copy, Debug, Default)]
@@ -28,13 +27,7 @@ impl Span {
 
     #[inline(always)]
     pub(super) fn append(self, bytes: &[u8], out: &mut Vec<u8>) {
-        match bytes[self.start as usize..].first_chunk::<SHORT_BYTES>() {
-            Some(short) if self.len() <= SHORT_BYTES => {
-                out.extend_from_slice(short);
-                out.truncate(out.len() - SHORT_BYTES + self.len());
-            }
-            _ => out.extend_from_slice(self.of(bytes)),
-        }
+        append_range(bytes, self.start as usize..self.end as usize, out);
     }
 
     const fn len(self) -> usize {
@@ -65,10 +58,11 @@ enum SlotValues {
         digits: u8,
         base: u64,
     },
-    /// Delta-encoded numbers, which are summed when the slot is opened.
+    /// Differences, which are converted to numbers when the slot is opened.
     Numbers {
         first: u32,
         digits: u8,
+        is_trimmed: bool,
     },
     Hex {
         at: u32,
@@ -97,13 +91,91 @@ pub(super) struct SlotStreams {
 }
 
 impl Slot {
+    /// Returns a slot of a pattern whose variables are stored text by text.
+    pub(super) fn of_texts(first: u32, step: u32, count: u16) -> Self {
+        Self { count, values: SlotValues::Text { first, step }, ..Self::default() }
+    }
+
+    /// Returns the value if all texts have the same one.
+    pub(super) fn constant<'s>(&self, streams: &'s SlotStreams) -> Option<&'s [u8]> {
+        matches!(self.values, SlotValues::Constant).then(|| self.prefix.of(&streams.text))
+    }
+
     /// Appends the value of the pattern's `rank`-th text.
     #[inline]
     pub(super) fn append(&self, streams: &SlotStreams, rank: usize, out: &mut Vec<u8>) {
-        let index = self
-            .dictionary
-            .map_or(rank, |(at, width, rows)| number_at(&streams.distinct, at, width, rows, rank) as usize);
-        self.append_stored(streams, index, out);
+        self.append_stored(streams, self.index_of(streams, rank), out);
+    }
+
+    #[inline]
+    fn index_of(&self, streams: &SlotStreams, rank: usize) -> usize {
+        self.dictionary
+            .map_or(rank, |(at, width, rows)| number_at(&streams.distinct, at, width, rows, rank) as usize)
+    }
+
+    /// Increments the count of each of the pattern's texts whose value equals a text, ignoring ASCII case.
+    pub(super) fn count_equal(&self, streams: &SlotStreams, text: &[u8], counts: &mut [u32]) -> Option<()> {
+        let (prefix, rest) = text.split_at_checked(self.prefix.len())?;
+        let (text, suffix) = rest.split_at(rest.len().checked_sub(self.suffix.len())?);
+        let is_stored = |span: Span, text: &[u8]| {
+            span.len() == text.len() && span.of(&streams.text).eq_ignore_ascii_case(text)
+        };
+        (is_stored(self.prefix, prefix) && is_stored(self.suffix, suffix)).then_some(())?;
+        let number = |digits: u8| {
+            let has_form = if digits > 0 {
+                text.len() == usize::from(digits)
+            } else {
+                matches!(text, [_] | [b'1'..=b'9', ..])
+            };
+            (has_form && text.len() <= DIGITS_MAX && text.iter().all(u8::is_ascii_digit))
+                .then(|| parse_decimal(text))
+        };
+        match self.values {
+            SlotValues::Constant if text.is_empty() => self.count_where(streams, counts, |_| true),
+            SlotValues::Planes { at, width, digits, base } => {
+                let wanted =
+                    Some(number(digits)?.wrapping_sub(base)).filter(|wanted| width_of(*wanted) <= width)?;
+                self.count_where(streams, counts, |index| {
+                    number_at(&streams.planes, at, width, self.count, index) == wanted
+                });
+            }
+            SlotValues::Numbers { first, digits, is_trimmed } => {
+                let wanted = if is_trimmed {
+                    ClockPart::fraction(digits, true).parse(text)? as u64
+                } else {
+                    number(digits)?
+                };
+                self.count_where(streams, counts, |index| streams.numbers[first as usize + index] == wanted);
+            }
+            SlotValues::Hex { at, width, .. }
+                if text.len() == 2 * usize::from(width) && text.iter().all(u8::is_ascii_hexdigit) =>
+            {
+                let wanted = || text.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1]));
+                let value = |index: usize| &streams.hex[at as usize + index * usize::from(width)..];
+                self.count_where(streams, counts, |index| {
+                    wanted().zip(value(index)).all(|(left, right)| left == *right)
+                });
+            }
+            SlotValues::Fixed { at, length } if text.len() == usize::from(length) => {
+                let value = |index: usize| &streams.text[at as usize + index * text.len()..][..text.len()];
+                self.count_where(streams, counts, |index| value(index).eq_ignore_ascii_case(text));
+            }
+            SlotValues::Text { first, step } => {
+                self.count_where(streams, counts, |index| {
+                    is_stored(streams.spans[first as usize + index * step as usize], text)
+                });
+            }
+            _ => {}
+        }
+        Some(())
+    }
+
+    fn count_where(&self, streams: &SlotStreams, counts: &mut [u32], is_match: impl Fn(usize) -> bool) {
+        if (0..usize::from(self.count)).any(&is_match) {
+            (0..)
+                .zip(counts)
+                .for_each(|(rank, count)| *count += u32::from(is_match(self.index_of(streams, rank))));
+        }
     }
 
     /// Whether the type of the values allows them to contain a text, in any case.
@@ -138,7 +210,7 @@ impl Slot {
             }
             SlotValues::Hex { width, .. } => 2 * usize::from(width),
             SlotValues::Fixed { length, .. } => usize::from(length),
-            SlotValues::Numbers { first, digits } => {
+            SlotValues::Numbers { first, digits, .. } => {
                 let largest = streams.numbers[first as usize..][..self.count.into()]
                     .iter()
                     .fold(1_u64, |all, number| all | number);
@@ -185,8 +257,12 @@ impl Slot {
                     out,
                 );
             }
-            SlotValues::Numbers { first, digits } => {
-                write_decimal(streams.numbers[first as usize + index], usize::from(digits), out)
+            SlotValues::Numbers { first, digits, is_trimmed } => {
+                let start = out.len();
+                write_decimal(streams.numbers[first as usize + index], usize::from(digits), out);
+                while is_trimmed && out.len() > start + 1 && out.ends_with(b"0") {
+                    out.pop();
+                }
             }
             SlotValues::Hex { at, width, is_upper } => {
                 write_hex(
@@ -224,10 +300,16 @@ fn write_hex(bytes: &[u8], is_upper: bool, out: &mut Vec<u8>) {
 
 #[inline]
 fn number_at(planes: &[u8], at: u32, width: u8, count: u16, index: usize) -> u64 {
-    (0..usize::from(width)).fold(0, |number, plane| {
-        number | u64::from(planes[at as usize + plane * usize::from(count) + index]) << (8 * plane)
-    })
+    let byte = |plane: usize| u64::from(planes[at as usize + plane * usize::from(count) + index]);
+    match width {
+        1 => byte(0),
+        2 => byte(0) | byte(1) << 8,
+        _ => (0..usize::from(width)).fold(0, |number, plane| number | byte(plane) << (8 * plane)),
+    }
 }
+
+/// Returns the timestamp of each text, which is that of its first row.
+pub(super) type TextTimes<'a> = dyn Fn() -> Result<Vec<i64>, DecodeError> + 'a;
 
 /// Reads slots in order. It validates every position, so that reading a value cannot fail.
 pub(super) struct SlotReader<'a> {
@@ -252,6 +334,7 @@ impl<'a> SlotReader<'a> {
         [&self.streams.planes, &self.streams.distinct, &self.streams.hex, &self.streams.text].map(Vec::len)
     }
 
+    #[inline]
     fn take(&mut self, stream: usize, bytes: usize) -> Result<Span, DecodeError> {
         let start = self.used[stream];
         if bytes > self.sizes()[stream] - start {
@@ -262,8 +345,9 @@ impl<'a> SlotReader<'a> {
     }
 
     /// Returns the index of the first of `count` new spans.
-    fn take_texts(&mut self, count: usize) -> Result<u32, DecodeError> {
+    pub(super) fn take_texts(&mut self, count: usize) -> Result<u32, DecodeError> {
         let first = self.streams.spans.len() as u32;
+        self.streams.spans.reserve(self.lengths.remaining());
         for _ in 0..count {
             let length = self.lengths.varint_max(ROWS_BYTES_MAX)?;
             let span = self.take(TEXTS, length)?;
@@ -272,19 +356,13 @@ impl<'a> SlotReader<'a> {
         Ok(first)
     }
 
-    /// Reads the slots of a pattern whose variables are stored text by text.
-    pub(super) fn rows(&mut self, slots: u32, rows: u16, out: &mut Vec<Slot>) -> Result<(), DecodeError> {
-        let first = self.take_texts(slots as usize * usize::from(rows))?;
-        out.extend((0..slots).map(|slot| Slot {
-            count: rows,
-            values: SlotValues::Text { first: first + slot, step: slots },
-            ..Slot::default()
-        }));
-        Ok(())
-    }
-
     /// Reads one column. `earlier` has the previous slots of its pattern.
-    pub(super) fn column(&mut self, rows: u16, earlier: &[Slot]) -> Result<Slot, DecodeError> {
+    pub(super) fn column(
+        &mut self,
+        rows: u16,
+        earlier: &[Slot],
+        times: &TextTimes<'_>,
+    ) -> Result<Slot, DecodeError> {
         let (head, mut slot) = (self.heads.u8()?, Slot { count: rows, ..Slot::default() });
         if head == CONSTANT {
             let length = self.heads.varint_max(ROWS_BYTES_MAX)?;
@@ -322,8 +400,41 @@ impl<'a> SlotReader<'a> {
             }
             slot.dictionary = Some((at, width, rows));
         }
-        slot.values = self.values(head & LAYOUT_MASK, usize::from(slot.count))?;
+        slot.values = match head & LAYOUT_MASK {
+            CLOCK => self.clock(&times()?, usize::from(slot.count))?,
+            layout => self.values(layout, usize::from(slot.count))?,
+        };
         Ok(slot)
+    }
+
+    fn clock(&mut self, times_ns: &[i64], count: usize) -> Result<SlotValues, DecodeError> {
+        let part = ClockPart::ALL.get(usize::from(self.heads.u8()?)).filter(|_| times_ns.len() == count);
+        let part = part.ok_or_else(|| self.heads.corrupt("invalid clock layout"))?;
+        let width = self.heads.u8()?;
+        let span = self.take(PLANES, count * usize::from(width))?;
+        let first = self
+            .push_numbers(span, count, width, |index, difference| part.decode(difference, times_ns[index]))?;
+        Ok(SlotValues::Numbers { first, digits: part.digits, is_trimmed: part.is_trimmed })
+    }
+
+    /// Converts a plane column to numbers, and returns the index of the first.
+    fn push_numbers(
+        &mut self,
+        span: Span,
+        count: usize,
+        width: u8,
+        mut convert: impl FnMut(usize, u64) -> u64,
+    ) -> Result<u32, DecodeError> {
+        let stored =
+            get_planes(&mut WireReader::new("a plane column", span.of(&self.streams.planes)), count, width)?;
+        let first = self.streams.numbers.len();
+        if first > ROWS_BYTES_MAX / 2 {
+            return Err(self.heads.corrupt("too many variables for a block of rows"));
+        }
+        self.streams
+            .numbers
+            .extend(stored.into_iter().enumerate().map(|(index, number)| convert(index, number)));
+        Ok(first as u32)
     }
 
     fn values(&mut self, layout: u8, count: usize) -> Result<SlotValues, DecodeError> {
@@ -338,20 +449,12 @@ impl<'a> SlotReader<'a> {
                 if matches!(layout, DECIMAL | DIGITS) {
                     return Ok(SlotValues::Planes { at: span.start, width, digits, base });
                 }
-                let deltas = get_planes(
-                    &mut WireReader::new("a plane column", span.of(&self.streams.planes)),
-                    count,
-                    width,
-                )?;
-                let (first, mut number) = (self.streams.numbers.len(), base);
-                if first > ROWS_BYTES_MAX / 2 {
-                    return Err(self.heads.corrupt("too many variables for a block of rows"));
-                }
-                self.streams.numbers.extend(deltas.into_iter().map(|delta| {
+                let mut number = base;
+                let first = self.push_numbers(span, count, width, |_, delta| {
                     number = number.wrapping_add(unzigzag(delta) as u64);
                     number
-                }));
-                SlotValues::Numbers { first: first as u32, digits }
+                })?;
+                SlotValues::Numbers { first, digits, is_trimmed: false }
             }
             HEX_LOWER | HEX_UPPER => {
                 let width = self.heads.u8()? / 2;

@@ -1,7 +1,8 @@
 //! The streams of a chunk's body block. Bytes of the same kind are grouped, so that each stream compresses by
 //! its own statistics.
 
-use crate::compress::BlockCompressor;
+use crate::columns::put_planes;
+use crate::compress::{BlockCompressor, plane_cuts};
 use crate::wire::put_bytes;
 
 /// The output buffers of the body encoders. The field order is the order on disk.
@@ -21,6 +22,8 @@ pub(super) struct BodyStreams {
     pub(super) lengths: Vec<u8>,
     /// Text values.
     pub(super) text: Vec<u8>,
+    /// The bounds of the long planes in `planes`, which differ in their statistics. Not stored.
+    pub(super) plane_cuts: Vec<usize>,
 }
 
 /// How many streams there are.
@@ -29,6 +32,14 @@ pub(super) const STREAMS: usize = 7;
 impl BodyStreams {
     pub(super) fn clear(&mut self) {
         self.all_mut().into_iter().for_each(Vec::clear);
+        self.plane_cuts.clear();
+    }
+
+    /// Writes a width and the planes of numbers.
+    pub(super) fn put_numbers(&mut self, numbers: &[u64], width: u8) {
+        self.heads.push(width);
+        put_planes(&mut self.planes, numbers, width);
+        self.plane_cuts.extend(plane_cuts(self.planes.len(), numbers.len(), width));
     }
 
     pub(super) fn all_mut(&mut self) -> [&mut Vec<u8>; STREAMS] {

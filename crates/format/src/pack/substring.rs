@@ -1,8 +1,9 @@
 //! The places that a substring can have in patterns, which show the few variables and values to compare.
 
-use super::layout::VALUE_MARKER;
+use super::layout::{VALUE_MARKER, ValuePlace};
+use crate::wire::DecodeError;
 use memchr::memmem::Finder;
-use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE};
+use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, is_run, slot_count};
 
 /// Placing a substring takes quadratic time, so a longer one is searched in assembled lines.
 const PLACED_BYTES_MAX: usize = 256;
@@ -64,37 +65,46 @@ impl Substring {
         self.finder.find(self.fold(text, buffer)).is_some()
     }
 
-    /// Whether it can be within a value that is stored in a column.
-    pub(super) fn fits_in_value(&self) -> bool {
-        value_length(self.finder.needle()) == self.finder.needle().len()
+    /// Whether it has no separator, so that a match is within one value or one skeleton.
+    pub(super) fn is_one_run(&self) -> bool {
+        self.finder.needle().iter().copied().all(is_run)
     }
 
     /// Whether it can be within a text that has one of some concatenated patterns.
-    pub(super) fn fits_in_patterns(&self, patterns: &[u8], variable_bytes_max: usize) -> bool {
-        let mut buffer = Vec::new();
-        let patterns = self.fold(patterns, &mut buffer);
-        self.shapes.iter().any(|shape| {
+    pub(super) fn fits_in_patterns<'p>(
+        &self,
+        variable_bytes_max: usize,
+        patterns: impl Fn() -> Result<&'p [u8], DecodeError>,
+    ) -> Result<bool, DecodeError> {
+        let fits = |shape: &&SubstringShape| {
             shape.runs.iter().all(|run| run.finder.needle().len() <= variable_bytes_max)
-                && shape.finder.find(patterns).is_some()
-        })
+        };
+        let mut shapes = self.shapes.iter().filter(fits).peekable();
+        let mut buffer = Vec::new();
+        let patterns = if shapes.peek().is_some() { self.fold(patterns()?, &mut buffer) } else { &[] };
+        Ok(shapes.any(|shape| shape.finder.find(patterns).is_some()))
     }
 
     /// Returns the numbers of the markers in a skeleton's folded pattern where a match may be partly in the
     /// value and partly outside it.
-    pub(super) fn crossed_markers(&self, pattern: &[u8]) -> Vec<usize> {
+    pub(super) fn crossed_markers(
+        &self,
+        pattern: &[u8],
+        places: impl Iterator<Item = ValuePlace>,
+    ) -> Vec<usize> {
         let text = self.finder.needle();
         let has = |byte: Option<&u8>| byte.is_some_and(|byte| self.has_byte[usize::from(*byte)]);
-        let is_crossed = |at: usize| {
+        let is_crossed = |(place, at): (ValuePlace, usize)| {
             let (before, after) = (&pattern[..at], &pattern[at + 1..]);
             let has_end = |start: usize| {
-                (start + 1..=start + value_length(&text[start..]))
+                (start + 1..=start + value_length(&text[start..], place))
                     .any(|end| end - start < text.len() && may_continue(after.iter(), text[end..].iter()))
             };
             let is_start = |start: &usize| may_continue(before.iter().rev(), text[..*start].iter().rev());
             (has(after.first()) && has_end(0))
                 || (has(before.last()) && (1..text.len()).filter(is_start).any(has_end))
         };
-        let markers = memchr::memchr_iter(VALUE_MARKER, pattern).enumerate();
+        let markers = places.zip(memchr::memchr_iter(VALUE_MARKER, pattern)).enumerate();
         markers.filter(|(_, at)| is_crossed(*at)).map(|(number, _)| number).collect()
     }
 }
@@ -102,14 +112,13 @@ impl Substring {
 impl SubstringShape {
     /// A run without a digit is in a variable only at an end, where the digit may be outside the substring.
     fn new(text: &[u8], [is_first_slot, is_last_slot]: [bool; 2]) -> Self {
-        let is_run = |byte: &u8| byte.is_ascii_alphanumeric() || !byte.is_ascii();
         let (mut pattern, mut runs, mut end) = (Vec::new(), Vec::new(), 0);
-        for piece in text.chunk_by(|left, right| is_run(left) == is_run(right)) {
+        for piece in text.chunk_by(|left, right| is_run(*left) == is_run(*right)) {
             let is_start = end > 0;
             end += piece.len();
             let is_end = end < text.len();
             let is_open = (is_first_slot && !is_start) || (is_last_slot && !is_end);
-            if piece.iter().any(u8::is_ascii_digit) || (is_open && is_run(&piece[0])) {
+            if piece.iter().any(u8::is_ascii_digit) || (is_open && is_run(piece[0])) {
                 pattern.push(SLOT_BYTE);
                 runs.push(VariableRun { finder: Finder::new(piece).into_owned(), is_start, is_end });
             } else {
@@ -124,7 +133,7 @@ impl SubstringShape {
         let (mut from, mut counted, mut slots) = (0, 0, 0);
         std::iter::from_fn(move || {
             let at = from + self.finder.find(pattern.get(from..)?)?;
-            slots += memchr::memchr_iter(SLOT_BYTE, &pattern[counted..at]).count();
+            slots += slot_count(&pattern[counted..at]);
             // Occurrences may overlap.
             (from, counted) = (at + 1, at);
             Some(slots)
@@ -149,8 +158,14 @@ const fn is_reserved(byte: u8) -> bool {
 }
 
 /// Returns the length of the longest prefix that a value in a column can contain.
-fn value_length(text: &[u8]) -> usize {
-    text.iter().position(|byte| matches!(byte, ..b' ' | b'"' | b'\\')).unwrap_or(text.len())
+fn value_length(text: &[u8], place: ValuePlace) -> usize {
+    let is_excluded = |byte: &u8| match place {
+        ValuePlace::Compound | ValuePlace::JsonBare => {
+            !is_run(*byte) && !matches!(byte, b'-' | b':' | b'.' | b',')
+        }
+        _ => *byte < b' ' || (matches!(byte, b'"' | b'\\') && !place.has_quotes()),
+    };
+    text.iter().position(is_excluded).unwrap_or(text.len())
 }
 
 /// Whether a pattern continues with a text, up to its next slot or marker.

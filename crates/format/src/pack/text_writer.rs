@@ -20,7 +20,8 @@ pub(super) struct TextWriter {
 }
 
 impl TextWriter {
-    pub(super) fn put(&mut self, rows: &Rows, streams: &mut BodyStreams) {
+    /// `times_ns` has the timestamp of each text, or is empty if the version has no clock layout.
+    pub(super) fn put(&mut self, rows: &Rows, times_ns: &[i64], streams: &mut BodyStreams) {
         self.group(rows);
         let ids = rows.pattern_ids.iter().map(|id| u64::from(*id)).collect::<Vec<_>>();
         put_planes(&mut streams.ids, &ids, width_of(rows.patterns.len().saturating_sub(1) as u64));
@@ -36,7 +37,7 @@ impl TextWriter {
                 }
                 continue;
             }
-            self.columns.begin_pattern();
+            self.columns.begin_pattern(members.iter().filter_map(|row| times_ns.get(*row as usize).copied()));
             let value_of = |slot: usize, index: usize| rows.variable_of(members[index] as usize, slot);
             for slot in 0..rows.patterns[pattern].slots as usize {
                 values.clear();

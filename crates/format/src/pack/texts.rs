@@ -1,15 +1,16 @@
 //! A list of texts stored as patterns and slot columns, with random access to each text and each variable.
 
-use super::slots::{SHORT_BYTES, Slot, SlotReader, SlotStreams, Span};
+use super::slots::{Slot, SlotReader, SlotStreams, Span, TextTimes};
 use super::streams::STREAMS;
 use super::substring::{Substring, VariableRun};
 use super::text_writer::COLUMN_ROWS_MIN;
-use crate::columns::{get_planes, width_of};
+
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader};
+use bytes::Bytes;
 use memchr::memmem;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
+use siltstone_core::pattern::{ESCAPE_BYTE, PatternPiece, SHORT_BYTES, join, pieces, slot_count};
 
 pub(super) const BLOCK: &str = "a pack's body block";
 
@@ -21,10 +22,10 @@ pub(super) const fn corrupt(what: &'static str) -> DecodeError {
 #[derive(Debug, Default)]
 pub(super) struct TextList {
     patterns: Vec<ListPattern>,
-    /// The bytes of all patterns, and unescaped copies of those that have escapes.
-    bytes: Vec<u8>,
-    /// For each pattern, the text before each slot and after the last.
-    literals: Vec<Span>,
+    pattern_bytes: Bytes,
+    /// For each pattern with columns: the text before each slot that varies, with that slot, and the rest.
+    steps: Vec<(Span, Option<u32>)>,
+    literals: Vec<u8>,
     slots: Vec<Slot>,
     /// For each text, its pattern and the number of earlier texts with that pattern.
     places: Vec<(u16, u16)>,
@@ -34,93 +35,132 @@ pub(super) struct TextList {
 #[derive(Clone, Copy, Debug)]
 struct ListPattern {
     bytes: Span,
-    first_literal: usize,
-    first_slot: usize,
+    steps: Span,
+    /// Its first slot if it has columns, and otherwise the span of its first variable.
+    first: usize,
     slots: usize,
+    /// The number of its texts.
+    texts: u16,
+}
+
+impl ListPattern {
+    fn has_columns(&self) -> bool {
+        usize::from(self.texts) >= COLUMN_ROWS_MIN
+    }
+}
+
+/// The patterns of a list of texts, which can be read without its variables.
+#[derive(Debug, Default)]
+pub(super) struct PatternList {
+    /// Each pattern after its length.
+    pub(super) bytes: Bytes,
+    spans: Vec<Span>,
+}
+
+impl PatternList {
+    pub(super) fn open(bytes: Vec<u8>, count_max: usize) -> Result<Self, DecodeError> {
+        let mut reader = WireReader::new(BLOCK, &bytes);
+        let mut spans = Vec::new();
+        while reader.remaining() > 0 && spans.len() < count_max {
+            let length = reader.prefixed()?.len() as u32;
+            let end = (bytes.len() - reader.remaining()) as u32;
+            spans.push(Span { start: end - length, end });
+        }
+        reader.end()?;
+        Ok(Self { bytes: bytes.into(), spans })
+    }
+
+    pub(super) const fn len(&self) -> usize {
+        self.spans.len()
+    }
+
+    pub(super) fn get(&self, id: u16) -> &[u8] {
+        self.spans[usize::from(id)].of(&self.bytes)
+    }
 }
 
 impl TextList {
-    /// Opens `count` texts, which must fit in a chunk, as must the patterns.
+    /// Opens texts, given the valid pattern number of each and the other streams.
     pub(super) fn open(
-        patterns: &[&[u8]],
-        streams: [Vec<u8>; STREAMS],
-        count: usize,
+        patterns: &PatternList,
+        ids: &[u16],
+        streams: [Vec<u8>; STREAMS - 1],
+        times: &TextTimes<'_>,
     ) -> Result<Self, DecodeError> {
-        let [ids, heads, planes, distinct, hex, lengths, text] = streams;
-        let mut ids = WireReader::new(BLOCK, &ids);
+        let [heads, planes, distinct, hex, lengths, text] = streams;
         let (mut list, mut counts) = (Self::default(), vec![0_u16; patterns.len()]);
-        list.places.reserve(count);
-        for id in get_planes(&mut ids, count, width_of(patterns.len().saturating_sub(1) as u64))? {
-            let rank = counts.get_mut(id as usize).ok_or(corrupt("a pattern number is out of range"))?;
-            list.places.push((id as u16, *rank));
-            *rank += 1;
-        }
-        ids.end()?;
+        list.places.extend(ids.iter().map(|id| {
+            counts[usize::from(*id)] += 1;
+            (*id, counts[usize::from(*id)] - 1)
+        }));
         let streams = SlotStreams { planes, distinct, hex, text, ..SlotStreams::default() };
         let mut reader =
             SlotReader::new(WireReader::new(BLOCK, &heads), WireReader::new(BLOCK, &lengths), streams);
-        list.bytes.reserve(patterns.iter().map(|pattern| pattern.len()).sum::<usize>() + SHORT_BYTES);
+        list.pattern_bytes = patterns.bytes.clone();
         list.patterns.reserve(patterns.len());
-        for (pattern, rows) in patterns.iter().zip(counts) {
-            let ListPattern { first_slot, slots, .. } = list.push_pattern(pattern);
-            if usize::from(rows) < COLUMN_ROWS_MIN {
-                reader.rows(slots as u32, rows, &mut list.slots)?;
-                continue;
+        for ((id, bytes), texts) in (0..).zip(&patterns.spans).zip(counts) {
+            let slots = slot_count(bytes.of(&patterns.bytes));
+            let mut pattern =
+                ListPattern { bytes: *bytes, steps: Span::default(), first: list.slots.len(), slots, texts };
+            if pattern.has_columns() {
+                let own_times = || {
+                    Ok(times()?
+                        .into_iter()
+                        .zip(ids)
+                        .filter_map(|(time, of)| (*of == id).then_some(time))
+                        .collect())
+                };
+                for _ in 0..slots {
+                    let slot = reader.column(texts, &list.slots[pattern.first..], &own_times)?;
+                    list.slots.push(slot);
+                }
+            } else {
+                pattern.first = reader.take_texts(slots * usize::from(texts))? as usize;
             }
-            for _ in 0..slots {
-                let slot = reader.column(rows, &list.slots[first_slot..])?;
-                list.slots.push(slot);
-            }
+            list.patterns.push(pattern);
         }
         list.streams = reader.finish()?;
-        list.bytes.extend([0; SHORT_BYTES]);
+        list.plan_steps();
         Ok(list)
     }
 
-    fn push_pattern(&mut self, pattern: &[u8]) -> ListPattern {
-        let (first_literal, at) = (self.literals.len(), self.bytes.len() as u32);
-        self.bytes.extend_from_slice(pattern);
-        let bytes = Span { start: at, end: self.bytes.len() as u32 };
-        let mut start = at;
-        if memchr::memchr(ESCAPE_BYTE, pattern).is_none() {
-            for slot in memchr::memchr_iter(SLOT_BYTE, pattern) {
-                self.literals.push(Span { start, end: at + slot as u32 });
-                start = at + slot as u32 + 1;
-            }
-        } else {
-            start = bytes.end;
-            for piece in pieces(pattern) {
-                match piece {
-                    PatternPiece::Literal(literal) => self.bytes.extend_from_slice(literal),
+    fn plan_steps(&mut self) {
+        for pattern in self.patterns.iter_mut().filter(|pattern| pattern.has_columns()) {
+            pattern.steps.start = self.steps.len() as u32;
+            let (mut start, mut slot) = (self.literals.len() as u32, pattern.first);
+            for piece in pieces(pattern.bytes.of(&self.pattern_bytes)) {
+                let text = match piece {
+                    PatternPiece::Literal(text) => Some(text),
                     PatternPiece::Slot => {
-                        let end = self.bytes.len() as u32;
-                        self.literals.push(Span { start: std::mem::replace(&mut start, end), end });
+                        slot += 1;
+                        self.slots[slot - 1].constant(&self.streams).filter(|text| text.len() <= 8)
                     }
+                };
+                let end = self.literals.len() as u32;
+                match text {
+                    Some(text) => self.literals.extend_from_slice(text),
+                    None => self.steps.push((
+                        Span { start: std::mem::replace(&mut start, end), end },
+                        Some(slot as u32 - 1),
+                    )),
                 }
             }
+            self.steps.push((Span { start, end: self.literals.len() as u32 }, None));
+            pattern.steps.end = self.steps.len() as u32;
         }
-        self.literals.push(Span { start, end: self.bytes.len() as u32 });
-        let pattern = ListPattern {
-            bytes,
-            first_literal,
-            first_slot: self.slots.len(),
-            slots: self.literals.len() - first_literal - 1,
-        };
-        self.patterns.push(pattern);
-        pattern
+        self.literals.extend([0; SHORT_BYTES]);
+    }
+
+    #[inline]
+    fn slot(&self, pattern: &ListPattern, slot: usize) -> Slot {
+        match pattern.has_columns() {
+            true => self.slots[pattern.first + slot],
+            false => Slot::of_texts((pattern.first + slot) as u32, pattern.slots as u32, pattern.texts),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
         self.places.len()
-    }
-
-    /// Returns the number of a text's pattern.
-    pub(super) fn pattern_id(&self, index: usize) -> u16 {
-        self.places[index].0
-    }
-
-    pub(super) fn pattern(&self, id: u16) -> &[u8] {
-        self.patterns[usize::from(id)].bytes.of(&self.bytes)
     }
 
     /// Appends a text. It is cut short once `out` exceeds the size of a block of rows, because slots that
@@ -129,15 +169,21 @@ impl TextList {
     pub(super) fn append(&self, index: usize, out: &mut Vec<u8>) {
         let (id, rank) = self.places[index];
         let pattern = &self.patterns[usize::from(id)];
-        let literals = &self.literals[pattern.first_literal..=pattern.first_literal + pattern.slots];
-        for (slot, literal) in self.slots[pattern.first_slot..].iter().zip(&literals[..pattern.slots]) {
-            if out.len() > ROWS_BYTES_MAX {
-                return;
-            }
-            literal.append(&self.bytes, out);
-            slot.append(&self.streams, usize::from(rank), out);
+        if !pattern.has_columns() {
+            return self.append_rare(pattern, rank.into(), out);
         }
-        literals[pattern.slots].append(&self.bytes, out);
+        for (literal, slot) in &self.steps[pattern.steps.start as usize..pattern.steps.end as usize] {
+            literal.append(&self.literals, out);
+            if let Some(slot) = slot.filter(|_| out.len() <= ROWS_BYTES_MAX) {
+                self.slots[slot as usize].append(&self.streams, usize::from(rank), out);
+            }
+        }
+    }
+
+    fn append_rare(&self, pattern: &ListPattern, rank: usize, out: &mut Vec<u8>) {
+        let variables = self.streams.spans[pattern.first + rank * pattern.slots..][..pattern.slots].iter();
+        join(pattern.bytes.of(&self.pattern_bytes), variables.map(|span| span.of(&self.streams.text)), out)
+            .expect("the slots were counted in this pattern");
     }
 
     /// Appends one variable of a text, if its pattern has the slot.
@@ -145,8 +191,26 @@ impl TextList {
         let (id, rank) = self.places[index];
         let pattern = &self.patterns[usize::from(id)];
         if slot < pattern.slots {
-            self.slots[pattern.first_slot + slot].append(&self.streams, usize::from(rank), out);
+            self.slot(pattern, slot).append(&self.streams, usize::from(rank), out);
         }
+    }
+
+    /// Returns how many variables of each text equal a text, ignoring ASCII case, or `None` if none does.
+    pub(super) fn count_equal(&self, text: &[u8]) -> Option<Vec<u32>> {
+        let is_in_text =
+            memmem::find(&self.streams.text.to_ascii_lowercase(), &text.to_ascii_lowercase()).is_some();
+        let mut counts = Vec::with_capacity(self.len());
+        let mut starts = Vec::with_capacity(self.patterns.len());
+        for pattern in &self.patterns {
+            let start = counts.len();
+            starts.push(start);
+            counts.resize(start + usize::from(pattern.texts), 0);
+            for slot in (0..pattern.slots).take_while(|_| is_in_text || pattern.has_columns()) {
+                self.slot(pattern, slot).count_equal(&self.streams, text, &mut counts[start..]);
+            }
+        }
+        let count = |(id, rank): &(u16, u16)| counts[starts[usize::from(*id)] + usize::from(*rank)];
+        counts.iter().any(|count| *count > 0).then(|| self.places.iter().map(count).collect())
     }
 
     /// Returns the texts that have a variable that `search` accepts. Each slot is searched as a whole first.
@@ -155,7 +219,7 @@ impl TextList {
         for (id, pattern) in (0..).zip(&self.patterns) {
             let has_hit = |slot: &usize| {
                 buffer.clear();
-                self.slots[pattern.first_slot + slot].append_all(
+                self.slot(pattern, *slot).append_all(
                     &self.streams,
                     search.part.needle(),
                     search.length_min,
@@ -192,11 +256,22 @@ impl TextList {
         let (mut buffer, mut folded, mut folded_pattern) = (Vec::new(), Vec::new(), Vec::new());
         // The runs to compare with their first slot, or `None` if the whole text must be searched.
         let mut places = Vec::with_capacity(self.patterns.len());
+        // The variables of patterns without columns are all in this stream.
+        let text = substring.fold(&self.streams.text, &mut folded);
+        let is_in_text =
+            |run: &VariableRun| !run.finder.needle().is_ascii() || run.finder.find(text).is_some();
+        let fits_text =
+            Vec::from_iter(substring.shapes.iter().map(|shape| shape.runs.iter().all(is_in_text)));
         for pattern in &self.patterns {
-            let bytes = substring.fold(pattern.bytes.of(&self.bytes), &mut folded_pattern);
+            let bytes = substring.fold(pattern.bytes.of(&self.pattern_bytes), &mut folded_pattern);
             places.push(memchr::memchr(ESCAPE_BYTE, bytes).is_none().then(|| {
                 let mut found: Vec<(usize, &[VariableRun])> = Vec::new();
-                for shape in &substring.shapes {
+                for (shape, _) in substring
+                    .shapes
+                    .iter()
+                    .zip(&fits_text)
+                    .filter(|(_, fits)| **fits || pattern.has_columns())
+                {
                     let longest = shape
                         .runs
                         .iter()
@@ -206,7 +281,7 @@ impl TextList {
                     let has_run = |first: &usize| {
                         longest.is_none_or(|(at, run)| {
                             buffer.clear();
-                            self.slots[first + at].append_all(
+                            self.slot(pattern, first + at).append_all(
                                 &self.streams,
                                 run.needle(),
                                 run.needle().len(),
@@ -215,23 +290,26 @@ impl TextList {
                             !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
                         })
                     };
-                    let firsts = shape.first_slots(bytes).map(|slot| pattern.first_slot + slot);
+                    let firsts = shape.first_slots(bytes);
                     found.extend(firsts.filter(has_run).map(|first| (first, &*shape.runs)));
                 }
                 found
             }));
         }
+        if places.iter().all(|places| places.as_ref().is_some_and(Vec::is_empty)) {
+            return Block::EMPTY;
+        }
         let is_match = |index: &usize| {
-            let (id, rank) = self.places[*index];
+            let (id, _) = self.places[*index];
             let Some(places) = &places[usize::from(id)] else {
                 buffer.clear();
                 self.append(*index, &mut buffer);
                 return substring.is_in(&buffer, &mut folded);
             };
             places.iter().any(|(first, runs)| {
-                runs.iter().zip(&self.slots[*first..]).all(|(run, slot)| {
+                runs.iter().zip(*first..).all(|(run, slot)| {
                     buffer.clear();
-                    slot.append(&self.streams, usize::from(rank), &mut buffer);
+                    self.append_variable(*index, slot, &mut buffer);
                     run.is_in(substring.fold(&buffer, &mut folded))
                 })
             })

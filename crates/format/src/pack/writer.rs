@@ -30,7 +30,7 @@ pub struct PackWriter {
     namespace: NamespaceId,
     compressor: BlockCompressor,
     has_field_columns: bool,
-    has_slots: bool,
+    is_version_4: bool,
     bodies: BodyWriter,
     lines: TextWriter,
     streams: BodyStreams,
@@ -75,8 +75,8 @@ impl PackWriter {
             namespace,
             compressor: BlockCompressor::new(ZSTD_LEVEL),
             has_field_columns: version >= StorageVersion::V2,
-            has_slots: version >= StorageVersion::V3,
-            bodies: BodyWriter::default(),
+            is_version_4: version >= StorageVersion::V3,
+            bodies: BodyWriter::new(version),
             lines: TextWriter::default(),
             streams: BodyStreams::default(),
             patterns: PatternCollector::default(),
@@ -106,10 +106,10 @@ impl PackWriter {
             (self.bodies.put(rows, &mut self.compressor, &mut streams), Vec::new())
         } else {
             self.streams.clear();
-            self.lines.put(rows, &mut self.streams);
+            self.lines.put(rows, &[], &mut self.streams);
             (self.streams.compress(&mut self.compressor, &mut streams), self.patterns.add(&rows.patterns))
         };
-        raw_bytes += put_meta(rows, &mut self.compressor, &mut meta);
+        raw_bytes += put_meta(rows, self.is_version_4, &mut self.compressor, &mut meta);
         if !rows.attributes.is_empty() {
             let mut raw = Vec::new();
             put_attributes(&mut raw, &rows.attributes, rows.len());
@@ -118,7 +118,7 @@ impl PackWriter {
         }
         let (mut vector_fields, mut vectors) = (Vec::new(), Vec::new());
         let slots =
-            self.has_slots.then(|| SlotLayout::put_slots(chunk, rows, offsets, &mut vectors)).flatten();
+            self.is_version_4.then(|| SlotLayout::put_slots(chunk, rows, offsets, &mut vectors)).flatten();
         if slots.is_some() {
             raw_bytes += vectors.len();
         } else if !rows.vectors.is_empty() {
@@ -234,7 +234,7 @@ impl PackWriter {
             footer.chunks.push(entry);
         }
         footer.patterns = append(&mut bytes, &patterns);
-        let footer = append(&mut bytes, &footer.encode());
+        let footer = append(&mut bytes, &footer.encode(self.is_version_4));
         PackBytes { bytes, footer }
     }
 }

@@ -42,9 +42,16 @@ impl Rows {
 
     fn concat_bodies(&mut self, parts: &[&Self]) {
         let mut numbers = PatternIntern::default();
+        self.patterns.reserve(parts.iter().map(|part| part.patterns.len()).sum());
+        self.variable_bytes.reserve(parts.iter().map(|part| part.variable_bytes.len()).sum());
+        self.variable_ends.reserve(parts.iter().map(|part| part.variable_ends.len()).sum());
         for part in parts {
             let mut number = |pattern: &super::Pattern| {
-                numbers.number(&mut self.patterns, pattern.hash, &pattern.bytes, pattern.slots)
+                let number = numbers.number(&mut self.patterns, pattern.hash, &pattern.bytes, pattern.slots);
+                if let Some(mask) = pattern.mask.0.get() {
+                    self.patterns[number as usize].mask.0.get_or_init(|| mask.clone());
+                }
+                number
             };
             let map = part.patterns.iter().map(&mut number).collect::<Vec<_>>();
             let (bytes, variables) = (self.variable_bytes.len() as u32, self.variable_ends.len() as u32);

@@ -37,7 +37,7 @@ impl PatternIntern {
         }
         let number = patterns.len() as u32;
         self.table.insert_unique(place(hash), number, |number| place(patterns[*number as usize].hash));
-        patterns.push(Pattern { hash, bytes: bytes.into(), slots });
+        patterns.push(Pattern { hash, bytes: bytes.into(), slots, mask: super::DerivedValue::default() });
         number
     }
 }

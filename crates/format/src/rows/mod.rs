@@ -7,6 +7,7 @@
 mod builder;
 mod check;
 mod concat;
+mod derived;
 mod intern;
 mod splitter;
 mod vectors;
@@ -14,11 +15,12 @@ mod words;
 
 pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
+pub use derived::DerivedValue;
 pub(crate) use splitter::BodySplitter;
 pub use vectors::VectorColumn;
-pub use words::{CachedRowWords, RowWords};
+pub use words::RowWords;
 
-use siltstone_core::pattern::{PatternHash, join};
+use siltstone_core::pattern::{ESCAPE_BYTE, PatternHash, append_range, for_each_slot, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256
@@ -62,7 +64,9 @@ pub struct Rows {
     /// One column for each vector field that occurs, sorted by name.
     pub vectors: Vec<VectorColumn>,
     /// See [`words`](Self::words()).
-    pub words: CachedRowWords,
+    pub words: DerivedValue<Box<RowWords>>,
+    /// See [`cached`](Self::cached).
+    pub recent: DerivedValue<derived::RecentColumns>,
 }
 
 /// A pattern and its identity.
@@ -74,6 +78,7 @@ pub struct Pattern {
     pub bytes: Box<[u8]>,
     /// How many variables a row of this pattern has.
     pub slots: u32,
+    pub(crate) mask: DerivedValue<derived::PatternMask>,
 }
 
 /// A dictionary-encoded column of strings.
@@ -195,15 +200,32 @@ impl Rows {
         self.variable(self.variable_starts[row] as usize + slot)
     }
 
+    #[inline]
     fn variable(&self, variable: usize) -> &[u8] {
+        &self.variable_bytes[self.variable_range(variable)]
+    }
+
+    #[inline]
+    fn variable_range(&self, variable: usize) -> std::ops::Range<usize> {
         let start = if variable == 0 { 0 } else { self.variable_ends[variable - 1] as usize };
-        &self.variable_bytes[start..self.variable_ends[variable] as usize]
+        start..self.variable_ends[variable] as usize
     }
 
     /// Appends the exact body of a row to `out`.
     pub fn body(&self, row: usize, out: &mut Vec<u8>) {
-        join(&self.pattern(row).bytes, self.variables(row), out)
-            .expect("a row has as many variables as its pattern has slots");
+        let pattern = &self.pattern(row).bytes;
+        if memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
+            return join(pattern, self.variables(row), out)
+                .expect("a row has as many variables as its pattern has slots");
+        }
+        let (mut variable, mut copied) = (self.variable_starts[row] as usize, 0);
+        for_each_slot(pattern, |slot| {
+            append_range(pattern, copied..slot, out);
+            append_range(&self.variable_bytes, self.variable_range(variable), out);
+            variable += 1;
+            copied = slot + 1;
+        });
+        out.extend_from_slice(&pattern[copied..]);
     }
 
     /// Converts a row to an entry with the given namespace name.

@@ -2,7 +2,7 @@
 
 use super::Rows;
 use super::intern::PatternIntern;
-use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_core::pattern::{PatternHash, Split, append_range, split};
 
 /// Fills the body columns of one block of rows at a time, reusing its buffers.
 #[derive(Default)]
@@ -38,8 +38,8 @@ impl BodySplitter {
         });
         rows.pattern_ids.push(number);
         rows.variable_starts.push(rows.variable_ends.len() as u32);
-        for variable in self.split.variables(body) {
-            rows.variable_bytes.extend_from_slice(variable);
+        for variable in self.split.ranges() {
+            append_range(body, variable, &mut rows.variable_bytes);
             rows.variable_ends.push(rows.variable_bytes.len() as u32);
         }
         rows.variable_bytes.len() - bytes + if rows.patterns.len() > known { pattern.len() } else { 0 }

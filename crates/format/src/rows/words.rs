@@ -5,7 +5,6 @@ use super::Rows;
 use rustc_hash::FxHashMap;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
 use std::ops::Range;
-use std::sync::OnceLock;
 
 /// The words of the patterns, and the lengths of the rows.
 #[derive(Debug, Default)]
@@ -24,35 +23,20 @@ pub struct RowWords {
     pub irregular_tokens: String,
 }
 
-/// Holds the index once it is built. It is derived from the rows, so copies and comparisons ignore it.
-#[derive(Debug, Default)]
-pub struct CachedRowWords(OnceLock<Box<RowWords>>);
-
-impl Clone for CachedRowWords {
-    fn clone(&self) -> Self {
-        Self::default()
-    }
-}
-
-impl PartialEq for CachedRowWords {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
 impl Rows {
     /// Returns the index, which is built on first use. The rows must not change afterwards.
     pub fn words(&self) -> &RowWords {
         self.words.0.get_or_init(|| Box::new(RowWords::of(self)))
     }
 
-    /// Estimates the memory of that index without building it.
+    /// Estimates the memory of that index and of cached columns, without building them.
     #[must_use]
     pub fn words_bytes(&self) -> usize {
         let irregular = if self.variable_bytes.is_ascii() { 0 } else { self.variable_bytes.len() };
-        irregular
+        self.recent_bytes_max()
+            + irregular
             + 4 * self.len()
-            + 2 * self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>()
+            + self.patterns.iter().map(|pattern| pattern.bytes.len()).sum::<usize>()
     }
 }
 

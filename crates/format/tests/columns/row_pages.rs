@@ -14,7 +14,7 @@ const PAGE_ROWS: usize = 128;
 #[derive(Clone, Debug)]
 pub(super) struct SampleRow {
     pub(super) body: Vec<u8>,
-    timestamp_ns: i64,
+    pub(super) timestamp_ns: i64,
     attributes: Vec<(String, Value)>,
     /// Selects the severity, the flags, the tags, and whether the row has a second vector.
     pub(super) variant: u8,

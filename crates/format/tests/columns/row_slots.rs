@@ -63,6 +63,22 @@ fn golden_object_of_version_4_is_read_by_column_and_by_slot() {
 }
 
 #[test]
+fn golden_object_of_version_4_with_typed_values_is_read() {
+    let mut samples = shards(24);
+    for (row, sample) in (0..).zip(&mut samples) {
+        sample.timestamp_ns = row * 1_234_567_891;
+        let text = format!(
+            "00:00:{:02}.{:09}Z from 10.0.0.{}",
+            sample.timestamp_ns / 1_000_000_000,
+            sample.timestamp_ns % 1_000_000_000,
+            row % 3
+        );
+        sample.body = if row % 2 == 0 { text } else { format!(r#"{{"a":[{row}],"b":"x\ny"}}"#) }.into_bytes();
+    }
+    check_object("object-v4-typed.hex", &[single_field(samples, true)], StorageVersion::V3);
+}
+
+#[test]
 fn slots_need_storage_version_3_long_vectors_and_short_records() {
     assert_eq!(round_trip(&mixed_chunks(), StorageVersion::V2), [false; 3]);
     let with_body = |body: Vec<u8>| {

@@ -5,21 +5,44 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use siltstone_core::pattern::{Split, split};
 
-/// Builds the record of a line, allowing reads only of the slots that its template names. Also returns those
-/// slots.
-fn record_of(wanted: &WantedLabels, line: &[u8]) -> (Option<(Records, RecordId)>, Vec<u32>) {
-    let (parser, mut parts, mut records) =
-        (SlotParser::new(wanted).unwrap(), Split::default(), Records::default());
+/// Returns the labels of a line unless it must be parsed, and the slots that were read.
+fn labels_of(wanted: &WantedLabels, line: &[u8]) -> Option<(Vec<Option<String>>, Vec<u32>)> {
+    let mut parts = Split::default();
     split(line, &mut parts);
-    let runs = line.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
-    let variables: Vec<&[u8]> = runs.filter(|run| run.iter().any(u8::is_ascii_digit)).collect();
-    let template = parser.template(parts.pattern());
-    let slots = template.slots();
-    let variable = |slot| {
-        assert!(slots.contains(&slot), "slot {slot} was not named");
-        variables[slot as usize]
+    let template = SlotParser::new(wanted).unwrap().template(parts.pattern(), &[])?;
+    read(&template, wanted.names.len(), &Vec::from_iter(parts.variables(line)))
+}
+
+fn read(
+    template: &SlotTemplate,
+    cells: usize,
+    variables: &[&[u8]],
+) -> Option<(Vec<Option<String>>, Vec<u32>)> {
+    let mut slots = template.numbers().to_vec();
+    slots.iter().all(|slot| variables[*slot as usize].iter().all(u8::is_ascii_digit)).then_some(())?;
+    let label = |cell| {
+        let (own, _) = template.slots(cell);
+        slots.extend(own);
+        let append = |slot, out: &mut Vec<u8>| {
+            assert!(own.contains(&slot), "slot {slot} was not named");
+            out.extend(variables[slot as usize]);
+        };
+        Some(template.value(cell, &append, &mut Vec::new())?.map(String::from))
     };
-    (parser.record(&template, variable, &mut None, &mut records).map(|record| (records, record)), slots)
+    Some(((0..cells).map(label).collect::<Option<_>>()?, slots))
+}
+
+#[test]
+fn paths_lead_into_arrays_and_escapes_are_decoded() {
+    let wanted =
+        wanted(r#"| json a="list[1].b", b="list[2]", list, text"#, &["a", "b", "list", "text", ERROR_LABEL]);
+    let pattern = b"{\"list\":[\x11],\"text\":\"\x11\"}";
+    let template = SlotParser::new(&wanted).unwrap().template_with_values(pattern, false, &[0]).unwrap();
+    let (labels, _) = read(&template, 5, &[br#"1,{"b":"x\ty"}"#, br"\u00e9\n"]).unwrap();
+    assert_eq!(
+        Vec::from_iter(labels.iter().map(Option::as_deref)),
+        [Some("x\ty"), None, Some(r#"[1,{"b":"x\ty"}]"#), Some("é\n"), None]
+    );
 }
 
 fn wanted(parsers: &str, names: &[&str]) -> WantedLabels {
@@ -50,15 +73,19 @@ fn tricky_line() -> impl Strategy<Value = Vec<u8>> {
 #[test]
 fn a_label_is_read_in_its_own_slots_and_numbers_are_checked() {
     let wanted = wanted("| json", &["took"]);
-    let (record, slots) = record_of(&wanted, br#"{"id":"f00-b4","size":17,"took":"2.5s","user":"u7"}"#);
-    let (records, record) = record.unwrap();
-    assert_eq!((records.get(record, 0), slots), (Some("2.5s"), vec![2, 3, 4]));
+    let found = labels_of(&wanted, br#"{"id":"f00-b4","size":17,"took":"2.5s","user":"u7"}"#);
+    assert_eq!(found, Some((vec![Some("2.5s".to_owned())], vec![2, 3, 4])));
     assert_eq!(
-        record_of(&wanted, br#"{"size":17x,"took":"2.5s"}"#).0,
+        labels_of(&wanted, br#"{"size":17x,"took":"2.5s"}"#),
         None,
         "it has the pattern of JSON, and is none"
     );
-    assert!(record_of(&wanted, b"GET /cart/17 took 5ms").1.is_empty());
+    assert!(labels_of(&wanted, b"GET /cart/17 took 5ms").unwrap().1.is_empty());
+}
+
+#[test]
+fn a_word_in_brackets_is_not_an_array() {
+    assert_eq!(labels_of(&wanted(r#"| json a="[0]""#, &["a"]), b"[worker1] started"), None);
 }
 
 #[test]
@@ -86,9 +113,9 @@ proptest! {
         let Ok(Query::Log(query)) = parse(&format!(r#"{{app=""}} {parser}"#)) else { panic!("{parser}") };
         let entry = Entry { line: String::from_utf8_lossy(&line).into_owned(), ..Entry::default() };
         let expected = query.line(&entry).unwrap().parsed;
-        if let (Some((records, record)), _) = record_of(&wanted(parser, &names), &line) {
+        if let Some((labels, _)) = labels_of(&wanted(parser, &names), &line) {
             prop_assert_eq!(
-                [0, 1, 2, 3].map(|cell| records.get(record, cell)),
+                [0, 1, 2, 3].map(|cell| labels[cell].as_deref()),
                 names.map(|name| expected.get(name)),
                 "{}",
                 entry.line

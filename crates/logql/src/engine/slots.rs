@@ -6,24 +6,24 @@
 //! label's value identify its slots. A variable can change the parse in three positions: after a backslash,
 //! in a name, and outside JSON quotes. Each case is handled below.
 
-use super::records::{RecordId, Records};
 use crate::ERROR_LABEL;
 use crate::entry::Entry;
-use crate::line::{Line, is_label_of};
+use crate::line::{Json, JsonPath, Line, is_label_of, quoted};
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
-use siltstone_core::pattern::{PatternPiece, join, pieces};
+use siltstone_core::pattern::{PatternPiece, pieces};
+use std::borrow::Cow;
 
 /// The labels to extract and the parsers to use, as plain data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct WantedLabels {
     /// The parsers in query syntax: `| json | logfmt`.
     pub parsers: String,
-    /// A record has one cell per name for each parser. `__error__` is treated like any other name.
+    /// A line has one cell per name for each parser. `__error__` is treated like any other name.
     pub names: Vec<String>,
 }
 
-/// Builds records from lines given as a pattern and its variables.
+/// Reads labels from lines given as a pattern and its variables.
 #[derive(Clone, Debug)]
 pub struct SlotParser {
     parsers: Vec<Parser>,
@@ -33,34 +33,85 @@ pub struct SlotParser {
 }
 
 /// The plan for reading the lines of one pattern.
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-pub struct SlotTemplate(SlotStrategy);
-
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-enum SlotStrategy {
-    /// Each line is reconstructed and parsed.
-    Whole { pattern: Box<[u8]>, slot_count: u32 },
-    /// Valid only for lines whose `numbers` slots are all digits: `{"a":12}` is JSON, but `{"a":1x}` has the
-    /// same pattern and is not. The `unquoted` slots must not contain `=`, which makes a logfmt pair invalid.
-    Slots { numbers: Vec<u32>, unquoted: Vec<u32>, cells: Vec<Option<Vec<ValuePart>>>, is_constant: bool },
+#[derive(Clone, Debug)]
+pub struct SlotTemplate {
+    numbers: Vec<u32>,
+    cells: Vec<Option<CellTemplate>>,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash, Debug)]
-enum ValuePart {
-    Text(String),
-    Slot(u32),
+/// A value, with a text before each slot and after the last.
+#[derive(Clone, Debug)]
+struct CellTemplate {
+    texts: Vec<String>,
+    slots: Vec<u32>,
+    /// Whether a `=` in a slot makes the logfmt pair invalid.
+    is_unquoted_pair: bool,
+    /// If the value is an array: the path to the wanted element.
+    element: Option<JsonPath>,
+}
+
+impl CellTemplate {
+    /// Splits a value that was parsed from a numbered pattern.
+    fn of(value: &str) -> Self {
+        let mut cell =
+            Self { texts: vec![String::new()], slots: Vec::new(), is_unquoted_pair: false, element: None };
+        let runs = value.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
+        for run in runs.map(String::from_utf8_lossy) {
+            if let Ok(slot) = run.parse() {
+                cell.slots.push(slot);
+                cell.texts.push(String::new());
+            } else {
+                cell.texts[cell.slots.len()] = run.into_owned();
+            }
+        }
+        cell
+    }
+
+    fn is_one_slot(&self) -> bool {
+        self.slots.len() == 1 && self.texts.iter().all(String::is_empty)
+    }
 }
 
 impl SlotTemplate {
-    /// The slots that are read.
+    /// Returns the slots that must have only digits: `{"a":12}` is JSON, but `{"a":1x}` has the same pattern
+    /// and is not.
     #[must_use]
-    pub fn slots(&self) -> Vec<u32> {
-        match &self.0 {
-            SlotStrategy::Whole { slot_count, .. } => (0..*slot_count).collect(),
-            SlotStrategy::Slots { numbers, cells, .. } => {
-                numbers.iter().copied().chain(slots_of(cells)).collect()
-            }
+    pub fn numbers(&self) -> &[u32] {
+        &self.numbers
+    }
+
+    /// Returns the slots of a cell, and whether it is derived from one slot alone.
+    #[must_use]
+    pub fn slots(&self, cell: usize) -> (&[u32], bool) {
+        self.cells[cell]
+            .as_ref()
+            .map_or((&[], false), |cell| (&cell.slots, cell.is_one_slot() || cell.element.is_some()))
+    }
+
+    /// Returns the value of a cell, or `None` if the line must be parsed. `append` writes the text of a slot.
+    pub fn value<'b>(
+        &self,
+        cell: usize,
+        append: &dyn Fn(u32, &mut Vec<u8>),
+        buffer: &'b mut Vec<u8>,
+    ) -> Option<Option<Cow<'b, str>>> {
+        let Some(cell) = &self.cells[cell] else { return Some(None) };
+        buffer.clear();
+        for (index, text) in cell.texts.iter().enumerate() {
+            buffer.extend_from_slice(text.as_bytes());
+            cell.slots.get(index).inspect(|slot| append(**slot, buffer));
         }
+        let text =
+            str::from_utf8(buffer).ok().filter(|text| !(cell.is_unquoted_pair && text.contains('=')))?;
+        Some(match &cell.element {
+            Some(path) => {
+                path.find(&Json::parse(text).0).and_then(Json::text).map(|text| text.to_owned().into())
+            }
+            None if text.contains('\\') && cell.is_one_slot() => {
+                Some(quoted(&format!("\"{text}\""))?.0.into_owned().into())
+            }
+            None => Some(text.into()),
+        })
     }
 }
 
@@ -72,26 +123,43 @@ impl SlotParser {
         let parser = |stage| {
             if let Stage::Parse(parser) = stage { Some(parser) } else { None }
         };
-        let parsers = query.pipeline.stages.into_iter().map(parser).collect::<Option<_>>()?;
-        let has_digits = wanted.names.iter().chain([&wanted.parsers]).any(|text| has_digit(text.as_bytes()));
+        let parsers: Vec<Parser> = query.pipeline.stages.into_iter().map(parser).collect::<Option<_>>()?;
+        let names_digit = |parser: &Parser| match parser {
+            Parser::Json(paths) => {
+                paths.iter().any(|(_, path)| path.names().any(|name| has_digit(name.as_bytes())))
+            }
+            Parser::Logfmt(options) => options.fields.iter().any(|(_, name)| has_digit(name.as_bytes())),
+            _ => false,
+        };
+        let has_digits =
+            wanted.names.iter().any(|name| has_digit(name.as_bytes())) || parsers.iter().any(names_digit);
         Some(Self { parsers, names: wanted.names.clone(), has_digits })
     }
 
-    /// Returns the number of cells per record.
+    /// Returns the number of cells per line.
     #[must_use]
     pub const fn width(&self) -> usize {
         self.parsers.len() * self.names.len()
     }
 
-    /// Whether the parsers need [whole lines](Self::captures), and cannot use patterns.
+    /// Whether the parsers need [whole lines](Self::parse), and cannot use patterns.
     #[must_use]
     pub fn reads_lines(&self) -> bool {
         self.parsers.iter().any(Parser::has_captures)
     }
 
-    /// Calls `each` with the cell and the text of a line's captures. The first text of a cell is its value.
-    pub fn captures(&self, line: &str, mut each: impl FnMut(usize, &str)) {
+    /// Calls `each` with the cell and the text of a line's labels. The first text of a cell is its value.
+    pub fn parse(&self, line: &str, each: &mut dyn FnMut(usize, &str)) {
         for (number, parser) in self.parsers.iter().enumerate() {
+            if !parser.has_captures() {
+                let entry = Entry::default();
+                let mut parsed = Line::new(&entry);
+                parsed.wanted = Some(&self.names);
+                parser.run(line, &mut parsed);
+                for (cell, name) in (number * self.names.len()..).zip(&self.names) {
+                    parsed.get(name).inspect(|value| each(cell, value));
+                }
+            }
             parser.captures(line, |name, value| {
                 let is_name = |label: &String| label != ERROR_LABEL && is_label_of(label, name);
                 if let Some(at) = self.names.iter().position(is_name) {
@@ -101,9 +169,10 @@ impl SlotParser {
         }
     }
 
-    /// Parses a pattern.
+    /// Parses a pattern, or returns `None` if its lines must be parsed. The slots in `arrays`, which is
+    /// sorted, stand for the elements of a valid JSON array.
     #[must_use]
-    pub fn template(&self, pattern: &[u8]) -> SlotTemplate {
+    pub fn template(&self, pattern: &[u8], arrays: &[u32]) -> Option<SlotTemplate> {
         let (mut numbered, mut numbers, mut slot_count) = (Vec::new(), Vec::new(), 0);
         let (mut is_whole, mut is_quoted, mut is_escaped) =
             (self.has_digits || has_digit(pattern), false, false);
@@ -118,34 +187,73 @@ impl SlotParser {
                 }
                 PatternPiece::Slot => {
                     is_whole |= numbered.ends_with(b"\\");
-                    numbers.extend((!is_quoted).then_some(slot_count));
+                    numbers.extend(
+                        (!is_quoted && arrays.binary_search(&slot_count).is_err()).then_some(slot_count),
+                    );
                     numbered.extend_from_slice(slot_count.to_string().as_bytes());
                     slot_count += 1;
                 }
             }
         }
-        if is_whole {
-            return SlotTemplate(SlotStrategy::Whole { pattern: pattern.into(), slot_count });
-        }
-        let mut cells = Vec::new();
-        self.for_each_cell(&numbered, |value| cells.push(value.map(parts_of)));
+        let numbered = String::from_utf8(numbered).ok().filter(|_| !is_whole)?;
         let has_logfmt = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(_)));
-        let unquoted =
-            slots_of(&cells).filter(|slot| has_logfmt && numbers.binary_search(slot).is_ok()).collect();
-        if !numbered.trim_ascii_start().starts_with(b"{")
-            || !self.parsers.iter().any(|parser| matches!(parser, Parser::Json(_)))
-        {
+        let mut cells = vec![None; self.width()];
+        self.parse(&numbered, &mut |index, value| {
+            let cell = cells[index].insert(CellTemplate::of(value));
+            cell.is_unquoted_pair =
+                has_logfmt && cell.slots.iter().any(|slot| numbers.binary_search(slot).is_ok());
+        });
+        for (parser, cells) in self.parsers.iter().zip(cells.chunks_mut(self.names.len().max(1))) {
+            if let Parser::Json(paths) = parser
+                && !paths.is_empty()
+                && !arrays.is_empty()
+            {
+                self.find_elements(&numbered, paths, arrays, cells)?;
+            }
+        }
+        let reads_numbers = |parser: &Parser| match (parser, numbered.trim_ascii_start().as_bytes()) {
+            (Parser::Json(_), [b'{', ..]) => true,
+            (Parser::Json(paths), [b'[', ..]) => !paths.is_empty(),
+            _ => false,
+        };
+        if !self.parsers.iter().any(reads_numbers) {
             numbers.clear();
         }
-        let is_constant = slots_of(&cells).next().is_none();
-        SlotTemplate(SlotStrategy::Slots { numbers, unquoted, cells, is_constant })
+        Some(SlotTemplate { numbers, cells })
     }
 
-    /// Like [`template`](Self::template), for a pattern in which some slots stand for whole field values
-    /// without quotes, escapes or control characters, and JSON numbers are quoted. Returns `None` if a parser
-    /// could read such a line differently from the original one.
+    /// Replaces the cells whose paths lead into `arrays`. Returns `None` if a missing element would change
+    /// the error, or leave its label to another path.
+    fn find_elements(
+        &self,
+        numbered: &str,
+        paths: &[(String, JsonPath)],
+        arrays: &[u32],
+        cells: &mut [Option<CellTemplate>],
+    ) -> Option<()> {
+        let (json, None) = Json::parse_object(numbered) else { return None };
+        for (label, cell) in self.names.iter().zip(cells).filter(|(label, _)| *label != ERROR_LABEL) {
+            let mut own = paths.iter().filter(|(name, _)| is_label_of(label, name));
+            let (path, None) = (own.next(), own.next()) else { return None };
+            if let Some((array, rest)) = path.and_then(|(_, path)| path.split_at_array(&json)) {
+                let array = CellTemplate { element: Some(rest), ..CellTemplate::of(array) };
+                if array.slots.iter().any(|slot| arrays.binary_search(slot).is_ok()) {
+                    *cell = Some(array);
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Like [`template`](Self::template), for a pattern in which some slots stand for whole field values,
+    /// and JSON numbers are quoted. Also returns `None` if a parser could read such a line differently.
     #[must_use]
-    pub fn template_with_values(&self, pattern: &[u8], is_logfmt: bool) -> Option<SlotTemplate> {
+    pub fn template_with_values(
+        &self,
+        pattern: &[u8],
+        is_logfmt: bool,
+        arrays: &[u32],
+    ) -> Option<SlotTemplate> {
         let has_paths =
             self.parsers.iter().any(|parser| matches!(parser, Parser::Json(paths) if !paths.is_empty()));
         let has_logfmt = self.parsers.iter().any(|parser| matches!(parser, Parser::Logfmt(_)));
@@ -160,90 +268,12 @@ impl SlotParser {
             return None;
         }
         // A path can select the text of a whole object, in which the added quotes would show.
-        let is_object = |cell: &Vec<ValuePart>| {
-            matches!(cell.first(),
-            Some(ValuePart::Text(text)) if text.starts_with('{'))
-        };
-        Some(self.template(pattern)).filter(|template| match &template.0 {
-            SlotStrategy::Whole { .. } => !has_paths,
-            SlotStrategy::Slots { cells, .. } => !has_paths || !cells.iter().flatten().any(is_object),
-        })
-    }
-
-    /// Returns the record of a line, or `None` if it cannot be derived from the slots. The caller keeps
-    /// `shared` per template and table; it caches the record if all lines of the pattern have the same one.
-    pub fn record<'v, V>(
-        &self,
-        template: &SlotTemplate,
-        variable: V,
-        shared: &mut Option<RecordId>,
-        records: &mut Records,
-    ) -> Option<RecordId>
-    where
-        V: Fn(u32) -> &'v [u8],
-    {
-        let record = records.begin()?;
-        match &template.0 {
-            SlotStrategy::Whole { pattern, slot_count } => {
-                let mut line = Vec::new();
-                join(pattern, (0..*slot_count).map(variable), &mut line).ok()?;
-                self.for_each_cell(&line, |value| records.push(value));
-            }
-            SlotStrategy::Slots { numbers, .. }
-                if !numbers.iter().all(|slot| variable(*slot).iter().all(u8::is_ascii_digit)) =>
-            {
-                return None;
-            }
-            SlotStrategy::Slots { unquoted, .. }
-                if unquoted.iter().any(|slot| variable(*slot).contains(&b'=')) =>
-            {
-                return None;
-            }
-            SlotStrategy::Slots { .. } if shared.is_some() => return *shared,
-            SlotStrategy::Slots { cells, is_constant, .. } => {
-                for cell in cells {
-                    for part in cell.iter().flatten() {
-                        match part {
-                            ValuePart::Text(text) => records.write(text),
-                            ValuePart::Slot(slot) => records.write(&String::from_utf8_lossy(variable(*slot))),
-                        }
-                    }
-                    records.push(cell.as_ref().map(|_| ""));
-                }
-                *shared = is_constant.then_some(record);
-            }
-        }
-        Some(record)
-    }
-
-    fn for_each_cell(&self, text: &[u8], mut each: impl FnMut(Option<&str>)) {
-        let (text, entry) = (String::from_utf8_lossy(text), Entry::default());
-        for parser in &self.parsers {
-            let mut line = Line::new(&entry);
-            line.wanted = Some(&self.names);
-            parser.run(&text, &mut line);
-            self.names.iter().for_each(|name| each(line.get(name)));
-        }
+        let is_object = |cell: &CellTemplate| cell.texts[0].starts_with('{');
+        self.template(pattern, arrays)
+            .filter(|template| !has_paths || !template.cells.iter().flatten().any(is_object))
     }
 }
 
 fn has_digit(bytes: &[u8]) -> bool {
     bytes.iter().any(u8::is_ascii_digit)
-}
-
-fn slots_of(cells: &[Option<Vec<ValuePart>>]) -> impl Iterator<Item = u32> {
-    cells
-        .iter()
-        .flatten()
-        .flatten()
-        .filter_map(|part| if let ValuePart::Slot(slot) = part { Some(*slot) } else { None })
-}
-
-/// Splits a value parsed from a numbered pattern into text and slots.
-fn parts_of(value: &str) -> Vec<ValuePart> {
-    let runs = value
-        .as_bytes()
-        .chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit())
-        .map(String::from_utf8_lossy);
-    runs.map(|run| run.parse().map_or_else(|_| ValuePart::Text(run.into_owned()), ValuePart::Slot)).collect()
 }

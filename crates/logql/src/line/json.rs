@@ -151,6 +151,21 @@ impl JsonPath {
         }
     }
 
+    /// Returns the keys in the path.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
+        self.steps
+            .iter()
+            .filter_map(|step| if let JsonPathStep::Name(name) = step { Some(name.as_str()) } else { None })
+    }
+
+    /// Returns the text of the first array that the path leads into, and the rest of the path.
+    pub(crate) fn split_at_array<'t>(&self, json: &Json<'t>) -> Option<(&'t str, Self)> {
+        let index = self.steps.iter().position(|step| matches!(step, JsonPathStep::Index(_)))?;
+        let [outer, inner] = [&self.steps[..index], &self.steps[index..]]
+            .map(|steps| Self { text: String::new(), steps: steps.to_vec() });
+        if let Json::List(_, text) = outer.find(json)? { Some((text, inner)) } else { None }
+    }
+
     /// Returns the value at this path.
     pub(crate) fn find<'j, 't>(&self, json: &'j Json<'t>) -> Option<&'j Json<'t>> {
         self.steps.iter().try_fold(json, |json, step| match (step, json) {
@@ -297,7 +312,9 @@ impl<'t> Reader<'t> {
         let mut changed: Option<String> = None;
         loop {
             let rest = &self.text[self.at..];
-            let Some(length) = rest.find(['"', '\\']) else { return self.fail("unterminated string") };
+            let Some(length) = memchr::memchr2(b'"', b'\\', rest.as_bytes()) else {
+                return self.fail("unterminated string");
+            };
             if let Some(changed) = &mut changed {
                 changed.push_str(&rest[..length]);
             }

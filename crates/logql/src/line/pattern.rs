@@ -146,9 +146,14 @@ fn place(text: &str) -> Option<(&str, &str)> {
 
 /// Like [`str::find`], which takes longer to prepare than to search a short line.
 fn find(line: &str, text: &str) -> Option<usize> {
-    match text.as_bytes() {
-        [byte] => memchr::memchr(*byte, line.as_bytes()),
-        text => memchr::memmem::find(line.as_bytes(), text),
+    // Preparing a substring search takes longer than this usually does.
+    let (line, text) = (line.as_bytes(), text.as_bytes());
+    let rare = text.iter().position(|byte| *byte != b' ').unwrap_or(0);
+    match text.get(rare).filter(|_| text.len() <= 32) {
+        Some(byte) => {
+            memchr::memchr_iter(*byte, line.get(rare..)?).find(|start| line[*start..].starts_with(text))
+        }
+        None => memchr::memmem::find(line, text),
     }
 }
 

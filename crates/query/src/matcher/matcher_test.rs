@@ -107,9 +107,9 @@ fn limits_are_errors() {
 
 #[test]
 fn only_patterns_that_fit_an_id_need_the_id_columns() {
-    let found = ["*beef", "a?c*", "????????", "*exception", "ab?d"]
+    let found = ["*beef", "a?c*", "????????", "*exception", "ab?d", "ab?de", "1?z"]
         .map(|pattern| Matcher::wildcard(pattern).unwrap().may_match_hexadecimal());
-    assert_eq!(found, [true, true, true, false, false]);
+    assert_eq!(found, [true, true, true, false, true, false, true]);
 }
 
 #[test]

@@ -169,26 +169,38 @@ impl Matcher {
         (required.0 & !characters.0).count_ones() <= edits
     }
 
-    /// Whether it may match a text of 8 or more hexadecimal digits. Indexes store such ids apart from their
-    /// dictionary.
+    /// Whether it may match a token that indexes store apart from their dictionary: digits with an optional
+    /// `z`, or exactly 4 or at least 8 hexadecimal digits that are not all letters.
     #[must_use]
     pub fn may_match_hexadecimal(&self) -> bool {
         *self.0.may_match_hexadecimal.get_or_init(|| {
-            if !self.may_match_characters(CharacterSet::of_ascii(b"0123456789abcdef")) {
+            if !self.may_match_characters(CharacterSet::of_ascii(b"0123456789abcdefz")) {
                 return false;
             }
             let Some(start) = self.start() else { return true };
-            let after = |state: MatcherState| {
-                b"0123456789abcdef".iter().filter_map(move |byte| self.step(&state, *byte))
-            };
-            let mut seen =
-                (0..8).fold(HashSet::from([start]), |states, _| states.into_iter().flat_map(after).collect());
-            let mut waiting: Vec<MatcherState> = seen.iter().copied().collect();
-            while let Some(state) = waiting.pop() {
-                if self.accepts(&state) {
+            let mut seen = HashSet::new();
+            let mut waiting = vec![(start, 0_u8, false, false)];
+            while let Some((state, length, has_digit, has_letter)) = waiting.pop() {
+                let is_match = match has_letter {
+                    true => matches!(length, 4 | 8) && self.accepts(&state),
+                    false => {
+                        self.accepts(&state)
+                            || self.step(&state, b'z').is_some_and(|state| self.accepts(&state))
+                    }
+                };
+                if has_digit && is_match {
                     return true;
                 }
-                waiting.extend(after(state).filter(|next| seen.insert(*next)));
+                let after = b"0123456789abcdef".iter().filter_map(|byte| {
+                    let is_digit = byte.is_ascii_digit();
+                    Some((
+                        self.step(&state, *byte)?,
+                        length.min(7) + 1,
+                        has_digit || is_digit,
+                        has_letter || !is_digit,
+                    ))
+                });
+                waiting.extend(after.filter(|next| seen.insert(*next)));
             }
             false
         })

@@ -15,6 +15,7 @@ use siltstone_format::manifest::{ChunkState, Manifest, NamespaceManifest, Segmen
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage;
 use siltstone_segment::{SegmentError, SegmentReader};
+use std::borrow::Cow;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,12 +61,11 @@ impl PatternIndex {
         self.keys.contains(&(hash.0 as u64))
     }
 
-    fn add_pending(&mut self, hash: PatternHash, bytes: &[u8]) {
+    fn add_pending<'a>(&mut self, hash: PatternHash, bytes: impl FnOnce() -> Cow<'a, [u8]>) {
         if !self.is_embedded(hash)
             && let Entry::Vacant(entry) = self.pending.entry(hash)
         {
-            entry.insert(bytes.into());
-            self.pending_bytes += bytes.len() + PENDING_OVERHEAD_BYTES;
+            self.pending_bytes += entry.insert(bytes().into()).len() + PENDING_OVERHEAD_BYTES;
         }
     }
 
@@ -103,7 +103,8 @@ impl PatternIndex {
             if self.pending_bytes >= bytes_max {
                 return Ok(Some(number));
             }
-            self.add_pending(hash, reader.pattern_bytes(number)?);
+            let bytes = reader.pattern_bytes(number)?;
+            self.add_pending(hash, || bytes);
         }
         Ok(None)
     }
@@ -282,7 +283,9 @@ impl EmbedState {
                 }
                 let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
                 let mut index = self.index.lock();
-                rows.patterns.iter().for_each(|pattern| index.add_pending(pattern.hash, &pattern.bytes));
+                rows.patterns
+                    .iter()
+                    .for_each(|pattern| index.add_pending(pattern.masked_hash(), || pattern.masked()));
                 progress.slices += 1;
             }
             progress.is_complete = chunk.state != ChunkState::Open;

@@ -20,6 +20,7 @@ use crate::job::JobSession;
 use crate::rewrite::Rewriter;
 use crate::seal::SealError;
 use crate::vector_index::VectorIndexer;
+use rustc_hash::FxHashSet;
 use siltstone_core::{Clock, ErrorKind, NamespaceId};
 use siltstone_format::command::{AdvanceDeletes, CommandBody};
 use siltstone_format::manifest::{DeleteRequest, DeleteState, Manifest};
@@ -89,6 +90,8 @@ pub(crate) struct Purger {
     collector: Arc<GarbageCollector>,
     /// Serializes rounds, and caches the owners of replaced parts.
     round: Mutex<relocate::KnownOwners>,
+    /// The namespaces that may have vectors of unmasked patterns.
+    unmasked: Mutex<FxHashSet<NamespaceId>>,
 }
 
 impl Purger {
@@ -105,6 +108,7 @@ impl Purger {
         let (committer, default_deadline_ms) =
             (Committer::new(job.clone(), store), config::default_deadline_ms(&config.gc));
         let (config, round) = (config.purge, Mutex::default());
+        let unmasked = Mutex::new(patterns::unmasked_namespaces(&job.metadata().manifest()));
         Self {
             config,
             default_deadline_ms,
@@ -116,6 +120,7 @@ impl Purger {
             vector_indexer,
             collector,
             round,
+            unmasked,
         }
     }
 
@@ -128,7 +133,8 @@ impl Purger {
             let requested =
                 self.rewrite_requested(assignment, false).await.and(self.finish(assignment).await);
             let begun = Instant::now();
-            let unrequested = self.rewrite_unrequested(assignment).await;
+            let unrequested =
+                self.remove_unmasked_patterns().await.and(self.rewrite_unrequested(assignment).await);
             // Work without a deadline uses at most half a core.
             let pause = ROUND_PAUSE.max(begun.elapsed());
             let is_idle = requested

@@ -8,10 +8,11 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{NamespaceId, VectorSetId};
 use siltstone_format::command::NamespacePurge;
 use siltstone_format::container::SectionKind;
-use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, VectorSetRecord};
+use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, StorageVersion, VectorSetRecord};
 use siltstone_format::vectors::PatternVectors;
 use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::read::ReadError;
+use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
 use std::sync::Arc;
 
@@ -20,7 +21,38 @@ const PASS_PATTERNS_MAX: u64 = 2 << 20;
 /// The memory of one of them.
 const PATTERN_BYTES: u64 = 36;
 
+/// Returns the namespaces that have, or may still get, segments with unmasked patterns.
+pub(super) fn unmasked_namespaces(manifest: &Manifest) -> FxHashSet<NamespaceId> {
+    let masked = definition_version(StorageVersion::V3);
+    let outdated = manifest.namespaces.values().filter(|namespace| {
+        manifest.storage_version() < StorageVersion::V3
+            || namespace.segments.values().any(|segment| segment.definition_version < masked)
+    });
+    outdated.map(|namespace| namespace.id).collect()
+}
+
 impl Purger {
+    /// Removes the vectors that earlier releases computed for unmasked patterns, once a namespace's segments
+    /// are rebuilt. A restart in between leaves them until the next purge, which only costs space and time.
+    pub(super) async fn remove_unmasked_patterns(&self) -> Result<(), PurgeError> {
+        let mut waiting = self.unmasked.lock().await;
+        let manifest = self.job.metadata().manifest();
+        if waiting.is_empty() && manifest.storage_version() >= StorageVersion::V3 {
+            return Ok(());
+        }
+        let before = std::mem::replace(&mut *waiting, unmasked_namespaces(&manifest));
+        let mut outcome = Ok(());
+        for id in &before - &*waiting {
+            if self.job.assignment().contains(id)
+                && let Err(error) = self.remove_unused_patterns(id).await
+            {
+                waiting.insert(id);
+                outcome = Err(error);
+            }
+        }
+        outcome
+    }
+
     /// Call after the namespace's deleted rows were purged from its segments.
     pub(super) async fn remove_unused_patterns(&self, id: NamespaceId) -> Result<(), PurgeError> {
         // A concurrent merge of sets may have carried unused patterns into a new one.
@@ -78,7 +110,7 @@ impl Purger {
         {
             let rows =
                 self.readers.packs.slice_rows(manifest, namespace.id, &self.readers.live, &slice).await?;
-            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.hash));
+            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.masked_hash()));
         }
         for record in namespace.segments.values().collect::<Vec<_>>() {
             if patterns.is_empty() {

@@ -117,8 +117,11 @@ fn row_ns(expr: &Expr) -> u64 {
             SCANNED_ROW_NS
         }
         Expr::Text(Text::Phrase(words)) => INDEXED_ROW_NS * words.len() as u64,
-        Expr::Text(_) | Expr::Field(..) | Expr::Severity(..) | Expr::Time(_) | Expr::Patterns(_) => {
-            INDEXED_ROW_NS
-        }
+        Expr::Text(_)
+        | Expr::Field(..)
+        | Expr::Severity(..)
+        | Expr::Time(_)
+        | Expr::Patterns(_)
+        | Expr::MaskedPatterns(_) => INDEXED_ROW_NS,
     }
 }

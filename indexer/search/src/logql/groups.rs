@@ -13,7 +13,7 @@ use crate::plan::logql::otlp::{
 };
 use crate::query::{self, RowFilter};
 use siltstone_core::Severity;
-use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_core::pattern::PatternHash;
 use siltstone_logql::{Entry, Labels, Selector};
 use siltstone_query::{EntryField, Expr, Literal, Predicate, TimeRange};
 use siltstone_segment::{StoredColumn, TimeOrder};
@@ -112,15 +112,13 @@ impl LogQlContext {
         let mut groups = LabelGroupCounts::new();
         let [first, .., last] = request.cuts_ns.as_slice() else { return Ok(groups) };
         let range = TimeRange { start_ns: *first, end_ns: *last };
-        let mut parts = Split::default();
+
         for view in self.view.namespaces().iter().filter(|view| may_mean(request.selector, view.name())) {
             let named = Expr::Namespace(Predicate::Equals(Literal::quoted(view.name())));
             let filter = RowFilter { expr: Expr::And(vec![named, request.expr.clone()]), range };
             self.for_each_entry(&filter, None, TimeOrder::Oldest, PAGE_ROWS_MAX, |entry| {
-                let pattern = request.by_pattern.then(|| {
-                    split(entry.line.as_bytes(), &mut parts);
-                    PatternHash::of(parts.pattern())
-                });
+                let pattern =
+                    request.by_pattern.then(|| siltstone_line::pattern_of_line(entry.line.as_bytes()).0);
                 let mut counts = vec![0; request.cuts_ns.len().saturating_sub(1)];
                 let part =
                     request.cuts_ns.partition_point(|cut| *cut <= entry.timestamp_ns).clamp(1, counts.len())

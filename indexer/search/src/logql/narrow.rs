@@ -32,6 +32,9 @@ pub(super) struct IndexFilter {
 /// A condition, and whether it is exact.
 type IndexCondition = (Expr, bool);
 
+/// A text of at most this length occurs in most chunks.
+const SHORT_BYTES_MAX: usize = 4;
+
 const UNSURE: IndexCondition = (Expr::All, false);
 
 impl LogQlContext {
@@ -54,7 +57,7 @@ impl LogQlContext {
 
     fn of_near(&self, text: &str) -> Expr {
         match self.near.get(text) {
-            Some(hashes) if !hashes.is_empty() => Expr::Patterns(hashes.clone()),
+            Some(hashes) if !hashes.is_empty() => Expr::MaskedPatterns(hashes.clone()),
             _ => Expr::Nothing,
         }
     }
@@ -170,26 +173,31 @@ where
 /// Matches the lines that may have a field with this value. Both appear literally unless the line has
 /// escapes. In a label name, `_` stands for any other character and for the nesting of objects.
 fn of_field(name: &str, value: &str) -> Expr {
-    // A part of an id is searched in all chunks, which takes longer than reading the field's column.
-    let is_selective =
-        |part: &&str| !part.bytes().all(|byte| byte.is_ascii_hexdigit() || !byte.is_ascii_alphanumeric());
-    let mut parts: Vec<Expr> =
-        name.split('_').chain([value]).filter(is_selective).map(|part| containing(part, false)).collect();
-    // Such a value cannot be an unquoted number, so quotes or spaces delimit it, and its runs are whole
-    // words.
-    if !is_selective(&value)
-        && value.parse::<f64>().is_err()
-        && value.bytes().all(|byte| byte.is_ascii_hexdigit() || b"-.:".contains(&byte))
-    {
-        parts.extend(
-            value
-                .split(['-', '.', ':'])
-                .filter(|run| !run.is_empty())
-                .map(|run| Expr::Text(Text::Term(run.to_ascii_lowercase()))),
-        );
+    // A part of a number is searched in all chunks, which takes longer than reading the field's column.
+    let has_letter =
+        |part: &&str| part.bytes().any(|byte| byte.is_ascii_alphabetic() && !byte.is_ascii_hexdigit());
+    let is_plain = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" -_.:@".contains(&byte));
+    let mut as_written = Vec::new();
+    // Quotes or spaces delimit such a value, so its runs are whole words.
+    if is_plain && value.parse::<f64>().is_err() && value.parse::<bool>().is_err() && !name.ends_with('_') {
+        let runs = value.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let words = runs.filter(|run| has_letter(run) || run.len() > SHORT_BYTES_MAX);
+        as_written.extend(words.map(|word| Expr::Text(Text::Term(word.to_ascii_lowercase()))));
     }
-    let as_written = Expr::And(parts);
-    Expr::Or(vec![as_written, containing("\\", false)])
+    if as_written.is_empty() {
+        as_written
+            .extend(name.split('_').chain([value]).filter(has_letter).map(|part| containing(part, false)));
+    }
+    let escape = |byte: u8| match byte {
+        _ if !is_plain => "\\".to_owned(),
+        _ if byte.is_ascii_alphanumeric() => format!("\\u00{:x}", byte >> 4),
+        _ => format!("\\u00{byte:x}"),
+    };
+    let escapes =
+        BTreeSet::from_iter(name.bytes().filter(|byte| *byte != b'_').chain(value.bytes()).map(escape));
+    Expr::Or(
+        escapes.iter().map(|escape| containing(escape, is_plain)).chain([Expr::And(as_written)]).collect(),
+    )
 }
 
 fn of_lines(filter: &LineFilter) -> IndexCondition {
@@ -213,7 +221,15 @@ fn of_line_test(test: &LineTest) -> IndexCondition {
                 let is_exact = parts.iter().all(|(_, is_exact)| *is_exact);
                 (Expr::Or(parts.into_iter().map(|(expr, _)| expr).collect()), is_exact)
             }
-            None => (Expr::And(regex.needed().iter().map(|any| any_text(any)).collect()), false),
+            None => {
+                let needed = regex.needed();
+                let is_longer = |any: &[RequiredLiteral], bytes: usize| {
+                    any.iter().all(|literal| literal.text.len() > bytes)
+                };
+                let has_long = needed.iter().any(|any| is_longer(any, 2 * SHORT_BYTES_MAX));
+                let useful = needed.iter().filter(|any| !has_long || is_longer(any, SHORT_BYTES_MAX));
+                (Expr::And(useful.map(|any| any_text(any)).collect()), false)
+            }
         },
         LineTest::Pattern(pattern) => {
             (Expr::And(pattern.texts().map(|text| containing(text, false)).collect()), false)
@@ -309,7 +325,8 @@ mod tests {
 
     #[test]
     fn field_filter_requires_its_name_in_the_line() {
-        let expected = r#"(contains("http") AND contains("code")) OR contains("\\")"#;
+        let escapes = [3, 6, 7].map(|digit| format!(r#"contains_any_case("\\u00{digit}") OR "#)).concat();
+        let expected = escapes + r#"(contains("http") AND contains("code"))"#;
         assert_eq!(of_field("http_code", "500").simplify().to_string(), expected);
     }
 }

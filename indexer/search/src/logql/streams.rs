@@ -186,7 +186,7 @@ fn names_of(selector: &Selector) -> impl Iterator<Item = &str> {
 fn any_pattern(patterns: impl Iterator<Item = PatternHash>) -> Expr {
     let mut hashes: Vec<PatternHash> = patterns.collect();
     hashes.sort_unstable();
-    Expr::Patterns(hashes.into())
+    Expr::MaskedPatterns(hashes.into())
 }
 
 /// Returns a line filter that matches all lines of a pattern. A placeholder matches any text, so `<_>.<_>` is

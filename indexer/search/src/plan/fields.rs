@@ -2,7 +2,7 @@
 
 use super::cell::Cell;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{PatternHash, Split, split};
+
 use siltstone_core::{Entry, Severity};
 use siltstone_query::EntryField;
 use siltstone_segment::{Batch, Column, ColumnBuilder, SegmentError, StoredColumn, difference, intersection};
@@ -115,11 +115,7 @@ pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
         EntryField::Container => tag(&entry.container),
         EntryField::Severity => Cell::Text(entry.severity.name().to_owned()),
         EntryField::Body => Cell::Text(String::from_utf8_lossy(&entry.body).into_owned()),
-        EntryField::Pattern => {
-            let mut parts = Split::default();
-            split(&entry.body, &mut parts);
-            Cell::Text(PatternHash::of(parts.pattern()).to_string())
-        }
+        EntryField::Pattern => Cell::Text(siltstone_line::pattern_of_line(&entry.body).0.to_string()),
         EntryField::Named(name) => {
             let attribute =
                 entry.attributes.iter().find(|(other, _)| other == name).map(|(_, value)| value.clone());

@@ -56,7 +56,7 @@ impl Collector for PatternTotals {
                 Entry::Occupied(known) => known.into_mut().add(pattern.rows, pattern.latest_ns),
                 Entry::Vacant(place) => {
                     let outcome = if self.with_outcomes {
-                        TextOutcome::of(&pattern_text(lookup.bytes(pattern.number)?))
+                        TextOutcome::of(&pattern_text(&lookup.bytes(pattern.number)?))
                     } else {
                         TextOutcome::Open
                     };
@@ -174,7 +174,7 @@ impl Collector for PatternMessages {
         let LeafPatterns { rows, lookup } = input.leaf.patterns(input.expr)?;
         for pattern in rows {
             if let Entry::Vacant(place) = state.entry(pattern.hash) {
-                place.insert(Self::of(lookup.bytes(pattern.number)?));
+                place.insert(Self::of(&lookup.bytes(pattern.number)?));
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{PatternHash, Split, split};
+
 use siltstone_query::Expr;
 use siltstone_segment::{Batch, Column, SegmentError, StoredColumn};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -144,13 +144,13 @@ impl SampleLines {
             let column = batch.column_of_chunk(&StoredColumn::Attribute(name.clone()), &rows)?;
             attributes.extend((!column.present().is_empty()).then_some((name, column)));
         }
-        let mut parts = Split::default();
+
         for ((row, mut line), body) in chosen.into_iter().zip(batch.bodies(&rows)?) {
             line.deployment =
                 sample.intern(deployments.text(deployments.code(row)).unwrap_or_default().as_bytes());
             line.severity = severity_of(text_at(&severities, row)).number();
-            split(&body, &mut parts);
-            line.pattern = (PatternHash::of(parts.pattern()).0, sample.intern(shortened(parts.pattern())));
+            let (hash, pattern) = siltstone_line::pattern_of_line(&body);
+            line.pattern = (hash.0, sample.intern(shortened(&pattern)));
             let in_body =
                 if body.len() <= PARSED_BYTES_MAX { siltstone_line::fields(&body) } else { Vec::new() };
             let mut add = |name: &String, value: &Value| {

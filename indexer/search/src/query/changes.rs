@@ -278,7 +278,7 @@ fn groups_of(
                 members.iter().map(|member| (patterns[*member].0, Arc::clone(patterns[*member].1))).collect();
             let condition = Expr::And(vec![
                 Expr::Severity(severity, severity),
-                Expr::Patterns(patterns.iter().map(|(hash, _)| *hash).collect()),
+                Expr::MaskedPatterns(patterns.iter().map(|(hash, _)| *hash).collect()),
             ]);
             let severity =
                 if is_failure(severity, &patterns[0].1) { severity.max(Severity::ERROR) } else { severity };

@@ -333,7 +333,7 @@ impl<'a> NamespaceRanker<'a> {
             self.nearest_groups(limit.max(PATTERNS_MIN)).into_iter().map(|(_, hash)| hash).collect();
         for hashes in hashes.chunks(PATTERNS_MIN) {
             let found = self.best(
-                &hashes.iter().map(|hash| Expr::Patterns([*hash].into())).collect::<Vec<_>>(),
+                &hashes.iter().map(|hash| Expr::MaskedPatterns([*hash].into())).collect::<Vec<_>>(),
                 of_each,
             )?;
             candidates.extend(
@@ -365,8 +365,10 @@ impl<'a> NamespaceRanker<'a> {
             hashes.sort_unstable();
             let others = match hashes.is_empty() {
                 true => words.clone(),
-                false => Expr::And(vec![words.clone(), Expr::Not(Box::new(Expr::Patterns(hashes.into())))])
-                    .simplify(),
+                false => {
+                    Expr::And(vec![words.clone(), Expr::Not(Box::new(Expr::MaskedPatterns(hashes.into())))])
+                        .simplify()
+                }
             };
             let from = candidates.len();
             let rows = self.best(&[others], WORD_ROWS_MIN)?.concat();
@@ -413,6 +415,6 @@ impl<'a> NamespaceRanker<'a> {
     }
 
     fn of_pattern(&self, hash: PatternHash) -> Expr {
-        Expr::And(vec![Expr::Patterns([hash].into()), self.expr.clone()]).simplify()
+        Expr::And(vec![Expr::MaskedPatterns([hash].into()), self.expr.clone()]).simplify()
     }
 }

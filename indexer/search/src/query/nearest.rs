@@ -14,17 +14,46 @@ use siltstone_vector::fusion::Fusion;
 /// can change the order.
 const CANDIDATES_FACTOR: usize = 10;
 
+/// While too few candidates have rows, their number grows up to this.
+const CANDIDATES_MAX: usize = 100_000;
+
 /// Finds the `count` patterns with rows that are most similar to the query, sorted by hash.
 pub fn nearest_patterns(
     views: &[NamespaceView],
     near: &SemanticQuery,
     count: usize,
 ) -> Result<Vec<PatternHash>, QueryError> {
-    let candidates = count.saturating_mul(CANDIDATES_FACTOR);
+    let mut candidates = count.saturating_mul(CANDIDATES_FACTOR);
+    loop {
+        let by_hash = most_similar(near, candidates)?;
+        let hashes = best_of(&mut scored(&by_hash), candidates);
+        if hashes.is_empty() {
+            return Ok(hashes);
+        }
+        let totals = execute(
+            views,
+            Plan { filter: Expr::MaskedPatterns(hashes.into()).into(), collector: near.totals() },
+        )?;
+        // Vectors outlive their patterns, as after an expiry or the upgrade to masked patterns.
+        if totals.len() >= count || by_hash.len() < candidates || candidates >= CANDIDATES_MAX {
+            let fusion = Fusion::new(0.0).with_query_outcome(near.outcome);
+            let score =
+                |hash, outcome| fusion.score_with(by_hash.get(hash).copied().unwrap_or(0.0), 0.0, outcome);
+            let mut scored: Vec<(f32, PatternHash)> =
+                totals.iter().map(|(hash, total)| (score(hash, total.outcome()), *hash)).collect();
+            return Ok(best_of(&mut scored, count));
+        }
+        candidates = CANDIDATES_MAX.min(candidates * CANDIDATES_FACTOR);
+    }
+}
+
+fn scored(by_hash: &FxHashMap<PatternHash, f32>) -> Vec<(f32, PatternHash)> {
+    by_hash.iter().map(|(hash, similarity)| (*similarity, *hash)).collect()
+}
+
+/// Returns the similarities of at least the best `candidates` patterns.
+fn most_similar(near: &SemanticQuery, candidates: usize) -> Result<FxHashMap<PatternHash, f32>, QueryError> {
     let mut by_hash: FxHashMap<PatternHash, f32> = FxHashMap::default();
-    let scored = |by_hash: &FxHashMap<PatternHash, f32>| {
-        by_hash.iter().map(|(hash, similarity)| (*similarity, *hash)).collect::<Vec<_>>()
-    };
     // Candidates are pruned during the scan, so that memory does not depend on the number of patterns.
     let mut similarity_min = f32::MIN;
     PatternScorer::new(near).scan(near.sets.iter().flatten(), |hash, similarity| {
@@ -37,17 +66,7 @@ pub fn nearest_patterns(
             }
         }
     })?;
-    let hashes = best_of(&mut scored(&by_hash), candidates);
-    if hashes.is_empty() {
-        return Ok(hashes);
-    }
-    let totals =
-        execute(views, Plan { filter: Expr::Patterns(hashes.into()).into(), collector: near.totals() })?;
-    let fusion = Fusion::new(0.0).with_query_outcome(near.outcome);
-    let score = |hash, outcome| fusion.score_with(by_hash.get(hash).copied().unwrap_or(0.0), 0.0, outcome);
-    let mut scored: Vec<(f32, PatternHash)> =
-        totals.iter().map(|(hash, total)| (score(hash, total.outcome()), *hash)).collect();
-    Ok(best_of(&mut scored, count))
+    Ok(by_hash)
 }
 
 /// Returns the hashes with the highest scores, sorted by hash. Ties go to the lower hash.

@@ -45,7 +45,7 @@ pub(super) fn of_patterns(filter: &RowFilter, hashes: impl IntoIterator<Item = P
     let expr = if hashes.is_empty() {
         Expr::Nothing
     } else {
-        Expr::And(vec![Expr::Patterns(hashes.into()), filter.expr.clone()])
+        Expr::And(vec![Expr::MaskedPatterns(hashes.into()), filter.expr.clone()])
     };
     RowFilter { expr, range: filter.range }
 }

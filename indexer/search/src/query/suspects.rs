@@ -123,7 +123,11 @@ fn first_ns(
         end_ns: periods.cut_ns(errors.parts().end),
     };
     let filter = RowFilter {
-        expr: Expr::And(vec![deployment, Expr::Patterns(errors.patterns.as_slice().into()), expr.clone()]),
+        expr: Expr::And(vec![
+            deployment,
+            Expr::MaskedPatterns(errors.patterns.as_slice().into()),
+            expr.clone(),
+        ]),
         range,
     };
     Ok(first_in(view, &filter.for_namespace(view.name()), TimeOrder::Oldest, 1)?

@@ -125,7 +125,7 @@ impl FieldRows {
         }
     }
 
-    fn extend(&mut self, key: &[u8], rows: &[u32]) {
+    pub(super) fn extend(&mut self, key: &[u8], rows: &[u32]) {
         match self.rows.get_mut(key) {
             Some(known) => known.extend_from_slice(rows),
             None => drop(self.rows.insert(key.to_vec(), rows.to_vec())),

@@ -11,6 +11,7 @@ use crate::key;
 use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::wire::{PagesWriter, WHOLE_VERSION};
+use rustc_hash::FxHashMap;
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
 
@@ -21,6 +22,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
             limit: u64::from(u32::MAX),
         });
     }
+    let is_masked = builder.version > crate::wire::POSITIONS_VERSION;
     let order = builder.patterns.sorted();
     let mut final_pattern = vec![0; order.len()];
     for (place, pattern) in (0_u32..).zip(&order) {
@@ -44,9 +46,9 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     let pattern_rows = layout.cells.pattern_rows(order.len());
     let sorted = || (0..).zip(order.iter().map(|pattern| &builder.patterns.patterns[*pattern as usize]));
     let with_contexts: Vec<_> =
-        sorted().filter(|(_, pattern)| !pattern.slots.are_plain()).map(|(number, _)| (number, 1)).collect();
+        sorted().filter(|(_, pattern)| pattern.has_contexts).map(|(number, _)| (number, 1)).collect();
     let special: Vec<_> = sorted()
-        .filter(|(_, pattern)| key::is_special(&pattern.bytes))
+        .filter(|(_, pattern)| !is_masked && key::is_special(&pattern.bytes))
         .map(|(number, _)| (number, 1))
         .collect();
     for (key, patterns) in [(key::CONTEXT_PATTERNS, with_contexts), (key::SPECIAL_PATTERNS, special)] {
@@ -55,12 +57,23 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
             writer.put_key(key, &KeyEntry { words, rows: RowsRef::None });
         }
     }
-    for (key, rows) in builder.fields.into_sorted() {
+    let mut fields = builder.fields;
+    let mut runs = FxHashMap::<_, Vec<_>>::default();
+    for (number, pattern) in sorted().filter(|_| is_masked) {
+        for key in super::values::run_keys_of_pattern(&pattern.bytes) {
+            fields.extend(&key, &[]);
+            runs.entry(key).or_default().push((number, 1));
+        }
+    }
+    for (key, rows) in fields.into_sorted() {
+        let words =
+            runs.get(&key).map_or(WordsRef::None, |patterns| writer.put_words(patterns, &pattern_rows));
         let rows = match rows.as_slice() {
+            [] => RowsRef::None,
             [row] => RowsRef::One { row: *row, slot: 0 },
             rows => writer.put_rows(rows, &layout)?,
         };
-        writer.put_key(&key, &KeyEntry { words: WordsRef::None, rows });
+        writer.put_key(&key, &KeyEntry { words, rows });
     }
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
     let rows = Grouped::occurrences(&builder.occurrences, builder.tokens.len());

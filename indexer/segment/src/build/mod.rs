@@ -9,6 +9,7 @@ mod finish;
 mod interner;
 mod patterns;
 mod row_slots;
+mod values;
 mod write;
 
 pub(crate) use row_slots::RowSlots;
@@ -16,12 +17,12 @@ pub(crate) use write::{SegmentParts, SegmentWriter};
 
 use crate::error::SegmentError;
 use crate::footer::SegmentBytes;
-use crate::ids::{id_entry, id_hash, is_id};
+use crate::ids::{FilterKey, id_entry, is_id};
 use crate::irregular::IrregularRows;
 use crate::key;
 use crate::layout::{CHUNKS_MAX, ChunkSummary};
 use crate::pattern_tokens::is_slot_token;
-use crate::wire::{VERSION, WHOLE_VERSION};
+use crate::wire::{POSITIONS_VERSION, VERSION, WHOLE_VERSION};
 use chunk::BuiltChunk;
 use fields::FieldRows;
 use interner::Interner;
@@ -64,10 +65,14 @@ impl SegmentBuilder {
     pub fn new(namespace: NamespaceId, version: StorageVersion) -> Self {
         Self {
             namespace,
-            version: if version >= StorageVersion::V2 { VERSION } else { WHOLE_VERSION },
+            version: match version {
+                StorageVersion::V1 => WHOLE_VERSION,
+                StorageVersion::V2 => POSITIONS_VERSION,
+                StorageVersion::V3 => VERSION,
+            },
             chunks: Vec::new(),
             ids: Vec::new(),
-            patterns: BuiltPatterns::default(),
+            patterns: BuiltPatterns::new(version >= StorageVersion::V3),
             tokens: Interner::default(),
             occurrences: Vec::new(),
             fields: FieldRows::default(),
@@ -96,7 +101,11 @@ impl SegmentBuilder {
         }
         let first_row = (self.chunks.len() as u32) << CHUNK_ROWS_BITS;
         let patterns = self.patterns.add_rows(rows, &mut self.tokens, &mut self.scratch);
-        self.add_variables(rows, offsets, first_row, &patterns);
+        if self.version > POSITIONS_VERSION {
+            values::add(self, rows, offsets, first_row, &patterns);
+        } else {
+            self.add_variables(rows, offsets, first_row, &patterns);
+        }
         self.fields.add_rows(rows, offsets, first_row);
         let (first_ns, last_ns) = rows
             .timestamps_ns
@@ -120,7 +129,10 @@ impl SegmentBuilder {
                 reader.tokens(variable, &mut self.scratch, |token| {
                     count += 1;
                     if self.version > WHOLE_VERSION && is_id(token) {
-                        return ids.push(id_entry(id_hash(token), row >> CHUNK_ROWS_BITS));
+                        return ids.push(id_entry(
+                            FilterKey::Token(token.as_bytes()).hash(self.version),
+                            row >> CHUNK_ROWS_BITS,
+                        ));
                     }
                     is_irregular |= !is_slot_token(token);
                     occurrences.push(Occurrence { token: tokens.intern(token.as_bytes()), row, slot });

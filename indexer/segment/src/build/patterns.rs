@@ -4,12 +4,13 @@ use super::interner::Interner;
 use crate::patterns::PatternMeta;
 use rustc_hash::FxHashMap;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
-use siltstone_core::pattern::PatternHash;
+use siltstone_core::pattern::{PatternHash, slot_count};
 use siltstone_format::{Pattern, Rows};
 
 /// Distinct patterns in order of first appearance.
 #[derive(Default)]
 pub(super) struct BuiltPatterns {
+    is_masked: bool,
     by_hash: FxHashMap<u128, u32>,
     pub(super) patterns: Vec<BuiltPattern>,
     /// One (token, pattern) pair per occurrence, in pattern order.
@@ -20,10 +21,18 @@ pub(super) struct BuiltPatterns {
 pub(super) struct BuiltPattern {
     pub(super) bytes: Box<[u8]>,
     pub(super) meta: PatternMeta,
+    pub(super) slot_count: i32,
+    /// Whether a variable of any row may start with an escape or a control sequence.
+    pub(super) has_contexts: bool,
+    /// Unused if patterns are masked.
     pub(super) slots: SlotContexts,
 }
 
 impl BuiltPatterns {
+    pub(super) fn new(is_masked: bool) -> Self {
+        Self { is_masked, ..Self::default() }
+    }
+
     /// Returns the pattern number of each row.
     pub(super) fn add_rows(&mut self, rows: &Rows, tokens: &mut Interner, scratch: &mut String) -> Vec<u32> {
         let mut numbers: Vec<Option<u32>> = vec![None; rows.patterns.len()];
@@ -41,24 +50,32 @@ impl BuiltPatterns {
 
     fn intern(&mut self, pattern: &Pattern, time: i64, tokens: &mut Interner, scratch: &mut String) -> u32 {
         let next = self.patterns.len() as u32;
-        let number = *self.by_hash.entry(pattern.hash.0).or_insert(next);
+        let (hash, bytes) = if self.is_masked {
+            (pattern.masked_hash(), pattern.masked())
+        } else {
+            (pattern.hash, (*pattern.bytes).into())
+        };
+        let number = *self.by_hash.entry(hash.0).or_insert(next);
         // On a hash collision, patterns are distinguished by their bytes.
-        if number != next && self.patterns[number as usize].bytes == pattern.bytes {
+        if number != next && *self.patterns[number as usize].bytes == *bytes {
             return number;
         }
         let mut count = 0;
-        tokens_of_pattern(&pattern.bytes, scratch, |token| {
+        tokens_of_pattern(&bytes, scratch, |token| {
             count += 1;
             if let PatternToken::Word(word) = token {
                 self.words.push((tokens.intern(word.as_bytes()), next));
             }
         });
-        let foreign_hash = (pattern.hash != PatternHash::of(&pattern.bytes)).then_some(pattern.hash);
+        let foreign_hash = (hash != PatternHash::of(&bytes)).then_some(hash);
         let meta = PatternMeta { tokens: count, first_ns: time, last_ns: time, foreign_hash };
+        let slots = if self.is_masked { SlotContexts::default() } else { SlotContexts::of(&bytes) };
         self.patterns.push(BuiltPattern {
-            bytes: pattern.bytes.clone(),
+            slot_count: slot_count(&bytes) as i32,
+            bytes: bytes.into(),
             meta,
-            slots: SlotContexts::of(&pattern.bytes),
+            has_contexts: !slots.are_plain(),
+            slots,
         });
         next
     }

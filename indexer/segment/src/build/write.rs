@@ -132,7 +132,7 @@ impl SegmentWriter {
             (BlockKind::Words, self.words.finish()),
             (BlockKind::Postings, self.postings.finish()),
             (BlockKind::Slots, self.slots.finish()),
-            (BlockKind::Ids, ids::encode(parts.ids, parts.chunks.len())),
+            (BlockKind::Ids, ids::encode(parts.ids, parts.chunks.len(), summary.version)),
         ] {
             blocks[kind as usize] = block;
         }

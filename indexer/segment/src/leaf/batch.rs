@@ -3,7 +3,7 @@
 use super::TimeOrder;
 use crate::column::Column;
 use crate::error::SegmentError;
-use crate::field_column::{BodyExtractor, ExtractedColumns};
+use crate::extract::{BodyExtractor, ExtractedColumns, extract_rows};
 use crate::scan::column_of_rows;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
@@ -110,11 +110,9 @@ pub trait Batch {
     /// Returns the columns of `build`, or those that an earlier call with this key built for the chunk.
     fn cached_columns(
         &self,
-        _key: &Arc<str>,
+        key: &Arc<str>,
         build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
-    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        build().map(Arc::new)
-    }
+    ) -> Result<Arc<ExtractedColumns>, SegmentError>;
 
     /// Returns the bodies of some rows, in row order.
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError>;
@@ -158,19 +156,30 @@ impl Batch for RowsBatch<'_> {
     }
 
     fn column(&self, column: &StoredColumn) -> Result<Arc<Column>, SegmentError> {
-        Ok(Arc::new(column_of_rows(self.rows, &self.matches, column)))
+        let StoredColumn::InBody(name) = column else {
+            return Ok(Arc::new(column_of_rows(self.rows, &self.matches, column)));
+        };
+        self.rows.cached(name, || {
+            let column = column_of_rows(self.rows, &crate::column::first_rows(self.rows.len()), column);
+            let bytes = column.memory_bytes();
+            Ok((column, bytes))
+        })
     }
 
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        let mut rules = vec![None; self.rows.patterns.len()];
-        for id in self.matches.iter().map(|row| self.rows.pattern_ids[usize::from(row)] as usize) {
-            rules[id].get_or_insert_with(|| extractor.rule(&self.rows.patterns[id].bytes));
-        }
-        Ok(Arc::new(extractor.extract(
-            &**self.rows,
-            &rules.iter().map(Option::as_deref).collect::<Vec<_>>(),
-            &self.matches,
-        )))
+        self.cached_columns(extractor.key(), &|| Ok(extract_rows(self.rows, extractor)))
+    }
+
+    fn cached_columns(
+        &self,
+        key: &Arc<str>,
+        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        self.rows.cached(key, || {
+            let columns = build()?;
+            let bytes = columns.memory_bytes();
+            Ok((columns, bytes))
+        })
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {

@@ -8,6 +8,7 @@ use siltstone_core::RowAddress;
 use siltstone_core::bitmap::Block;
 use siltstone_core::pattern::PatternHash;
 use siltstone_format::Rows;
+use std::borrow::Cow;
 
 /// The number of matching rows of a source that have a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -25,7 +26,7 @@ pub struct PatternRows {
 
 /// The patterns of the matching rows of one source.
 pub struct LeafPatterns<'a> {
-    /// The patterns, in unspecified order.
+    /// The patterns, in unspecified order. Before segment version 4, a hash can repeat.
     pub rows: Vec<PatternRows>,
     /// Provides further details.
     pub lookup: Box<dyn PatternLookup + 'a>,
@@ -40,7 +41,7 @@ pub trait PatternLookup {
     ///
     /// # Panics
     /// If the number did not come from this source.
-    fn bytes(&self, number: u32) -> Result<&[u8], SegmentError>;
+    fn bytes(&self, number: u32) -> Result<Cow<'_, [u8]>, SegmentError>;
 
     /// Returns all details about the pattern's matching rows. If only some of its rows match, this reads some
     /// timestamps.
@@ -54,8 +55,8 @@ pub trait PatternLookup {
 struct Scanned(Vec<PatternCount>);
 
 impl PatternLookup for Scanned {
-    fn bytes(&self, number: u32) -> Result<&[u8], SegmentError> {
-        Ok(&self.0[number as usize].bytes)
+    fn bytes(&self, number: u32) -> Result<Cow<'_, [u8]>, SegmentError> {
+        Ok(Cow::Borrowed(&self.0[number as usize].bytes))
     }
 
     fn pattern(&self, number: u32) -> Result<PatternCount, SegmentError> {
@@ -73,14 +74,14 @@ impl ScannedPatterns {
             let (pattern, time_ns, example) =
                 (rows.pattern(usize::from(row)), rows.timestamps_ns[usize::from(row)], address_of(row));
             let none = || PatternCount {
-                hash: pattern.hash,
-                bytes: pattern.bytes.clone(),
+                hash: pattern.masked_hash(),
+                bytes: pattern.masked().into(),
                 count: 0,
                 first_ns: time_ns,
                 last_ns: time_ns,
                 example,
             };
-            self.0.entry(pattern.hash).or_insert_with(none).add(time_ns, example);
+            self.0.entry(pattern.masked_hash()).or_insert_with(none).add(time_ns, example);
         }
     }
 

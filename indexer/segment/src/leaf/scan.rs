@@ -183,7 +183,7 @@ impl Leaf for ScanLeaf {
                 .checked_sub(usize::from(slice.first_offset))
                 .filter(|row| *row < slice.rows.len())
         };
-        Ok(slices.filter_map(|slice| Some(slice.rows.pattern(within(slice)?).hash)).next())
+        Ok(slices.filter_map(|slice| Some(slice.rows.pattern(within(slice)?).masked_hash())).next())
     }
 
     fn rows_with_values(

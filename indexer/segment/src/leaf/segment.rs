@@ -128,7 +128,7 @@ impl Leaf for SegmentLeaf {
         reader
             .layout
             .pattern_at(ordinal as u32, address.offset() as u16)?
-            .map(|pattern| reader.patterns.hash(pattern))
+            .map(|pattern| reader.pattern_hash(pattern))
             .transpose()
     }
 

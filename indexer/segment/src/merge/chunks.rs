@@ -57,11 +57,11 @@ impl MergedChunks {
     fn merge_irregular(&mut self, segments: &[&SegmentReader]) -> Result<(), SegmentError> {
         let mut rows = Vec::new();
         for (segment, reader) in segments.iter().enumerate() {
-            for (row, extra) in reader.irregular.rows.iter().zip(&reader.irregular.extra_tokens) {
+            for (row, extra) in reader.irregular()?.0.iter() {
                 rows.push((self.row(segment, *row)?, *extra));
             }
         }
-        rows.sort_unstable();
+        rows.sort();
         rows.into_iter().for_each(|(row, extra)| self.irregular.push(row, extra));
         Ok(())
     }

@@ -4,7 +4,7 @@ use super::condition::{Condition, DividedFilter, Side};
 use super::mapping::IndexMapping;
 use crate::column::{Column, difference, union};
 use crate::error::SegmentError;
-use crate::field_column::{BodyExtractor, ExtractedColumns};
+use crate::extract::{BodyExtractor, ExtractedColumns};
 use crate::leaf::{Batch, Leaf, ScanRequest, StoredColumn};
 use crate::scan::scan_among;
 use siltstone_core::bitmap::Block;
@@ -100,6 +100,14 @@ impl Batch for ProjectedBatch<'_> {
 
     fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
         self.batch.extract(extractor)
+    }
+
+    fn cached_columns(
+        &self,
+        key: &Arc<str>,
+        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+    ) -> Result<Arc<ExtractedColumns>, SegmentError> {
+        self.batch.cached_columns(key, build)
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {

@@ -51,18 +51,6 @@ impl<'a> Alignments<'a> {
         }
     }
 
-    /// Returns the patterns whose words contain the phrase. Only for a phrase without slot tokens.
-    pub(super) fn patterns_with_words(&mut self, reader: &SegmentReader) -> Result<PatternSet, SegmentError> {
-        let mut with_phrase = Vec::new();
-        let patterns = std::mem::replace(&mut self.patterns, PatternSet::empty(reader.patterns.len()));
-        for pattern in patterns.iter() {
-            if self.starts(pattern, reader)?.next().is_some() {
-                with_phrase.push(pattern);
-            }
-        }
-        Ok(PatternSet::from_sorted(with_phrase, reader.patterns.len()))
-    }
-
     /// Returns whether this pass considers the pattern.
     pub(super) fn may_have(&self, pattern: u32) -> bool {
         self.patterns.contains(pattern)

@@ -4,13 +4,13 @@
 //!
 //! Not handled here: attributes (`field`), and words within a value.
 
-use super::eval::within;
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::column::union;
-use crate::dictionary::KeyEntry;
+use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
+use crate::postings::TokenRows;
 use crate::predicate::{parents, verbatim_text};
 use crate::source::Derived;
 use siltstone_core::bitmap::{Block, RowSetBuilder};
@@ -26,21 +26,14 @@ use std::sync::Arc;
 pub(crate) struct BodyMatch<'e> {
     name: Arc<str>,
     predicate: &'e Predicate,
-    /// The patterns whose lines may have the field.
-    named: Arc<PatternSet>,
-    /// Tokens that every matching line has, unless its pattern is one of `escaped`.
-    tokens: Vec<KeyEntry>,
-    escaped: PatternSet,
+    /// The chunks that may have a match.
+    chunks: Vec<u32>,
 }
 
 impl BodyMatch<'_> {
     /// Describes the plan for users.
     pub(super) fn explain(&self, expr: &Expr) -> String {
-        format!(
-            "match {expr} in bodies: read the field's column for {} patterns, narrowed by {} tokens",
-            self.named.len(),
-            self.tokens.len()
-        )
+        format!("match {expr} in bodies: read the field's column in {} chunks", self.chunks.len())
     }
 }
 
@@ -54,26 +47,19 @@ impl<'e> Evaluator<'_> {
     ) -> Result<Node<'e>, SegmentError> {
         let Field::Attribute(name) = field else { return Ok(found) };
         let (expr, name) = (found.expr, Arc::<str>::from(name.as_str()));
-        let named = self.patterns_with_name(&name)?;
-        let mut rows = named.count_rows(&self.reader.pattern_rows);
-        let mut body = BodyMatch {
-            name,
-            predicate,
-            escaped: PatternSet::empty(named.universe()),
-            named,
-            tokens: Vec::new(),
-        };
-        if let Some(text) = verbatim_text(predicate).filter(|_| rows > 0) {
-            body.escaped = self.context_patterns()?.and(&body.named);
-            let escaped_rows = body.escaped.count_rows(&self.reader.pattern_rows);
-            for run in
-                text.split(|character: char| !character.is_ascii_alphanumeric()).filter(|run| !run.is_empty())
-            {
-                let entry = self.token(&run.to_ascii_lowercase())?;
-                rows = rows.min(self.count_entry(&entry)?.0 + escaped_rows);
-                body.tokens.push(entry);
-            }
+        let mut chunks = (*self.chunks_with_name(&name)?).clone();
+        if let Some(text) = verbatim_text(predicate).filter(|_| !chunks.is_empty()) {
+            let mut with_tokens = chunks.clone();
+            let runs = text.split(|character: char| !character.is_ascii_alphanumeric());
+            self.retain_with_tokens(&mut with_tokens, runs.filter(|run| !run.is_empty()))?;
+            let escaped = self.context_patterns()?;
+            chunks.retain(|chunk| {
+                with_tokens.binary_search(chunk).is_ok()
+                    || self.is_wanted(*chunk, RowRestriction::Patterns(&escaped))
+            });
         }
+        let rows = self.rows_in(&chunks);
+        let body = BodyMatch { name, predicate, chunks };
         if rows == 0 {
             return Ok(found);
         }
@@ -85,27 +71,54 @@ impl<'e> Evaluator<'_> {
         Ok(Node { expr, kind: NodeKind::Or(vec![found, in_body]), rows, is_exact: false })
     }
 
-    /// Returns the patterns whose lines may have a field with this name: they contain its words, or their
-    /// slots contain its tokens.
-    pub(super) fn patterns_with_name(&self, name: &Arc<str>) -> Result<Arc<PatternSet>, SegmentError> {
-        let load = || self.find_patterns_with_name(&FieldName::new(name)).map(PatternSet::with_size);
-        self.reader.segment.file.cached(Derived::NamedPatterns(Arc::clone(name)), load)
+    /// Returns the chunks that may have a field with this name, ascending.
+    pub(super) fn chunks_with_name(&self, name: &Arc<str>) -> Result<Arc<Vec<u32>>, SegmentError> {
+        self.reader.segment.file.cached(Derived::NamedChunks(Arc::clone(name)), || {
+            let name = FieldName::new(name);
+            let all = 0..self.reader.chunks().len() as u32;
+            let mut chunks = Vec::from_iter(all.clone());
+            self.retain_with_tokens(&mut chunks, name.runs().into_iter().flatten())?;
+            for word in name.words_of_unnamed() {
+                let mut others =
+                    Vec::from_iter(all.clone().filter(|chunk| chunks.binary_search(chunk).is_err()));
+                self.retain_with_tokens(&mut others, [*word].into_iter())?;
+                chunks.append(&mut others);
+                chunks.sort_unstable();
+            }
+            Ok((chunks, 4 * all.len()))
+        })
     }
 
-    fn find_patterns_with_name(&self, name: &FieldName) -> Result<PatternSet, SegmentError> {
-        let universe = self.reader.patterns.len();
-        let Some(runs) = name.runs() else { return Ok(PatternSet::full(universe)) };
-        let (words, tokens) =
-            runs.partition::<Vec<_>, _>(|run| !run.bytes().any(|byte| byte.is_ascii_digit()));
-        let with_word = |word: &str| self.patterns_with(&self.reader.word(&word.to_ascii_lowercase())?);
-        let mut named = words.iter().try_fold(PatternSet::full(universe), |found, word| {
-            with_word(word).map(|more| found.and(&more))
-        })?;
-        if let ([], Some(token)) = (words.as_slice(), tokens.first()) {
-            let rows = self.row_set(&self.token(&token.to_ascii_lowercase())?.rows, RowRestriction::All)?;
-            named = super::match_set::patterns_of(&rows, self.reader)?;
+    /// Keeps the chunks in which a row may have all of some ASCII tokens.
+    fn retain_with_tokens<'t>(
+        &self,
+        chunks: &mut Vec<u32>,
+        tokens: impl Iterator<Item = &'t str>,
+    ) -> Result<(), SegmentError> {
+        let segment = &self.reader.segment;
+        let mut literal = PatternSet::full(self.reader.patterns.len());
+        for token in tokens.map(str::to_ascii_lowercase) {
+            if chunks.is_empty() {
+                break;
+            }
+            if segment.footer.is_in_columns(&token) {
+                let ordinals = segment.ordinals_with_id(&token)?;
+                chunks.retain(|chunk| ordinals.binary_search(chunk).is_ok());
+                continue;
+            }
+            let entry = self.reader.word(&token)?;
+            let patterns = self.patterns_with(&entry)?;
+            if entry.rows == RowsRef::None {
+                literal = literal.and(&patterns);
+                continue;
+            }
+            let rows = TokenRows::open(self.reader, &entry.rows)?;
+            chunks.retain(|chunk| {
+                rows.count_in(*chunk) > 0 || self.is_wanted(*chunk, RowRestriction::Patterns(&patterns))
+            });
         }
-        name.words_of_unnamed().iter().try_fold(named, |found, word| Ok(found.or(&with_word(word)?)))
+        chunks.retain(|chunk| self.is_wanted(*chunk, RowRestriction::Patterns(&literal)));
+        Ok(())
     }
 
     /// Returns the matching rows. Rows outside `limits` may be omitted.
@@ -114,19 +127,10 @@ impl<'e> Evaluator<'_> {
         wanted: &BodyMatch<'_>,
         limits: RowRestriction<'_>,
     ) -> Result<MatchSet, SegmentError> {
-        let mut candidates = MatchSet::of_patterns((*wanted.named).clone());
-        for token in &wanted.tokens {
-            candidates =
-                candidates.and(&self.eval_keys(std::slice::from_ref(token), limits)?, self.reader)?;
-        }
-        candidates.patterns = candidates.patterns.or(&wanted.escaped);
-        let (chunks, bounds, mut out) =
-            (&self.reader.layout.chunks, bounds_of(wanted.predicate), RowSetBuilder::new());
+        let (bounds, mut out) = (bounds_of(wanted.predicate), RowSetBuilder::new());
         let parents: Vec<(Arc<str>, &str)> =
             parents(&wanted.name).map(|(parent, member)| (parent.into(), member)).collect();
-        for chunk in (0..chunks.len() as u32)
-            .filter(|chunk| self.is_wanted(*chunk, limits) && self.is_wanted(*chunk, within(&candidates)))
-        {
+        for chunk in wanted.chunks.iter().copied().filter(|chunk| self.is_wanted(*chunk, limits)) {
             let fetched = OnceCell::new();
             let stored = || match fetched.get() {
                 Some(stored) => Ok(Arc::clone(stored)),
@@ -144,10 +148,7 @@ impl<'e> Evaluator<'_> {
             if rows == Block::EMPTY {
                 continue;
             }
-            if self.has_gaps(chunk) {
-                rows = rows.iter().map(|row| chunks.offset_of_rank(chunk, usize::from(row))).collect();
-            }
-            out.push_block(chunk, &rows)
+            out.push_block(chunk, &self.offsets_of(chunk, &rows))
                 .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
         Ok(MatchSet::of_rows(out.finish(), self.reader))

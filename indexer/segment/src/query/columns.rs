@@ -1,13 +1,13 @@
 //! The columns of a segment's chunks. Tags and attributes come from postings, and body fields from the
 //! columns of packs, so lines are not assembled.
 
-use super::{Evaluator, PatternSet, RowRestriction};
+use super::Evaluator;
 use crate::column::{Column, ColumnBuilder, ValueKind};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
-use crate::extract::extract;
+use crate::extract::{BodyExtractor, ExtractedColumns, extract};
 use crate::fetch::ChunkAccess;
-use crate::field_column::{BodyExtractor, ExtractedColumns, stored_field_column};
+use crate::field_column::stored_field_column;
 use crate::key;
 use crate::layout::BURNED;
 use crate::leaf::StoredColumn;
@@ -52,8 +52,8 @@ enum OpenedColumn<'a> {
         has_nan: bool,
     },
     Rows,
-    /// The name, and the patterns whose lines may have the field.
-    InBody(Arc<str>, Arc<PatternSet>),
+    /// The name, and the chunks that may have the field.
+    InBody(Arc<str>, Arc<Vec<u32>>),
     Patterns(HashTexts),
 }
 
@@ -99,9 +99,7 @@ impl<'a> SegmentColumns<'a> {
         Ok(match &mut opened[place].1 {
             OpenedColumn::Constant(column) => Arc::clone(column),
             OpenedColumn::Rows => self.read(column, ordinal, matches)?,
-            OpenedColumn::InBody(_, named)
-                if !evaluator.is_wanted(ordinal, RowRestriction::Patterns(named)) =>
-            {
+            OpenedColumn::InBody(_, named) if named.binary_search(&ordinal).is_err() => {
                 Arc::new(Column::constant(None))
             }
             OpenedColumn::InBody(name, _) => {
@@ -164,7 +162,7 @@ impl<'a> SegmentColumns<'a> {
             StoredColumn::Pattern => return Ok(OpenedColumn::Patterns(HashTexts::default())),
             StoredColumn::InBody(name) => {
                 let name: Arc<str> = name.as_str().into();
-                let named = self.evaluator.patterns_with_name(&name)?;
+                let named = self.evaluator.chunks_with_name(&name)?;
                 return Ok(if named.is_empty() {
                     OpenedColumn::Constant(Arc::new(Column::constant(None)))
                 } else {
@@ -287,7 +285,7 @@ impl Evaluator<'_> {
         for pattern in patterns {
             digits.push(match hashes.entry(*pattern) {
                 Entry::Occupied(known) => *known.get(),
-                Entry::Vacant(place) => *place.insert(hex_digits(self.reader.patterns.hash(*pattern)?)),
+                Entry::Vacant(place) => *place.insert(hex_digits(self.reader.pattern_hash(*pattern)?)),
             });
         }
         builder.reserve(patterns.len());

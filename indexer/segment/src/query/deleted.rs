@@ -34,8 +34,7 @@ impl SegmentDeletions {
                 rows.push_block(ordinal, &offsets)
                     .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
             }
-            let (rows, irregular) =
-                (rows.finish(), reader.irregular.rows.iter().zip(&reader.irregular.extra_tokens));
+            let (rows, irregular) = (rows.finish(), reader.irregular()?.0.iter());
             let is_deleted =
                 |row: u32| rows.contains(row >> CHUNK_ROWS_BITS, (row % (1 << CHUNK_ROWS_BITS)) as u16);
             let extra: i64 =

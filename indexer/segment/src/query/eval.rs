@@ -122,6 +122,10 @@ impl Evaluator<'_> {
             NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
             NodeKind::Substring(needle, candidates) => self.eval_substring(needle, candidates, limits),
+            NodeKind::MaskedPhrase(words, candidates) => self.eval_masked_phrase(words, candidates, limits),
+            NodeKind::Unmasked(hashes, candidates) => {
+                Ok(MatchSet::of_rows(self.eval_unmasked(hashes, candidates, limits)?, self.reader))
+            }
             NodeKind::Found(found) => Ok((**found).clone()),
             NodeKind::Ids(ids) => Ok(MatchSet::of_rows(self.eval_ids(ids, limits)?, self.reader)),
             NodeKind::Span(span) => self.eval_span(span, limits),

@@ -85,16 +85,20 @@ impl<'a> Expansion<'a> {
 impl<'e> Evaluator<'_> {
     /// Plans the rows whose bodies have a matching token.
     pub(super) fn plan_word(&self, expr: &'e Expr, word: &SpanWord) -> Result<Node<'e>, SegmentError> {
-        let ids = match word {
-            SpanWord::Term(term) => return self.keys(expr, vec![self.token(term)?]),
-            _ => IdFilter::of(word, &self.reader.segment),
-        };
+        let segment = &self.reader.segment;
+        if let SpanWord::Term(term) = word
+            && !segment.footer.is_in_columns(term)
+        {
+            return self.keys(expr, vec![self.reader.word(term)?]);
+        }
         let mut expansion = Expansion::new(*self);
-        expansion.push_words(key::TEXT, word, &|_| true)?;
-        let ids = ids.map(|ids| Node {
+        if !matches!(word, SpanWord::Term(_)) {
+            expansion.push_words(key::TEXT, word, &|_| true)?;
+        }
+        let ids = IdFilter::of(word, segment)?.map(|ids| Node {
             expr,
+            rows: self.rows_in(&ids.ordinals),
             kind: NodeKind::Ids(ids),
-            rows: self.reader.row_count(),
             is_exact: false,
         });
         Ok(self.or(expr, expansion.into_node(expr)?, ids))

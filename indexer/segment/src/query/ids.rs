@@ -1,72 +1,83 @@
-//! Finds id tokens. The id filter names the chunks that may have a whole id; a part of an id is searched in
-//! the long variables of all chunks.
+//! Finds the tokens that the dictionary lacks: ids and, since version 4, all numbers. The id filter names the
+//! chunks that may have a whole token, and their columns are searched. A part of one needs all chunks.
 
 use super::{Evaluator, RowRestriction};
 use crate::build::RowSlots;
-use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
+use crate::column::{difference, intersection};
+use crate::dictionary::{KeyEntry, WordsRef};
 use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
-use crate::ids::{ID_BYTES_MIN, is_hexadecimal, is_id};
+use crate::ids::{ID_BYTES_MIN, is_hexadecimal, is_number};
+use crate::key;
 use crate::postings::PostingEncoder;
 use crate::reader::{FoundPosting, Segment};
 use crate::source::Derived;
-use crate::wire::BlockKind;
 use memchr::memmem;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::analyze::SlotContexts;
-use siltstone_core::bitmap::{RowSet, RowSetBuilder};
+use siltstone_core::bitmap::{Block, RowSet};
 use siltstone_core::pattern::{Split, split};
-use siltstone_format::pack::VariableSearch;
+use siltstone_format::pack::{StoredChunk, VariableSearch};
 use siltstone_query::SpanWord;
 
 /// An id in more chunks than this is common, and its chunks are read like those of a scan.
 pub(super) const LOOKUP_CHUNKS_MAX: usize = 16;
 
-type RowVisitor<'a> = dyn FnMut(u32, &[u32]) -> Result<(), SegmentError> + 'a;
+pub(super) const fn access_for(ordinals: &[u32]) -> ChunkAccess {
+    if ordinals.len() <= LOOKUP_CHUNKS_MAX { ChunkAccess::Lookup } else { ChunkAccess::Columns }
+}
 
 /// A condition on tokens that ids may satisfy.
 #[derive(Debug)]
 pub(crate) struct IdFilter {
     word: SpanWord,
-    /// Every matching id contains this.
-    text: String,
+    /// The chunks that may have a match.
+    pub(super) ordinals: Vec<u32>,
 }
 
 impl IdFilter {
     /// Returns `None` if no id of the segment can match.
-    pub(super) fn of(word: &SpanWord, segment: &Segment) -> Option<Self> {
-        let text = match word {
-            SpanWord::Term(text) | SpanWord::Prefix(text) => {
-                segment.may_have_ids_with(text).then_some(text.as_str())?
+    pub(super) fn of(word: &SpanWord, segment: &Segment) -> Result<Option<Self>, SegmentError> {
+        let all = || (0..segment.footer.chunks().len() as u32).collect();
+        let ordinals = match word {
+            SpanWord::Term(token) => segment.ordinals_with_id(token)?,
+            SpanWord::Prefix(text) if segment.may_have_ids_with(text) && text != "z" => all(),
+            SpanWord::Matching(matcher)
+                if segment.may_have_ids_with("") && matcher.may_match_hexadecimal() =>
+            {
+                all()
             }
-            SpanWord::Matching(matcher) => (segment.file.table(BlockKind::Ids).len() > 0
-                && matcher.may_match_hexadecimal())
-            .then_some("")?,
+            _ => Vec::new(),
         };
-        Some(Self { word: word.clone(), text: text.to_owned() })
+        Ok((!ordinals.is_empty()).then(|| Self { word: word.clone(), ordinals }))
+    }
+}
+
+/// Returns a text that every matching token contains.
+fn text_of(word: &SpanWord) -> &[u8] {
+    match word {
+        SpanWord::Term(text) | SpanWord::Prefix(text) => text.as_bytes(),
+        SpanWord::Matching(_) => &[],
     }
 }
 
 impl Evaluator<'_> {
-    /// Returns the patterns and rows that have a token.
+    /// Returns the patterns and rows that have a token, in all chunks.
     pub(super) fn token(&self, token: &str) -> Result<KeyEntry, SegmentError> {
         let segment = &self.reader.segment;
-        if !segment.is_in_id_filter(token) {
+        if !segment.footer.is_in_columns(token) {
             return self.reader.word(token);
         }
         let ordinals = segment.ordinals_with_id(token)?;
         if ordinals.is_empty() {
             return Ok(KeyEntry::default());
         }
-        let access =
-            if ordinals.len() <= LOOKUP_CHUNKS_MAX { ChunkAccess::Lookup } else { ChunkAccess::Columns };
-        let find = || self.find_ids(&ordinals, access, token, &|other| other == token.as_bytes());
-        let load = || {
-            find()
-                .map(|found| (found.posting.len() + found.slots.len(), found))
-                .map(|(bytes, found)| (found, bytes))
-        };
-        Ok(entry_of(self.reader.found.add(&segment.file.cached(Derived::Id(token.into()), load)?)))
+        let found = segment.file.cached(Derived::Id(token.into()), || {
+            let found = self.find_posting(&ordinals, token)?;
+            let bytes = found.posting.len() + found.slots.len();
+            Ok((found, bytes))
+        })?;
+        Ok(KeyEntry { words: WordsRef::None, rows: self.reader.found.add(&found) })
     }
 
     /// Returns the rows that have a matching id. Rows outside `limits` may be omitted.
@@ -75,41 +86,56 @@ impl Evaluator<'_> {
         ids: &IdFilter,
         limits: RowRestriction<'_>,
     ) -> Result<RowSet, SegmentError> {
-        let (file, key, chunks) =
-            (&self.reader.segment.file, Derived::MatchingIds(ids.word.clone()), self.reader.chunks().len());
-        if let Some(known) = file.get::<RowSet>(key.clone()) {
-            return Ok((*known).clone());
-        }
-        let ordinals: Vec<u32> =
-            (0..chunks as u32).filter(|ordinal| self.is_wanted(*ordinal, limits)).collect();
-        let find = || {
-            let (mut rows, accepts) =
-                (RowSetBuilder::new(), |id: &[u8]| str::from_utf8(id).is_ok_and(|id| ids.word.is_match(id)));
-            self.visit_ids(&ordinals, ChunkAccess::Columns, &ids.text, &accepts, &mut |row, _| {
-                rows.push_row(u64::from(row))
-                    .map_err(|_| SegmentError::corrupt("chunks", "rows are not in ascending order"))
-            })?;
-            Ok(rows.finish())
-        };
-        let load = || find().map(|rows: RowSet| (rows.heap_bytes(), rows)).map(|(bytes, rows)| (rows, bytes));
-        if ordinals.len() < chunks { find() } else { Ok((*file.cached(key, load)?).clone()) }
+        let IdFilter { word, ordinals } = ids;
+        let key = |ordinal| (Derived::MatchingIds(ordinal, word.clone()), text_of(word).len());
+        self.search_chunks(ordinals, limits, &key, &|ordinal| {
+            let access =
+                if matches!(word, SpanWord::Term(_)) { access_for(ordinals) } else { ChunkAccess::Columns };
+            let stored = self.stored(ordinal, access)?;
+            if let (SpanWord::Term(token), true) = (word, self.reader.is_masked()) {
+                return Ok(self
+                    .count_number(ordinal, &stored, token)?
+                    .into_iter()
+                    .map(|(offset, _)| offset)
+                    .collect());
+            }
+            let rows = self.rows_with_variable(ordinal, &stored, word)?;
+            let unsure = if self.reader.is_masked() {
+                intersection(&rows, &self.offsets_of_key(ordinal, key::IRREGULAR_NUMBERS)?)
+            } else {
+                rows
+            };
+            let verified =
+                self.slots_with(ordinal, &stored, &unsure, word)?.into_iter().map(|(offset, _)| offset);
+            Ok(difference(&rows, &unsure).iter().chain(verified).collect())
+        })
     }
 
-    /// Builds the posting of the accepted ids in some chunks. Each of them contains `text`.
-    fn find_ids(
-        &self,
-        ordinals: &[u32],
-        access: ChunkAccess,
-        text: &str,
-        accepts: &dyn Fn(&[u8]) -> bool,
-    ) -> Result<FoundPosting, SegmentError> {
-        let (mut rows, mut row_slots, mut found) = (Vec::new(), RowSlots::default(), FoundPosting::default());
+    fn find_posting(&self, ordinals: &[u32], token: &str) -> Result<FoundPosting, SegmentError> {
+        let (mut rows, mut row_slots) = (Vec::new(), RowSlots::default());
         row_slots.clear();
-        self.visit_ids(ordinals, access, text, accepts, &mut |row, slots| {
-            rows.push(row);
-            row_slots.push(slots);
-            Ok(())
-        })?;
+        let word = SpanWord::Term(token.to_owned());
+        let mut zeros = Vec::new();
+        for ordinal in ordinals.iter().copied() {
+            self.reader.segment.file.check_cancelled()?;
+            let stored = self.stored(ordinal, access_for(ordinals))?;
+            let mut push = |offset: u16, slots: &[u32]| {
+                rows.push(ordinal << CHUNK_ROWS_BITS | u32::from(offset));
+                row_slots.push(slots);
+            };
+            if self.reader.is_masked() {
+                for (offset, count) in self.count_number(ordinal, &stored, token)? {
+                    zeros.resize(count as usize, 0);
+                    push(offset, &zeros);
+                }
+            } else {
+                let possible = self.rows_with_variable(ordinal, &stored, &word)?;
+                self.slots_with(ordinal, &stored, &possible, &word)?
+                    .iter()
+                    .for_each(|(offset, slots)| push(*offset, slots));
+            }
+        }
+        let mut found = FoundPosting::default();
         if !rows.is_empty() {
             let is_flat = PostingEncoder::default().encode(&rows, &self.reader.layout, &mut found.posting)?;
             found.slots = row_slots.entry(&rows, is_flat, &self.reader.layout)?;
@@ -117,18 +143,52 @@ impl Evaluator<'_> {
         Ok(found)
     }
 
-    /// Visits the rows that have accepted ids, with the slots of those.
-    fn visit_ids(
+    /// Returns the offsets of a chunk's rows that have a number, with its frequency. Needs version 4.
+    pub(super) fn count_number(
         &self,
-        ordinals: &[u32],
-        access: ChunkAccess,
-        text: &str,
-        accepts: &dyn Fn(&[u8]) -> bool,
-        each: &mut RowVisitor<'_>,
-    ) -> Result<(), SegmentError> {
-        // A variable contains its token, except that an escape such as `\u0061` may stand for the first
-        // character.
-        let part = memmem::Finder::new(text.as_bytes().get(1..).unwrap_or_default());
+        ordinal: u32,
+        stored: &StoredChunk,
+        number: &str,
+    ) -> Result<Vec<(u16, u32)>, SegmentError> {
+        let chunks = &self.reader.layout.chunks;
+        let counts = stored.bodies().and_then(|bodies| bodies.count_variables(number.as_bytes()));
+        let mut counts = counts.map_err(SegmentError::of_chunk(stored.entry().chunk))?;
+        let mut unsure = self.offsets_of_key(ordinal, key::IRREGULAR_NUMBERS)?;
+        if !unsure.is_empty() {
+            let posted = self.offsets_of_key(ordinal, &key::text(number))?;
+            let is_possible = |offset: &u16| {
+                std::mem::take(&mut counts[chunks.rank_of_offset(ordinal, *offset)]) > 0
+                    || posted.contains(*offset)
+            };
+            unsure = unsure.iter().filter(is_possible).collect();
+            for (offset, slots) in
+                self.slots_with(ordinal, stored, &unsure, &SpanWord::Term(number.to_owned()))?
+            {
+                counts[chunks.rank_of_offset(ordinal, offset)] = slots.len() as u32;
+            }
+        }
+        let found = counts.into_iter().enumerate().filter(|(_, count)| *count > 0);
+        Ok(found.map(|(rank, count)| (chunks.offset_of_rank(ordinal, rank), count)).collect())
+    }
+
+    fn offsets_of_key(&self, ordinal: u32, key: &[u8]) -> Result<Block, SegmentError> {
+        let Some(entry) = self.reader.dictionary.get(key)? else { return Ok(Block::EMPTY) };
+        let chunk = self.whole_chunks(&[ordinal])?.rows;
+        let rows = self.row_set(&entry.rows, RowRestriction::Rows(&chunk))?.and(&chunk);
+        Ok(rows.offsets(ordinal).map_or(Block::EMPTY, |offsets| offsets.to_block()))
+    }
+
+    /// Returns the offsets of the rows with a variable that is a matching number or, before version 4, may
+    /// contain a matching id.
+    fn rows_with_variable(
+        &self,
+        ordinal: u32,
+        stored: &StoredChunk,
+        word: &SpanWord,
+    ) -> Result<Block, SegmentError> {
+        let text = text_of(word);
+        let accepts = |token: &[u8]| str::from_utf8(token).is_ok_and(|token| word.is_match(token));
+        let is_match = |variable: &[u8]| is_number(variable) && accepts(variable);
         let may_have_id = |variable: &[u8]| {
             if !variable.is_ascii() {
                 return true;
@@ -147,38 +207,48 @@ impl Evaluator<'_> {
                     if is_hexadecimal(token) { accepts(token) } else { accepts(&token.to_ascii_lowercase()) }
                 })
         };
-        let search = VariableSearch { part, length_min: text.len().max(ID_BYTES_MIN), accepts: &may_have_id };
-        let (mut line, mut parts, mut scratch, mut slots) =
-            (Vec::new(), Split::default(), String::new(), Vec::new());
-        for ordinal in ordinals.iter().copied() {
-            self.reader.segment.file.check_cancelled()?;
-            let stored = self.stored(ordinal, access)?;
-            let failed = SegmentError::of_chunk(stored.entry().chunk);
-            let bodies = stored.bodies().map_err(failed)?;
-            for rank in bodies.rows_with_variable(&search).map_err(failed)?.iter().map(usize::from) {
-                bodies.read(rank, &mut line).map_err(failed)?;
-                split(&line, &mut parts);
-                let contexts = SlotContexts::of(parts.pattern());
-                let mut reader = contexts.reader();
-                slots.clear();
-                for (slot, variable) in (0..).zip(parts.variables(&line)) {
-                    reader.tokens(variable, &mut scratch, |token| {
-                        slots.extend((is_id(token) && accepts(token.as_bytes())).then_some(slot))
-                    });
-                }
-                if !slots.is_empty() {
-                    each(
-                        ordinal << CHUNK_ROWS_BITS
-                            | u32::from(self.reader.layout.chunks.offset_of_rank(ordinal, rank)),
-                        &slots,
-                    )?;
-                }
+        let search = if self.reader.is_masked() {
+            VariableSearch {
+                part: memmem::Finder::new(text),
+                length_min: text.len().max(1),
+                accepts: &is_match,
             }
-        }
-        Ok(())
+        } else {
+            // An escape such as `\u0061` may stand for the first character.
+            let part = memmem::Finder::new(text.get(1..).unwrap_or_default());
+            VariableSearch { part, length_min: text.len().max(ID_BYTES_MIN), accepts: &may_have_id }
+        };
+        let ranks = stored.bodies().and_then(|bodies| bodies.rows_with_variable(&search));
+        Ok(self.offsets_of(ordinal, &ranks.map_err(SegmentError::of_chunk(stored.entry().chunk))?))
     }
-}
 
-const fn entry_of(rows: RowsRef) -> KeyEntry {
-    KeyEntry { words: WordsRef::None, rows }
+    /// Tokenizes some rows, and returns those with matching tokens in variables, with the slots of those.
+    fn slots_with(
+        &self,
+        ordinal: u32,
+        stored: &StoredChunk,
+        offsets: &Block,
+        word: &SpanWord,
+    ) -> Result<Vec<(u16, Vec<u32>)>, SegmentError> {
+        let (mut line, mut parts, mut scratch) = (Vec::new(), Split::default(), String::new());
+        let mut found = Vec::new();
+        for offset in offsets {
+            let rank = self.reader.layout.chunks.rank_of_offset(ordinal, offset);
+            stored
+                .bodies()
+                .and_then(|bodies| bodies.read(rank, &mut line))
+                .map_err(SegmentError::of_chunk(stored.entry().chunk))?;
+            split(&line, &mut parts);
+            let contexts = SlotContexts::of(parts.pattern());
+            let mut reader = contexts.reader();
+            let mut slots = Vec::new();
+            for (slot, variable) in (0..).zip(parts.variables(&line)) {
+                reader.tokens(variable, &mut scratch, |token| {
+                    slots.extend(word.is_match(token).then_some(slot))
+                });
+            }
+            found.extend((!slots.is_empty()).then_some((offset, slots)));
+        }
+        Ok(found)
+    }
 }

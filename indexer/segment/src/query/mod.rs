@@ -3,6 +3,7 @@
 
 mod alignment;
 mod body;
+mod candidates;
 mod chunk_rows;
 mod columns;
 mod contained;
@@ -11,8 +12,10 @@ mod eval;
 mod expansion;
 mod field;
 mod ids;
+mod masked_phrase;
 mod match_set;
 mod names;
+mod pattern_ids;
 mod pattern_set;
 mod patterns;
 mod phrase;

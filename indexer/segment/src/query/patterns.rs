@@ -49,7 +49,7 @@ impl<'a> Evaluator<'a> {
         };
         if count * HASHED_SHARE < tallies.len() {
             for (number, _) in (0..).zip(&tallies).filter(|(_, tally)| tally.rows > 0) {
-                add(self.reader.patterns.hash(number)?, number);
+                add(self.reader.pattern_hash(number)?, number);
             }
         } else {
             self.reader.patterns_by_hash()?.iter().for_each(|(hash, number)| add(*hash, *number));
@@ -148,8 +148,8 @@ impl FoundPatterns<'_> {
 }
 
 impl PatternLookup for FoundPatterns<'_> {
-    fn bytes(&self, number: u32) -> Result<&[u8], SegmentError> {
-        self.evaluator.reader.patterns.bytes(number)
+    fn bytes(&self, number: u32) -> Result<std::borrow::Cow<'_, [u8]>, SegmentError> {
+        self.evaluator.reader.pattern_bytes(number)
     }
 
     fn pattern(&self, number: u32) -> Result<PatternCount, SegmentError> {
@@ -161,7 +161,7 @@ impl PatternLookup for FoundPatterns<'_> {
         } else {
             (self.first_ns(number, TimeOrder::Oldest)?, self.first_ns(number, TimeOrder::Newest)?)
         };
-        let (hash, bytes) = (reader.patterns.hash(number)?, self.bytes(number)?.into());
+        let (hash, bytes) = (reader.pattern_hash(number)?, self.bytes(number)?.into());
         Ok(PatternCount {
             hash,
             bytes,

@@ -1,4 +1,4 @@
-//! Phrase matching.
+//! Phrase matching in segments with positions: named indexes, and versions before 4.
 //!
 //! A token with an ASCII digit is stored in a slot; any other token is a pattern word. This holds because the
 //! splitter turns every run with an ASCII digit into a variable, and most variables are a single token. The
@@ -15,7 +15,7 @@ use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
 use crate::pattern_tokens::is_slot_token;
 use crate::postings::{TokenChunk, TokenRows};
-use crate::scan::prose::has_text;
+
 use siltstone_query::Text;
 
 use siltstone_core::address::CHUNK_ROWS_BITS;
@@ -38,22 +38,15 @@ impl Evaluator<'_> {
     ) -> Result<MatchSet, SegmentError> {
         let slot_tokens: Vec<usize> =
             (0..words.len()).filter(|index| is_slot_token(&words[*index])).collect();
-        let alignments = || {
-            let mut with_words = words
-                .iter()
-                .zip(entries)
-                .filter(|(word, _)| !is_slot_token(word))
-                .map(|(_, entry)| self.patterns_with(entry));
-            let all = PatternSet::full(self.reader.patterns.len());
-            with_words
-                .try_fold(all, |patterns, more| more.map(|more| patterns.and(&more)))
-                .map(|patterns| Alignments::new(words, patterns))
-        };
+        let mut patterns = PatternSet::full(self.reader.patterns.len());
+        for (_, entry) in words.iter().zip(entries).filter(|(word, _)| !is_slot_token(word)) {
+            patterns = patterns.and(&self.patterns_with(entry)?);
+        }
         let mut found = MatchSet::nothing(self.reader);
         if slot_tokens.is_empty() {
-            found.patterns = alignments()?.patterns_with_words(self.reader)?;
+            found.patterns = self.patterns_with_phrase(&patterns, words)?;
         } else {
-            let mut alignments = alignments()?;
+            let mut alignments = Alignments::new(words, patterns);
             // Patterns with more alignments than one pass handles need further passes. This is rare.
             while !alignments.is_done() {
                 let rows = self.rows_with_slots(entries, &slot_tokens, &mut alignments, limits)?;
@@ -61,7 +54,7 @@ impl Evaluator<'_> {
                 alignments.next_pass();
             }
         }
-        if !self.reader.irregular.rows.is_empty() {
+        if !self.reader.irregular()?.1.is_empty() {
             let irregular = self.irregular_rows(words, entries, &found.patterns, limits)?;
             found.rows = found.rows.or(&irregular);
         }
@@ -136,7 +129,8 @@ impl Evaluator<'_> {
             candidates.sort_unstable_by_key(|candidate| candidate.offset);
             let of_chunk =
                 candidates.iter().map(|candidate| chunk << CHUNK_ROWS_BITS | u32::from(candidate.offset));
-            rows.extend(of_chunk.filter(|row| !self.reader.irregular.contains(*row)).map(u64::from));
+            let (irregular, _) = self.reader.irregular()?;
+            rows.extend(of_chunk.filter(|row| !irregular.contains(*row)).map(u64::from));
         }
         RowSet::from_sorted(rows)
             .map_err(|_| SegmentError::corrupt("postings", "rows are not in ascending order"))
@@ -213,7 +207,7 @@ impl Evaluator<'_> {
         found: &PatternSet,
         limits: RowRestriction<'_>,
     ) -> Result<RowSet, SegmentError> {
-        let mut candidates = MatchSet::of_rows((*self.reader.irregular_set).clone(), self.reader);
+        let mut candidates = MatchSet::of_rows(self.reader.irregular()?.1.clone(), self.reader);
         if let RowRestriction::Rows(rows) = limits {
             candidates.rows = candidates.rows.and(rows);
         }
@@ -230,15 +224,11 @@ impl Evaluator<'_> {
         if !found.is_empty() {
             candidates.rows = super::match_set::filter(&candidates.rows, found, false, self.reader)?;
         }
-        let (phrase, mut scratch, mut tokens) = (Text::Phrase(words.to_vec()), String::new(), Vec::new());
         let access = if candidates.rows.chunks().count() <= LOOKUP_CHUNKS_MAX {
             ChunkAccess::Lookup
         } else {
             ChunkAccess::Lines
         };
-        self.filter_rows(&candidates.rows, limits, |ordinal, ranks| {
-            let bodies = self.bodies(ordinal, ranks, access)?;
-            Ok(bodies.iter().map(|body| has_text(body, &phrase, &mut scratch, &mut tokens)).collect())
-        })
+        self.verify(&candidates.rows, &Text::Phrase(words.to_vec()), access, limits)
     }
 }

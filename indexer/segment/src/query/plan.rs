@@ -2,7 +2,7 @@
 //! can be ordered by cardinality.
 
 use super::body::BodyMatch;
-use super::contained::NeedleCandidates;
+use super::candidates::Candidates;
 use super::ids::IdFilter;
 use super::prose::ProsePhrase;
 use super::span::SpanMatch;
@@ -43,7 +43,11 @@ pub(crate) enum NodeKind<'e> {
     Patterns(PatternSet),
     /// A field of the body.
     Body(BodyMatch<'e>),
-    Substring(&'e Needle, Arc<NeedleCandidates>),
+    Substring(&'e Needle, Arc<Candidates>),
+    /// A phrase in a segment without positions.
+    MaskedPhrase(&'e [String], Arc<Candidates>),
+    /// The ids of unmasked patterns, and the rows that may have them.
+    Unmasked(&'e [siltstone_core::pattern::PatternHash], MatchSet),
     /// Matches that were found while planning, as those of very many keys.
     Found(Arc<MatchSet>),
     /// Id tokens, which are not in the dictionary.
@@ -148,17 +152,7 @@ impl<'e> Evaluator<'_> {
                 let (rows, is_exact) = self.count_time(range);
                 if rows == 0 { nothing() } else { node(NodeKind::Time(*range), rows, is_exact) }
             }
-            Expr::Patterns(hashes) => {
-                let mut patterns = Vec::new();
-                for hash in hashes.iter() {
-                    patterns.extend(self.reader.patterns_of(*hash)?);
-                }
-                patterns.sort_unstable();
-                patterns.dedup();
-                let patterns = PatternSet::from_sorted(patterns, self.reader.patterns.len());
-                let rows = patterns.count_rows(&self.reader.pattern_rows);
-                if rows == 0 { nothing() } else { node(NodeKind::Patterns(patterns), rows, true) }
-            }
+            Expr::Patterns(hashes) | Expr::MaskedPatterns(hashes) => self.plan_patterns(expr, hashes)?,
             Expr::And(parts) => {
                 // A substring search scans all patterns, so plan it only if the other parts match anything.
                 let (late, early) = parts.iter().partition::<Vec<_>, _>(|part| contains_text(part));
@@ -218,19 +212,23 @@ impl<'e> Evaluator<'_> {
     }
 
     fn plan_substring(&self, expr: &'e Expr, needle: &'e Needle) -> Result<Node<'e>, SegmentError> {
-        let candidates = self.needle_candidates(needle)?;
-        let (rows, is_exact) = (candidates.rows, candidates.chunks.is_empty());
-        let kind = if rows == 0 { NodeKind::Nothing } else { NodeKind::Substring(needle, candidates) };
-        Ok(Node { expr, kind, rows, is_exact })
+        Ok(Node::of_candidates(expr, self.needle_candidates(needle)?, |found| {
+            NodeKind::Substring(needle, found)
+        }))
     }
 
     /// Plans a text search in bodies.
     pub(super) fn plan_bodies(&self, expr: &'e Expr, text: &'e Text) -> Result<Node<'e>, SegmentError> {
         match text {
-            Text::Term(term) => self.keys(expr, vec![self.token(term)?]),
+            Text::Term(term) => self.plan_word(expr, &SpanWord::Term(term.clone())),
             Text::Prefix(prefix) => self.plan_word(expr, &SpanWord::Prefix(prefix.clone())),
             Text::Matching(matcher) => self.plan_word(expr, &SpanWord::Matching(matcher.clone())),
             Text::Span(span) => self.plan_span(expr, span),
+            Text::Phrase(words) if self.reader.is_masked() => {
+                Ok(Node::of_candidates(expr, self.phrase_candidates(words)?, |found| {
+                    NodeKind::MaskedPhrase(words, found)
+                }))
+            }
             Text::Phrase(words) => {
                 let entries = words.iter().map(|word| self.token(word)).collect::<Result<Vec<_>, _>>()?;
                 let mut rows = self.reader.row_count();
@@ -300,13 +298,26 @@ fn contains_text(expr: &Expr) -> bool {
     }
 }
 
-impl Node<'_> {
+impl<'e> Node<'e> {
+    fn of_candidates(
+        expr: &'e Expr,
+        candidates: Arc<Candidates>,
+        kind: impl FnOnce(Arc<Candidates>) -> NodeKind<'e>,
+    ) -> Self {
+        let (rows, is_exact) = (candidates.rows, candidates.chunks.is_empty());
+        Self { expr, kind: if rows == 0 { NodeKind::Nothing } else { kind(candidates) }, rows, is_exact }
+    }
+
     /// Returns whether evaluation reads row values, which costs more than any lookup in the segment.
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {
             NodeKind::Shared(shared) => shared.node.reads_values(),
-            NodeKind::Substring(..) => !self.is_exact,
-            NodeKind::Body(_) | NodeKind::Ids(_) | NodeKind::Regex(..) | NodeKind::Unescaped(..) => true,
+            NodeKind::Substring(..) | NodeKind::MaskedPhrase(..) => !self.is_exact,
+            NodeKind::Unmasked(..)
+            | NodeKind::Body(_)
+            | NodeKind::Ids(_)
+            | NodeKind::Regex(..)
+            | NodeKind::Unescaped(..) => true,
             NodeKind::And(parts) | NodeKind::Or(parts) => parts.iter().any(Node::reads_values),
             NodeKind::Not(part) => part.reads_values(),
             _ => false,
@@ -358,16 +369,21 @@ impl Node<'_> {
             }
             NodeKind::Patterns(patterns) => format!("select {} patterns", patterns.len()),
             NodeKind::Body(body) => body.explain(self.expr),
-            NodeKind::Substring(_, candidates) => format!(
-                "find {}: {} whole patterns, others by tokens or in the columns of {} chunks",
+            NodeKind::Unmasked(..) => {
+                format!("match {}: read the chunks that may have it unmasked", self.expr)
+            }
+            NodeKind::Substring(_, candidates) | NodeKind::MaskedPhrase(_, candidates) => format!(
+                "find {}: {} whole patterns, others in the columns of {} chunks",
                 self.expr,
-                candidates.found.patterns.len(),
+                candidates.found.len(),
                 candidates.chunks.len()
             ),
             NodeKind::Found(found) => {
                 format!("find {}: {} whole patterns, others by tokens", self.expr, found.patterns.len())
             }
-            NodeKind::Ids(_) => format!("find {}: scan the columns that may hold hexadecimal ids", self.expr),
+            NodeKind::Ids(ids) => {
+                format!("find {}: scan the numbers and ids of {} chunks", self.expr, ids.ordinals.len())
+            }
             NodeKind::Span(_) => {
                 format!("match {}: pattern by pattern, then rows with its words in variables", self.expr)
             }

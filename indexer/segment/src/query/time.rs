@@ -97,13 +97,10 @@ impl Evaluator<'_> {
 
     pub(super) fn block_in(&self, chunk: u32, range: &TimeRange) -> Result<Block, SegmentError> {
         let mut block = Block::EMPTY;
-        let chunks = &self.reader.layout.chunks;
-        for (rank, time) in self.timestamps(chunk)?.iter().enumerate() {
-            if range.contains(*time) {
-                block.insert(chunks.offset_of_rank(chunk, rank));
-            }
+        for (word, times) in block.0.iter_mut().zip(self.timestamps(chunk)?.chunks(64)) {
+            *word = times.iter().rfold(0, |word, time_ns| word << 1 | u64::from(range.contains(*time_ns)));
         }
-        Ok(block)
+        Ok(self.offsets_of(chunk, &block))
     }
 
     /// The timestamps of a chunk's rows, in the order of their offsets.

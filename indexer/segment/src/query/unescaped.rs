@@ -44,6 +44,9 @@ impl<'e> Evaluator<'_> {
     }
 
     fn find_escaped_rows(&self) -> Result<MatchSet, SegmentError> {
+        if self.reader.is_masked() {
+            return Ok(MatchSet::of_rows(self.rows_of_key(crate::key::ESCAPED_LETTERS)?, self.reader));
+        }
         let patterns = self.context_patterns()?;
         if patterns.is_empty() {
             return Ok(MatchSet::nothing(self.reader));

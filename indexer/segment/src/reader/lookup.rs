@@ -3,7 +3,7 @@
 use crate::dictionary::{Dictionary, PageKey};
 use crate::error::SegmentError;
 use crate::footer::{SegmentFooter, TABLE_BLOCKS};
-use crate::ids::{self, id_hash, is_id};
+use crate::ids::{self, FilterKey, is_id};
 use crate::key;
 use crate::source::{Derived, SegmentKey, SegmentSource};
 use crate::wire::{BlockKind, SegmentFile};
@@ -48,22 +48,31 @@ impl SegmentFooter {
         }
     }
 
-    fn id_page(&self, token: &str) -> Option<usize> {
+    /// Returns the page of the id filter that has a key, and the key's hash.
+    fn id_page(&self, key: FilterKey<'_>) -> Option<(usize, u32)> {
         let pages = self.tables[BlockKind::Ids as usize].len();
-        (pages > 0).then(|| ids::page_of(id_hash(token), pages))
+        let hash = key.hash(self.summary.version);
+        (pages > 0).then(|| (ids::page_of(hash, pages, self.summary.version), hash))
+    }
+
+    /// Whether a token is found in columns instead of the dictionary.
+    pub(crate) fn is_in_columns(&self, token: &str) -> bool {
+        if self.is_masked() { ids::is_number(token.as_bytes()) } else { self.is_paged() && is_id(token) }
     }
 
     /// Returns the page of the id filter that has a token, or `None` if there is no filter or it is empty.
     #[must_use]
     pub fn id_request(&self, token: &str) -> Option<PageRequest> {
-        self.id_page(token).map(|page| self.request(BlockKind::Ids, page))
+        self.id_page(FilterKey::Token(token.as_bytes())).map(|(page, _)| self.request(BlockKind::Ids, page))
     }
 
     /// Returns the chunks that may have an id, given the bytes of its [page](Self::id_request).
     pub fn chunks_with_id(&self, token: &str, stored: &Bytes) -> Result<Vec<ChunkId>, SegmentError> {
-        let Some(page) = self.id_page(token) else { return Ok(Vec::new()) };
+        let Some((page, hash)) = self.id_page(FilterKey::Token(token.as_bytes())) else {
+            return Ok(Vec::new());
+        };
         let page = self.tables[BlockKind::Ids as usize].decode(BlockKind::Ids, page, stored)?;
-        Ok(ids::look_up(&page, self.chunks.len(), id_hash(token))?
+        Ok(ids::look_up(&page, self.chunks.len(), hash)?
             .into_iter()
             .map(|ordinal| self.chunks()[ordinal as usize].id)
             .collect())
@@ -106,7 +115,11 @@ impl SegmentFooter {
             _ => return expr.parts().iter().for_each(|part| self.first_requests(part, requests)),
         };
         for word in words {
-            requests.extend(if is_id(word) { self.id_request(word) } else { page_of(&key::text(word)) });
+            requests.extend(if self.is_in_columns(word) {
+                self.id_request(word)
+            } else {
+                page_of(&key::text(word))
+            });
             requests.extend(self.summary.may_have_prose.then(|| page_of(&key::prose(word))).flatten());
         }
     }
@@ -132,19 +145,27 @@ impl Segment {
         Dictionary::open(&self.file, &self.footer.page_keys)
     }
 
-    /// Whether the id filter has a token instead of the dictionary.
-    pub(crate) fn is_in_id_filter(&self, token: &str) -> bool {
-        self.footer.is_paged() && is_id(token)
-    }
-
-    /// Whether the id filter may have tokens that contain a text.
+    /// Whether the tokens that are found in columns may contain a text.
     pub(crate) fn may_have_ids_with(&self, text: &str) -> bool {
-        self.file.table(BlockKind::Ids).len() > 0 && ids::is_hexadecimal(text.as_bytes())
+        let is_time =
+            || text.strip_suffix('z').is_some_and(|rest| rest.bytes().all(|byte| byte.is_ascii_digit()));
+        match self.footer.is_masked() {
+            true => ids::is_hexadecimal(text.as_bytes()) || is_time(),
+            false => self.file.table(BlockKind::Ids).len() > 0 && ids::is_hexadecimal(text.as_bytes()),
+        }
     }
 
-    /// Returns the ordinals of the chunks that may have an id.
+    /// Returns the ordinals of the chunks that may have a token that is found in columns.
     pub(crate) fn ordinals_with_id(&self, token: &str) -> Result<Vec<u32>, SegmentError> {
-        let Some(number) = self.footer.id_page(token) else { return Ok(Vec::new()) };
+        match ids::is_selective(token.as_bytes()) {
+            true => self.ordinals_with(FilterKey::Token(token.as_bytes())),
+            false => Ok((0..self.footer.chunks.len() as u32).collect()),
+        }
+    }
+
+    /// Returns the ordinals of the chunks that may have a key.
+    pub(crate) fn ordinals_with(&self, key: FilterKey<'_>) -> Result<Vec<u32>, SegmentError> {
+        let Some((number, hash)) = self.footer.id_page(key) else { return Ok(Vec::new()) };
         let load = || {
             self.file
                 .page(BlockKind::Ids, number)
@@ -152,7 +173,7 @@ impl Segment {
                 .map(|(bytes, page)| (page, bytes))
         };
         let page = self.file.cached(Derived::Page(BlockKind::Ids as u8, number as u32), load)?;
-        ids::look_up(&page, self.footer.chunks.len(), id_hash(token))
+        ids::look_up(&page, self.footer.chunks.len(), hash)
     }
 
     /// Whether a prose attribute has a word.
@@ -170,7 +191,7 @@ impl Segment {
             Ok(self.dictionary().from(first)?.next()?.is_some_and(|(key, _)| accepts(key)))
         };
         let has_word = |word: &String| -> Result<bool, SegmentError> {
-            let is_in_body = match self.is_in_id_filter(word) {
+            let is_in_body = match self.footer.is_in_columns(word) {
                 true => !self.ordinals_with_id(word)?.is_empty(),
                 false => self.dictionary().get(&key::text(word))?.is_some(),
             };

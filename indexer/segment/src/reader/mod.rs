@@ -22,6 +22,7 @@ use found::FoundPostings;
 use siltstone_core::NamespaceId;
 use siltstone_core::bitmap::RowSet;
 use siltstone_core::pattern::PatternHash;
+use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 pub use crate::layout::ChunkSummary;
@@ -32,8 +33,7 @@ struct Tables {
     cells: Arc<Cells>,
     sizes: Arc<EncodedSizes>,
     pattern_rows: Arc<[u32]>,
-    irregular: Arc<IrregularRows>,
-    irregular_set: Arc<RowSet>,
+    irregular: Arc<[u8]>,
 }
 
 impl Tables {
@@ -42,23 +42,11 @@ impl Tables {
         let [cells, sizes, irregular] =
             file.adjacent(if footer.is_paged() { TABLE_BLOCKS } else { whole_blocks })?;
         let sizes = EncodedSizes::new(sizes, !footer.is_paged(), footer.rows)?;
-        let (cells, irregular) =
-            (Cells::decode(&cells, &footer.chunks, sizes.count())?, IrregularRows::decode(&irregular)?);
-        let (pattern_rows, irregular_set) =
-            (cells.pattern_rows(sizes.count()).into(), Arc::new(irregular.to_set()?));
-        let bytes = cells.memory_bytes()
-            + sizes.memory_bytes()
-            + 4 * sizes.count()
-            + 8 * irregular.rows.len()
-            + irregular_set.heap_bytes();
+        let cells = Cells::decode(&cells, &footer.chunks, sizes.count())?;
+        let pattern_rows = cells.pattern_rows(sizes.count()).into();
+        let bytes = cells.memory_bytes() + sizes.memory_bytes() + 4 * sizes.count() + irregular.len();
         Ok((
-            Self {
-                cells: cells.into(),
-                sizes: sizes.into(),
-                pattern_rows,
-                irregular: irregular.into(),
-                irregular_set,
-            },
+            Self { cells: cells.into(), sizes: sizes.into(), pattern_rows, irregular: irregular.into() },
             bytes,
         ))
     }
@@ -74,8 +62,8 @@ pub struct SegmentReader {
     pub(crate) patterns: PatternTable,
     /// The row count of each pattern.
     pub(crate) pattern_rows: Arc<[u32]>,
-    pub(crate) irregular: Arc<IrregularRows>,
-    pub(crate) irregular_set: Arc<RowSet>,
+    encoded_irregular: Arc<[u8]>,
+    irregular: OnceLock<Arc<(IrregularRows, RowSet)>>,
     pub(crate) dictionary: Dictionary,
     pub(crate) found: FoundPostings,
     words: Pages,
@@ -95,7 +83,7 @@ impl SegmentReader {
     /// Reads the tables of a segment, unless they are cached.
     pub fn new(segment: Segment) -> Result<Self, SegmentError> {
         let Segment { footer, file } = &segment;
-        let Tables { cells, sizes, pattern_rows, irregular, irregular_set } =
+        let Tables { cells, sizes, pattern_rows, irregular } =
             (*file.cached(Derived::Tables, || Tables::read(&segment))?).clone();
         Ok(Self {
             by_hash: OnceLock::new(),
@@ -107,8 +95,8 @@ impl SegmentReader {
             },
             patterns: PatternTable::open(file, sizes),
             pattern_rows,
-            irregular,
-            irregular_set,
+            encoded_irregular: irregular,
+            irregular: OnceLock::new(),
             dictionary: segment.dictionary(),
             found: FoundPostings::default(),
             words: Pages::open(BlockKind::Words, file),
@@ -154,7 +142,7 @@ impl SegmentReader {
         &self.layout.chunks.summaries
     }
 
-    /// Returns the patterns with their hashes, sorted by hash.
+    /// Returns the patterns with the hashes of their masked forms, sorted by hash.
     ///
     /// # Errors
     /// Fails if the pattern table is corrupt.
@@ -162,15 +150,43 @@ impl SegmentReader {
         if let Some(known) = self.by_hash.get() {
             return Ok(known);
         }
-        let by_hash = self.segment.file.cached(Derived::PatternsByHash, || {
+        let by_hash = self.sorted_hashes(true)?;
+        Ok(self.by_hash.get_or_init(|| by_hash))
+    }
+
+    pub(crate) fn sorted_hashes(
+        &self,
+        is_masked: bool,
+    ) -> Result<Arc<Vec<(PatternHash, u32)>>, SegmentError> {
+        self.segment.file.cached(Derived::PatternsByHash(is_masked), || {
             let mut by_hash = Vec::with_capacity(self.patterns.len());
-            (0..self.patterns.len() as u32).try_for_each(|pattern| {
-                self.patterns.hash(pattern).map(|hash| by_hash.push((hash, pattern)))
-            })?;
+            for pattern in 0..self.patterns.len() as u32 {
+                by_hash.push((
+                    if is_masked { self.pattern_hash(pattern)? } else { self.patterns.hash(pattern)? },
+                    pattern,
+                ));
+            }
             by_hash.sort_unstable();
             Ok((by_hash, self.patterns.len() * size_of::<(PatternHash, u32)>()))
+        })
+    }
+
+    /// Returns the irregular rows, as a list and as a set.
+    pub(crate) fn irregular(&self) -> Result<&(IrregularRows, RowSet), SegmentError> {
+        if let Some(known) = self.irregular.get() {
+            return Ok(known);
+        }
+        let irregular = self.segment.file.cached(Derived::Irregular, || {
+            let list = IrregularRows::decode(&self.encoded_irregular)?;
+            let set = list.to_set()?;
+            let bytes = 8 * list.rows.capacity() + set.heap_bytes();
+            Ok(((list, set), bytes))
         })?;
-        Ok(self.by_hash.get_or_init(|| by_hash))
+        Ok(self.irregular.get_or_init(|| irregular))
+    }
+
+    pub(crate) fn is_masked(&self) -> bool {
+        self.segment.footer.is_masked()
     }
 
     pub(crate) fn cells_by_pattern(&self) -> Result<&CellsByPattern, SegmentError> {
@@ -185,23 +201,24 @@ impl SegmentReader {
         Ok(self.cells_by_pattern.get_or_init(|| cells))
     }
 
-    /// A pattern's bytes.
+    /// A pattern's masked form. Before version 4, several patterns can have the same one.
     ///
     /// # Errors
     /// Fails if the pattern table is corrupt.
     ///
     /// # Panics
     /// If the pattern number is out of range.
-    pub fn pattern_bytes(&self, pattern: u32) -> Result<&[u8], SegmentError> {
-        self.patterns.bytes(pattern)
+    pub fn pattern_bytes(&self, pattern: u32) -> Result<Cow<'_, [u8]>, SegmentError> {
+        let stored = self.patterns.bytes(pattern)?;
+        Ok(if self.is_masked() { stored.into() } else { siltstone_line::masked_pattern(stored) })
     }
 
-    /// Returns the patterns with a hash. There is only one, unless two splitter versions produced the same
-    /// hash.
-    pub(crate) fn patterns_of(&self, hash: PatternHash) -> Result<impl Iterator<Item = u32>, SegmentError> {
-        let by_hash = self.patterns_by_hash()?;
-        let first = by_hash.partition_point(|(other, _)| *other < hash);
-        Ok(by_hash[first..].iter().take_while(move |(other, _)| *other == hash).map(|(_, pattern)| *pattern))
+    /// Returns the hash of a pattern's masked form.
+    pub(crate) fn pattern_hash(&self, pattern: u32) -> Result<PatternHash, SegmentError> {
+        match self.pattern_bytes(pattern)? {
+            Cow::Borrowed(_) => self.patterns.hash(pattern),
+            Cow::Owned(masked) => Ok(PatternHash::of(&masked)),
+        }
     }
 
     /// Returns the chunk ordinals, starting with the chunks whose rows come first in the given order.

@@ -11,10 +11,16 @@ pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
     let (mut finder, is_readable) = (NeedleFinder::new(needle), !has_special(needle));
     let has_part = |part: &crate::needle::NeedlePart| part.finder().is_in(&rows.variable_bytes);
     let may_vary = !is_readable
+        || (!needle.text.is_ascii() && !rows.variable_bytes.is_ascii())
         || match NeedleParts::of(needle) {
             NeedleParts::All(parts) => parts.iter().all(has_part),
             NeedleParts::Any(parts) => parts.iter().any(has_part),
         };
+    // Patterns have no digits.
+    let is_readable = is_readable && !crate::pattern_tokens::is_slot_token(&needle.text);
+    if !is_readable && !may_vary {
+        return Block::EMPTY;
+    }
     let is_whole: Vec<bool> =
         rows.patterns.iter().map(|pattern| is_readable && finder.is_in(&pattern.bytes)).collect();
     let mut body = Vec::new();

@@ -123,10 +123,15 @@ impl<'a> Scanner<'a> {
                 .iter()
                 .filter(|row| range.contains(self.rows.timestamps_ns[usize::from(*row)]))
                 .collect(),
-            Expr::Patterns(hashes) => among
-                .iter()
-                .filter(|row| hashes.binary_search(&self.rows.pattern(usize::from(*row)).hash).is_ok())
-                .collect(),
+            Expr::Patterns(hashes) | Expr::MaskedPatterns(hashes) => {
+                let is_listed = |row: &u16| {
+                    let pattern = self.rows.pattern(usize::from(*row));
+                    [pattern.masked_hash(), pattern.hash]
+                        .iter()
+                        .any(|hash| hashes.binary_search(hash).is_ok())
+                };
+                among.iter().filter(is_listed).collect()
+            }
             Expr::Namespace(_) => return Err(SegmentError::Unfolded { part: "a namespace predicate" }),
         })
     }

@@ -115,6 +115,11 @@ impl RowText {
         if among.is_empty() {
             return Block::EMPTY;
         }
+        let is_in_variables = || NeedleFinder::of(&wanted.as_bytes()[1..], true).is_in(&rows.variable_bytes);
+        // Only variables have digits. An escape may stand for the first character.
+        if wanted.is_ascii() && is_slot_token(wanted) && !is_in_variables() {
+            return Block::EMPTY;
+        }
         let found = match is_prefix {
             true => rows_of_patterns(
                 rows,

@@ -10,7 +10,10 @@ pub(crate) const HEADER_MAGIC: [u8; 8] = *b"SLTSEGMT";
 pub(crate) const TRAILER_MAGIC: [u8; 8] = *b"SLTSEGND";
 
 /// The newest format version.
-pub(crate) const VERSION: u32 = 3;
+pub(crate) const VERSION: u32 = 4;
+
+/// The newest version with unmasked patterns and the positions of variables.
+pub(crate) const POSITIONS_VERSION: u32 = 3;
 
 /// The newest version that is read whole. Version 1 does not index words within attributes.
 pub(crate) const WHOLE_VERSION: u32 = 2;

@@ -11,7 +11,8 @@ pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, decom
 pub(crate) use cursor::Cursor;
 pub use envelope::namespace_of;
 pub(crate) use envelope::{
-    Envelope, EnvelopeWriter, HEADER_BYTES, HEADER_MAGIC, TRAILER_MAGIC, VERSION, WHOLE_VERSION, header,
+    Envelope, EnvelopeWriter, HEADER_BYTES, HEADER_MAGIC, POSITIONS_VERSION, TRAILER_MAGIC, VERSION,
+    WHOLE_VERSION, header,
 };
 pub(crate) use file::SegmentFile;
 pub(crate) use pages::{PAGE_BYTES, Pages, PagesWriter};

@@ -62,6 +62,9 @@ pub(crate) struct Pages {
     pages: Vec<OnceLock<Arc<Box<[u8]>>>>,
 }
 
+/// A decoded page and its index.
+type PageBuffer = Option<(usize, Box<[u8]>)>;
+
 impl Pages {
     pub(crate) fn open(kind: BlockKind, file: &Arc<SegmentFile>) -> Self {
         Self {
@@ -73,6 +76,17 @@ impl Pages {
 
     /// The entry of `length` bytes at `at`.
     pub(crate) fn entry(&self, at: u64, length: u64) -> Result<&[u8], SegmentError> {
+        self.entry_in(at, length, None)
+    }
+
+    /// Like [`entry`](Self::entry). With a buffer, only that holds the page.
+    #[inline]
+    pub(crate) fn entry_in<'a>(
+        &'a self,
+        at: u64,
+        length: u64,
+        buffer: Option<&'a mut PageBuffer>,
+    ) -> Result<&'a [u8], SegmentError> {
         if length == 0 {
             return Ok(&[]);
         }
@@ -81,7 +95,14 @@ impl Pages {
             .table(self.kind)
             .locate(at)
             .ok_or_else(|| SegmentError::corrupt(self.kind.name(), "entry outside the block"))?;
-        let entry = self.page(page)?.get(start..).and_then(|rest| rest.get(..length as usize));
+        let bytes = match buffer {
+            None => self.page(page)?,
+            Some(buffer) => {
+                let held = buffer.take().filter(|(held, _)| *held == page).map(|(_, bytes)| bytes);
+                &buffer.insert((page, held.map_or_else(|| self.file.page(self.kind, page), Ok)?)).1
+            }
+        };
+        let entry = bytes.get(start..).and_then(|rest| rest.get(..length as usize));
         entry.ok_or_else(|| SegmentError::corrupt(self.kind.name(), "entry exceeds its page"))
     }
 

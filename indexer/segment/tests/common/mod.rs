@@ -34,8 +34,12 @@ pub(crate) struct Formats {
 impl Formats {
     pub(crate) const V1: Self = Self { segment: StorageVersion::V1, pack: StorageVersion::V1 };
     pub(crate) const V2: Self = Self { segment: StorageVersion::V2, pack: StorageVersion::V2 };
+    pub(crate) const V3: Self = Self { segment: StorageVersion::V3, pack: StorageVersion::V3 };
     /// Segments and packs are rewritten independently, so the versions also occur mixed.
-    pub(crate) const ALL: [Self; 4] = [
+    pub(crate) const ALL: [Self; 7] = [
+        Self::V3,
+        Self { pack: StorageVersion::V2, ..Self::V3 },
+        Self { pack: StorageVersion::V3, ..Self::V2 },
         Self::V1,
         Self::V2,
         Self { pack: StorageVersion::V1, ..Self::V2 },
@@ -43,7 +47,7 @@ impl Formats {
     ];
 
     pub(crate) fn any() -> impl Strategy<Value = Self> {
-        proptest::prop_oneof![1 => proptest::strategy::Just(Self::V2),
+        proptest::prop_oneof![1 => proptest::strategy::Just(Self::V3),
             3 => proptest::sample::select(&Self::ALL[..])]
     }
 }

@@ -5,6 +5,7 @@ use super::generate::{Case, Row};
 use siltstone_core::analyze::{AttributeTextPolicy, unescaped};
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{ChunkId, RowAddress, Value};
+use siltstone_line::pattern_of_line;
 use siltstone_query::{Expr, Field, Needle, Number, Predicate, Text};
 use siltstone_segment::{PatternCount, RowPosition, ScoringTerms, TextStatistics};
 use siltstone_testkit::words;
@@ -76,7 +77,7 @@ pub(crate) fn text_of(predicate: &Predicate) -> Option<Text> {
     }
 }
 
-fn pattern_of(body: &[u8]) -> PatternHash {
+pub(crate) fn pattern_of(body: &[u8]) -> PatternHash {
     let mut out = Split::default();
     split(body, &mut out);
     PatternHash::of(out.pattern())
@@ -98,14 +99,12 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
                 || row.attributes.iter().any(|(name, _)| has_text_within(row, name, text))
         }
         Expr::Contains(Needle { text, ignores_case }) => {
-            let is_same = |part: &[u8]| {
-                if *ignores_case {
-                    part.eq_ignore_ascii_case(text.as_bytes())
-                } else {
-                    part == text.as_bytes()
-                }
+            // Simple case folding maps only these two letters to ASCII.
+            let fold = |text: &str| match ignores_case {
+                true => text.replace('ſ', "s").replace('\u{212a}', "k").to_ascii_lowercase(),
+                false => text.to_owned(),
             };
-            row.body.windows(text.len()).any(is_same)
+            row.body.utf8_chunks().any(|part| fold(part.valid()).contains(&fold(text)))
         }
         Expr::Severity(first, last) => (first.number()..=last.number()).contains(&row.severity),
         Expr::Time(range) => range.contains(row.timestamp_ns),
@@ -131,7 +130,10 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
                 || matches!((field, text_of(predicate)), (Field::Attribute(name), Some(text))
                     if has_text_within(row, name, &text))
         }
-        Expr::Patterns(hashes) => hashes.contains(&pattern_of(&row.body)),
+        Expr::Patterns(hashes) => {
+            hashes.contains(&pattern_of(&row.body)) || hashes.contains(&pattern_of_line(&row.body).0)
+        }
+        Expr::MaskedPatterns(hashes) => hashes.contains(&pattern_of_line(&row.body).0),
         Expr::Namespace(_) => unreachable!("folded away before"),
     }
 }
@@ -196,13 +198,11 @@ pub(crate) fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
 /// Returns the pattern counts, sorted by hash.
 pub(crate) fn patterns(rows: &[Match<'_>]) -> Vec<PatternCount> {
     let mut all: BTreeMap<PatternHash, PatternCount> = BTreeMap::new();
-    let mut parts = Split::default();
     for Match { position, row } in rows {
-        split(&row.body, &mut parts);
-        let hash = PatternHash::of(parts.pattern());
+        let (hash, bytes) = pattern_of_line(&row.body);
         let one = PatternCount {
             hash,
-            bytes: parts.pattern().into(),
+            bytes: bytes.into(),
             count: 1,
             first_ns: position.timestamp_ns,
             last_ns: position.timestamp_ns,

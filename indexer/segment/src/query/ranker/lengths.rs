@@ -25,7 +25,7 @@ struct ShortestRows {
 
 impl<'a> RowLengths<'a> {
     pub(super) fn of(reader: &'a SegmentReader) -> Result<Self, SegmentError> {
-        let (sizes, irregular) = (reader.patterns.sizes()?, &*reader.irregular);
+        let (sizes, irregular) = (reader.patterns.sizes()?, &reader.irregular()?.0);
         let shortest = reader.segment.file.cached(Derived::ShortestRows, || {
             let mut shortest = ShortestRows {
                 of_pattern: vec![u32::MAX; reader.patterns.len()],
@@ -33,7 +33,7 @@ impl<'a> RowLengths<'a> {
                 shortfall: vec![0; reader.chunks().len()],
             };
             let mut regular_rows = reader.pattern_rows.to_vec();
-            for (row, extra) in irregular.rows.iter().zip(&irregular.extra_tokens) {
+            for (row, extra) in irregular.iter() {
                 let chunk = row >> CHUNK_ROWS_BITS;
                 let pattern = reader.layout.pattern_of(chunk, (row % CHUNK_ROWS_MAX as u32) as u16)?;
                 let (length, shortfall) =

@@ -78,6 +78,7 @@ impl RankedFilter {
                 Expr::Time(_)
                     | Expr::Severity(..)
                     | Expr::Patterns(_)
+                    | Expr::MaskedPatterns(_)
                     | Expr::Field(Field::Deployment | Field::Pod | Field::Container, _)
             )
         };

@@ -1,0 +1,75 @@
+//! The seconds and fractions of a time in a line, which are stored as differences from its entry's timestamp.
+//! This needs no knowledge of time formats or zones.
+
+use super::shape::parse_decimal;
+use crate::wire::{unzigzag, zigzag};
+
+/// A part of a time.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct ClockPart {
+    pub(super) digits: u8,
+    /// Whether trailing zeros are omitted, as Go does.
+    pub(super) is_trimmed: bool,
+    unit_ns: i64,
+    modulus: i64,
+}
+
+impl ClockPart {
+    /// The position is the stored number.
+    pub(super) const ALL: [Self; 7] = [
+        Self { digits: 2, is_trimmed: false, unit_ns: 1_000_000_000, modulus: 60 },
+        Self::fraction(3, false),
+        Self::fraction(6, false),
+        Self::fraction(9, false),
+        Self::fraction(3, true),
+        Self::fraction(6, true),
+        Self::fraction(9, true),
+    ];
+
+    pub(super) const fn fraction(digits: u8, is_trimmed: bool) -> Self {
+        Self {
+            digits,
+            is_trimmed,
+            unit_ns: 10_i64.pow(9 - digits as u32),
+            modulus: 10_i64.pow(digits as u32),
+        }
+    }
+
+    /// Fills `differences`, and returns whether the values have this form and are mostly near their times.
+    pub(super) fn encode<'a>(
+        self,
+        values: impl Iterator<Item = (&'a [u8], i64)>,
+        differences: &mut Vec<u64>,
+    ) -> bool {
+        differences.clear();
+        let mut far = 0;
+        for (text, time_ns) in values {
+            let Some(number) = self.parse(text) else { return false };
+            let half = self.modulus / 2;
+            let difference = (number - self.of(time_ns) + half).rem_euclid(self.modulus) - half;
+            far += usize::from(difference.abs() > self.modulus / 16);
+            if far > 1 + differences.len() / 4 {
+                return false;
+            }
+            differences.push(zigzag(difference));
+        }
+        true
+    }
+
+    pub(super) const fn decode(self, difference: u64, time_ns: i64) -> u64 {
+        self.of(time_ns).wrapping_add(unzigzag(difference)).rem_euclid(self.modulus) as u64
+    }
+
+    const fn of(self, time_ns: i64) -> i64 {
+        (time_ns / self.unit_ns) % self.modulus
+    }
+
+    /// Returns the number that is written as exactly this text.
+    pub(super) fn parse(self, text: &[u8]) -> Option<i64> {
+        let omitted = usize::from(self.digits).checked_sub(text.len())?;
+        let has_form = if self.is_trimmed { *text.last()? != b'0' } else { omitted == 0 };
+        (has_form && text.iter().all(u8::is_ascii_digit))
+            .then(|| parse_decimal(text) as i64 * 10_i64.pow(omitted as u32))
+            .filter(|number| *number < self.modulus)
+    }
+}

@@ -1,0 +1,206 @@
+//! Masks the field values, UUIDs and stack frames of a pattern, so that the lines of a statement share one.
+//!
+//! Segments store masked patterns, so a change to these rules, or to those for fields, needs a new segment
+//! version. See `docs/internals/formats/pattern.md`.
+
+use crate::ValueSyntax;
+use crate::scanner::{FieldScanner, LineField};
+use siltstone_core::pattern::{
+    ESCAPE_BYTE, PatternHash, SHORT_BYTES, SLOT_BYTE, Split, append_range, for_each_slot, is_run, split,
+};
+use std::borrow::Cow;
+use std::cell::RefCell;
+use std::ops::Range;
+
+/// A line with fewer fields is a sentence, whose values are part of its meaning, or has only a time, a level
+/// and a message.
+const FIELDS_MIN: usize = 4;
+
+/// Whether a key holds a message, an error, a level or an outcome. The list is a part of the segment format.
+fn is_kept_key(key: &str) -> bool {
+    matches!(key, "message" | "msg" | "MESSAGE" | "Message" | "@message" | "@m" | "short_message" | "log")
+        || matches!(key, "text" | "body" | "Body" | "event" | "line" | "_raw" | "textPayload")
+        || matches!(key, "error" | "err" | "exception" | "error_message" | "cause")
+        || matches!(key, "level" | "lvl" | "severity" | "reason" | "result" | "outcome" | "status" | "state")
+}
+
+const ESC: u8 = 0x1b;
+
+thread_local! {
+    static BUFFERS: RefCell<(FieldScanner, Vec<u8>)> = RefCell::default();
+}
+
+/// Returns the ranges of a pattern that are masked, in order. Each has the same tokens on its own as within
+/// the pattern, and replacing it changes no other word.
+#[must_use]
+pub fn masked_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
+    // This includes patterns that are masked already.
+    if memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
+        return Vec::new();
+    }
+    let mut ranges =
+        if memchr::memchr2(b'=', b'"', pattern).is_some() { value_ranges(pattern) } else { Vec::new() };
+    for_each_slot(pattern, |slot| ranges.extend(uuid_end(pattern, slot + 1).map(|end| slot..end)));
+    add_frames(pattern, &mut ranges);
+    ranges.sort_by_key(|range| range.start);
+    let escaped = escaped_stretches(pattern);
+    let is_cut = |at: usize| {
+        escaped
+            .get(escaped.partition_point(|stretch| stretch.end <= at))
+            .is_some_and(|stretch| stretch.start < at)
+    };
+    let mut end = 0;
+    ranges.retain(|range| {
+        let joins_stretches = !escaped.is_empty()
+            && [range.start, range.end - 1].map(|at| pattern[at]).contains(&b'"')
+            && !pattern[..range.start].ends_with(b"\"");
+        let is_masked = range.start >= end && !joins_stretches && !is_cut(range.start) && !is_cut(range.end);
+        end = if is_masked { range.end } else { end };
+        is_masked
+    });
+    ranges
+}
+
+/// Replaces each range with a slot. A trailing escape byte, which readers ignore, distinguishes the result
+/// from every unmasked pattern.
+#[must_use]
+pub fn mask<'p>(pattern: &'p [u8], ranges: &[Range<usize>]) -> Cow<'p, [u8]> {
+    if ranges.is_empty() {
+        return pattern.into();
+    }
+    let mut masked = Vec::with_capacity(pattern.len() + SHORT_BYTES);
+    let mut copied = 0;
+    for range in ranges {
+        append_range(pattern, copied..range.start, &mut masked);
+        masked.push(SLOT_BYTE);
+        copied = range.end;
+    }
+    masked.extend_from_slice(&pattern[copied..]);
+    masked.push(ESCAPE_BYTE);
+    masked.into()
+}
+
+/// Returns the masked form of a pattern.
+#[must_use]
+pub fn masked_pattern(pattern: &[u8]) -> Cow<'_, [u8]> {
+    mask(pattern, &masked_ranges(pattern))
+}
+
+/// Returns the masked pattern of a line, after its id.
+#[must_use]
+pub fn pattern_of_line(line: &[u8]) -> (PatternHash, Vec<u8>) {
+    let mut parts = Split::default();
+    split(line, &mut parts);
+    let pattern = masked_pattern(parts.pattern()).into_owned();
+    (PatternHash::of(&pattern), pattern)
+}
+
+fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
+    BUFFERS.with_borrow_mut(|(scanner, shape)| {
+        shape.clear();
+        shape.extend(pattern.iter().map(|byte| if *byte == SLOT_BYTE { b'0' } else { *byte }));
+        let fields = scanner.scan(shape);
+        let mut ranges = Vec::new();
+        if fields.len() >= FIELDS_MIN {
+            ranges.reserve(fields.len() + 2);
+            let masked = fields.filter_map(|field| masked_part(&field, shape));
+            ranges.extend(masked.filter(|range| shape[range.clone()].iter().copied().any(is_run)));
+        }
+        ranges
+    })
+}
+
+fn masked_part(LineField { name, value, syntax }: &LineField<'_>, shape: &[u8]) -> Option<Range<usize>> {
+    let is_kept = match (syntax, *name) {
+        (ValueSyntax::Positional, "path") => {
+            let query = shape[value.end..].strip_prefix(b"?")?;
+            return Some(value.end + 1..value.end + 1 + memchr::memchr2(b' ', b'"', query)?);
+        }
+        (ValueSyntax::Positional, _) => *name == "method",
+        (ValueSyntax::JsonBare | ValueSyntax::JsonNested, _) => false,
+        _ => {
+            let key = &name[name.bytes().rposition(|byte| byte == b'.').map_or(0, |dot| dot + 1)..];
+            is_kept_key(key)
+                || (is_prose(&shape[value.clone()])
+                    && !["agent", "Agent", "stack"].iter().any(|word| name.contains(word)))
+        }
+    };
+    (!is_kept).then(|| value.clone())
+}
+
+/// Adds each run of stack frames, from the text after its first `at`.
+fn add_frames(pattern: &[u8], ranges: &mut Vec<Range<usize>>) {
+    let mut frames: Vec<Range<usize>> = Vec::new();
+    for start in memchr::memchr_iter(b'\n', pattern) {
+        let end =
+            memchr::memchr(b'\n', &pattern[start + 1..]).map_or(pattern.len(), |length| start + 1 + length);
+        let [b'\n', b' ' | b'\t', line @ ..] = &pattern[start..end] else { continue };
+        let Some(frame) = line.trim_ascii_start().strip_prefix(b"at ") else { continue };
+        match frames.last_mut() {
+            Some(before) if before.end == start => before.end = end,
+            _ => frames.extend(frame.iter().copied().any(is_run).then_some(end - frame.len()..end)),
+        }
+    }
+    ranges.append(&mut frames);
+}
+
+/// Whether a value has at least three words.
+fn is_prose(value: &[u8]) -> bool {
+    value.len() >= 5 && memchr::memchr_iter(b' ', value).nth(1).is_some()
+}
+
+/// Returns the end of the four groups that follow the first group of a UUID. A group without a digit is not
+/// a variable.
+fn uuid_end(pattern: &[u8], dash: usize) -> Option<usize> {
+    (0..4).try_fold(dash, |at, _| match &pattern[at..] {
+        [b'-', SLOT_BYTE, ..] => Some(at + 2),
+        [b'-', a, b, c, d, b'-', ..] if [a, b, c, d].into_iter().all(u8::is_ascii_hexdigit) => Some(at + 5),
+        _ => None,
+    })
+}
+
+/// Returns the texts between quotes that have an escape. The analyzer reads each as a whole.
+fn escaped_stretches(pattern: &[u8]) -> Vec<Range<usize>> {
+    let mut stretches = Vec::new();
+    let mut end = 0;
+    while let Some(at) = memchr::memchr2(b'\\', ESC, &pattern[end..]).map(|at| end + at) {
+        end = memchr::memchr(b'"', &pattern[at..]).map_or(pattern.len(), |quote| at + quote);
+        stretches.push(memchr::memrchr(b'"', &pattern[..at]).map_or(0, |quote| quote + 1)..end);
+    }
+    stretches
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_masked_and_messages_are_kept() {
+        for (line, expected) in [
+            (
+                r#"{"msg":"paid 5","user":"ann","tags":["a"],"ms":1.5,"no":"-"}"#,
+                r#"{"msg":"paid *","user":"*","tags":*,"ms":*,"no":"-"}$"#,
+            ),
+            (
+                r#"level=warn why="disk is full" agent="a b c" at=eu"#,
+                r#"level=warn why="disk is full" agent="*" at=*$"#,
+            ),
+            ("login failed user=ann tty=ssh by=key", "login failed user=ann tty=ssh by=key"),
+            ("job 550e8400-abcd-41d4-a716-446655440000 done", "job * done$"),
+            ("boom\n\tat a.B(B:1)\n\tat c.D\nCaused by: x", "boom\n\tat *\nCaused by: x$"),
+            ("C:\\d\n\tat \"f\"\nx\\ny", "C:\\d\n\tat \"f\"\nx\\ny"),
+            (r"a=C:\new b=x c=y d=z", r"a=C:\new b=x c=y d=z"),
+            (
+                r#"::1 - bob [1/Oct/20:1 +0] "GET /a?q=tea HTTP/1" 200 7 "-" "curl""#,
+                r#"* - * [*/Oct/*:* +*] "GET /a?* HTTP/*" * * "-" "*"$"#,
+            ),
+        ] {
+            let (_, pattern) = pattern_of_line(line.as_bytes());
+            assert_eq!(*masked_pattern(&pattern), *pattern, "masking is idempotent");
+            assert_eq!(
+                String::from_utf8(pattern).unwrap().replace('\x11', "*").replace('\x10', "$"),
+                expected
+            );
+        }
+    }
+}

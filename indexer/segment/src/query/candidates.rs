@@ -1,0 +1,121 @@
+//! Searches that the index only narrows to chunks, whose columns then decide.
+
+use super::eval::within;
+use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
+use crate::error::SegmentError;
+use crate::fetch::ChunkAccess;
+use crate::ids::FilterKey;
+use crate::scan::prose::has_text;
+use crate::source::Derived;
+use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder};
+use siltstone_query::Text;
+use std::sync::Arc;
+
+/// What the index shows about a text.
+#[derive(Debug)]
+pub(crate) struct Candidates {
+    /// The patterns that contain it.
+    pub(super) found: PatternSet,
+    /// The other rows that may.
+    pub(super) open: MatchSet,
+    /// The chunks of those rows, ascending.
+    pub(super) chunks: Vec<u32>,
+    /// An upper bound on the matching rows, which is exact without such chunks.
+    pub(super) rows: u64,
+}
+
+fn unordered<E>(_: E) -> SegmentError {
+    SegmentError::corrupt("chunks", "chunks are not in ascending order")
+}
+
+impl Evaluator<'_> {
+    /// Caches the result of `find`, which returns matching patterns and possible rows.
+    pub(super) fn candidates(
+        &self,
+        key: Derived,
+        key_bytes: usize,
+        find: &dyn Fn() -> Result<(PatternSet, MatchSet), SegmentError>,
+    ) -> Result<Arc<Candidates>, SegmentError> {
+        self.reader.segment.file.cached(key, || {
+            let (found, open) = find()?;
+            let open = open.and_not(&MatchSet::of_patterns(found.clone()), self.reader)?;
+            let all = 0..if open.is_empty() { 0 } else { self.reader.chunks().len() as u32 };
+            let chunks = Vec::from_iter(all.filter(|chunk| self.is_wanted(*chunk, within(&open))));
+            let rows = found.or(&open.patterns).count_rows(&self.reader.pattern_rows) + open.rows.count();
+            let bytes = key_bytes + found.universe() / 4 + open.rows.heap_bytes() + 4 * chunks.len();
+            Ok((Candidates { found, open, chunks, rows: rows.min(self.reader.row_count()) }, bytes))
+        })
+    }
+
+    /// Returns the offsets that `search` finds in the wanted chunks. `key` returns each one's cache key and
+    /// the key's size.
+    pub(super) fn search_chunks(
+        &self,
+        ordinals: &[u32],
+        limits: RowRestriction<'_>,
+        key: &dyn Fn(u32) -> (Derived, usize),
+        search: &dyn Fn(u32) -> Result<Block, SegmentError>,
+    ) -> Result<RowSet, SegmentError> {
+        let file = &self.reader.segment.file;
+        let mut rows = RowSetBuilder::new();
+        for ordinal in ordinals.iter().copied().filter(|chunk| self.is_wanted(*chunk, limits)) {
+            file.check_cancelled()?;
+            let (key, bytes) = key(ordinal);
+            let offsets = file.cached(key, || Ok((search(ordinal)?, size_of::<Block>() + bytes)))?;
+            rows.push_block(ordinal, &offsets).map_err(unordered)?;
+        }
+        Ok(rows.finish())
+    }
+
+    /// Returns the chunks that may have any of some keys, ascending.
+    pub(super) fn chunks_with_any<'k>(
+        &self,
+        keys: impl Iterator<Item = FilterKey<'k>>,
+    ) -> Result<Vec<u32>, SegmentError> {
+        let mut ordinals = Vec::new();
+        for key in keys {
+            ordinals.extend(self.reader.segment.ordinals_with(key)?);
+        }
+        ordinals.sort_unstable();
+        ordinals.dedup();
+        Ok(ordinals)
+    }
+
+    pub(super) fn whole_chunks(&self, ordinals: &[u32]) -> Result<MatchSet, SegmentError> {
+        let mut rows = RowSetBuilder::new();
+        for ordinal in ordinals {
+            rows.push_block(*ordinal, &self.reader.layout.chunks.block(*ordinal)).map_err(unordered)?;
+        }
+        Ok(MatchSet::of_rows(rows.finish(), self.reader))
+    }
+
+    pub(super) fn rows_in(&self, ordinals: &[u32]) -> u64 {
+        ordinals.iter().map(|ordinal| u64::from(self.reader.layout.chunks.rows(*ordinal))).sum()
+    }
+
+    /// Returns the rows of a dictionary key.
+    pub(super) fn rows_of_key(&self, key: &[u8]) -> Result<RowSet, SegmentError> {
+        self.row_set(&self.reader.dictionary.get(key)?.unwrap_or_default().rows, RowRestriction::All)
+    }
+
+    /// Converts the indexes of rows to their offsets.
+    pub(super) fn offsets_of(&self, ordinal: u32, ranks: &Block) -> Block {
+        let offset = |rank: u16| self.reader.layout.chunks.offset_of_rank(ordinal, rank.into());
+        if self.has_gaps(ordinal) { ranks.iter().map(offset).collect() } else { *ranks }
+    }
+
+    /// Returns the rows whose lines have a text. Rows outside `limits` may be omitted.
+    pub(super) fn verify(
+        &self,
+        rows: &RowSet,
+        text: &Text,
+        access: ChunkAccess,
+        limits: RowRestriction<'_>,
+    ) -> Result<RowSet, SegmentError> {
+        let (mut scratch, mut tokens) = (String::new(), Vec::new());
+        self.filter_rows(rows, limits, |ordinal, ranks| {
+            let bodies = self.bodies(ordinal, ranks, access)?;
+            Ok(bodies.iter().map(|body| has_text(body, text, &mut scratch, &mut tokens)).collect())
+        })
+    }
+}

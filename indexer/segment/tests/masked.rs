@@ -1,0 +1,110 @@
+//! Searches for parts of lines whose values are masked, compared with the oracle.
+
+use crate::body_columns::{case_of, line as broken_line};
+use crate::common::{Formats, referee};
+use crate::differential::top_k;
+use proptest::prelude::*;
+use proptest::sample::{Index, select};
+use siltstone_core::analyze::tokens;
+use siltstone_query::{Expr, Matcher, Needle, SpanQuery, Text};
+use siltstone_segment::{Leaf, ScoringTerms, merge};
+
+fn text() -> impl Strategy<Value = String> {
+    let piece = prop_oneof![
+        6 => "tea|Tea|pot|no|m|cafe|z|é|日本|ſet|\u{212a}|→",
+        4 => "[137]{1,3}|012|31|1200[12]|1[23]Z|7ms|[1a]{4}|[1aA]{8,9}|[12]{16,17}|[1b]{32,33}",
+        1 => r"[12](\.[12]){3,4}|1[1a]{7,9}-[1a]{4}-4abc-abcd-1[1a]{11}",
+        8 => "[ ./:-]|, ",
+        3 => r#"\\n|\\u0074|\\u00e9|\\u0020|\\u0031|\\"|\\\\|C:\\|#|\x1b\[|\\u001b\[|;|\u{301}|\n\tat "#,
+    ];
+    prop::collection::vec(piece, 0..7).prop_map(|pieces| pieces.concat())
+}
+
+fn line() -> impl Strategy<Value = Vec<u8>> {
+    let form = select(vec![
+        r#"{"msg":"%","a":"%","b":["%",7],"tea":"%"}"#,
+        r#"% a=% b="%" pot=% no=1"#,
+        r#"1.1.1.2 - tea [10/Oct/2020:13:55:36 +0000] "GET /%?% HTTP/1.1" 200 7 "%" "%""#,
+        "%%%%",
+    ]);
+    let filled = (form, prop::collection::vec(text(), 4)).prop_map(|(form, texts)| {
+        texts.iter().fold(form.to_owned(), |line, text| line.replacen('%', text, 1)).into_bytes()
+    });
+    prop_oneof![6 => filled, 1 => broken_line()]
+}
+
+/// Returns queries of every kind for one place in a line.
+fn queries(line: &[u8], at: Index, length: usize) -> Vec<Expr> {
+    let mut words = Vec::new();
+    tokens(line, &mut String::new(), |word, _| words.push(word.to_owned()));
+    words.extend(["tea", "1"].map(String::from));
+    let words = Vec::from_iter(words[at.index(words.len() - 1)..].iter().take(2 + length % 4).cloned());
+    let prefix = String::from_iter(words[0].chars().take(length));
+    let texts = [
+        Text::Term(words[0].clone()),
+        Text::Matching(
+            Matcher::wildcard(&format!("?{}", String::from_iter(words[0].chars().skip(1)))).unwrap(),
+        ),
+        Text::Prefix(prefix),
+        Text::Span(SpanQuery::Sloppy(vec![words[0].clone(), words[words.len() - 1].clone()], 1)),
+        Text::Phrase(words),
+    ];
+    let letters = Vec::from_iter(String::from_utf8_lossy(line).chars().chain(['x']));
+    let text = String::from_iter(letters[at.index(letters.len())..].iter().take(length));
+    let substrings =
+        [false, true].map(|ignores_case| Expr::Contains(Needle { text: text.clone(), ignores_case }));
+    let ids = [referee::pattern_of(line), siltstone_line::pattern_of_line(line).0]
+        .map(|id| Expr::Patterns([id].into()));
+    texts.map(Expr::Text).into_iter().chain(substrings).chain(ids).collect()
+}
+
+proptest! {
+    #[test]
+    fn parts_of_lines_are_found_and_ranked_as_by_the_oracle(
+        chunks in prop::collection::vec(prop::collection::vec(line(), 1..4), 2..6),
+        cuts in prop::collection::vec((any::<[Index; 2]>(), prop_oneof![1..6_usize, 1..36_usize]), 16),
+        copies in select(vec![1, 1, 1, 9]),
+        formats in select(vec![Formats::V3, Formats::V3, Formats::V3, Formats::V2]),
+    ) {
+        let lines = chunks.concat();
+        let mut case = case_of(chunks.into_iter().map(|lines| vec![lines; copies].concat()).collect());
+        case.limit = 3;
+        let memory = case.memory(formats);
+        let halves = [0, 1].map(|half| memory.reader(memory.build(|id| id.0 % 2 == half)));
+        let segment = memory.source_by_range(merge(&halves.each_ref()).unwrap());
+        let leaves: [Box<dyn Leaf>; 2] = [Box::new(segment), Box::new(case.scan(|_| true))];
+        for expr in cuts.iter().flat_map(|([line, at], length)| queries(&line.get(&lines)[..], *at, *length)) {
+            case.expr = expr.clone();
+            let wanted = Vec::from_iter(referee::matching(&case).iter().map(|row| row.position.address));
+            for leaf in &leaves {
+                prop_assert_eq!(&Vec::from_iter(leaf.rows(&expr).unwrap().iter()), &wanted, "{}", expr);
+                prop_assert_eq!(leaf.count(&expr).unwrap(), wanted.len() as u64, "CT-1: {}", expr);
+            }
+            let terms = ScoringTerms::of(&expr);
+            let statistics = leaves[1].statistics(&terms).unwrap();
+            prop_assert_eq!(&leaves[0].statistics(&terms).unwrap(), &statistics, "{}", expr);
+            let top = |leaf: usize| top_k(&leaves[leaf..=leaf], &case, &terms, &statistics);
+            prop_assert_eq!(top(0), top(1), "RK-1: {}", expr);
+        }
+    }
+}
+
+#[test]
+fn ids_and_addresses_are_searched_in_one_chunk() {
+    let line = |n: u32| {
+        format!(
+            r#"{{"n":1,"id":"{:032x}","uuid":"{n:08}-1a1a-4abc-abcd-12345678901{n}","peer":"10.0.0.{n}"}}"#,
+            0xabc00 + n
+        )
+    };
+    let memory = case_of((0..9).map(|n| vec![line(n).into_bytes()]).collect()).memory(Formats::V3);
+    let segment = memory.source(memory.build(|_| true));
+    let contains = |text: String| Expr::Contains(Needle { text, ignores_case: false });
+    for expr in [
+        contains(format!("{:032x}", 0xabc03)),
+        contains("00000003-1a".to_owned()),
+        Expr::Text(Text::Phrase(["10", "0", "0", "3"].map(String::from).to_vec())),
+    ] {
+        assert_eq!((segment.explain(&expr).unwrap().rows, segment.count(&expr).unwrap()), (1, 1), "{expr}");
+    }
+}
