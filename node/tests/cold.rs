@@ -249,6 +249,26 @@ fn an_id_is_found_in_four_round_trips_that_read_few_packs() {
 }
 
 #[test]
+fn small_segments_of_all_namespaces_take_one_request_per_object() {
+    run(async || {
+        // Seven seals leave seven segments per namespace, or three if pairs are merged.
+        for (fan_in, requests_max) in [(8, 7), (2, 3)] {
+            let (cluster, _writer) =
+                fill(TestCluster::default().with_config(|config| config.merge.fan_in = fan_in)).await;
+            let searcher = ColdSearcher::start(&cluster, |config| {
+                config.cache.block_bytes = 2 << 20;
+                config.view.cache_bytes_max = 16 << 20;
+            })
+            .await;
+            assert_eq!(search(&searcher.indexer, &order_id(3_100)).await.len(), NAMESPACES.len());
+            let reads = searcher.store.reads.lock();
+            let first = reads.iter().filter(|(round_trip, _)| *round_trip == 1).count();
+            assert!((1..=requests_max).contains(&first) && searcher.round_trips() <= 3, "{reads:?}");
+        }
+    });
+}
+
+#[test]
 fn the_nearest_vectors_and_their_rows_are_read_in_five_round_trips() {
     run(async || {
         const DIMENSION: usize = 128;

@@ -7,7 +7,7 @@ use siltstone_core::{Epoch, NamespaceId, ObjectId, PackId, SegmentId};
 use siltstone_format::command::{ChunkEnd, CommitSeal, NamespaceSeal};
 use siltstone_format::container::{ObjectKind, ObjectWriter};
 use siltstone_format::manifest::{Manifest, ObjectRecord, PackChunk, ProducerKey, StorageVersion};
-use siltstone_runtime::sealing::{ChunkSlices, SealingError, build_unit};
+use siltstone_runtime::sealing::{BuiltUnit, ChunkSlices, SealingError, build_unit};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
@@ -123,16 +123,16 @@ impl BulkChunks {
                 .iter()
                 .map(|(chunk, _)| ChunkEnd { chunk: chunk.chunk, end_offset: chunk.end_offset })
                 .collect();
-            let (pack, segment) = build_unit(
+            let built = build_unit(
                 (namespace, version),
                 chunks,
                 id,
                 PackId(next_id),
                 SegmentId(next_id + 1),
                 &mut |_, _, _| {},
-            )?
-            .place(&mut writer);
-            parts.push(NamespaceSeal { namespace, inputs, packs: vec![pack], segments: vec![segment] });
+            )?;
+            let (packs, segments) = BuiltUnit::place(vec![built], &mut writer);
+            parts.push(NamespaceSeal { namespace, inputs, packs, segments });
         }
         let finished = writer.finish();
         let object =

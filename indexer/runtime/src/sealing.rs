@@ -62,12 +62,18 @@ pub struct BuiltUnit {
 }
 
 impl BuiltUnit {
-    /// Adds the pack and the segment to their object, and returns their records.
-    pub fn place(mut self, object: &mut ObjectWriter) -> (PackRecord, SegmentRecord) {
-        self.pack.place(object.add(SectionKind::Pack, &self.pack_bytes));
-        (self.segment.range, self.segment.footer) =
-            add_segment(object, &self.segment_bytes.bytes, self.segment_bytes.footer_at);
-        (self.pack.0, self.segment)
+    /// Adds units to their object, and returns their records. The segments are adjacent, so that one request
+    /// reads those of many namespaces.
+    pub fn place(mut units: Vec<Self>, object: &mut ObjectWriter) -> (Vec<PackRecord>, Vec<SegmentRecord>) {
+        for unit in &mut units {
+            unit.pack.place(object.add(SectionKind::Pack, &std::mem::take(&mut unit.pack_bytes)));
+        }
+        let place = |mut unit: Self| {
+            (unit.segment.range, unit.segment.footer) =
+                add_segment(object, &unit.segment_bytes.bytes, unit.segment_bytes.footer_at);
+            (unit.pack.0, unit.segment)
+        };
+        units.into_iter().map(place).unzip()
     }
 }
 

@@ -20,7 +20,6 @@ use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,7 +31,10 @@ const COMPACTION_PAUSE: Duration = Duration::from_secs(3);
 /// It does not wait longer than this.
 const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(600);
 
-/// The background job that merges, one namespace at a time.
+/// The maximum number of namespaces per merge. Other rewrites wait for it.
+const BATCH_NAMESPACES_MAX: usize = 64;
+
+/// The background job that merges.
 pub(crate) struct Merger {
     config: MergeConfig,
     job: Arc<JobSession>,
@@ -50,13 +52,16 @@ impl Merger {
             (self.job.metadata().watch(), self.job.assignment().changes());
         // Since when the manifest has had changes that compaction has not examined, and whether it is due.
         let (mut changed_at, mut is_compacting) = (Some(Instant::now()), false);
+        let mut namespaces_max = BATCH_NAMESPACES_MAX;
         loop {
             manifests.mark_unchanged();
             is_compacting |= changed_at.is_some_and(|at| at.elapsed() >= COMPACTION_WAIT_MAX);
-            match self.merge_one(self.job.assignment(), is_compacting).await {
+            match self.merge_one(self.job.assignment(), namespaces_max, is_compacting).await {
                 Ok(true) => continue,
-                Ok(false) => {}
+                Ok(false) => namespaces_max = BATCH_NAMESPACES_MAX,
                 Err(error) => {
+                    // A corrupt input would also fail the other merges of its batch.
+                    namespaces_max = 1;
                     problems.note(&format_args!("failed to merge: {error}"));
                     tokio::time::sleep(self.job.retry_policy().failure()).await;
                 }
@@ -75,12 +80,17 @@ impl Merger {
 
     /// Merges until no plan is left.
     pub(crate) async fn merge_all(&self, assignment: &Assignment) -> Result<(), SealError> {
-        while self.merge_one(assignment, true).await? {}
+        while self.merge_one(assignment, BATCH_NAMESPACES_MAX, true).await? {}
         Ok(())
     }
 
-    /// Executes the first plan for the newest manifest and returns whether there was one.
-    async fn merge_one(&self, assignment: &Assignment, may_compact: bool) -> Result<bool, SealError> {
+    /// Executes the first plans for the newest manifest and returns whether there were any.
+    async fn merge_one(
+        &self,
+        assignment: &Assignment,
+        namespaces_max: usize,
+        may_compact: bool,
+    ) -> Result<bool, SealError> {
         let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
         let version = definition_version(manifest.storage_version());
@@ -90,14 +100,13 @@ impl Merger {
                 segment.definition_version == version && is_covered(manifest, namespace, segment.id)
             })
         };
-        let mut planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
-        let plans = match planned.find(|(_, plan)| !plan.is_empty()) {
-            Some((namespace, plan)) => BTreeMap::from([(namespace, vec![plan])]),
-            None if may_compact => {
-                compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace))
-            }
-            None => BTreeMap::new(),
-        };
+        let planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
+        let planned = planned.filter(|(_, plan)| !plan.is_empty()).take(namespaces_max);
+        let mut plans = plan::first_batch(planned, &self.config);
+        if plans.is_empty() && may_compact {
+            plans =
+                compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace));
+        }
         if plans.is_empty() {
             return Ok(false);
         }

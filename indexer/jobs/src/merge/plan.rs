@@ -3,7 +3,9 @@
 //! Merging is size-tiered: inputs of similar size are merged once there are enough of them. Each row is
 //! rewritten once per tier, and the number of segments grows logarithmically with the number of rows.
 
+use siltstone_core::NamespaceId;
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, SegmentRecord};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Merge configuration.
@@ -93,6 +95,24 @@ impl MergePlan {
     }
 }
 
+/// Returns the first plans that fit into one object. The segments of small namespaces then stay adjacent, and
+/// a query reads them together.
+pub(super) fn first_batch(
+    plans: impl Iterator<Item = (NamespaceId, MergePlan)>,
+    config: &MergeConfig,
+) -> BTreeMap<NamespaceId, Vec<MergePlan>> {
+    let mut batch = BTreeMap::new();
+    let mut bytes = 0;
+    for (namespace, plan) in plans {
+        bytes += plan.bytes();
+        if bytes > config.pack_bytes_max && !batch.is_empty() {
+            break;
+        }
+        batch.insert(namespace, vec![plan]);
+    }
+    batch
+}
+
 /// Returns the oldest `fan_in` items, by id, of the smallest tier that has that many.
 fn full_tier<'a, T, I, F>(things: I, size: F, config: &MergeConfig) -> Vec<Arc<T>>
 where
@@ -100,7 +120,7 @@ where
     I: Iterator<Item = &'a Arc<T>>,
     F: Fn(&T) -> u64,
 {
-    let mut tiers: std::collections::BTreeMap<u32, Vec<Arc<T>>> = std::collections::BTreeMap::new();
+    let mut tiers: BTreeMap<u32, Vec<Arc<T>>> = BTreeMap::new();
     for thing in things {
         tiers.entry(tier_of(size(thing), config.fan_in)).or_default().push(thing.clone());
     }

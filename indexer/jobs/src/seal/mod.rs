@@ -218,14 +218,14 @@ fn place(object: &mut NewObject, plan: &SealPlan, built: Vec<BuiltUnit>) -> Vec<
     let mut parts: BTreeMap<_, NamespaceSeal> = BTreeMap::new();
     let part_of =
         |namespace| NamespaceSeal { namespace, inputs: Vec::new(), packs: Vec::new(), segments: Vec::new() };
-    for (unit, built) in plan.units.iter().zip(built) {
+    let (packs, segments) = BuiltUnit::place(built, object.writer());
+    for ((unit, pack), segment) in plan.units.iter().zip(packs).zip(segments) {
         let part = parts.entry(unit.namespace).or_insert_with(|| part_of(unit.namespace));
         part.inputs.extend(
             unit.chunks
                 .iter()
                 .map(|(chunk, record)| ChunkEnd { chunk: *chunk, end_offset: record.next_offset }),
         );
-        let (pack, segment) = built.place(object.writer());
         part.packs.push(pack);
         part.segments.push(segment);
     }

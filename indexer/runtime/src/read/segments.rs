@@ -120,6 +120,15 @@ impl SegmentCache {
         Ok(Arc::new(self.read_all(manifest, namespace, record, ReadSize::Uncached).await?.0))
     }
 
+    /// Starts fetching small segments that are about to be opened.
+    pub fn fetch_small<'a>(&self, manifest: &Manifest, records: impl Iterator<Item = &'a SegmentRecord>) {
+        if let Some(cache) = &self.reader.disk_cache {
+            cache.fetch_small_parts(records.filter(|record| !self.is_open(record.id)).map(|record| {
+                (keys::of_named_object(manifest, record.object), record.range.offset..record.range.end())
+            }));
+        }
+    }
+
     /// Opens a segment and reads the pages that a filter needs first into the disk cache. For a filter that
     /// requires an id, returns the chunks that may have it, unless the id's page was already in memory.
     pub async fn prefetch(

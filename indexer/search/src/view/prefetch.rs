@@ -42,6 +42,8 @@ impl ViewContext {
         packs: PackReads,
         stop: &AtomicBool,
     ) -> Result<(), ReadError> {
+        let segments = leaves.iter().filter_map(|(leaf, _)| leaf.segment());
+        self.views.inner.segments.fetch_small(&self.manifest, segments);
         let (mut room, mut has_whole, mut reads) =
             (self.views.config().cache_bytes_max / 2, false, Vec::new());
         let (mut live_bytes, live_bytes_max) = (0, self.views.inner.live.held().bytes_max / 2);

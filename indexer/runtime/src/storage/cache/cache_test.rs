@@ -369,3 +369,21 @@ async fn an_exact_range_uses_covering_blocks_but_never_fetches_them() {
     assert_eq!(cached.read_exact(edge - 7..edge + 7).await, BLOCK, "only the prefetch reads from the store");
     assert_eq!((cached.read_exact(0..10).await, cached.read_exact(edge..edge).await), (10, 0));
 }
+
+#[tokio::test]
+async fn neighbouring_small_parts_share_a_request() {
+    let cached = CachedObject::new(RealDisk, 100).await;
+    let small = [3_500..4_500, 1_000..2_000, 2_000..3_000, 1_000..2_000, 90_000..91_000];
+    let large = 91_000..91_000 + BLOCK;
+    for _ in 0..2 {
+        let parts = small.iter().chain([&large]).map(|part| (cached.key.clone(), part.clone()));
+        cached.cache.fetch_small_parts(parts);
+        for part in &small {
+            let bytes = cached.cache.read_exact_range(&cached.key, part, part.start + 1..part.end).await;
+            assert_eq!(bytes.unwrap(), cached.object[part.start as usize + 1..part.end as usize]);
+        }
+        cached.wait_for_writes().await;
+        let fetched = cached.metrics.of(StoreOperation::GetRange);
+        assert_eq!((fetched.requests, fetched.bytes, cached.files().len()), (2, 4_500, 4));
+    }
+}

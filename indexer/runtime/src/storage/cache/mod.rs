@@ -79,6 +79,9 @@ const DISK_WRITES_MAX: usize = 8;
 /// A single read may fill at most 1/N of the cache.
 const READ_SHARE: u64 = 4;
 
+/// A part of at most 1/N of a block is cheaper to fetch whole, with its neighbours, than page by page.
+const SMALL_PART_SHARE: u64 = 8;
+
 /// The number of blocks of one read that are fetched concurrently.
 const CONCURRENT_BLOCK_READS: usize = 32;
 
@@ -281,9 +284,30 @@ impl DiskCache {
                 return false;
             }
             prefetches.fetch_add(1, Ordering::Relaxed);
-            transfers.insert(block.clone(), self.transfer(block, permit));
+            self.transfer(vec![block], permit, &mut transfers);
         }
         true
+    }
+
+    /// Starts fetching small parts that are about to be read. Neighbours share a request.
+    pub(crate) fn fetch_small_parts(&self, parts: impl Iterator<Item = (ObjectKey, Range<u64>)>) {
+        let Inner { config, files, transfers, prefetches, .. } = self.inner.as_ref();
+        let small = parts.filter(|(_, part)| part.end - part.start <= config.block_bytes / SMALL_PART_SHARE);
+        let mut blocks: Vec<_> = small.flat_map(|(key, part)| self.blocks(&key, &part, &part)).collect();
+        if blocks.is_empty() || !files.takes_writes() {
+            return;
+        }
+        blocks.truncate(config.files_max / READ_SHARE as usize);
+        let mut room = config.transfer_bytes_max.min(config.bytes_max / READ_SHARE);
+        let mut transfers = transfers.lock();
+        blocks.retain(|block| {
+            room = room.saturating_sub(block.len());
+            room > 0 && !transfers.contains_key(block) && !files.contains(block)
+        });
+        for run in CacheBlock::runs(blocks, config.block_bytes) {
+            prefetches.fetch_add(run.len() as u64, Ordering::Relaxed);
+            self.transfer(run, None, &mut transfers);
+        }
     }
 
     /// Evicts the blocks of an object found to be corrupt. The store may have sent wrong bytes, or the object
@@ -399,35 +423,53 @@ impl DiskCache {
             return Lookup::Uncached;
         }
         self.inner.misses.fetch_add(1, Ordering::Relaxed);
-        let transfer = self.transfer(block.clone(), None);
-        transfers.insert(block.clone(), transfer.clone());
-        Lookup::Transfer(transfer)
+        self.transfer(vec![block.clone()], None, &mut transfers);
+        transfers.get(block).cloned().map_or(Lookup::Uncached, Lookup::Transfer)
     }
 
-    /// Fetches a block in its own task, because the first reader may cancel while others wait. Readers get
-    /// the bytes before they are written to disk.
-    fn transfer(&self, block: CacheBlock, prefetch_permit: Option<OwnedSemaphorePermit>) -> Transfer {
-        let (cache, (sender, receiver)) = (self.clone(), oneshot::channel());
+    /// Fetches a run of blocks in its own task, because the first reader may cancel while others wait.
+    /// Readers get the bytes before they are written to disk.
+    fn transfer(
+        &self,
+        run: Vec<CacheBlock>,
+        prefetch_permit: Option<OwnedSemaphorePermit>,
+        transfers: &mut FxHashMap<CacheBlock, Transfer>,
+    ) {
+        let Some(mut span) = run.first().cloned() else { return };
+        let mut senders = Vec::with_capacity(run.len());
+        for block in &run {
+            let (sender, receiver) = oneshot::channel();
+            transfers.insert(block.clone(), receiver.map(Result::ok).boxed().shared());
+            senders.push(sender);
+            span.range.end = span.range.end.max(block.range.end);
+        }
+        let cache = self.clone();
         tokio::spawn(WorkContext::current().detached().scope(async move {
             let is_prefetch = prefetch_permit.is_some();
             let _permits =
-                (prefetch_permit, cache.inner.transfer_units.acquire_many(units_of(block.len())).await);
-            match cache.fetch(&block).await {
-                Ok(bytes) => {
-                    let _ = sender.send(Ok(bytes.clone()));
-                    let (written, first_read) = (block.clone(), (!is_prefetch).then(Instant::now));
-                    let _permit = cache.inner.disk_writes.acquire().await;
-                    cache.on_disk(move |files| files.write(written, &bytes, first_read)).await;
-                    cache.inner.transfers.lock().remove(&block);
-                }
+                (prefetch_permit, cache.inner.transfer_units.acquire_many(units_of(span.len())).await);
+            let finish = || run.iter().for_each(|block| _ = cache.inner.transfers.lock().remove(block));
+            let fetched: Vec<_> = match cache.fetch(&span).await {
+                Ok(bytes) => run.iter().map(|block| (block.clone(), block.cut_from(&span, &bytes))).collect(),
                 Err(error) => {
-                    // Remove the transfer first, so that a retry does not get the same failure.
-                    cache.inner.transfers.lock().remove(&block);
-                    let _ = sender.send(Err(error));
+                    // Remove the transfers first, so that a retry does not get the same failure.
+                    finish();
+                    return senders.into_iter().for_each(|sender| _ = sender.send(Err(error.clone())));
                 }
+            };
+            for (sender, (_, bytes)) in senders.into_iter().zip(&fetched) {
+                let _ = sender.send(Ok(bytes.clone()));
             }
+            let first_read = (!is_prefetch).then(Instant::now);
+            let _permit = cache.inner.disk_writes.acquire().await;
+            let write = move |files: &BlockFiles| {
+                for (block, bytes) in fetched {
+                    files.write(block, &bytes, first_read);
+                }
+            };
+            cache.on_disk(write).await;
+            finish();
         }));
-        receiver.map(Result::ok).boxed().shared()
     }
 
     async fn fetch(&self, block: &CacheBlock) -> Result<Bytes, StoreError> {
