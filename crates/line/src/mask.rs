@@ -20,8 +20,17 @@ const FIELDS_MIN: usize = 4;
 fn is_kept_key(key: &str) -> bool {
     matches!(key, "message" | "msg" | "MESSAGE" | "Message" | "@message" | "@m" | "short_message" | "log")
         || matches!(key, "text" | "body" | "Body" | "event" | "line" | "_raw" | "textPayload")
-        || matches!(key, "error" | "err" | "exception" | "error_message" | "cause")
+        || is_error_key(key)
         || matches!(key, "level" | "lvl" | "severity" | "reason" | "result" | "outcome" | "status" | "state")
+}
+
+fn is_error_key(key: &str) -> bool {
+    matches!(key, "error" | "err" | "exception" | "error_message" | "cause")
+}
+
+/// Whether a field names the code that logged a line. Questions about an error often name its source.
+fn is_source(name: &str) -> bool {
+    matches!(name, "logger" | "logger_name" | "caller" | "component")
 }
 
 const ESC: u8 = 0x1b;
@@ -103,8 +112,17 @@ fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
         let mut ranges = Vec::new();
         if fields.len() >= FIELDS_MIN {
             ranges.reserve(fields.len() + 2);
-            let masked = fields.filter_map(|field| masked_part(&field, shape));
-            ranges.extend(masked.filter(|range| shape[range.clone()].iter().copied().any(is_run)));
+            let mut has_error = false;
+            let mut sources = Vec::new();
+            for field in fields {
+                has_error |= is_error_key(field.name);
+                let part = masked_part(&field, shape);
+                let target = if is_source(field.name) { &mut sources } else { &mut ranges };
+                target.extend(part.filter(|range| shape[range.clone()].iter().copied().any(is_run)));
+            }
+            if !has_error {
+                ranges.append(&mut sources);
+            }
         }
         ranges
     })
@@ -186,6 +204,8 @@ mod tests {
                 r#"level=warn why="disk is full" agent="*" at=*$"#,
             ),
             ("login failed user=ann tty=ssh by=key", "login failed user=ann tty=ssh by=key"),
+            ("logger=db msg=slow a=x b=y", "logger=* msg=slow a=* b=*$"),
+            ("logger=db err=full a=x b=y", "logger=db err=full a=* b=*$"),
             ("job 550e8400-abcd-41d4-a716-446655440000 done", "job * done$"),
             ("boom\n\tat a.B(B:1)\n\tat c.D\nCaused by: x", "boom\n\tat *\nCaused by: x$"),
             ("C:\\d\n\tat \"f\"\nx\\ny", "C:\\d\n\tat \"f\"\nx\\ny"),
