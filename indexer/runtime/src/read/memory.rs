@@ -19,8 +19,9 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// The typical size of an item, for sizing the tables.
-const ITEM_BYTES_EXPECTED: u64 = 32 << 10;
+/// The size of a chunk's column. It determines how many evicted keys are remembered, and a full cache only
+/// keeps a column whose key it remembers from an earlier scan.
+const ITEM_BYTES_EXPECTED: u64 = 4 << 10;
 
 /// The key, the table entry and the allocations of an item.
 const ITEM_OVERHEAD_BYTES: u64 = 320;
@@ -150,7 +151,8 @@ impl MemoryCache {
     #[must_use]
     pub fn new(bytes_max: u64) -> Self {
         let items = (bytes_max / ITEM_BYTES_EXPECTED).clamp(256, 1 << 20) as usize;
-        let links = (0..(items / 8).min(LINKS_MAX)).map(|_| RwLock::default()).collect();
+        let links =
+            (0..((bytes_max >> 18) as usize).clamp(32, LINKS_MAX)).map(|_| RwLock::default()).collect();
         // One shard, because an item that is larger than its shard would never be cached.
         let options = OptionsBuilder::new()
             .shards(1)
@@ -316,6 +318,15 @@ mod tests {
         assert_eq!(cache.get_linked::<u64>(&key(0)), None);
         put(0, 7);
         assert_eq!(cache.get_linked(&key(0)), Some(Arc::new(7_u64)));
+    }
+
+    #[test]
+    fn repeated_scan_of_small_columns_displaces_unused_items() {
+        let cache = MemoryCache::new(32 << 20);
+        (0..4_000).for_each(|id| load(&cache, CacheKey::Pack(PackId(id))));
+        let columns = || (0..2_000).map(|id| CacheKey::Footer(SegmentId(id)));
+        columns().chain(columns()).for_each(|key| load(&cache, key));
+        assert!(columns().filter(|key| cache.contains(key)).count() > 1_900);
     }
 
     #[test]
