@@ -149,6 +149,28 @@ mod tests {
     }
 
     #[test]
+    fn a_batch_ends_at_the_size_limit_but_is_never_empty() {
+        use siltstone_core::{ChunkId, ObjectId, SegmentId};
+        use siltstone_format::manifest::{ByteRange, CheckedRange, ChunkList};
+        let plan = |len| {
+            let segment = SegmentRecord {
+                id: SegmentId(1),
+                object: ObjectId(1),
+                range: ByteRange { offset: 0, len },
+                footer: CheckedRange::default(),
+                definition_version: 4,
+                rows: 1,
+                chunks: ChunkList::new(&[ChunkId(1)]).unwrap(),
+            };
+            MergePlan { segments: vec![segment.into()], packs: Vec::new() }
+        };
+        let config = MergeConfig { pack_bytes_max: 100, ..MergeConfig::default() };
+        for (sizes, expected) in [([60, 40, 1], 2), ([500, 1, 1], 1), ([1, 1, 1], 3)] {
+            assert_eq!(first_batch((1..).map(NamespaceId).zip(sizes.map(plan)), &config).len(), expected);
+        }
+    }
+
+    #[test]
     fn item_count_stays_logarithmic() {
         let config = MergeConfig { fan_in: 4, ..MergeConfig::default() };
         let mut things: Vec<Arc<u64>> = Vec::new();
