@@ -68,15 +68,16 @@ pub fn take_padded(bytes: &mut &[u8]) -> Result<u64, VarintError> {
     }
 }
 
-/// Inlined fast path for one-byte numbers, the most common case.
+/// Inlined fast path for numbers of one or two bytes, the most common cases.
 #[inline]
 fn take_short(bytes: &mut &[u8]) -> Option<u64> {
-    let (first, rest) = bytes.split_first()?;
-    if *first >= 0x80 {
-        return None;
-    }
-    *bytes = rest;
-    Some(u64::from(*first))
+    let value;
+    (value, *bytes) = match *bytes {
+        [low @ ..0x80, rest @ ..] => (u64::from(*low), rest),
+        [low, high @ 1..0x80, rest @ ..] => (u64::from(low & 0x7f) | u64::from(*high) << 7, rest),
+        _ => return None,
+    };
+    Some(value)
 }
 
 fn take_long(bytes: &mut &[u8], may_be_padded: bool) -> Result<u64, VarintError> {

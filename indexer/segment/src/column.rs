@@ -1,7 +1,9 @@
 //! The values of one field in the rows of one chunk, dictionary-encoded. Rows are numbered by their index in
 //! the chunk, without gaps.
 
-use crate::predicate::{has_matching_element, is_matching, is_number_matching, is_text_matching};
+use crate::predicate::{
+    has_matching_element, is_matching, is_number_matching, is_text_matching, verbatim_text,
+};
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use siltstone_core::Value;
@@ -166,7 +168,7 @@ impl Column {
         };
         match predicate {
             Predicate::Exists => self.present,
-            _ => self.select(&self.present, &(0..self.code_count() as u16).map(is_match).collect::<Vec<_>>()),
+            _ => self.select_matching(predicate, is_match),
         }
     }
 
@@ -174,7 +176,26 @@ impl Column {
     pub(crate) fn matching_member(&self, member: &str, predicate: &Predicate) -> Block {
         let is_match =
             |code: u16| self.text(code).is_some_and(|text| has_matching_element(text, member, predicate));
-        self.select(&self.present, &(0..self.code_count() as u16).map(is_match).collect::<Vec<_>>())
+        self.select_matching(predicate, is_match)
+    }
+
+    /// Returns the rows whose code is a match. One search finds the values that contain the predicate's text.
+    fn select_matching(&self, predicate: &Predicate, is_match: impl Fn(u16) -> bool) -> Block {
+        let text = self.text.as_bytes();
+        let Some(wanted) = verbatim_text(predicate)
+            .filter(|wanted| !wanted.is_empty() && memchr::memchr(b'\\', text).is_none())
+        else {
+            return self.select(&self.present, &Vec::from_iter((0..self.code_count() as u16).map(is_match)));
+        };
+        let finder = memchr::memmem::Finder::new(wanted);
+        let mut is_selected = vec![false; self.code_count()];
+        let mut from = 0;
+        while let Some(distance) = finder.find(&text[from..]) {
+            let code = self.ends.partition_point(|end| *end as usize <= from + distance);
+            is_selected[code] = is_match(code as u16);
+            from = self.ends[code] as usize;
+        }
+        self.select(&self.present, &is_selected)
     }
 
     /// Returns the memory usage in bytes.
@@ -266,6 +287,10 @@ impl ColumnBuilder {
         self.push(kind, text, number)
     }
 
+    pub(crate) fn reserve_text(&mut self, bytes: usize) {
+        self.column.text.reserve_exact(bytes);
+    }
+
     pub(crate) fn reserve(&mut self, values: usize) {
         self.column.text.reserve(8 * values);
         self.column.ends.reserve_exact(values);
@@ -304,9 +329,8 @@ impl ColumnBuilder {
             column.codes = Vec::new();
         } else if column.codes.is_empty() {
             column.present = Block::FULL;
-        }
-        for (word, codes) in column.present.0.iter_mut().zip(column.codes.chunks(64)) {
-            *word = codes.iter().rev().fold(0, |word, code| word << 1 | u64::from(*code != 0));
+        } else {
+            column.present = rows_where(&column.codes, |code| code != 0);
         }
         column.kinds.shrink_to_fit();
         column.numbers.shrink_to_fit();
@@ -334,6 +358,25 @@ fn short_decimal(text: &str) -> Option<f64> {
         }
     }
     Some(digits as f64 / divisor as f64)
+}
+
+/// Returns the rows whose codes are accepted. Testing into bytes first lets the compiler vectorize the
+/// loop.
+#[inline]
+pub(crate) fn rows_where(column: &[u16], accepts: impl Fn(u16) -> bool) -> Block {
+    let word_of = |codes: &[u16; 64]| {
+        let flags = codes.map(|code| u8::from(accepts(code)));
+        // The product gathers the lowest bit of each byte in its highest byte.
+        flags.as_chunks().0.iter().rev().fold(0, |word, bytes| {
+            word << 8 | u64::from_le_bytes(*bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
+        })
+    };
+    let (mut block, (whole, rest)) = (Block::EMPTY, column.as_chunks());
+    block.0.iter_mut().zip(whole).for_each(|(word, codes)| *word = word_of(codes));
+    if let Some(word) = block.0.get_mut(whole.len()) {
+        *word = rest.iter().rev().fold(0, |word, code| word << 1 | u64::from(accepts(*code)));
+    }
+    block
 }
 
 /// Returns the first `rows` rows, which must fit in a chunk.

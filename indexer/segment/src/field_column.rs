@@ -107,8 +107,12 @@ fn uniform_column(values: &ColumnValues<'_>, syntax: ValueSyntax, rows: usize) -
         append_stored(values, code, syntax, &mut bytes);
         start..bytes.len()
     }));
-    let plain = str::from_utf8(&bytes).ok().filter(|text| !text.contains('\\')).unwrap_or_default();
+    let plain = str::from_utf8(&bytes)
+        .ok()
+        .filter(|text| memchr::memchr(b'\\', text.as_bytes()).is_none())
+        .unwrap_or_default();
     let mut builder = ColumnBuilder::new(0);
+    builder.reserve_text(bytes.len());
     builder.reserve(ranges.len());
     let kind_of = |text| {
         if syntax == ValueSyntax::JsonBare { canonical_kind(syntax, text) } else { Some(ValueKind::Text) }

@@ -173,17 +173,20 @@ fn for_each_value(page: &[u8], mut each: impl FnMut(u64) -> bool) -> Result<(), 
             break;
         }
         let start = at;
-        while word(at).trailing_zeros() >= WORD_BITS && at < 8 * bytes.len() {
+        let mut bits = word(at);
+        while bits.trailing_zeros() >= WORD_BITS && at < 8 * bytes.len() {
             at += WORD_BITS as usize;
+            bits = word(at);
         }
-        at += word(at).trailing_zeros() as usize + 1;
-        let gap = ((at - 1 - start) as u64) << shift | word(at) & ((1 << shift) - 1);
+        let unary = bits.trailing_zeros() as usize + 1;
+        at += unary;
+        let low = if unary + shift <= WORD_BITS as usize { bits >> unary } else { word(at) };
+        let gap = ((at - 1 - start) as u64) << shift | low & ((1 << shift) - 1);
         at += shift;
-        value = value
-            .checked_add(gap)
-            .and_then(|value| value.checked_add(1))
-            .filter(|_| at <= 8 * bytes.len())
-            .ok_or(cursor.corrupt("invalid gap"))?;
+        match value.checked_add(gap).and_then(|value| value.checked_add(1)) {
+            Some(next) if at <= 8 * bytes.len() => value = next,
+            _ => return Err(cursor.corrupt("invalid gap")),
+        }
     }
     Ok(())
 }

@@ -124,6 +124,17 @@ fn a_lookup_reads_a_small_part_of_a_large_segment_once() {
 }
 
 #[test]
+fn a_substring_with_an_unknown_word_start_reads_no_tables() {
+    for (text, rows) in [("ce zebr", 0), (" of use", CHUNKS * CHUNK_ROWS)] {
+        let source = RangeSource::new(LARGE.1.clone());
+        let expr = Expr::Contains(Needle { text: text.to_owned(), ignores_case: false });
+        assert_eq!(count(&source, &expr).0, rows);
+        let tables = source.open().unwrap().footer().tables_request().unwrap().range;
+        assert_eq!(source.take_reads().contains(&tables), rows > 0);
+    }
+}
+
+#[test]
 fn a_regular_expression_reads_only_the_chunks_that_a_substring_leaves() {
     // Both needles may end within an id, so no chunk is excluded. The second is too long for columns.
     for (text, chunks) in [(id(4000)[2..14].to_owned(), vec![2]), ("no ".repeat(100) + "a", vec![])] {

@@ -10,14 +10,13 @@ pub(super) struct ClockPart {
     pub(super) digits: u8,
     /// Whether trailing zeros are omitted, as Go does.
     pub(super) is_trimmed: bool,
-    unit_ns: i64,
     modulus: i64,
 }
 
 impl ClockPart {
     /// The position is the stored number.
     pub(super) const ALL: [Self; 7] = [
-        Self { digits: 2, is_trimmed: false, unit_ns: 1_000_000_000, modulus: 60 },
+        Self { digits: 2, is_trimmed: false, modulus: 60 },
         Self::fraction(3, false),
         Self::fraction(6, false),
         Self::fraction(9, false),
@@ -27,12 +26,7 @@ impl ClockPart {
     ];
 
     pub(super) const fn fraction(digits: u8, is_trimmed: bool) -> Self {
-        Self {
-            digits,
-            is_trimmed,
-            unit_ns: 10_i64.pow(9 - digits as u32),
-            modulus: 10_i64.pow(digits as u32),
-        }
+        Self { digits, is_trimmed, modulus: 10_i64.pow(digits as u32) }
     }
 
     /// Fills `differences`, and returns whether the values have this form and are mostly near their times.
@@ -46,7 +40,7 @@ impl ClockPart {
         for (text, time_ns) in values {
             let Some(number) = self.parse(text) else { return false };
             let half = self.modulus / 2;
-            let difference = (number - self.of(time_ns) + half).rem_euclid(self.modulus) - half;
+            let difference = self.wrap(number - self.wrap(self.units(time_ns)) + half) - half;
             far += usize::from(difference.abs() > self.modulus / 16);
             if far > 1 + differences.len() / 4 {
                 return false;
@@ -57,11 +51,27 @@ impl ClockPart {
     }
 
     pub(super) const fn decode(self, difference: u64, time_ns: i64) -> u64 {
-        self.of(time_ns).wrapping_add(unzigzag(difference)).rem_euclid(self.modulus) as u64
+        self.wrap(self.wrap(self.units(time_ns)).wrapping_add(unzigzag(difference))) as u64
     }
 
-    const fn of(self, time_ns: i64) -> i64 {
-        (time_ns / self.unit_ns) % self.modulus
+    // The divisors are constants, because dividing by a variable is up to 20 times slower.
+    const fn units(self, time_ns: i64) -> i64 {
+        match self.digits {
+            2 => time_ns / 1_000_000_000,
+            3 => time_ns / 1_000_000,
+            6 => time_ns / 1_000,
+            _ => time_ns,
+        }
+    }
+
+    const fn wrap(self, number: i64) -> i64 {
+        match self.digits {
+            _ if 0 <= number && number < self.modulus => number,
+            2 => number.rem_euclid(60),
+            3 => number.rem_euclid(1_000),
+            6 => number.rem_euclid(1_000_000),
+            _ => number.rem_euclid(1_000_000_000),
+        }
     }
 
     /// Returns the number that is written as exactly this text.

@@ -15,12 +15,22 @@ const fn bit(byte: u8) -> u64 {
     }
 }
 
+/// What each byte adds to a set. Ids mix letters and digits, which a branch would mispredict.
+static ADDED: [u64; 256] = {
+    let mut added = [u64::MAX; 256];
+    let mut byte = 0;
+    while byte < 0x80 {
+        added[byte as usize] = bit(byte);
+        byte += 1;
+    }
+    added
+};
+
 impl CharacterSet {
     /// Adds the characters of a text.
     #[inline]
     pub fn extend(&mut self, text: &[u8]) {
-        self.0 =
-            text.iter().fold(self.0, |set, byte| if byte.is_ascii() { set | bit(*byte) } else { u64::MAX });
+        self.0 = text.iter().fold(self.0, |set, byte| set | ADDED[usize::from(*byte)]);
     }
 
     /// Whether it has all characters of another set.

@@ -23,12 +23,19 @@ impl Dictionary {
         each: &mut KeyVisitor<'_>,
     ) -> Result<(), SegmentError> {
         let (required, mut key) = (CharacterSet::of_ascii(text), Vec::new());
+        let finder = memchr::memmem::Finder::new(text);
         let pages = self.keys.iter().enumerate().skip(PageKey::page_of(&self.keys, prefix).unwrap_or(0));
         for (number, page_key) in pages.take_while(|(_, page)| !is_after(&page.first_key, prefix)) {
             self.file.check_cancelled()?;
             let page = self.load(number)?;
             for block in page.block_of(prefix)?..page.blocks() {
-                if !text.is_empty() && !page.characters()?[block].has_all(required) {
+                if is_after(page.first_key(block)?, prefix) {
+                    return Ok(());
+                }
+                let may_contain = text.is_empty()
+                    || (page.characters()?[block].has_all(required)
+                        && finder.find(page.join_keys(block, &mut key)?).is_some());
+                if !may_contain {
                     continue;
                 }
                 let (mut keys, mut values) = (page.keys(block)?, page.values(block, page_key.base)?);

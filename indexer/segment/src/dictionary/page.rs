@@ -129,7 +129,22 @@ impl DictionaryPage {
         (index < count).then(|| u32::from_le_bytes([0, 1, 2, 3].map(|plane| planes[plane * count + index])))
     }
 
-    fn first_key(&self, block: usize) -> Result<&[u8], SegmentError> {
+    /// Returns the keys of a block, back to back.
+    pub(super) fn join_keys<'o>(&self, block: usize, out: &'o mut Vec<u8>) -> Result<&'o [u8], SegmentError> {
+        let mut keys = self.keys(block)?;
+        let mut previous = 0;
+        out.clear();
+        for _ in 0..self.block_keys(block) {
+            let (shared, rest) = shared_and_rest(&mut keys)?;
+            let start = out.len();
+            out.extend_from_within(previous..start.min(previous + shared));
+            out.extend_from_slice(rest);
+            previous = start;
+        }
+        Ok(out)
+    }
+
+    pub(super) fn first_key(&self, block: usize) -> Result<&[u8], SegmentError> {
         Ok(shared_and_rest(&mut self.keys(block)?)?.1)
     }
 

@@ -136,6 +136,8 @@ impl Cells {
         let raw = decompress(BLOCK, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(BLOCK, &raw);
         let mut cells = Self::default();
+        cells.patterns.reserve(raw.len() / 2);
+        cells.counts.reserve(raw.len() / 2);
         for chunk in 0..chunks.len() as u32 {
             let rows = chunks.rows(chunk);
             let count = cursor.bounded(u64::from(rows), "chunk has more cells than rows")? as usize;

@@ -13,6 +13,7 @@ pub use chunks::ChunkSummary;
 pub(crate) use chunks::ChunkTable;
 pub(crate) use forward::{BURNED, ForwardColumn};
 
+use crate::column::rows_where;
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
 use std::sync::Arc;
@@ -65,23 +66,4 @@ impl Layout {
     pub(crate) fn rows_of_cell(&self, chunk: u32, cell: u16) -> Result<Block, SegmentError> {
         Ok(rows_where(self.cell_of_offset(chunk)?, |other| other == cell))
     }
-}
-
-/// Returns the offsets whose cells are accepted. Testing into bytes first lets the compiler vectorize the
-/// loop.
-#[inline]
-fn rows_where(column: &[u16], accepts: impl Fn(u16) -> bool) -> Block {
-    let word_of = |cells: &[u16; 64]| {
-        let flags = cells.map(|cell| u8::from(accepts(cell)));
-        // The product gathers the lowest bit of each byte in its highest byte.
-        flags.as_chunks().0.iter().rev().fold(0, |word, bytes| {
-            word << 8 | u64::from_le_bytes(*bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
-        })
-    };
-    let (mut block, (whole, rest)) = (Block::EMPTY, column.as_chunks());
-    block.0.iter_mut().zip(whole).for_each(|(word, cells)| *word = word_of(cells));
-    if let Some(word) = block.0.get_mut(whole.len()) {
-        *word = rest.iter().rev().fold(0, |word, cell| word << 1 | u64::from(accepts(*cell)));
-    }
-    block
 }

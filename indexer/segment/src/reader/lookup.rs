@@ -5,6 +5,7 @@ use crate::error::SegmentError;
 use crate::footer::{SegmentFooter, TABLE_BLOCKS};
 use crate::ids::{self, FilterKey, is_id};
 use crate::key;
+use crate::needle::NeedlePart;
 use crate::source::{Derived, SegmentKey, SegmentSource};
 use crate::wire::{BlockKind, SegmentFile};
 use bytes::Bytes;
@@ -212,6 +213,16 @@ impl Segment {
             Expr::Text(Text::Term(word)) => has_word(word),
             Expr::Text(Text::Phrase(words)) => {
                 words.iter().try_fold(true, |may, word| Ok(may && has_word(word)?))
+            }
+            Expr::Contains(needle) if self.footer.is_masked() => {
+                let starts = NeedlePart::all_of(needle)
+                    .into_iter()
+                    .filter(|part| part.is_first && !self.may_have_ids_with(&part.text));
+                let Some(part) = starts.max_by_key(|part| part.text.len()) else { return Ok(true) };
+                [key::TEXT, key::RUN].into_iter().try_fold(false, |may, kind| {
+                    let start = [&[kind], part.text.as_bytes()].concat();
+                    Ok(may || has_key_from(&start, &|key| key.starts_with(&start))?)
+                })
             }
             Expr::Severity(first, last) => {
                 has_key_from(&key::severity(first.number()), &|key| key <= &key::severity(last.number())[..])

@@ -27,6 +27,7 @@ impl<'a> Cursor<'a> {
         self.rest.is_empty()
     }
 
+    #[inline]
     pub(crate) fn u8(&mut self) -> Result<u8, SegmentError> {
         let (first, rest) = self.rest.split_first().ok_or_else(|| self.corrupt("unexpected end of data"))?;
         self.rest = rest;
@@ -62,6 +63,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
+    #[inline]
     pub(crate) fn take(&mut self, length: usize) -> Result<&'a [u8], SegmentError> {
         if length > self.rest.len() {
             return Err(self.corrupt("unexpected end of data"));
