@@ -33,11 +33,9 @@ impl BlockCompressor {
         Self { zstd }
     }
 
-    /// Returns a compressor for numbers, in which short matches are accidental and cost more than they save.
-    pub(crate) fn for_numbers() -> Self {
-        let mut compressor = Self::new(1);
-        compressor.zstd.set_parameter(CParameter::MinMatch(7)).expect("zstd supports this parameter");
-        compressor
+    pub(crate) fn with_match_min(mut self, bytes: u32) -> Self {
+        self.zstd.set_parameter(CParameter::MinMatch(bytes)).expect("zstd supports this parameter");
+        self
     }
 
     /// Appends `raw` to `out` as a block.

@@ -27,6 +27,10 @@ const OWN_BLOCK_BYTES_MIN: usize = 384;
 /// Patterns are the only piece in which a longer search finds more: they shrink by a sixth from level 3.
 const PATTERNS_ZSTD_LEVEL: i32 = 6;
 
+/// Shorter matches cost more than they save. In numbers, they are accidental.
+const PATTERNS_MATCH_MIN: u32 = 6;
+const NUMBERS_MATCH_MIN: u32 = 7;
+
 /// Further compounds stay in the skeletons.
 const COMPOUND_COLUMNS_MAX: usize = 40;
 
@@ -122,8 +126,12 @@ impl ValueColumn {
 impl BodyWriter {
     pub(super) fn new(version: StorageVersion) -> Self {
         let has_typed_values = version >= StorageVersion::V3;
-        let by_kind = has_typed_values
-            .then(|| [BlockCompressor::new(PATTERNS_ZSTD_LEVEL), BlockCompressor::for_numbers()]);
+        let by_kind = has_typed_values.then(|| {
+            [
+                BlockCompressor::new(PATTERNS_ZSTD_LEVEL).with_match_min(PATTERNS_MATCH_MIN),
+                BlockCompressor::new(1).with_match_min(NUMBERS_MATCH_MIN),
+            ]
+        });
         Self { has_typed_values, by_kind, ..Self::default() }
     }
 
@@ -367,6 +375,9 @@ impl ColumnEncoder {
     fn put(&mut self, column: &ValueColumn, head: &mut Head<'_>) {
         self.splitter.restart(&mut self.values);
         column.values().for_each(|value| _ = self.splitter.push(&mut self.values, value));
+        if head.has_typed_values && self.values.patterns.len() > 1 {
+            sort_patterns(&mut self.values);
+        }
         let ends = &self.values.variable_ends;
         let longest = ends.iter().zip(std::iter::once(&0).chain(ends)).map(|(end, start)| end - start).max();
         put_varint(&mut head.directory, column.values.len() as u64);
@@ -394,4 +405,16 @@ impl ColumnEncoder {
         head.piece(distinct, PieceKind::Other);
         [hex, lengths, text].into_iter().for_each(|stream| head.piece(stream, PieceKind::Numbers(&[])));
     }
+}
+
+/// Makes similar patterns adjacent, which shrinks them by a sixth.
+fn sort_patterns(rows: &mut Rows) {
+    let mut sorted = Vec::from_iter(rows.patterns.drain(..).enumerate());
+    sorted.sort_unstable_by(|(_, left), (_, right)| left.bytes.cmp(&right.bytes));
+    let mut numbers = vec![0; sorted.len()];
+    for (old, pattern) in sorted {
+        numbers[old] = rows.patterns.len() as u32;
+        rows.patterns.push(pattern);
+    }
+    rows.pattern_ids.iter_mut().for_each(|id| *id = numbers[*id as usize]);
 }
