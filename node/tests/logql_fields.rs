@@ -78,6 +78,8 @@ fn query() -> impl Strategy<Value = String> {
         "| logfmt --strict",
         "| pattern `<_>method=<method> took=<took> wait=<wait> <pod>`",
         r#"| regexp `(?P<method>POST)?.{1,2}took\W+(?P<took>\w*)` | pattern `<method> <took> <method>`"#,
+        r#"| pattern `<_>"took":<took>,<method>:<_>`"#,
+        "| pattern `<_>=<_>=<method> <_>=<took> <_>`",
         "| logfmt | regexp `(?P<method>GET)`",
         "",
     ]);

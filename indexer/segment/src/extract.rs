@@ -4,13 +4,14 @@
 //! rows. Only the slots that the extractor reads are decoded, and each distinct value is converted once. Rows
 //! whose pattern does not determine the result are assembled and parsed.
 
-use crate::column::{Column, ColumnBuilder, ValueKind};
+use crate::column::{Column, ColumnBuilder, ValueKind, first_rows};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE};
+use siltstone_core::pattern::{Alphabet, ESCAPE_BYTE, SLOT_BYTE};
 use siltstone_format::pack::{ChunkBodies, ColumnValues, FieldColumn, VALUE_MARKER, ValuePlace};
 use siltstone_format::{DecodeError, Rows};
 use std::borrow::Cow;
+use std::collections::hash_map::Entry;
 use std::sync::Arc;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128_with_seed};
 
@@ -28,6 +29,9 @@ pub trait BodyExtractor: Sync {
     /// Returns the number of columns.
     fn width(&self) -> usize;
 
+    /// If it splits lines at literal texts instead of parsing their fields, returns the bytes of those.
+    fn delimiters(&self) -> Option<Alphabet>;
+
     /// Analyzes the shape that has a hash. Returns `None` if its lines must be parsed.
     fn rule(&self, hash: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>>;
 
@@ -35,7 +39,8 @@ pub trait BodyExtractor: Sync {
     fn parse(&self, line: &[u8], each: &mut dyn FnMut(usize, &str));
 }
 
-/// A pattern in which some slots may stand for whole values. A JSON number or boolean is then in quotes.
+/// A pattern in which some slots may stand for whole values. A JSON number or boolean is then in quotes,
+/// unless the extractor has delimiters.
 #[derive(Default)]
 pub struct LineShape {
     /// The pattern.
@@ -46,6 +51,8 @@ pub struct LineShape {
     pub is_logfmt: bool,
     /// The slots that stand for the elements of a JSON array, ascending.
     pub arrays: Vec<u32>,
+    /// The delimiters that each slot may have. Empty without delimiters or values.
+    pub alphabets: Vec<Alphabet>,
 }
 
 /// Appends the text of a slot.
@@ -83,8 +90,15 @@ impl ExtractedColumns {
     }
 }
 
+/// Returns the cache key of an extractor's columns for some rows, or for all.
+pub(crate) fn cache_key(extractor: &dyn BodyExtractor, rows: Option<&Block>) -> Arc<str> {
+    let Some(rows) = rows else { return Arc::clone(extractor.key()) };
+    let hash = xxh3_128_with_seed(rows.0.map(u64::to_le_bytes).as_flattened(), 0);
+    format!("{hash:x} {}", extractor.key()).into()
+}
+
 /// Builds the columns of an extractor.
-pub struct Extraction<'a> {
+struct Extraction<'a> {
     extractor: &'a dyn BodyExtractor,
     builders: Vec<ColumnBuilder>,
     buffer: Vec<u8>,
@@ -94,14 +108,13 @@ pub struct Extraction<'a> {
 
 impl<'a> Extraction<'a> {
     /// Starts columns of this many rows.
-    #[must_use]
-    pub fn new(extractor: &'a dyn BodyExtractor, rows: usize) -> Self {
+    fn new(extractor: &'a dyn BodyExtractor, rows: usize) -> Self {
         let builders = (0..extractor.width()).map(|_| ColumnBuilder::new(rows)).collect();
         Self { extractor, builders, buffer: Vec::new(), text_bytes: 0, undecided: Block::EMPTY }
     }
 
     /// Sets the values of a row from its line.
-    pub fn parse(&mut self, row: u16, line: &[u8]) {
+    fn parse(&mut self, row: u16, line: &[u8]) {
         if self.text_bytes > TEXT_BYTES_MAX {
             return self.undecided.insert(row);
         }
@@ -117,8 +130,7 @@ impl<'a> Extraction<'a> {
     }
 
     /// Returns the columns.
-    #[must_use]
-    pub fn finish(self) -> ExtractedColumns {
+    fn finish(self) -> ExtractedColumns {
         let columns = self.builders.into_iter().map(|builder| Arc::new(builder.finish())).collect();
         ExtractedColumns { columns, undecided: self.undecided }
     }
@@ -144,33 +156,46 @@ impl<'a> Extraction<'a> {
         }
         for (column, builder) in self.builders.iter_mut().enumerate() {
             let (slots, is_alone) = rule.slots(column);
-            let mut table =
-                slots.first().filter(|_| is_alone).and_then(|slot| shared(*slot)).map(|(values, source)| {
-                    (values, known.entry((column, source)).or_insert_with(|| vec![None; values.distinct()]))
+            let shared = slots.first().filter(|_| is_alone).and_then(|slot| shared(*slot));
+            let mut convert = |builder: &mut ColumnBuilder, row: u16| {
+                (self.text_bytes <= TEXT_BYTES_MAX).then_some(())?;
+                let Some(text) =
+                    rule.value(column, &|number, out| slot(row, number, out), &mut self.buffer)?
+                else {
+                    return Some(0);
+                };
+                self.text_bytes += text.len();
+                Some(if shared.is_some() {
+                    builder.add_new(ValueKind::Text, &text)
+                } else {
+                    builder.add_text(&text)
+                })
+            };
+            let mut set = |builder: &mut ColumnBuilder, row: u16, code: Option<u16>| match code {
+                Some(code) => builder.set(row, code),
+                None => unread.insert(row),
+            };
+            if slots.is_empty() {
+                let code = convert(builder, rows[0]);
+                rows.iter().take_while(|_| code != Some(0)).for_each(|row| set(builder, *row, code));
+                continue;
+            }
+            let mut table = shared.map(|(values, source)| {
+                let codes = known.entry((column, source)).or_insert_with(|| {
+                    builder.reserve(values.distinct());
+                    vec![None; values.distinct()]
                 });
-            let is_distinct = table.is_some();
-            let mut last = None;
+                (values, codes.as_mut_slice())
+            });
             for row in rows.iter().copied() {
-                last = last.filter(|_| slots.is_empty());
+                let mut unshared = None;
                 let stored =
                     table.as_mut().and_then(|(values, codes)| codes.get_mut(values.code(row.into())?));
-                let code = stored.unwrap_or(&mut last);
-                if code.is_none() && self.text_bytes <= TEXT_BYTES_MAX {
-                    let add = |text: Cow<'_, str>| {
-                        self.text_bytes += text.len();
-                        if is_distinct {
-                            builder.add_new(ValueKind::Text, &text)
-                        } else {
-                            builder.add_text(&text)
-                        }
-                    };
-                    let value = rule.value(column, &|number, out| slot(row, number, out), &mut self.buffer);
-                    *code = value.map(|value| value.map_or(0, add));
+                let code = stored.unwrap_or(&mut unshared);
+                if code.is_none() {
+                    *code = convert(builder, row);
                 }
-                match *code {
-                    Some(code) => builder.set(row, code),
-                    None => unread.insert(row),
-                }
+                set(builder, row, *code);
             }
         }
     }
@@ -183,13 +208,9 @@ type ValueSource = (u16, ValuePlace);
 type KnownCodes = FxHashMap<(usize, ValueSource), Vec<Option<u16>>>;
 
 /// Returns rows sorted by their pattern, of which there are `patterns`.
-fn by_pattern(
-    rows: impl Iterator<Item = u16> + Clone,
-    patterns: usize,
-    id: impl Fn(u16) -> usize,
-) -> Vec<u16> {
+fn by_pattern(rows: &Block, patterns: usize, id: impl Fn(u16) -> usize) -> Vec<u16> {
     let mut starts = vec![0; patterns + 1];
-    rows.clone().for_each(|row| starts[id(row) + 1] += 1);
+    rows.iter().for_each(|row| starts[id(row) + 1] += 1);
     (0..patterns).for_each(|pattern| starts[pattern + 1] += starts[pattern]);
     let mut sorted = vec![0; starts[patterns]];
     for row in rows {
@@ -201,14 +222,18 @@ fn by_pattern(
 }
 
 /// Returns the columns that an extractor finds in rows in memory.
-pub(crate) fn extract_rows(rows: &Rows, extractor: &dyn BodyExtractor) -> ExtractedColumns {
+pub(crate) fn extract_rows(
+    rows: &Rows,
+    extractor: &dyn BodyExtractor,
+    only: Option<&Block>,
+) -> ExtractedColumns {
     let mut found = Extraction::new(extractor, rows.len());
     let mut unread = Block::EMPTY;
     let id = |row: u16| rows.pattern_ids[usize::from(row)] as usize;
     let slot = |row: u16, slot: u32, out: &mut Vec<u8>| {
         out.extend_from_slice(rows.variable_of(row.into(), slot as usize))
     };
-    let sorted = by_pattern(0..rows.len() as u16, rows.patterns.len(), id);
+    let sorted = by_pattern(only.unwrap_or(&first_rows(rows.len())), rows.patterns.len(), id);
     for group in sorted.chunk_by(|left, right| id(*left) == id(*right)) {
         let pattern = rows.pattern(group[0].into());
         let shape = || LineShape { pattern: pattern.bytes.to_vec(), ..LineShape::default() };
@@ -235,29 +260,36 @@ enum SlotSource<'a> {
     Column(ColumnValues<'a>, ValueSource),
 }
 
-/// Returns the columns that an extractor finds in all rows of a stored chunk.
+/// Returns the columns that an extractor finds in a stored chunk.
 pub(crate) fn extract(
     bodies: &ChunkBodies,
     extractor: &dyn BodyExtractor,
+    only: Option<&Block>,
 ) -> Result<ExtractedColumns, DecodeError> {
     let mut found = Extraction::new(extractor, bodies.len());
     let mut unread = Block::EMPTY;
     let mut known = KnownCodes::default();
     let patterns = bodies.skeleton_patterns()?;
     let mut layouts = FxHashMap::default();
+    let mut alphabets = FxHashMap::default();
     let (mut slots, mut sources) = (Vec::new(), Vec::new());
     let key = |row: u16| (patterns.id(row.into()), bodies.layout_ids()[usize::from(row)]);
-    let sorted = by_pattern(0..bodies.len() as u16, patterns.count(), |row| key(row).0.into());
+    let sorted =
+        by_pattern(only.unwrap_or(&first_rows(bodies.len())), patterns.count(), |row| key(row).0.into());
     for group in sorted.chunk_by(|left, right| key(*left) == key(*right)) {
         let skeleton = patterns.get(key(group[0]).0);
-        let (fields, seed) = &*layouts.entry(key(group[0]).1).or_insert_with(|| {
-            let fields = Vec::from_iter(bodies.marked_fields(group[0].into()));
-            let seed = xxh3_64(&Vec::from_iter(fields.iter().map(|(_, place)| *place as u8)));
-            (fields, seed)
-        });
-        let hash = xxh3_128_with_seed(skeleton, *seed);
+        let layout = match layouts.entry(key(group[0]).1) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert(MarkedLayout::new(
+                bodies.marked_fields(group[0].into()).collect(),
+                extractor.delimiters(),
+                &mut alphabets,
+            )?),
+        };
+        let fields = &layout.fields;
+        let hash = xxh3_128_with_seed(skeleton, layout.seed);
         let is_plain = memchr::memchr(ESCAPE_BYTE, skeleton).is_none();
-        let Some(rule) = is_plain.then(|| extractor.rule(hash, &|| shape_of(skeleton, fields))).flatten()
+        let Some(rule) = is_plain.then(|| extractor.rule(hash, &|| shape_of(skeleton, layout))).flatten()
         else {
             group.iter().for_each(|row| unread.insert(*row));
             continue;
@@ -296,6 +328,37 @@ pub(crate) fn extract(
 
 type MarkedField<'a> = (FieldColumn<'a>, ValuePlace);
 
+/// The fields that replace the markers of a layout's skeletons.
+struct MarkedLayout<'a> {
+    fields: Vec<MarkedField<'a>>,
+    /// The delimiters that each field may have, if there are delimiters.
+    alphabets: Vec<Alphabet>,
+    /// Identifies everything that a shape takes from the layout.
+    seed: u64,
+}
+
+impl<'a> MarkedLayout<'a> {
+    /// `known` caches the alphabets of the chunk's columns.
+    fn new(
+        fields: Vec<MarkedField<'a>>,
+        delimiters: Option<Alphabet>,
+        known: &mut FxHashMap<u16, Alphabet>,
+    ) -> Result<Self, DecodeError> {
+        let mut alphabets = Vec::new();
+        for (column, _) in &fields {
+            let Some(delimiters) = delimiters else { break };
+            alphabets.push(match known.entry(column.number()) {
+                _ if delimiters.0 == 0 => delimiters,
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(place) => *place.insert(Alphabet(column.alphabet()?.0 & delimiters.0)),
+            });
+        }
+        let mut identity = Vec::from_iter(fields.iter().map(|(_, place)| *place as u8));
+        identity.extend(alphabets.iter().flat_map(|alphabet| alphabet.0.to_le_bytes()));
+        Ok(Self { fields, alphabets, seed: xxh3_64(&identity) })
+    }
+}
+
 /// Returns the position of each slot in a skeleton's pattern, with its field or else its variable's number.
 fn slots_of<'a>(
     skeleton: &[u8],
@@ -307,20 +370,24 @@ fn slots_of<'a>(
     })
 }
 
-fn shape_of(skeleton: &[u8], fields: &[MarkedField<'_>]) -> LineShape {
+fn shape_of(skeleton: &[u8], MarkedLayout { fields, alphabets, .. }: &MarkedLayout<'_>) -> LineShape {
     let are_pairs = fields.iter().all(|(_, place)| matches!(place, ValuePlace::Pair | ValuePlace::Compound));
-    let is_logfmt = are_pairs && has_only_quotes_of_pairs(skeleton);
+    let is_logfmt = alphabets.is_empty() && are_pairs && has_only_quotes_of_pairs(skeleton);
     let mut shape = LineShape { has_values: !fields.is_empty(), is_logfmt, ..LineShape::default() };
     let mut copied = 0;
+    let mut of_fields = alphabets.iter().copied();
     for (slot, (at, field)) in (0..).zip(slots_of(skeleton, fields)) {
         let place = field.ok().map(|(_, place)| place);
         shape.pattern.extend_from_slice(&skeleton[copied..at]);
-        shape.pattern.extend_from_slice(if place == Some(ValuePlace::JsonBare) {
+        shape.pattern.extend_from_slice(if place == Some(ValuePlace::JsonBare) && alphabets.is_empty() {
             &[b'"', SLOT_BYTE, b'"']
         } else {
             &[SLOT_BYTE]
         });
         shape.arrays.extend((place == Some(ValuePlace::JsonArray)).then_some(slot));
+        if !alphabets.is_empty() {
+            shape.alphabets.push(place.and_then(|_| of_fields.next()).unwrap_or(Alphabet::VARIABLE));
+        }
         copied = at + 1;
     }
     shape.pattern.extend_from_slice(&skeleton[copied..]);

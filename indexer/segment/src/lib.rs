@@ -37,7 +37,7 @@ mod words;
 pub use build::SegmentBuilder;
 pub use column::{Column, ColumnBuilder, difference, intersection, union};
 pub use error::{FetchError, SegmentError};
-pub use extract::{BodyExtractor, ExtractedColumns, Extraction, LineShape, PatternRule, SlotWriter};
+pub use extract::{BodyExtractor, ExtractedColumns, LineShape, PatternRule, SlotWriter};
 pub use fetch::{ChunkAccess, ChunkFetcher, ChunkRows};
 pub use footer::{SegmentBytes, SegmentFooter};
 pub use leaf::{

@@ -6,13 +6,13 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use siltstone_core::Value;
 
-use siltstone_core::pattern::{PatternPiece, pieces, slot_count};
+use siltstone_core::pattern::{Alphabet, PatternPiece, pieces, slot_count};
 use siltstone_query::{Expr, Field, Literal, Number, Predicate};
 use siltstone_segment::{BodyExtractor, Leaf, LineShape, PatternRule, ScanRequest, SlotWriter, StoredColumn};
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 const ACCESS: &str =
     r#"10.0.0.1 - bob [10/Oct/2020:13:55:36 +0000] "GET /a?b=7 HTTP/1.1" 200 7 "-" "curl/8 a=1" status=2"#;
@@ -118,9 +118,10 @@ fn check_field(case: &Case, source: &dyn Leaf, name: &str) {
 struct LineExtractor {
     key: Arc<str>,
     accepts_values: bool,
+    delimiters: Option<Alphabet>,
 }
 
-struct LineRule(Vec<u8>, Vec<u32>);
+struct LineRule(Vec<u8>, Vec<u32>, Vec<Alphabet>);
 
 impl PatternRule for LineRule {
     fn numbers(&self) -> &[u32] {
@@ -141,7 +142,12 @@ impl PatternRule for LineRule {
         let mut slots = 0..;
         pieces(&self.0).for_each(|piece| match piece {
             PatternPiece::Literal(text) => line.extend(text),
-            PatternPiece::Slot => slot(slots.next().unwrap(), line),
+            PatternPiece::Slot => {
+                let (number, start) = (slots.next().unwrap(), line.len());
+                slot(number, line);
+                let found = Alphabet::from_iter(line[start..].iter().copied());
+                assert!(self.2.get(number as usize).is_none_or(|declared| found.0 & !declared.0 == 0));
+            }
         });
         Some(Some(String::from_utf8_lossy(line)))
     }
@@ -156,10 +162,19 @@ impl BodyExtractor for LineExtractor {
         1
     }
 
-    fn rule(&self, _: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>> {
-        let LineShape { pattern, has_values, .. } = shape();
+    fn delimiters(&self) -> Option<Alphabet> {
+        self.delimiters
+    }
+
+    fn rule(&self, hash: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>> {
+        let LineShape { pattern, has_values, alphabets, .. } = shape();
+        if self.delimiters.is_some() {
+            static SEEN: Mutex<BTreeMap<u128, Vec<Alphabet>>> = Mutex::new(BTreeMap::new());
+            let first = SEEN.lock().unwrap().entry(hash).or_insert_with(|| alphabets.clone()).clone();
+            assert_eq!(first, alphabets, "the hash identifies the shape");
+        }
         let slots = (0..slot_count(&pattern) as u32).collect();
-        (self.accepts_values || !has_values).then(|| Arc::new(LineRule(pattern, slots)) as _)
+        (self.accepts_values || !has_values).then(|| Arc::new(LineRule(pattern, slots, alphabets)) as _)
     }
 
     fn parse(&self, line: &[u8], each: &mut dyn FnMut(usize, &str)) {
@@ -185,14 +200,19 @@ proptest! {
         case in case(),
         formats in Formats::any(),
         accepts_values: bool,
+        has_delimiters: bool,
     ) {
+        let delimiters = has_delimiters.then_some(Alphabet(u128::MAX));
         let (memory, extractor) =
-            (case.memory(formats), LineExtractor { key: "lines".into(), accepts_values });
+            (case.memory(formats), LineExtractor { key: "lines".into(), accepts_values, delimiters });
         // A pattern with values has quotes around JSON numbers and booleans.
-        let comparable = |line: &str| if accepts_values { line.replace('"', "") } else { line.to_owned() };
+        let has_quotes = accepts_values && !has_delimiters;
+        let comparable = |line: &str| if has_quotes { line.replace('"', "") } else { line.to_owned() };
         let scanned =
             memory.source_by_range(memory.build(|_| true)).scan(&ScanRequest::of(&Expr::All), &mut |batch| {
-                let column = &batch.extract(&extractor)?.columns[0];
+                let first = &batch.extract(&extractor, Some(&[0].into_iter().collect()))?.columns[0];
+                assert_eq!(Vec::from_iter(first.present()), [0]);
+                let column = &batch.extract(&extractor, None)?.columns[0];
                 for (index, (_, row)) in (0..).zip(&case.chunks[batch.chunk().0 as usize].rows) {
                     assert_eq!(
                         column.text(column.code(index)).map(comparable),
@@ -224,11 +244,11 @@ fn fields_beyond_the_column_limit_are_parsed_from_lines() {
 fn rows_beyond_the_size_limit_of_an_extraction_are_undecided() {
     let case =
         case_of(vec![(0..20).map(|row| format!("{row} {}", "x".repeat(1 << 20)).into_bytes()).collect()]);
-    let extractor = LineExtractor { key: "lines".into(), accepts_values: true };
+    let extractor = LineExtractor { key: "lines".into(), accepts_values: true, delimiters: None };
     let mut undecided = Vec::new();
     let memory = case.memory(Formats::V3);
     let scanned = memory.source(memory.build(|_| true)).scan(&ScanRequest::of(&Expr::All), &mut |batch| {
-        undecided.extend(&batch.extract(&extractor)?.undecided);
+        undecided.extend(&batch.extract(&extractor, None)?.undecided);
         Ok(true)
     });
     scanned.expect("a scan");

@@ -11,6 +11,7 @@
 //!
 //! Not handled here: pattern numbering (each block of rows numbers its own), storage, and tokens (`analyze`).
 
+mod alphabet;
 mod copy;
 mod hash;
 mod pieces;
@@ -21,9 +22,10 @@ mod split;
 #[path = "pattern_test.rs"]
 mod tests;
 
-pub use copy::{SHORT_BYTES, append_range};
+pub use alphabet::Alphabet;
+pub use copy::{SHORT_BYTES, append_range, join};
 pub use hash::PatternHash;
-pub use pieces::{JoinError, PatternPiece, PatternPieces, join, literal_bytes, pieces, slot_count};
+pub use pieces::{PatternPiece, PatternPieces, literal_bytes, pieces, slot_count};
 pub use scan::for_each_slot;
 pub use split::{BODY_BYTES_MAX, Split, split};
 

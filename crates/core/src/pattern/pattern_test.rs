@@ -34,7 +34,9 @@ fn assert_lossless(body: &[u8]) {
     assert_eq!((&pattern, &variables), (&split_plainly(body).0, &split_plainly(body).1));
     assert_eq!(slot_count(&pattern), variables.len());
     let mut joined = Vec::new();
-    join(&pattern, variables.iter().map(Vec::as_slice), &mut joined).expect("as many variables as slots");
+    let mut parts = Split::default();
+    split(body, &mut parts);
+    join(&pattern, body, parts.ranges(), &mut joined);
     assert_eq!(joined, body);
 }
 
@@ -73,13 +75,6 @@ fn hashes_are_stable() {
     assert_eq!(PatternHash::of(b"user \x11 logged in").to_string(), "71e8c378fcffd6f8dce2324fa3149338");
 }
 
-#[test]
-fn a_wrong_number_of_variables_is_an_error() {
-    let mut out = Vec::new();
-    assert_eq!(join(b"a \x11", [], &mut out), Err(JoinError));
-    assert_eq!(join(b"a", [b"1".as_slice()], &mut out), Err(JoinError));
-}
-
 fn bodies() -> impl Strategy<Value = Vec<u8>> {
     let byte = prop_oneof![
         4 => prop::sample::select(b"0123456789".to_vec()),
@@ -101,7 +96,7 @@ proptest! {
     fn arbitrary_bytes_parse_as_pattern(pattern in bodies()) {
         let slots = slot_count(&pattern);
         let mut out = Vec::new();
-        prop_assert!(join(&pattern, std::iter::repeat_n(b"".as_slice(), slots), &mut out).is_ok());
+        join(&pattern, &[], std::iter::repeat_n(0..0, slots), &mut out);
         prop_assert!(out.len() <= pattern.len());
     }
 }
@@ -114,7 +109,7 @@ fn patterns_of(lines: &[siltstone_testkit::Line]) -> usize {
         let body = line.body.as_bytes();
         split(body, &mut parts);
         joined.clear();
-        join(parts.pattern(), parts.variables(body), &mut joined).expect("as many variables as slots");
+        join(parts.pattern(), body, parts.ranges(), &mut joined);
         assert_eq!(joined, body);
         patterns.insert(PatternHash::of(parts.pattern()));
     }

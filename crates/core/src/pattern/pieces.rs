@@ -1,5 +1,4 @@
-//! Reading patterns: iterating over literals and slots, and reconstructing a body from a pattern and its
-//! variables.
+//! Reading patterns: iterating over literals and slots.
 
 use super::{ESCAPE_BYTE, SLOT_BYTE};
 
@@ -92,29 +91,5 @@ fn find_special(bytes: &[u8]) -> Option<usize> {
     }
     rest.iter().position(|byte| byte & 0xfe == ESCAPE_BYTE).map(|found| 8 * words.len() + found)
 }
-
-/// Reconstructs a body from a pattern and its variables and appends it to `out`.
-///
-/// # Errors
-/// [`JoinError`] if the number of variables differs from the number of slots. `out` then holds partial
-/// output.
-pub fn join<'v, V>(pattern: &[u8], variables: V, out: &mut Vec<u8>) -> Result<(), JoinError>
-where
-    V: IntoIterator<Item = &'v [u8]>,
-{
-    let mut variables = variables.into_iter();
-    for piece in pieces(pattern) {
-        match piece {
-            PatternPiece::Literal(bytes) => out.extend_from_slice(bytes),
-            PatternPiece::Slot => out.extend_from_slice(variables.next().ok_or(JoinError)?),
-        }
-    }
-    if variables.next().is_some() { Err(JoinError) } else { Ok(()) }
-}
-
-/// The number of variables differs from the pattern's number of slots.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("failed to reconstruct a body: the number of variables does not match the pattern's slots")]
-pub struct JoinError;
 
 const _: () = assert!(SLOT_BYTE & 0xfe == ESCAPE_BYTE, "one comparison finds both bytes");

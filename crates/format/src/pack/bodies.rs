@@ -16,6 +16,8 @@ use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, put_bytes};
 use bytes::Bytes;
+use siltstone_core::pattern::Alphabet;
+use std::hint::select_unpredictable;
 use std::ops::Range;
 use std::sync::OnceLock;
 
@@ -248,7 +250,10 @@ impl ChunkBodies {
             if !is_wanted(number) {
                 out.push(VALUE_MARKER);
             } else if out.len() <= ROWS_BYTES_MAX {
-                column.values()?.append(row, out);
+                match self.column(Some(column.number)).distinct {
+                    1 => self.values(Some(column.number))?.append(0, out),
+                    _ => column.values()?.append(row, out),
+                }
             }
             copied = marker + 1;
         }
@@ -265,6 +270,16 @@ impl ChunkBodies {
     /// Returns the numbers of the fields' columns, and then `None` for the skeletons, which every row has.
     pub(super) fn all_columns(&self) -> impl Iterator<Item = Option<u16>> {
         (0..self.columns.len() as u16).map(Some).chain([None])
+    }
+
+    /// Returns whether each field has a value in a place that is accepted.
+    pub(super) fn columns_with(&self, accepts: impl Fn(ValuePlace) -> bool) -> Vec<bool> {
+        let is_accepted = ValuePlace::ALL.map(accepts);
+        let mut found = vec![false; self.columns.len()];
+        for (number, place) in self.layouts.iter().flatten() {
+            found[usize::from(*number)] |= is_accepted[*place as usize];
+        }
+        found
     }
 
     #[inline]
@@ -334,28 +349,46 @@ impl ChunkBodies {
             })
         };
         let of_layouts: Vec<bool> = self.layouts.iter().map(has_value).collect();
+        if !of_layouts.contains(&false) {
+            return self.dense_codes(column, self.len());
+        }
         let (mut rows, mut count) = (vec![0_u16; self.len() + 1], 0);
         for (row, id) in (0..).zip(&self.layout_ids) {
             rows[count] = row;
             count += usize::from(of_layouts[usize::from(*id)]);
         }
-        let (bytes, mut codes) = (self.piece(&column.pieces[0])?, vec![NO_VALUE; self.len()]);
-        let (mut next, mut is_valid) = (0_u16, true);
+        let mut codes = vec![NO_VALUE; self.len()];
+        rows.iter()
+            .zip(self.dense_codes(column, count)?)
+            .for_each(|(row, code)| codes[usize::from(*row)] = code);
+        Ok(codes)
+    }
+
+    /// Returns the codes of the `count` rows that have a value.
+    fn dense_codes(&self, column: &StoredColumn, count: usize) -> Result<Vec<u16>, DecodeError> {
         if column.distinct == 1 && count > 0 {
-            rows[..count].iter().for_each(|row| codes[usize::from(*row)] = 0);
-            return Ok(codes);
+            return Ok(vec![0; count]);
         }
-        for (row, back) in rows.iter().zip(planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?)
-        {
-            is_valid &= back <= next;
-            codes[usize::from(*row)] = std::hint::select_unpredictable(
-                column.has_forward_codes & (back != 0),
-                back.wrapping_sub(1),
-                next.wrapping_sub(back),
-            );
-            next += u16::from(back == 0);
+        let bytes = self.piece(&column.pieces[0])?;
+        let mut codes = planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?;
+        let mut next = 0_u16;
+        for block in codes.chunks_mut(32) {
+            // Without a new value, codes are independent of each other, and the loops are vectorized.
+            match (block.contains(&0), column.has_forward_codes) {
+                (false, true) => block.iter_mut().for_each(|code| *code -= 1),
+                (false, false) => block.iter_mut().for_each(|code| *code = next.wrapping_sub(*code)),
+                (true, is_forward) => block.iter_mut().for_each(|code| {
+                    let is_new = *code == 0;
+                    *code = select_unpredictable(
+                        is_forward & !is_new,
+                        code.wrapping_sub(1),
+                        next.wrapping_sub(*code),
+                    );
+                    next += u16::from(is_new);
+                }),
+            }
         }
-        if is_valid && usize::from(next) == column.distinct {
+        if codes.iter().copied().max() < Some(next) && usize::from(next) == column.distinct {
             Ok(codes)
         } else {
             Err(corrupt("a value number is out of range"))
@@ -420,6 +453,11 @@ impl<'a> FieldColumn<'a> {
     #[inline]
     pub fn values(self) -> Result<ColumnValues<'a>, DecodeError> {
         self.bodies.decode(Some(self.number))
+    }
+
+    /// Returns the ASCII bytes that its values may have, without decoding their variables.
+    pub fn alphabet(self) -> Result<Alphabet, DecodeError> {
+        Ok(self.bodies.patterns(Some(self.number))?.alphabet())
     }
 
     /// Returns the number of the column within its chunk.

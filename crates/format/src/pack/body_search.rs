@@ -45,10 +45,12 @@ impl ChunkBodies {
             }
             return Ok(rows);
         }
+        let fits = self.columns_with(|place| substring.fits_in(place));
         let mut rows = self.rows_with(&|column| {
-            let is_possible = substring.fits_in_patterns(self.column(column).variable_bytes_max, || {
-                Ok(&self.patterns(column)?.bytes)
-            })?;
+            let is_possible = column.is_none_or(|number| fits[usize::from(number)])
+                && substring.fits_in_patterns(self.column(column).variable_bytes_max, || {
+                    Ok(&self.patterns(column)?.bytes)
+                })?;
             Ok(if is_possible { self.values(column)?.containing(substring) } else { Block::EMPTY })
         })?;
         if !substring.is_one_run() {

@@ -70,6 +70,11 @@ impl Substring {
         self.finder.needle().iter().copied().all(is_run)
     }
 
+    /// Whether a value in a place can contain it.
+    pub(super) fn fits_in(&self, place: ValuePlace) -> bool {
+        value_length(self.finder.needle(), place) == self.finder.needle().len()
+    }
+
     /// Whether it can be within a text that has one of some concatenated patterns.
     pub(super) fn fits_in_patterns<'p>(
         &self,

@@ -10,7 +10,10 @@ use crate::wire::{DecodeError, WireReader};
 use bytes::Bytes;
 use memchr::memmem;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{ESCAPE_BYTE, PatternPiece, SHORT_BYTES, join, pieces, slot_count};
+use siltstone_core::pattern::{
+    Alphabet, ESCAPE_BYTE, PatternPiece, SHORT_BYTES, SLOT_BYTE, join, pieces, slot_count,
+};
+use std::cell::LazyCell;
 
 pub(super) const BLOCK: &str = "a pack's body block";
 
@@ -77,6 +80,16 @@ impl PatternList {
     pub(super) fn get(&self, id: u16) -> &[u8] {
         self.spans[usize::from(id)].of(&self.bytes)
     }
+
+    /// Returns the ASCII bytes that texts with these patterns may have.
+    pub(super) fn alphabet(&self) -> Alphabet {
+        let mut has_byte = [false; 256];
+        for span in &self.spans {
+            span.of(&self.bytes).iter().for_each(|byte| has_byte[usize::from(*byte)] = true);
+        }
+        let literal = Alphabet::from_iter((0..0x80).filter(|byte| has_byte[usize::from(*byte)]));
+        if literal.contains(SLOT_BYTE) { Alphabet(literal.0 | Alphabet::VARIABLE.0) } else { literal }
+    }
 }
 
 impl TextList {
@@ -98,17 +111,15 @@ impl TextList {
             SlotReader::new(WireReader::new(BLOCK, &heads), WireReader::new(BLOCK, &lengths), streams);
         list.pattern_bytes = patterns.bytes.clone();
         list.patterns.reserve(patterns.len());
+        let times = LazyCell::new(times);
         for ((id, bytes), texts) in (0..).zip(&patterns.spans).zip(counts) {
             let slots = slot_count(bytes.of(&patterns.bytes));
             let mut pattern =
                 ListPattern { bytes: *bytes, steps: Span::default(), first: list.slots.len(), slots, texts };
             if pattern.has_columns() {
                 let own_times = || {
-                    Ok(times()?
-                        .into_iter()
-                        .zip(ids)
-                        .filter_map(|(time, of)| (*of == id).then_some(time))
-                        .collect())
+                    let times = times.as_ref().map_err(Clone::clone)?.iter().zip(ids);
+                    Ok(times.filter_map(|(time, of)| (*of == id).then_some(*time)).collect())
                 };
                 for _ in 0..slots {
                     let slot = reader.column(texts, &list.slots[pattern.first..], &own_times)?;
@@ -182,8 +193,8 @@ impl TextList {
 
     fn append_rare(&self, pattern: &ListPattern, rank: usize, out: &mut Vec<u8>) {
         let variables = self.streams.spans[pattern.first + rank * pattern.slots..][..pattern.slots].iter();
-        join(pattern.bytes.of(&self.pattern_bytes), variables.map(|span| span.of(&self.streams.text)), out)
-            .expect("the slots were counted in this pattern");
+        let ranges = variables.map(|span| span.start as usize..span.end as usize);
+        join(pattern.bytes.of(&self.pattern_bytes), &self.streams.text, ranges, out);
     }
 
     /// Appends one variable of a text, if its pattern has the slot.

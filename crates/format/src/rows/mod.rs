@@ -20,7 +20,7 @@ pub(crate) use splitter::BodySplitter;
 pub use vectors::VectorColumn;
 pub use words::RowWords;
 
-use siltstone_core::pattern::{ESCAPE_BYTE, PatternHash, append_range, for_each_slot, join};
+use siltstone_core::pattern::{PatternHash, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256
@@ -213,19 +213,8 @@ impl Rows {
 
     /// Appends the exact body of a row to `out`.
     pub fn body(&self, row: usize, out: &mut Vec<u8>) {
-        let pattern = &self.pattern(row).bytes;
-        if memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
-            return join(pattern, self.variables(row), out)
-                .expect("a row has as many variables as its pattern has slots");
-        }
-        let (mut variable, mut copied) = (self.variable_starts[row] as usize, 0);
-        for_each_slot(pattern, |slot| {
-            append_range(pattern, copied..slot, out);
-            append_range(&self.variable_bytes, self.variable_range(variable), out);
-            variable += 1;
-            copied = slot + 1;
-        });
-        out.extend_from_slice(&pattern[copied..]);
+        let ranges = (self.variable_starts[row] as usize..).map(|variable| self.variable_range(variable));
+        join(&self.pattern(row).bytes, &self.variable_bytes, ranges, out);
     }
 
     /// Converts a row to an entry with the given namespace name.

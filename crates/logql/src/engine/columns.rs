@@ -177,7 +177,7 @@ impl<'q> ColumnPlan<'q> {
         self.by.is_some()
     }
 
-    /// Whether its parsers read whole lines.
+    /// Whether its parsers may have to read whole lines.
     #[must_use]
     pub fn reads_lines(&self) -> bool {
         self.reads_lines == Some(true)

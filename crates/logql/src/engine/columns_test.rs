@@ -3,7 +3,7 @@
 use crate::*;
 use proptest::prelude::*;
 use proptest::sample::select;
-use siltstone_core::pattern::{Split, split};
+use siltstone_core::pattern::{Alphabet, Split, split};
 
 /// Returns the labels of a line unless it must be parsed, and the slots that were read.
 fn labels_of(wanted: &WantedLabels, line: &[u8]) -> Option<(Vec<Option<String>>, Vec<u32>)> {
@@ -99,8 +99,43 @@ fn long_pipeline_keeps_record_width_bounded() {
     }
 }
 
+#[test]
+fn captures_need_lines_only_if_a_slot_may_have_a_delimiter() {
+    let parser = SlotParser::new(&wanted(r#"| pattern `<_> "-" <_> <ms> <_>`"#, &["ms"])).unwrap();
+    let slots = |second: &str| {
+        let alphabets = ["-/", second].map(|text| text.bytes().collect());
+        let template = parser.template_of_captures(b"\"GET \x11\" \"-\" \x11 \x11 -", &alphabets)?;
+        Some(template.slots(0).0.to_vec())
+    };
+    assert_eq!([slots("-"), slots(" ")], [Some(vec![2]), None]);
+    let is_decided = |delimiter: &str, pattern: &str| {
+        let parser = SlotParser::new(&wanted(&format!("| pattern `<a>{delimiter}`"), &["a"])).unwrap();
+        parser.template_of_captures(pattern.as_bytes(), &[]).is_some()
+    };
+    assert!(is_decided(" ms", "\x11 ms") && !is_decided("ms", "\x11 ms"));
+    assert!(is_decided(&"-".repeat(64), "x") && !is_decided(&"-".repeat(65), "x"));
+    assert!(!is_decided(" ", &"x".repeat(129)));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_500))]
+
+    #[test]
+    fn captures_on_slots_match_those_on_lines(
+        parts in prop::collection::vec((r"[n \\-]{1,2}|é|7", any::<bool>()), 0..9),
+        expression in "[n-]?<[a_]>([n -]{1,3}<[ab_]>){0,2}[ -]<b>-?",
+    ) {
+        let parser = SlotParser::new(&wanted(&format!("| pattern `{expression}`"), &["a", "b"])).unwrap();
+        let line: String = parts.iter().map(|(text, _)| text.as_str()).collect();
+        let pattern: String = parts.iter().map(|part| if part.1 { "\x11" } else { &part.0 }).collect();
+        let values = Vec::from_iter(parts.iter().filter(|part| part.1).map(|part| part.0.as_bytes()));
+        let alphabets = Vec::from_iter(values.iter().map(|value| Alphabet::from_iter(value.to_vec())));
+        let mut expected = vec![None; 2];
+        parser.parse(&line, &mut |cell, text| _ = expected[cell].get_or_insert_with(|| text.to_owned()));
+        if let Some(template) = parser.template_of_captures(pattern.as_bytes(), &alphabets) {
+            prop_assert_eq!(read(&template, 2, &values).unwrap().0, expected);
+        }
+    }
 
     #[test]
     fn slot_labels_match_line_parser(

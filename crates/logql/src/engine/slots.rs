@@ -1,5 +1,5 @@
-//! `| json` and `| logfmt` on patterns. A pattern is parsed once, and for each line only the slots that
-//! contain the wanted labels are read.
+//! `| json`, `| logfmt` and `| pattern` on patterns. A pattern is parsed once, and for each line only the
+//! slots that contain the wanted labels are read.
 //!
 //! A pattern has no digits, and a variable has no quotes, spaces or other punctuation. The evaluator's own
 //! parsers can therefore parse the pattern with each slot replaced by its number, and the numbers in a
@@ -8,11 +8,14 @@
 
 use crate::ERROR_LABEL;
 use crate::entry::Entry;
-use crate::line::{Json, JsonPath, Line, is_label_of, quoted};
+use crate::line::{Json, JsonPath, Line, SlottedText, is_label_of, quoted};
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
-use siltstone_core::pattern::{PatternPiece, pieces};
+use siltstone_core::pattern::{Alphabet, ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
 use std::borrow::Cow;
+
+/// Templates are cached by number, so longer captures are read from lines.
+const CAPTURE_BYTES_MAX: usize = 128;
 
 /// The labels to extract and the parsers to use, as plain data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -40,12 +43,14 @@ pub struct SlotTemplate {
 }
 
 /// A value, with a text before each slot and after the last.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct CellTemplate {
     texts: Vec<String>,
     slots: Vec<u32>,
     /// Whether a `=` in a slot makes the logfmt pair invalid.
     is_unquoted_pair: bool,
+    /// Whether escapes stay as they are.
+    is_capture: bool,
     /// If the value is an array: the path to the wanted element.
     element: Option<JsonPath>,
 }
@@ -53,8 +58,7 @@ struct CellTemplate {
 impl CellTemplate {
     /// Splits a value that was parsed from a numbered pattern.
     fn of(value: &str) -> Self {
-        let mut cell =
-            Self { texts: vec![String::new()], slots: Vec::new(), is_unquoted_pair: false, element: None };
+        let mut cell = Self { texts: vec![String::new()], ..Self::default() };
         let runs = value.as_bytes().chunk_by(|left, right| left.is_ascii_digit() == right.is_ascii_digit());
         for run in runs.map(String::from_utf8_lossy) {
             if let Ok(slot) = run.parse() {
@@ -65,6 +69,15 @@ impl CellTemplate {
             }
         }
         cell
+    }
+
+    fn of_capture(capture: SlottedText<'_>) -> Option<Self> {
+        (capture.bytes.len() <= CAPTURE_BYTES_MAX).then_some(())?;
+        let texts = Vec::from_iter(
+            str::from_utf8(capture.bytes).ok()?.split(char::from(SLOT_BYTE)).map(String::from),
+        );
+        let slots = (capture.first_slot as u32..).take(texts.len() - 1).collect();
+        Some(Self { texts, slots, is_capture: true, ..Self::default() })
     }
 
     fn is_one_slot(&self) -> bool {
@@ -98,7 +111,9 @@ impl SlotTemplate {
         let Some(cell) = &self.cells[cell] else { return Some(None) };
         buffer.clear();
         for (index, text) in cell.texts.iter().enumerate() {
-            buffer.extend_from_slice(text.as_bytes());
+            if !text.is_empty() {
+                buffer.extend_from_slice(text.as_bytes());
+            }
             cell.slots.get(index).inspect(|slot| append(**slot, buffer));
         }
         let text =
@@ -107,7 +122,7 @@ impl SlotTemplate {
             Some(path) => {
                 path.find(&Json::parse(text).0).and_then(Json::text).map(|text| text.to_owned().into())
             }
-            None if text.contains('\\') && cell.is_one_slot() => {
+            None if !cell.is_capture && text.contains('\\') && cell.is_one_slot() => {
                 Some(quoted(&format!("\"{text}\""))?.0.into_owned().into())
             }
             None => Some(text.into()),
@@ -142,10 +157,42 @@ impl SlotParser {
         self.parsers.len() * self.names.len()
     }
 
-    /// Whether the parsers need [whole lines](Self::parse), and cannot use patterns.
+    /// If the parsers have captures, returns the bytes of their literal texts.
     #[must_use]
-    pub fn reads_lines(&self) -> bool {
-        self.parsers.iter().any(Parser::has_captures)
+    pub fn delimiters(&self) -> Option<Alphabet> {
+        let patterns = self
+            .parsers
+            .iter()
+            .filter_map(|parser| if let Parser::Pattern(pattern) = parser { Some(pattern) } else { None });
+        let bytes = patterns.flat_map(|pattern| pattern.texts().flat_map(str::bytes));
+        self.parsers.iter().any(Parser::has_captures).then(|| bytes.collect())
+    }
+
+    /// Returns the cell of a parser's capture, if it is wanted.
+    fn cell_of(&self, parser: usize, name: &str) -> Option<usize> {
+        let at = self.names.iter().position(|label| label != ERROR_LABEL && is_label_of(label, name))?;
+        Some(parser * self.names.len() + at)
+    }
+
+    /// Like [`template`](Self::template), for parsers with captures. `alphabets` has the delimiters that each
+    /// slot may have, and is empty if all are variables.
+    #[must_use]
+    pub fn template_of_captures(&self, pattern: &[u8], alphabets: &[Alphabet]) -> Option<SlotTemplate> {
+        let line = (!pattern.contains(&ESCAPE_BYTE)).then_some(SlottedText {
+            bytes: pattern,
+            first_slot: 0,
+            alphabets,
+        })?;
+        let mut cells = vec![None; self.width()];
+        for (number, parser) in self.parsers.iter().enumerate() {
+            let Parser::Pattern(parser) = parser else { return None };
+            for (name, capture) in parser.captures_with_slots(line)? {
+                if let Some(cell) = self.cell_of(number, name) {
+                    cells[cell].get_or_insert(CellTemplate::of_capture(capture)?);
+                }
+            }
+        }
+        Some(SlotTemplate { numbers: Vec::new(), cells })
     }
 
     /// Calls `each` with the cell and the text of a line's labels. The first text of a cell is its value.
@@ -161,10 +208,7 @@ impl SlotParser {
                 }
             }
             parser.captures(line, |name, value| {
-                let is_name = |label: &String| label != ERROR_LABEL && is_label_of(label, name);
-                if let Some(at) = self.names.iter().position(is_name) {
-                    each(number * self.names.len() + at, value);
-                }
+                self.cell_of(number, name).into_iter().for_each(|cell| each(cell, value));
             });
         }
     }

@@ -4,6 +4,7 @@ mod color;
 mod json;
 mod logfmt;
 mod pattern;
+mod slotted;
 mod stages;
 mod state;
 
@@ -12,6 +13,7 @@ pub use pattern::LinePattern;
 pub use siltstone_core::IpRange;
 
 pub(crate) use json::{Json, quoted};
+pub(crate) use slotted::SlottedText;
 pub(crate) use state::{Line, LineError, is_label_of};
 
 /// The label with the kind of an error.

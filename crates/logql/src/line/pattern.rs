@@ -1,5 +1,8 @@
 //! LogQL pattern expressions: `<ip> - <user> "<method> <_>"`.
 
+use super::slotted::SlottedText;
+use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE};
+
 /// Literal text with captures. `<name>` is a named capture, and `<_>` is an unnamed one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LinePattern {
@@ -133,6 +136,31 @@ impl LinePattern {
                 }
             }
         }
+    }
+
+    /// Like [`captures`](Self::captures), for all lines of a stored pattern. Returns `None` if the bounds of
+    /// a capture depend on the slots.
+    pub(crate) fn captures_with_slots<'p, 'l>(
+        &'p self,
+        mut rest: SlottedText<'l>,
+    ) -> Option<Vec<(&'p str, SlottedText<'l>)>> {
+        let is_plain = |byte: u8| byte.is_ascii() && !matches!(byte, ESCAPE_BYTE | SLOT_BYTE);
+        self.text.bytes().all(is_plain).then_some(())?;
+        let last = self.parts.iter().rposition(|part| matches!(part, LinePatternPart::Place(Some(_))))?;
+        let mut captures = Vec::new();
+        for (index, part) in self.parts[..=last].iter().enumerate() {
+            let length = match (part, self.parts.get(index + 1)) {
+                (LinePatternPart::Text(text), _) if rest.starts_with(text.as_bytes())? => text.len(),
+                (LinePatternPart::Text(_), _) => break,
+                (_, Some(LinePatternPart::Text(text))) => rest.length_before(text.as_bytes())?,
+                _ => rest.bytes.len(),
+            };
+            let taken = rest.take(length);
+            if let LinePatternPart::Place(Some(name)) = part {
+                captures.push((name.as_str(), taken));
+            }
+        }
+        Some(captures)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::TimeOrder;
 use crate::column::Column;
 use crate::error::SegmentError;
-use crate::extract::{BodyExtractor, ExtractedColumns, extract_rows};
+use crate::extract::{BodyExtractor, ExtractedColumns, cache_key, extract_rows};
 use crate::scan::column_of_rows;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
@@ -104,14 +104,12 @@ pub trait Batch {
         self.column(column)
     }
 
-    /// Returns the columns that an extractor finds in the bodies.
-    fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError>;
-
-    /// Returns the columns of `build`, or those that an earlier call with this key built for the chunk.
-    fn cached_columns(
+    /// Returns the columns that an extractor finds in the bodies. With `rows`, they are only valid for those,
+    /// and the chunk counts as a read of lines.
+    fn extract(
         &self,
-        key: &Arc<str>,
-        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+        extractor: &dyn BodyExtractor,
+        rows: Option<&Block>,
     ) -> Result<Arc<ExtractedColumns>, SegmentError>;
 
     /// Returns the bodies of some rows, in row order.
@@ -166,17 +164,13 @@ impl Batch for RowsBatch<'_> {
         })
     }
 
-    fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.cached_columns(extractor.key(), &|| Ok(extract_rows(self.rows, extractor)))
-    }
-
-    fn cached_columns(
+    fn extract(
         &self,
-        key: &Arc<str>,
-        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+        extractor: &dyn BodyExtractor,
+        rows: Option<&Block>,
     ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.rows.cached(key, || {
-            let columns = build()?;
+        self.rows.cached(&cache_key(extractor, rows), || {
+            let columns = extract_rows(self.rows, extractor, rows);
             let bytes = columns.memory_bytes();
             Ok((columns, bytes))
         })

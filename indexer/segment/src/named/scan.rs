@@ -98,16 +98,12 @@ impl Batch for ProjectedBatch<'_> {
         self.batch.column_of_chunk(column, rows)
     }
 
-    fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.batch.extract(extractor)
-    }
-
-    fn cached_columns(
+    fn extract(
         &self,
-        key: &Arc<str>,
-        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+        extractor: &dyn BodyExtractor,
+        rows: Option<&Block>,
     ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.batch.cached_columns(key, build)
+        self.batch.extract(extractor, rows)
     }
 
     fn bodies(&self, rows: &Block) -> Result<Vec<Vec<u8>>, SegmentError> {

@@ -135,11 +135,16 @@ impl<'a> SegmentColumns<'a> {
         &self,
         extractor: &dyn BodyExtractor,
         ordinal: u32,
+        rows: Option<&Block>,
     ) -> Result<ExtractedColumns, SegmentError> {
-        let stored = self.stored(ordinal)?;
+        let stored = if rows.is_some() {
+            self.evaluator.stored(ordinal, ChunkAccess::Lines)?
+        } else {
+            self.stored(ordinal)?
+        };
         stored
             .bodies()
-            .and_then(|bodies| extract(bodies, extractor))
+            .and_then(|bodies| extract(bodies, extractor, rows))
             .map_err(SegmentError::of_chunk(stored.entry().chunk))
     }
 

@@ -5,7 +5,7 @@ use super::columns::SegmentColumns;
 use super::time::RowRestriction;
 use crate::column::{Column, intersection};
 use crate::error::SegmentError;
-use crate::extract::{BodyExtractor, ExtractedColumns};
+use crate::extract::{BodyExtractor, ExtractedColumns, cache_key};
 use crate::fetch::ChunkAccess;
 use crate::leaf::{Batch, BatchVisitor, ScanRequest, StoredColumn};
 use crate::reader::ChunkSummary;
@@ -141,17 +141,14 @@ impl Batch for SegmentBatch<'_, '_> {
         }
     }
 
-    fn extract(&self, extractor: &dyn BodyExtractor) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.cached_columns(extractor.key(), &|| self.columns.extract(extractor, self.ordinal))
-    }
-
-    fn cached_columns(
+    fn extract(
         &self,
-        key: &Arc<str>,
-        build: &dyn Fn() -> Result<ExtractedColumns, SegmentError>,
+        extractor: &dyn BodyExtractor,
+        rows: Option<&Block>,
     ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        self.evaluator.reader.segment.file.cached(Derived::Extracted(self.ordinal, Arc::clone(key)), || {
-            let columns = build()?;
+        let key = cache_key(extractor, rows);
+        self.evaluator.reader.segment.file.cached(Derived::Extracted(self.ordinal, Arc::clone(&key)), || {
+            let columns = self.columns.extract(extractor, self.ordinal, rows)?;
             let bytes = key.len() + columns.memory_bytes();
             Ok((columns, bytes))
         })

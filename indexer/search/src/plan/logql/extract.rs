@@ -1,16 +1,16 @@
-//! The labels of `| json` and `| logfmt` as columns. Each pattern is parsed once per query, and each row only
-//! contributes its slots. `| pattern` and `| regexp` run on assembled lines.
+//! The labels of parsers as columns. Each pattern is parsed once per query, and each row only contributes its
+//! slots. `| regexp` runs on assembled lines.
 
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
+use siltstone_core::pattern::Alphabet;
 use siltstone_logql::{SlotParser, SlotTemplate, WantedLabels};
 use siltstone_segment::{
-    Batch, BodyExtractor, ExtractedColumns, Extraction, LineShape, PatternRule, SegmentError, SlotWriter,
+    Batch, BodyExtractor, ExtractedColumns, LineShape, PatternRule, SegmentError, SlotWriter,
 };
 use std::borrow::Cow;
 use std::sync::Arc;
-use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// The maximum number of cached rules.
 const RULES_MAX: usize = 1 << 15;
@@ -60,15 +60,8 @@ impl LabelExtractor {
         batch: &dyn Batch,
         rows: &Block,
     ) -> Result<Arc<ExtractedColumns>, SegmentError> {
-        if !self.parser.reads_lines() {
-            return batch.extract(self);
-        }
-        let hash = xxh3_128_with_seed(rows.0.map(u64::to_le_bytes).as_flattened(), 0);
-        batch.cached_columns(&format!("{hash:x} {}", self.key).into(), &|| {
-            let mut found = Extraction::new(self, batch.row_count());
-            rows.iter().zip(batch.bodies(rows)?).for_each(|(row, body)| found.parse(row, &body));
-            Ok(found.finish())
-        })
+        // Captures may need lines, which are too expensive to assemble for other rows.
+        batch.extract(self, self.delimiters().map(|_| rows))
     }
 }
 
@@ -81,12 +74,17 @@ impl BodyExtractor for LabelExtractor {
         self.parser.width()
     }
 
+    fn delimiters(&self) -> Option<Alphabet> {
+        self.parser.delimiters()
+    }
+
     fn rule(&self, hash: u128, shape: &dyn Fn() -> LineShape) -> Option<Arc<dyn PatternRule>> {
         if let Some(known) = self.rules.lock().get(&hash) {
             return known.clone();
         }
-        let LineShape { pattern, has_values, is_logfmt, arrays } = shape();
+        let LineShape { pattern, has_values, is_logfmt, arrays, alphabets } = shape();
         let template = match has_values {
+            _ if self.delimiters().is_some() => self.parser.template_of_captures(&pattern, &alphabets),
             true => self.parser.template_with_values(&pattern, is_logfmt, &arrays),
             false => self.parser.template(&pattern, &[]),
         };
