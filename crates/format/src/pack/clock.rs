@@ -54,7 +54,7 @@ impl ClockPart {
         self.wrap(self.wrap(self.units(time_ns)).wrapping_add(unzigzag(difference))) as u64
     }
 
-    // The divisors are constants, because dividing by a variable is up to 20 times slower.
+    // The divisors are constants, because dividing by a variable is slower.
     const fn units(self, time_ns: i64) -> i64 {
         match self.digits {
             2 => time_ns / 1_000_000_000,

@@ -14,7 +14,7 @@ use crate::query::{Parser, Query, Stage};
 use siltstone_core::pattern::{Alphabet, ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
 use std::borrow::Cow;
 
-/// Templates are cached by number, so longer captures are read from lines.
+/// The cache limits only the number of templates, so longer captures are read from lines.
 const CAPTURE_BYTES_MAX: usize = 128;
 
 /// The labels to extract and the parsers to use, as plain data.
