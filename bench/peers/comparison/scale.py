@@ -6,6 +6,7 @@ generator determines are checked.
 
 import re
 import shutil
+import statistics
 import time
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass
@@ -26,6 +27,8 @@ LAST_HOUR_MIX = [2, 8, 21, 26, 27, 28]
 REPEATS = 3
 # A query may grow this much more than the data.
 GROWTH_MAX = 1.2
+# The growth of a faster first query is mostly noise.
+FIRST_MS_MIN = 50
 # The allowance for noise and for the larger manifest in the cost of the last hour.
 LAST_HOUR_RATIO_MAX = 1.5
 QUERY_TIMEOUT_S = 600
@@ -49,7 +52,7 @@ class Day:
 
 @dataclass(frozen=True)
 class Cost:
-    """CPU times of the warm-up and of the median repeat."""
+    """Median CPU times after a restart, and with new values on the warm server."""
 
     first_ms: float | None
     warm_ms: float | None
@@ -176,17 +179,19 @@ class ScaleRun:
         ):
             return
         server.seal()
-        restart(server)
         for name, (index, since, until) in missing.items():
             query, *variants = (
                 variant_of(index, number, self.traces).over(since, until) for number in range(REPEATS + 1)
             )
-            if not server.is_running():
-                restart(server)
             language, measurement = languages(server.name, query)[0], Measurement()
             is_total = index == COUNT_QUERY and since == FIRST_DAY
             expected: Values | None = {"": self.days[int(stage) - 1].total_lines} if is_total else None
-            first = run_query(server, language, query, expected, measurement)
+            first_ms: list[float] = []
+            for _ in range(REPEATS):
+                restart(server)
+                if not (timing := run_query(server, language, query, expected, measurement)):
+                    break
+                first_ms.append(timing.cpu_ms)
             for variant in variants:
                 if measurement.needs_repeat() and (
                     timing := run_query(server, language, variant, expected, measurement)
@@ -194,7 +199,7 @@ class ScaleRun:
                     measurement.repeats.append(timing)
             warm = measurement.median("repeat")
             costs[name] = Cost(
-                first.cpu_ms if first else None,
+                statistics.median(first_ms) if first_ms else None,
                 warm.cpu_ms if warm else None,
                 measurement.failure,
             )
@@ -278,12 +283,15 @@ class ScaleRun:
         stage, unknown = self.last_stage(), Cost(None, None, None)
         first, last, alone = (self.costs.get(name, {}) for name in ("1", str(stage), HOUR_ALONE))
         growth: dict[str, float] = {}
+        first_growth: dict[str, float] = {}
         hour_ratios: dict[str, float] = {}
         rows = []
         for name, after in last.items():
             before, hour = first.get(name, unknown), alone.get(name, unknown)
             if after.warm_ms and before.warm_ms and stage > 1:
                 growth[name] = after.warm_ms / before.warm_ms
+            if after.first_ms and before.first_ms and after.first_ms > FIRST_MS_MIN and stage > 1:
+                first_growth[name] = after.first_ms / before.first_ms
             if after.warm_ms and hour.warm_ms:
                 hour_ratios[name] = after.warm_ms / hour.warm_ms
             figures = [
@@ -294,6 +302,7 @@ class ScaleRun:
                 hour_ratios.get(name),
                 before.first_ms,
                 after.first_ms,
+                first_growth.get(name),
             ]
             rows.append([name + (" **failed**" if after.failure else ""), *map(figure, figures)])
         header = [
@@ -303,8 +312,9 @@ class ScaleRun:
             "growth",
             "the hour alone",
             "against it",
-            "warm-up, 1 day",
-            f"warm-up, {stage} days",
+            "first, 1 day",
+            f"first, {stage} days",
+            "growth",
         ]
         yield from table("Queries", header, rows)
         yield from (f"\n{name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
@@ -314,6 +324,7 @@ class ScaleRun:
             return summary_row(title + (f" ({name})" if name else ""), ratios[name] if name else None, limit)
 
         measured_lines = self.days[stage - 1].total_lines
+        growth_max = GROWTH_MAX * measured_lines / self.lines_per_day
         succeeded = len(last) - len(self.failures())
         written_bytes, stored_bytes = (
             sum(day.written_bytes or 0 for day in self.days),
@@ -323,7 +334,8 @@ class ScaleRun:
             summary_row(
                 f"queries answered on {measured_lines:,} lines", succeeded, len(cases(1)), is_minimum=True
             ),
-            highest("highest growth", growth, GROWTH_MAX * measured_lines / self.lines_per_day),
+            highest("highest growth, warm", growth, growth_max),
+            highest(f"highest growth, first queries over {FIRST_MS_MIN} ms", first_growth, growth_max),
             highest("last hour against that hour alone", hour_ratios, LAST_HOUR_RATIO_MAX),
             summary_row("peak RSS, MB", self.server.highest_rss_mb, memory_mb(self.server.memory)),
             summary_row("bytes written per byte stored", stored_bytes and written_bytes / stored_bytes),
