@@ -19,7 +19,7 @@ use siltstone_testkit_system::{
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
 fn cluster() -> TestCluster {
@@ -437,4 +437,23 @@ async fn a_copied_backup_is_searched_without_the_original_store() {
     let group = Arc::new(LocalMetadata::with_machine(machine, clock.clone()));
     let restored = TestCluster { clock, group, store: target, config }.start().await;
     assert_eq!(count(&restored).await, 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_segments_of_many_namespaces_are_consolidated_at_intervals() {
+    let indexer = TestIndexer::start().await;
+    let names = Vec::from_iter((0..32).map(|number| format!("team-{number}")));
+    let names = Vec::from_iter(names.iter().map(String::as_str));
+    let segments_after = async |seconds| {
+        tokio::time::sleep(Duration::from_secs(seconds)).await;
+        indexer.group.manifest().namespaces.values().map(|namespace| namespace.segments.size()).sum::<usize>()
+    };
+    // The second step adds too few segments, and the last one is within the interval.
+    for (written, segments) in [(0..32, 32), (0..31, 63), (31..32, 32), (0..32, 64)] {
+        indexer.write(names[written].iter().copied().map(line)).await;
+        indexer.compact().await;
+        assert_eq!(segments_after(30).await, segments);
+    }
+    assert_eq!(segments_after(600).await, 32);
+    assert_eq!(indexer.count(query_in(&names, "line")).await, 96);
 }

@@ -15,11 +15,13 @@ use crate::job::JobSession;
 use crate::named_index::is_covered;
 use crate::rewrite::{Rewriter, Step};
 use crate::seal::SealError;
-use siltstone_format::manifest::NamespaceManifest;
+use siltstone_core::{NamespaceId, SharedSort};
+use siltstone_format::manifest::{Manifest, NamespaceManifest, SegmentRecord};
 use siltstone_runtime::assignment::Assignment;
 use siltstone_runtime::problems::BackgroundErrors;
 use siltstone_runtime::sealing::definition_version;
 use siltstone_runtime::usage;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -30,6 +32,11 @@ const COMPACTION_PAUSE: Duration = Duration::from_secs(3);
 
 /// It does not wait longer than this.
 const COMPACTION_WAIT_MAX: Duration = Duration::from_secs(600);
+
+/// Consolidation rewrites the same rows repeatedly, so it runs at most this often, and only to remove at
+/// least this many segments.
+const CONSOLIDATION_INTERVAL: Duration = Duration::from_secs(600);
+const CONSOLIDATED_SEGMENTS_MIN: usize = 32;
 
 /// The maximum number of namespaces per merge. Other rewrites wait for it.
 const BATCH_NAMESPACES_MAX: usize = 64;
@@ -53,9 +60,15 @@ impl Merger {
         // Since when the manifest has had changes that compaction has not examined, and whether it is due.
         let (mut changed_at, mut is_compacting) = (Some(Instant::now()), false);
         let mut namespaces_max = BATCH_NAMESPACES_MAX;
+        let mut consolidate_at = Instant::now();
         loop {
             manifests.mark_unchanged();
             is_compacting |= changed_at.is_some_and(|at| at.elapsed() >= COMPACTION_WAIT_MAX);
+            let mut is_deferred = Instant::now() < consolidate_at;
+            if is_compacting && !is_deferred && self.consolidate(&problems).await {
+                consolidate_at = Instant::now() + CONSOLIDATION_INTERVAL;
+                is_deferred = true;
+            }
             match self.merge_one(self.job.assignment(), namespaces_max, is_compacting).await {
                 Ok(true) => continue,
                 Ok(false) => namespaces_max = BATCH_NAMESPACES_MAX,
@@ -72,6 +85,7 @@ impl Merger {
             tokio::select! {
                 changed = manifests.changed() => if changed.is_err() { return },
                 () = reassignments.next() => {}
+                () = tokio::time::sleep_until(consolidate_at), if is_deferred => {}
                 () = tokio::time::sleep(COMPACTION_PAUSE), if changed_at.is_some() => is_compacting = true,
             }
             changed_at.get_or_insert_with(Instant::now);
@@ -93,12 +107,8 @@ impl Merger {
     ) -> Result<bool, SealError> {
         let _turn = self.rewriter.turn().await;
         let manifest = &self.job.metadata().manifest();
-        let version = definition_version(manifest.storage_version());
-        // Segments that wait for a backfill are not merged, because that would discard its work.
         let plan = |namespace: &NamespaceManifest| {
-            MergePlan::of(namespace, &self.config, &|segment| {
-                segment.definition_version == version && is_covered(manifest, namespace, segment.id)
-            })
+            MergePlan::of(namespace, &self.config, &|segment| is_current(manifest, namespace, segment))
         };
         let planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
         let planned = planned.filter(|(_, plan)| !plan.is_empty()).take(namespaces_max);
@@ -110,6 +120,58 @@ impl Merger {
         if plans.is_empty() {
             return Ok(false);
         }
+        self.execute(manifest, plans).await.map(|()| true)
+    }
+
+    /// Merges the small segments of each namespace, and returns whether there were enough of them.
+    async fn consolidate(&self, problems: &BackgroundErrors) -> bool {
+        let plan = |manifest: &Manifest, id: NamespaceId| {
+            let namespace = manifest.namespace(id).filter(|_| self.job.assignment().contains(id))?;
+            let plan = MergePlan::consolidation(namespace, &self.config, &|segment| {
+                is_current(manifest, namespace, segment)
+            });
+            (!plan.is_empty()).then_some((id, plan))
+        };
+        let manifest = self.job.metadata().manifest();
+        let mut waiting = Vec::from_iter(
+            manifest.namespaces.values().filter_map(|namespace| plan(&manifest, namespace.id)),
+        );
+        if waiting.iter().map(|(_, plan)| plan.segments.len() - 1).sum::<usize>() < CONSOLIDATED_SEGMENTS_MIN
+        {
+            return false;
+        }
+        // Outputs that are small enough to be fetched whole then share objects.
+        waiting.shared_sort_by_key(|(_, plan)| plan.bytes());
+        let mut namespaces_max = BATCH_NAMESPACES_MAX;
+        loop {
+            // Other rewrites run between the batches, so each is planned again.
+            let _turn = self.rewriter.turn().await;
+            let manifest = self.job.metadata().manifest();
+            let plans = waiting.iter().filter_map(|(id, _)| plan(&manifest, *id));
+            let batch = plan::first_batch(plans.take(namespaces_max), &self.config);
+            if batch.is_empty() {
+                return true;
+            }
+            let ids = Vec::from_iter(batch.keys().copied());
+            if let Err(error) = self.execute(&manifest, batch).await {
+                problems.note(&format_args!("failed to merge: {error}"));
+                if error.kind().is_retryable() {
+                    return true;
+                }
+                if ids.len() > 1 {
+                    namespaces_max = 1;
+                    continue;
+                }
+            }
+            waiting.retain(|(id, _)| !ids.contains(id));
+        }
+    }
+
+    async fn execute(
+        &self,
+        manifest: &Manifest,
+        plans: BTreeMap<NamespaceId, Vec<MergePlan>>,
+    ) -> Result<(), SealError> {
         let step = usage::shared_step(
             manifest,
             plans.iter().map(|(namespace, plans)| (*namespace, plans.iter().map(MergePlan::bytes).sum())),
@@ -130,6 +192,12 @@ impl Merger {
         for steps in [packs, segments] {
             step.scope(self.rewriter.rewrite(manifest, steps)).await?;
         }
-        Ok(true)
+        Ok(())
     }
+}
+
+/// Segments that wait for a rebuild or a backfill are not merged, because that would discard its work.
+fn is_current(manifest: &Manifest, namespace: &NamespaceManifest, segment: &SegmentRecord) -> bool {
+    segment.definition_version == definition_version(manifest.storage_version())
+        && is_covered(manifest, namespace, segment.id)
 }

@@ -1,12 +1,22 @@
 //! Plans which segments and packs of a namespace to merge. Pure functions.
 //!
 //! Merging is size-tiered: inputs of similar size are merged once there are enough of them. Each row is
-//! rewritten once per tier, and the number of segments grows logarithmically with the number of rows.
+//! rewritten once per tier, and the number of segments grows logarithmically with the number of rows. That
+//! still leaves several small segments in every namespace, which *consolidation* merges at intervals.
 
-use siltstone_core::NamespaceId;
+use siltstone_core::{NamespaceId, SharedSort};
 use siltstone_format::manifest::{NamespaceManifest, PackRecord, SegmentRecord};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// Only smaller segments are consolidated.
+const SMALL_SEGMENT_BYTES: u64 = 1 << 20;
+
+/// More small segments are a backlog, which the tiers merge.
+const CONSOLIDATED_INPUTS_MAX: usize = 32;
+
+/// A segment is not rewritten to absorb less than 1/N of its size.
+const REWRITE_RATIO_MAX: u64 = 16;
 
 /// Merge configuration.
 #[derive(Clone, Copy, Debug)]
@@ -58,24 +68,28 @@ impl MergePlan {
         config: &MergeConfig,
         is_current: &dyn Fn(&SegmentRecord) -> bool,
     ) -> Self {
-        let may_grow = |segment: &&Arc<SegmentRecord>| {
-            let is_small = segment.rows < config.segment_rows_max
-                && u64::from(segment.range.len) < config.segment_bytes_max;
-            // The inputs of a merge are in memory, and so are those of each named index in turn.
-            let mut named =
-                namespace.index_coverage.get(&segment.id).into_iter().flat_map(|coverage| &coverage.segments);
-            is_small
-                && is_current(segment)
-                && named.all(|built| u64::from(built.segment.range.len) < config.segment_bytes_max)
-        };
-        let segments =
-            full_tier(namespace.segments.values().filter(may_grow), |segment| segment.rows, config);
+        let segments = full_tier(mergeable(namespace, config, is_current), |segment| segment.rows, config);
         let packs = full_tier(
             namespace.packs.values().filter(|pack| u64::from(pack.range.len) < config.pack_bytes_max),
             |pack| u64::from(pack.range.len),
             config,
         );
         Self { segments, packs }
+    }
+
+    /// Plans a merge of the namespace's small segments of all tiers.
+    pub(super) fn consolidation(
+        namespace: &NamespaceManifest,
+        config: &MergeConfig,
+        is_current: &dyn Fn(&SegmentRecord) -> bool,
+    ) -> Self {
+        let bytes_of = |segment: &Arc<SegmentRecord>| largest_index_bytes(namespace, segment);
+        let mut segments = Vec::from_iter(mergeable(namespace, config, is_current).cloned());
+        segments.shared_sort_by_key(bytes_of);
+        segments.truncate(CONSOLIDATED_INPUTS_MAX);
+        let bytes_max = config.segment_bytes_max.saturating_mul(config.fan_in as u64);
+        segments.truncate(consolidated_count(segments.iter().map(bytes_of), bytes_max));
+        Self { segments, packs: Vec::new() }
     }
 
     /// Returns the total size of the inputs.
@@ -93,6 +107,40 @@ impl MergePlan {
     pub fn is_empty(&self) -> bool {
         self.segments.is_empty() && self.packs.is_empty()
     }
+}
+
+fn mergeable<'a>(
+    namespace: &'a NamespaceManifest,
+    config: &MergeConfig,
+    is_current: &dyn Fn(&SegmentRecord) -> bool,
+) -> impl Iterator<Item = &'a Arc<SegmentRecord>> {
+    namespace.segments.values().filter(move |segment| {
+        segment.rows < config.segment_rows_max
+            && is_current(segment)
+            && largest_index_bytes(namespace, segment) < config.segment_bytes_max
+    })
+}
+
+/// The inputs of a merge are in memory, and so are those of each named index in turn.
+fn largest_index_bytes(namespace: &NamespaceManifest, segment: &SegmentRecord) -> u64 {
+    let named = namespace.index_coverage.get(&segment.id).into_iter().flat_map(|coverage| &coverage.segments);
+    named.map(|built| built.segment.range.len).fold(segment.range.len, u32::max).into()
+}
+
+/// Returns how many of the smallest segments to consolidate, given their ascending sizes.
+fn consolidated_count(sizes: impl Iterator<Item = u64>, bytes_max: u64) -> usize {
+    let mut count = 0;
+    let mut smaller_bytes = 0;
+    for (index, bytes) in sizes.enumerate() {
+        if bytes >= SMALL_SEGMENT_BYTES || smaller_bytes + bytes > bytes_max {
+            break;
+        }
+        if bytes <= REWRITE_RATIO_MAX * smaller_bytes {
+            count = index + 1;
+        }
+        smaller_bytes += bytes;
+    }
+    count
 }
 
 /// Returns the first plans that fit into one object. The segments of small namespaces then stay adjacent, and
@@ -146,6 +194,17 @@ mod tests {
         let chosen = full_tier(things.iter(), |size| *size, &config);
         assert_eq!(chosen.iter().map(|size| **size).collect::<Vec<_>>(), [17, 18, 20, 19]);
         assert!(full_tier(things[..4].iter(), |size| *size, &config).is_empty());
+    }
+
+    #[test]
+    fn consolidation_omits_large_segments_and_those_that_would_gain_little() {
+        let count = |sizes: &[u64], bytes_max| consolidated_count(sizes.iter().copied(), bytes_max);
+        assert_eq!(count(&[10], u64::MAX), 0);
+        assert_eq!(count(&[10, 10, 320], u64::MAX), 3);
+        assert_eq!(count(&[10, 10, 321], u64::MAX), 2);
+        assert_eq!(count(&[10, 900, 900], u64::MAX), 3);
+        assert_eq!(count(&[10, 10, 10], 29), 2);
+        assert_eq!(count(&[500_000, 500_000, SMALL_SEGMENT_BYTES], u64::MAX), 2);
     }
 
     #[test]

@@ -80,7 +80,7 @@ const DISK_WRITES_MAX: usize = 8;
 const READ_SHARE: u64 = 4;
 
 /// A part of at most 1/N of a block is cheaper to fetch whole, with its neighbours, than page by page.
-const SMALL_PART_SHARE: u64 = 8;
+const SMALL_PART_SHARE: u64 = 4;
 
 /// The number of blocks of one read that are fetched concurrently.
 const CONCURRENT_BLOCK_READS: usize = 32;
