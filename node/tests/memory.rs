@@ -6,7 +6,7 @@ use siltstone_ingest::IncomingEntry;
 use siltstone_logql::{Direction, parse};
 use siltstone_runtime::memory::MemoryUse;
 use siltstone_search::logql::LogQlEngine;
-use siltstone_search::native::{ExportRequest, RowsRequest, SearchError};
+use siltstone_search::native::{ExportRequest, QueryRequest, RowsRequest, SearchError};
 use siltstone_search::query::FoundRow;
 use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestCluster, TestIndexer, admin, query_in};
 use std::sync::Arc;
@@ -80,4 +80,21 @@ async fn unread_export_ends_with_an_error() {
     tokio::time::sleep(Duration::from_secs(310)).await;
     let end = parts.collect::<Vec<_>>().await.pop().unwrap().map(drop);
     assert!(matches!(end, Err(SearchError::Stalled(_))), "{end:?}");
+}
+
+#[tokio::test]
+async fn live_slices_outside_the_time_range_are_not_loaded() {
+    let cluster = TestCluster::default();
+    let writer = cluster.start_as("ingest").await;
+    for second in 0..10 {
+        writer.write([entry(second, "paid")]).await;
+    }
+    let searcher = cluster.start_as("search").await;
+    let loaded = || searcher.views().held().iter().find(|(of, _)| *of == "live_rows").unwrap().1.bytes;
+    let all = || query_in(&["shop"], "paid");
+    let [start_ns, end_ns] = [4, 6].map(|second| entry(second, "").timestamp_ns);
+    assert_eq!(searcher.count(QueryRequest { start_ns, end_ns, ..all() }).await, 2);
+    let of_two = loaded();
+    assert_eq!(searcher.count(all()).await, 10);
+    assert!(of_two > 0 && loaded() == 5 * of_two);
 }

@@ -46,6 +46,7 @@ pub(super) trait ErasedPlan: Send + Sync {
     /// The summary of no leaves.
     fn empty_state(&self) -> State;
     fn name(&self) -> &'static str;
+    fn describes_leaves(&self) -> bool;
     fn collect(&self, input: &LeafInput<'_>, state: &mut State) -> Result<(), SegmentError>;
     fn merge(&self, state: &mut State, other: State, memory: &StateMemory);
     fn is_divisible(&self, expr: &Expr) -> bool;
@@ -90,6 +91,10 @@ impl<C: Collector> ErasedPlan for Plan<C> {
 
     fn name(&self) -> &'static str {
         C::NAME
+    }
+
+    fn describes_leaves(&self) -> bool {
+        C::DESCRIBES_LEAVES
     }
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut State) -> Result<(), SegmentError> {

@@ -16,7 +16,7 @@ pub use error::QueryError;
 pub use peer::join;
 pub(crate) use scatter::{PlacedTask, RemoteCalls, ScatteredWork};
 
-use crate::plan::{Collector, Plan, RowFilter, StateMemory};
+use crate::plan::{Collector, Plan, StateMemory};
 use crate::view::{LeafRef, NamespaceView, ViewContext};
 use erased::{ErasedPlan, State};
 use rustc_hash::FxHashMap;
@@ -107,7 +107,7 @@ fn run(
         reservation: context.reservation(),
         bytes_max: context.views.config().state_bytes_max.min(bytes_for_peer.unwrap_or(u64::MAX)),
     });
-    let mut waiting = tasks_of(views, plan.filter(), select);
+    let mut waiting = tasks_of(views, &*plan, select);
     let (timer, leaves) = (StageTimer::start("manifest"), waiting.len());
     waiting.retain(|LeafTask { namespace, leaf }| {
         !(namespace.expr == Expr::All
@@ -172,12 +172,12 @@ fn run(
 /// Returns the leaves that can have matches, by the manifest alone.
 fn tasks_of(
     views: &[NamespaceView],
-    filter: &RowFilter,
+    plan: &dyn ErasedPlan,
     select: &dyn Fn(&NamespaceView, &LeafRef) -> bool,
 ) -> Vec<LeafTask> {
     let mut tasks = Vec::new();
     for view in views {
-        let (expr, range) = filter.for_namespace(view.name()).split_time();
+        let (expr, range) = plan.filter().for_namespace(view.name()).split_time();
         if expr != Expr::Nothing {
             let bounds = expr.time_bounds().intersect(&range);
             let namespace = Arc::new(NamespaceFilter {
@@ -188,9 +188,9 @@ fn tasks_of(
             });
             let leaves =
                 view.leaves().iter().filter(|leaf| bounds.overlaps(leaf.bounds_ns) && select(view, leaf));
-            tasks.extend(
-                leaves.map(|leaf| LeafTask { namespace: Arc::clone(&namespace), leaf: leaf.clone() }),
-            );
+            let wanted = if plan.describes_leaves() { TimeRange::ALL } else { bounds };
+            let leaves = leaves.filter_map(|leaf| leaf.narrowed_to(wanted));
+            tasks.extend(leaves.map(|leaf| LeafTask { namespace: Arc::clone(&namespace), leaf }));
         }
     }
     tasks

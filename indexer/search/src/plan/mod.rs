@@ -102,6 +102,9 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
     /// needs a new name.
     const NAME: &'static str;
 
+    /// Whether it needs all rows of a leaf that overlaps the plan's time range, if the plan has one.
+    const DESCRIBES_LEAVES: bool = false;
+
     /// The summary of some leaves. The default is that of none.
     type State: Default + Serialize + DeserializeOwned + Send + 'static;
 

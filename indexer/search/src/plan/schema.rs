@@ -26,6 +26,7 @@ pub(crate) struct NameSet {
 
 impl Collector for Names {
     const NAME: &'static str = "field names";
+    const DESCRIBES_LEAVES: bool = true;
     type State = NameSet;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut NameSet) -> Result<(), SegmentError> {
@@ -53,6 +54,7 @@ pub(crate) struct Explain;
 
 impl Collector for Explain {
     const NAME: &'static str = "explain";
+    const DESCRIBES_LEAVES: bool = true;
     /// The namespace, the row count and the plan of each leaf.
     type State = Vec<(NamespaceId, u64, String)>;
 

@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::manifest::{DeletedRows, NamespaceManifest, SliceRef};
+use siltstone_query::TimeRange;
 use siltstone_runtime::read::ReadError;
 use siltstone_segment::ScanSlice;
 use std::sync::Arc;
@@ -39,21 +40,26 @@ pub(super) fn live_leaves(namespace: &NamespaceManifest, bytes_max: u64) -> Vec<
             // The manifest has only the compressed size of attributes and vectors.
             let slice_bytes = row_bytes * u64::from(slice.rows) + 2 * u64::from(slice.range.len);
             if bytes + slice_bytes > bytes_max && !slices.is_empty() {
-                leaves.push(leaf_of(namespace, std::mem::take(&mut slices), std::mem::take(&mut bytes)));
+                leaves.push(leaf_of(
+                    namespace.id,
+                    &namespace.deleted,
+                    std::mem::take(&mut slices),
+                    std::mem::take(&mut bytes),
+                ));
             }
             slices.push((chunk, *slice));
             bytes += slice_bytes;
         }
     }
     if !slices.is_empty() {
-        leaves.push(leaf_of(namespace, slices, bytes));
+        leaves.push(leaf_of(namespace.id, &namespace.deleted, slices, bytes));
     }
     leaves
 }
 
-fn leaf_of(namespace: &NamespaceManifest, slices: Vec<LiveSlice>, bytes: u64) -> LeafRef {
+fn leaf_of(namespace: NamespaceId, deleted: &DeletedRows, slices: Vec<LiveSlice>, bytes: u64) -> LeafRef {
     let chunks = slices.chunk_by(|one, next| one.0 == next.0).map(|slices| slices[0].0);
-    let deleted = namespace.deleted.within(chunks);
+    let deleted = deleted.within(chunks);
     let (mut rows, mut bounds_ns) = (0, (i64::MAX, i64::MIN));
     for (chunk, slice) in &slices {
         let offsets = slice.first_offset..slice.first_offset.saturating_add(slice.rows);
@@ -63,8 +69,27 @@ fn leaf_of(namespace: &NamespaceManifest, slices: Vec<LiveSlice>, bytes: u64) ->
             as u64;
         bounds_ns = (bounds_ns.0.min(slice.timestamp_min_ns), bounds_ns.1.max(slice.timestamp_max_ns));
     }
-    let data = LeafData::Live(Arc::new(LiveLeaf { namespace: namespace.id, slices, bytes, deleted }));
+    let data = LeafData::Live(Arc::new(LiveLeaf { namespace, slices, bytes, deleted }));
     LeafRef { rows, deleted: DeletedRows::default(), bounds_ns, index: None, data }
+}
+
+impl LeafRef {
+    /// Removes the live slices outside a time range. A quiet namespace has hundreds of them in one leaf.
+    pub(crate) fn narrowed_to(&self, range: TimeRange) -> Option<Self> {
+        let live = match &self.data {
+            LeafData::Live(live) if !range.covers(self.bounds_ns) => live,
+            _ => return Some(self.clone()),
+        };
+        let overlaps =
+            |(_, slice): &LiveSlice| range.overlaps((slice.timestamp_min_ns, slice.timestamp_max_ns));
+        let slices = Vec::from_iter(live.slices.iter().copied().filter(overlaps));
+        let rows = |slices: &[LiveSlice]| slices.iter().map(|(_, slice)| u64::from(slice.rows)).sum::<u64>();
+        let bytes = live.bytes * rows(&slices) / rows(&live.slices).max(1);
+        (!slices.is_empty()).then(|| Self {
+            index: self.index.clone(),
+            ..leaf_of(live.namespace, &live.deleted, slices, bytes)
+        })
+    }
 }
 
 impl ViewContext {
