@@ -197,7 +197,6 @@ pub(super) fn is_out_of_request_memory(error: &(dyn std::error::Error + 'static)
 mod tests {
     use super::*;
     use siltstone_runtime::memory::MemoryShares;
-    use siltstone_runtime::read::MemoryCache;
 
     const FRAME: usize = 100;
 
@@ -205,7 +204,7 @@ mod tests {
     fn pool() -> Arc<MemoryPool> {
         let mut shares = MemoryShares::default();
         shares[MemoryUse::Bodies] = 3 * FRAME as u64 / 2;
-        MemoryPool::new(shares, Arc::new(MemoryCache::new(0)))
+        MemoryPool::without_caches(shares)
     }
 
     fn body(held: &BodyMemory, frames: usize) -> Body {

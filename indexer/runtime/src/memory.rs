@@ -3,10 +3,10 @@
 //!
 //! Each use has a share that it can always reserve, whatever the others hold, so writes never wait for
 //! queries. While the pool has room, a use can borrow as much again. If the total then exceeds the pool, the
-//! cache shrinks by the excess. Not handled here: deriving the shares from the memory limit
-//! (`siltstone-node`).
+//! cache and then the live tier shrink by the excess. Not handled here: deriving the shares from the memory
+//! limit (`siltstone-node`).
 
-use crate::read::{MemoryCache, MemoryUsage};
+use crate::read::{CACHE_STEP_BYTES, LiveRows, MemoryCache, MemoryUsage};
 use parking_lot::Mutex;
 use std::ops::{Index, IndexMut};
 use std::sync::Arc;
@@ -73,9 +73,6 @@ impl MemoryUse {
 
 const USES: usize = 10;
 
-/// The cache is resized in steps of this many bytes.
-const OVERDRAFT_STEP_BYTES: u64 = 1 << 20;
-
 /// A number of bytes for each use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MemoryShares([u64; USES]);
@@ -116,6 +113,8 @@ impl IndexMut<MemoryUse> for MemoryShares {
 pub struct MemoryPool {
     shares: MemoryShares,
     cache: Arc<MemoryCache>,
+    live: Arc<LiveRows>,
+    /// The budget of the cache and the live tier together.
     cache_bytes: u64,
     state: Mutex<State>,
     /// Reservations of one use wait in order of arrival, so that small ones cannot starve a large one.
@@ -131,16 +130,25 @@ struct State {
 
 impl MemoryPool {
     #[must_use]
-    pub fn new(shares: MemoryShares, cache: Arc<MemoryCache>) -> Arc<Self> {
+    pub fn new(shares: MemoryShares, cache: Arc<MemoryCache>, live: Arc<LiveRows>) -> Arc<Self> {
+        let cache_bytes = cache.capacity();
+        live.charge_to(cache.clone());
         let state = Mutex::new(State { held: MemoryShares([0; USES]), overdraft: 0 });
         Arc::new(Self {
             shares,
-            cache_bytes: cache.capacity(),
             cache,
+            live,
+            cache_bytes,
             state,
             queues: Default::default(),
             released: Notify::new(),
         })
+    }
+
+    /// Creates a pool that has nothing to evict.
+    #[must_use]
+    pub fn without_caches(shares: MemoryShares) -> Arc<Self> {
+        Self::new(shares, Arc::new(MemoryCache::new(0)), Arc::new(LiveRows::new(0)))
     }
 
     /// The bytes that a use can always reserve.
@@ -191,9 +199,10 @@ impl MemoryPool {
     fn set_held(&self, state: &mut State, purpose: MemoryUse, bytes: u64) {
         state.held[purpose] = bytes;
         let excess = state.held.total().saturating_sub(self.shares.total());
-        let overdraft = excess.checked_next_multiple_of(OVERDRAFT_STEP_BYTES).unwrap_or(excess);
+        let overdraft = excess.checked_next_multiple_of(CACHE_STEP_BYTES).unwrap_or(excess);
         if overdraft != state.overdraft {
             self.cache.give_up(std::mem::replace(&mut state.overdraft, overdraft), overdraft);
+            self.live.update_charge();
         }
     }
 }
@@ -269,6 +278,8 @@ mod tests {
     use super::MemoryUse::{Jobs, Leaves, Results, Writes};
     use super::*;
     use futures::FutureExt;
+    use siltstone_core::BatchId;
+    use siltstone_format::Rows;
 
     const SHARE: u64 = 10 << 20;
     const CACHE_BYTES: u64 = 100 << 20;
@@ -277,7 +288,7 @@ mod tests {
     fn pool() -> Arc<MemoryPool> {
         let mut shares = MemoryShares([0; USES]);
         [Writes, Leaves, Results].into_iter().for_each(|purpose| shares[purpose] = SHARE);
-        MemoryPool::new(shares, Arc::new(MemoryCache::new(CACHE_BYTES)))
+        MemoryPool::new(shares, Arc::new(MemoryCache::new(CACHE_BYTES)), Arc::new(LiveRows::new(SHARE)))
     }
 
     fn fill(pool: &Arc<MemoryPool>, purpose: MemoryUse) -> Vec<Reservation> {
@@ -295,6 +306,25 @@ mod tests {
         assert_eq!(pool.cache.capacity(), CACHE_BYTES);
         drop((writes, results));
         assert_eq!(pool.state.lock().held.total(), 0);
+    }
+
+    #[tokio::test]
+    async fn live_rows_take_memory_from_the_cache_and_are_evicted_after_it() {
+        let pool = pool();
+        let taken_mib = || (CACHE_BYTES - pool.cache.capacity()) >> 20;
+        let rows = Arc::new(Rows { variable_bytes: vec![0; 3 << 20], ..Rows::default() });
+        pool.live.get_or_read(BatchId(1), 0, async { Ok::<_, ()>(rows.clone()) }).await.unwrap();
+        assert_eq!(taken_mib(), 3);
+        pool.live.remove(BatchId(1), 0);
+        assert_eq!(taken_mib(), 0);
+        for (overdraft_mib, kept_mib) in [(85, 3), (90, 0), (80, 9)] {
+            (0..3).for_each(|offset| pool.live.insert(BatchId(2), offset, rows.clone()));
+            assert_eq!(taken_mib(), 9);
+            drop(pool.try_reserve(Jobs, 3 * SHARE + (overdraft_mib << 20)).unwrap());
+            assert_eq!(taken_mib(), kept_mib);
+        }
+        pool.live.remove_batch(BatchId(2));
+        assert_eq!(taken_mib(), 0);
     }
 
     #[test]

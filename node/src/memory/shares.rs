@@ -20,7 +20,7 @@ const SLACK: u64 = 8;
 enum MemoryConsumer {
     /// A use of the memory pool.
     Pool(MemoryUse),
-    /// Rows that are not sealed yet.
+    /// Rows that are not sealed yet. The cache uses what they leave free.
     Live,
     /// The cache of segment pages, columns, chunks and vectors.
     Cache,
@@ -97,8 +97,10 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     lower(&mut requests.message_bytes_max, (writes / 4).max(MESSAGE_BYTES_MIN));
     lower(&mut ingest.writer.flush_bytes, writes / 22);
 
-    lower(&mut live.bytes_max, shares.of(Live));
-    lower(&mut ingest.writer.chunks.open_bytes_max, live.bytes_max);
+    let live_share = live.bytes_max.min(shares.of(Live));
+    lower(&mut ingest.writer.chunks.open_bytes_max, live_share);
+    // A sealing backlog borrows from the cache, because its rows would otherwise be decoded again.
+    lower(&mut live.bytes_max, (live_share + shares.of(Cache)).div_ceil(2).max(live_share));
     // Queries and jobs decode a chunk as a whole.
     lower(&mut ingest.writer.chunks.bytes_max, (shares.bytes / 32).max(CHUNK_BYTES_MIN));
     lower(&mut cache.transfer_bytes_max, shares.of(DiskCache) * 4 / 5);
@@ -121,8 +123,8 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     memory[MemoryUse::Seals] = building;
     lower(&mut memory[MemoryUse::Jobs], (building + index.bytes_max).max(SHARE_BYTES_MIN));
 
-    let mut cached = shares.of(Cache);
-    let spare = shares.bytes.saturating_sub(memory.total() + live.bytes_max + cache_bytes(cache) + cached);
+    let mut cached = shares.of(Cache) + live_share;
+    let spare = shares.bytes.saturating_sub(memory.total() + cache_bytes(cache) + cached);
     if roles.has(Role::Search) {
         // The cache and the queries share what the others leave unused.
         let more = (spare / 6).min(QUERY_BYTES_AMPLE.saturating_sub(memory[MemoryUse::Results]));
@@ -193,8 +195,7 @@ mod tests {
     /// Returns the peak memory of all caches and in-flight data.
     fn sum(config: &IndexerConfig) -> u64 {
         config.memory.total()
-            + config.view.cache_bytes_max
-            + config.live.bytes_max
+            + config.view.cache_bytes_max.max(config.live.bytes_max)
             + cache_bytes(&config.cache)
     }
 

@@ -27,6 +27,7 @@ impl Readers {
         }
         self.packs.memory.forget(|key| {
             !parts.contains(match key {
+                CacheKey::GivenUp => return false,
                 CacheKey::Footer(id) | CacheKey::OfSegment(id, _) | CacheKey::PlanState(id, _) => &id.0,
                 CacheKey::Pack(id) | CacheKey::Chunk(_, id, ..) => &id.0,
                 CacheKey::LiveCodes(namespace, chunk, _) => {

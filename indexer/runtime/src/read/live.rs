@@ -3,7 +3,8 @@
 //! It is only a cache. Missing rows are read back from their batch, so its contents never affect correctness.
 //! The manifest determines which slices a query reads.
 
-use super::MemoryUsage;
+use super::{CACHE_STEP_BYTES, MemoryCache, MemoryUsage};
+use parking_lot::Mutex;
 use quick_cache::{OptionsBuilder, Weighter, sync::Cache};
 use rustc_hash::FxHashSet;
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, NamespaceId};
@@ -28,7 +29,21 @@ impl Weighter<SliceId, Arc<Rows>> for RowsWeight {
 /// Rows of live slices.
 pub struct LiveRows {
     cache: Cache<SliceId, Arc<Rows>, RowsWeight>,
+    bytes_max: u64,
+    charged: Mutex<Option<Charge>>,
 }
+
+/// The live tier's use of the cache's budget.
+struct Charge {
+    memory: Arc<MemoryCache>,
+    /// The bytes that the cache has given up for the rows.
+    bytes: u64,
+    /// The bytes by which the limit of the rows is lowered.
+    deficit: u64,
+}
+
+/// Rows are evicted before the cache shrinks below 1/N of the budget.
+const CACHE_SHARE_MIN: u64 = 10;
 
 /// The expected number of slices, for sizing the cache's tables. Assumes about 100 KB per slice.
 const SLICES_EXPECTED: usize = 4_096;
@@ -55,17 +70,44 @@ impl LiveRows {
             .weight_capacity(bytes_max)
             .build();
         let options = options.expect("both capacities are set");
-        Self { cache: Cache::with_options(options, RowsWeight, Default::default(), Default::default()) }
+        Self {
+            cache: Cache::with_options(options, RowsWeight, Default::default(), Default::default()),
+            bytes_max,
+            charged: Mutex::default(),
+        }
+    }
+
+    /// Takes the memory of the rows from the budget of a cache.
+    pub(crate) fn charge_to(&self, memory: Arc<MemoryCache>) {
+        *self.charged.lock() = Some(Charge { memory, bytes: 0, deficit: 0 });
+        self.update_charge();
+    }
+
+    /// Evicts rows if other uses have taken their memory, and gives the rest of the budget to the cache.
+    pub(crate) fn update_charge(&self) {
+        let Some(Charge { memory, bytes, deficit }) = &mut *self.charged.lock() else { return };
+        let given_up = memory.given_up();
+        let spare =
+            (given_up.bytes_max - given_up.bytes_max / CACHE_SHARE_MIN).saturating_sub(self.bytes_max);
+        let missing = given_up.bytes.saturating_sub(*bytes + spare);
+        if std::mem::replace(deficit, missing) != missing {
+            self.cache.set_capacity(self.bytes_max.saturating_sub(missing));
+        }
+        let held = self.cache.weight() / CACHE_STEP_BYTES * CACHE_STEP_BYTES;
+        if held != *bytes {
+            memory.give_up(std::mem::replace(bytes, held), held);
+        }
     }
 
     /// The current memory usage.
     pub fn held(&self) -> MemoryUsage {
-        MemoryUsage::of(self.cache.weight(), self.cache.capacity())
+        MemoryUsage::of(self.cache.weight(), self.bytes_max)
     }
 
     /// Caches a slice's rows.
     pub fn insert(&self, batch: BatchId, offset: u64, rows: Arc<Rows>) {
         self.cache.insert((batch, offset), rows);
+        self.update_charge();
     }
 
     /// Returns a slice's rows if they are cached.
@@ -96,17 +138,19 @@ impl LiveRows {
     where
         R: Future<Output = Result<Arc<Rows>, E>>,
     {
-        self.cache.get_or_insert_async(&(batch, offset), read).await
+        self.cache.get_or_insert_async(&(batch, offset), read).await.inspect(|_| self.update_charge())
     }
 
     /// Drops a slice that no manifest references.
     pub fn remove(&self, batch: BatchId, offset: u64) {
         self.cache.remove(&(batch, offset));
+        self.update_charge();
     }
 
     /// Drops the slices of a batch that no manifest references.
     pub fn remove_batch(&self, batch: BatchId) {
         self.cache.retain(|(other, _), _| *other != batch);
+        self.update_charge();
     }
 
     /// Periodically drops slices that other members have sealed or that were pushed but never committed,

@@ -8,11 +8,12 @@ use super::MemoryUsage;
 use crate::usage::count_lookup;
 use parking_lot::{Mutex, RwLock};
 use quick_cache::sync::{Cache, GuardResult};
-use quick_cache::{OptionsBuilder, Weighter};
+use quick_cache::{DefaultHashBuilder, Lifecycle, OptionsBuilder, Weighter};
 use rustc_hash::FxBuildHasher;
 use siltstone_core::{ChunkId, NamespaceId, PackId, SegmentId, VectorIndexId, VectorSetId};
 use siltstone_segment::{CachedValue, SegmentKey};
 use siltstone_vector::clustered::Section;
+use std::collections::VecDeque;
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -29,10 +30,21 @@ const ITEM_OVERHEAD_BYTES: u64 = 320;
 /// A linked item is looked up again after this long, so that the eviction policy sees it in use.
 const LINK_AGE_MAX: Duration = Duration::from_secs(5);
 const LINKS_MAX: usize = 1 << 15;
+const BYTES_PER_LINK: u64 = 256 << 10;
+
+/// A full cache keeps decoded chunks in at most 1/N of its size. One query looks up a chunk several times,
+/// so the eviction policy would prefer it to the dozens of columns that fit into its place.
+const STORED_CHUNKS_SHARE: u64 = 5;
+
+/// The cache counts as full if less than 1/N is free. This must be more than the policy's queue of new items.
+const FREE_SHARE: u64 = 20;
 
 /// Identifies a cached value, and determines its type.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(super) enum CacheKey {
+    /// A pinned item with the size of the budget that is used outside the cache. Changing the capacity
+    /// instead would round down the number of remembered keys each time, until none are left.
+    GivenUp,
     Footer(SegmentId),
     OfSegment(SegmentId, SegmentKey),
     /// The encoded result of a plan on a segment, by the hash of the plan.
@@ -85,7 +97,9 @@ impl CacheKey {
 
     const fn kind(&self) -> CacheKind {
         match self {
-            Self::Footer(_) | Self::OfSegment(..) | Self::PlanState(..) => CacheKind::Segments,
+            Self::GivenUp | Self::Footer(_) | Self::OfSegment(..) | Self::PlanState(..) => {
+                CacheKind::Segments
+            }
             Self::Pack(_) | Self::Chunk(..) | Self::LiveCodes(..) => CacheKind::Chunks,
             Self::VectorSet(_) => CacheKind::VectorSets,
             Self::VectorIndex(_) | Self::VectorSection(..) | Self::VectorCodes(_) | Self::VectorRouter(_) => {
@@ -124,22 +138,45 @@ struct ItemLink {
 }
 
 #[derive(Clone)]
-struct ItemWeight;
+struct ItemPolicy;
 
-impl Weighter<CacheKey, Arc<CacheItem>> for ItemWeight {
+impl Weighter<CacheKey, Arc<CacheItem>> for ItemPolicy {
     fn weight(&self, _: &CacheKey, item: &Arc<CacheItem>) -> u64 {
         item.bytes
     }
 }
 
+impl Lifecycle<CacheKey, Arc<CacheItem>> for ItemPolicy {
+    type RequestState = Vec<Arc<CacheItem>>;
+
+    fn is_pinned(&self, key: &CacheKey, _: &Arc<CacheItem>) -> bool {
+        matches!(key, CacheKey::GivenUp)
+    }
+
+    /// Items are freed after the cache's lock is released.
+    fn on_evict(&self, evicted: &mut Self::RequestState, _: CacheKey, item: Arc<CacheItem>) {
+        evicted.push(item);
+    }
+}
+
+/// The decoded chunks that were added, oldest first, with their sizes. Some may be evicted already.
+#[derive(Default)]
+struct StoredChunks {
+    added: VecDeque<(CacheKey, Weak<CacheItem>, u64)>,
+    bytes: u64,
+}
+
 /// The memory cache of a process.
 pub struct MemoryCache {
-    items: Cache<CacheKey, Arc<CacheItem>, ItemWeight>,
+    items: Cache<CacheKey, Arc<CacheItem>, ItemPolicy, DefaultHashBuilder, ItemPolicy>,
+    stored_chunks: Mutex<StoredChunks>,
     /// By the hash of their key.
     links: Box<[RwLock<Option<ItemLink>>]>,
     bytes_max: u64,
     /// The part of the budget that is used outside the cache.
-    given_up: Mutex<u64>,
+    given_up: AtomicU64,
+    /// Held while that changes.
+    resizing: Mutex<()>,
     /// The part of that which cannot be evicted.
     set_aside: AtomicU64,
     /// By [`CacheKind`].
@@ -151,8 +188,9 @@ impl MemoryCache {
     #[must_use]
     pub fn new(bytes_max: u64) -> Self {
         let items = (bytes_max / ITEM_BYTES_EXPECTED).clamp(256, 1 << 20) as usize;
-        let links =
-            (0..((bytes_max >> 18) as usize).clamp(32, LINKS_MAX)).map(|_| RwLock::default()).collect();
+        let links = (0..((bytes_max / BYTES_PER_LINK) as usize).clamp(32, LINKS_MAX))
+            .map(|_| RwLock::default())
+            .collect();
         // One shard, because an item that is larger than its shard would never be cached.
         let options = OptionsBuilder::new()
             .shards(1)
@@ -161,18 +199,23 @@ impl MemoryCache {
             .build();
         let items = Cache::with_options(
             options.expect("both capacities are set"),
-            ItemWeight,
+            ItemPolicy,
             Default::default(),
-            Default::default(),
+            ItemPolicy,
         );
-        Self {
+        let cache = Self {
             items,
+            stored_chunks: Mutex::default(),
             links,
             bytes_max,
-            given_up: Mutex::new(0),
+            given_up: 0.into(),
+            resizing: Mutex::default(),
             set_aside: 0.into(),
             usage: Default::default(),
-        }
+        };
+        // In an empty cache, the pinned item bypasses the small queue of new items.
+        cache.give_up(0, 0);
+        cache
     }
 
     /// Returns the usage of one kind. Its limit is the whole budget.
@@ -194,13 +237,21 @@ impl MemoryCache {
 
     /// Changes a part of the budget that is used outside the cache, and evicts items to fit into the rest.
     pub(crate) fn give_up(&self, before: u64, after: u64) {
-        let mut given_up = self.given_up.lock();
-        *given_up = given_up.saturating_sub(before).saturating_add(after);
-        self.items.set_capacity(self.bytes_max.saturating_sub(*given_up));
+        let _resizing = self.resizing.lock();
+        let given_up = self.given_up().bytes.saturating_sub(before).saturating_add(after);
+        self.given_up.store(given_up, Ordering::Relaxed);
+        let item =
+            CacheItem { value: Arc::new(()), bytes: self.bytes_max.min(given_up), usage: Arc::default() };
+        self.items.insert(CacheKey::GivenUp, Arc::new(item));
+    }
+
+    /// Returns the whole budget, and the part that is used outside the cache, which may be larger.
+    pub(super) fn given_up(&self) -> MemoryUsage {
+        MemoryUsage::of(self.given_up.load(Ordering::Relaxed), self.bytes_max)
     }
 
     pub(crate) fn capacity(&self) -> u64 {
-        self.items.capacity()
+        self.bytes_max.saturating_sub(self.given_up().bytes)
     }
 
     pub(super) fn contains(&self, key: &CacheKey) -> bool {
@@ -255,7 +306,7 @@ impl MemoryCache {
         count_lookup(false);
         let (value, bytes) = read.await.map(|(value, bytes)| (Arc::new(value), bytes))?;
         // This fails only if the key was removed in the meantime.
-        let _ = guard.map(|guard| guard.insert(self.item(&key, value.clone(), bytes)));
+        let _ = guard.and_then(|guard| Some(guard.insert(self.admit(&key, value.clone(), bytes)?)));
         Ok(value)
     }
 
@@ -272,25 +323,57 @@ impl MemoryCache {
         };
         count_lookup(false);
         let (value, bytes) = load()?;
-        let _ = guard.map(|guard| guard.insert(self.item(key, Arc::clone(&value), bytes)));
+        let _ = guard.and_then(|guard| Some(guard.insert(self.admit(key, Arc::clone(&value), bytes)?)));
         Some(value)
     }
 
     pub(super) fn replace(&self, key: CacheKey, value: CachedValue, bytes: usize) {
-        let item = self.item(&key, value, bytes);
-        self.items.insert(key, item);
+        match self.admit(&key, value, bytes) {
+            Some(item) => self.items.insert(key, item),
+            None => drop(self.items.remove(&key)),
+        }
     }
 
-    fn item(&self, key: &CacheKey, value: CachedValue, bytes: usize) -> Arc<CacheItem> {
-        let (bytes, usage) =
-            (bytes as u64 + ITEM_OVERHEAD_BYTES, Arc::clone(&self.usage[key.kind() as usize]));
+    /// Returns the item to insert, or `None` if it would empty the cache and still not fit.
+    fn admit(&self, key: &CacheKey, value: CachedValue, bytes: usize) -> Option<Arc<CacheItem>> {
+        let bytes = bytes as u64 + ITEM_OVERHEAD_BYTES;
+        let capacity = self.capacity();
+        if bytes > capacity {
+            return None;
+        }
+        while let Some((key, chunk)) = self.excess_chunk(capacity, bytes) {
+            self.items.remove_if(&key, |item| Arc::as_ptr(item) == chunk.as_ptr());
+        }
+        let usage = Arc::clone(&self.usage[key.kind() as usize]);
         usage.bytes.fetch_add(bytes, Ordering::Relaxed);
-        Arc::new(CacheItem { value, bytes, usage })
+        let item = Arc::new(CacheItem { value, bytes, usage });
+        if matches!(key, CacheKey::Chunk(.., ChunkForm::Stored)) {
+            let mut chunks = self.stored_chunks.lock();
+            chunks.added.push_back((key.clone(), Arc::downgrade(&item), bytes));
+            chunks.bytes += bytes;
+        }
+        Some(item)
+    }
+
+    /// Returns the oldest decoded chunk if it must make room for an item of this size.
+    fn excess_chunk(&self, capacity: u64, item_bytes: u64) -> Option<(CacheKey, Weak<CacheItem>)> {
+        let mut chunks = self.stored_chunks.lock();
+        if chunks.bytes <= capacity / STORED_CHUNKS_SHARE {
+            return None;
+        }
+        // Counting evicted chunks bounds the length of the queue.
+        let used_bytes = self.items.weight().max(chunks.bytes) + item_bytes;
+        if used_bytes <= self.bytes_max - self.bytes_max / FREE_SHARE {
+            return None;
+        }
+        let (key, chunk, bytes) = chunks.added.pop_front()?;
+        chunks.bytes -= bytes;
+        Some((key, chunk))
     }
 
     /// Evicts the items of replaced data. Running queries retain their references.
     pub(super) fn forget(&self, is_replaced: impl Fn(&CacheKey) -> bool) {
-        self.items.retain(|key, _| !is_replaced(key));
+        self.items.retain(|key, _| matches!(key, CacheKey::GivenUp) || !is_replaced(key));
     }
 }
 
@@ -323,10 +406,40 @@ mod tests {
     #[test]
     fn repeated_scan_of_small_columns_displaces_unused_items() {
         let cache = MemoryCache::new(32 << 20);
+        cache.give_up(0, 32 << 20);
+        cache.give_up(32 << 20, 0);
         (0..4_000).for_each(|id| load(&cache, CacheKey::Pack(PackId(id))));
         let columns = || (0..2_000).map(|id| CacheKey::Footer(SegmentId(id)));
         columns().chain(columns()).for_each(|key| load(&cache, key));
         assert!(columns().filter(|key| cache.contains(key)).count() > 1_900);
+    }
+
+    #[test]
+    fn given_up_memory_is_evicted_and_stays_unused() {
+        let cache = MemoryCache::new(1 << 20);
+        let fill = || (0..300).for_each(|id| load(&cache, CacheKey::Pack(PackId(id))));
+        let held = || cache.held(CacheKind::Chunks).bytes;
+        fill();
+        cache.give_up(0, 1 << 19);
+        assert!((400_000..=1 << 19).contains(&held()));
+        cache.forget(|_| true);
+        fill();
+        (0..2).for_each(|_| cache.replace(CacheKey::Footer(SegmentId(1)), Arc::new(()), 600_000));
+        assert!((400_000..=1 << 19).contains(&held()));
+        cache.give_up(1 << 19, 2 << 20);
+        assert_eq!(held(), 0);
+    }
+
+    #[test]
+    fn decoded_chunks_use_free_memory_but_displace_no_columns() {
+        let cache = MemoryCache::new(1 << 20);
+        let chunk = |id| CacheKey::Chunk(NamespaceId(1), PackId(1), ChunkId(id), ChunkForm::Stored);
+        (0..90).for_each(|id| load(&cache, chunk(id)));
+        assert!(cache.contains(&chunk(0)));
+        let columns = || (0..70).map(|id| CacheKey::Footer(SegmentId(id)));
+        columns().for_each(|key| load(&cache, key));
+        (100..1_000).flat_map(|id| [id; 3]).for_each(|id| load(&cache, chunk(id)));
+        assert!(columns().chain((985..1_000).map(chunk)).all(|key| cache.contains(&key)));
     }
 
     #[test]

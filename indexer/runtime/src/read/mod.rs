@@ -39,6 +39,9 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::task::unconstrained;
 
+/// The cache is resized in steps of this many bytes.
+pub(crate) const CACHE_STEP_BYTES: u64 = 1 << 20;
+
 /// One reader per kind of stored data. Clones share the caches.
 #[derive(Clone)]
 pub struct Readers {

@@ -125,7 +125,8 @@ impl VectorIndexCache {
         section: Section,
         bytes: u64,
     ) -> Option<SectionReservation> {
-        let (stored, cache_bytes) = (self.stored_bytes(manifest), self.held().bytes_max);
+        let stored = self.stored_bytes(manifest);
+        let cache_bytes = self.memory.capacity() + self.memory.set_aside_bytes();
         let room = cache_bytes - cache_bytes / OTHERS_SHARE - (stored / HEADS_SHARE).min(cache_bytes / 4 * 3);
         let has_room = || {
             let [lists, refinements] =

@@ -73,7 +73,7 @@ const NAMESPACES_AT_ONCE: usize = 32;
 /// Limits for views and the queries on them.
 #[derive(Clone, Copy, Debug)]
 pub struct ViewConfig {
-    /// Bytes of the cache of segment pages, columns, chunks and vectors.
+    /// Bytes of the cache of segment pages, columns, chunks and vectors, together with the live rows.
     pub cache_bytes_max: u64,
     /// A view whose opened segments fit into this many bytes uses the locally available ones. Larger views
     /// are searched on all indexers in parallel.
@@ -226,7 +226,7 @@ impl Views {
             Arc::new(MemoryCache::new(config.cache_bytes_max)),
             PartReader { store: store.clone(), disk_cache: cache.clone() },
         );
-        let pool = MemoryPool::new(shares, memory.clone());
+        let pool = MemoryPool::new(shares, memory.clone(), live.clone());
         let store = cache.map_or(store, |cache| Arc::new(cache));
         let vector_sets = Arc::new(VectorSetCache::new(store, memory.clone()));
         let indexes = Arc::new(VectorIndexCache::new(reader.clone(), memory.clone()));

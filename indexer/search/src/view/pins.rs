@@ -70,13 +70,12 @@ mod tests {
     use super::*;
     use futures::FutureExt;
     use siltstone_runtime::memory::MemoryShares;
-    use siltstone_runtime::read::MemoryCache;
 
     #[tokio::test]
     async fn search_waits_for_memory_unless_its_leaf_is_pinned() {
         let mut shares = MemoryShares::default();
         shares[MemoryUse::Leaves] = 10;
-        let pool = MemoryPool::new(shares, Arc::new(MemoryCache::new(0)));
+        let pool = MemoryPool::without_caches(shares);
         let pins = LeafPins::new(pool.clone(), MemoryUse::Leaves);
         let pin = |id| pins.pin(LeafId::Segment(SegmentId(id)), 20).boxed();
         let (first, same, mut other) = (pin(1).await, pin(1).await, pin(2));

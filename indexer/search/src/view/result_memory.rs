@@ -144,7 +144,6 @@ impl Drop for StateReservation {
 mod tests {
     use super::*;
     use siltstone_runtime::memory::MemoryShares;
-    use siltstone_runtime::read::MemoryCache;
 
     const LARGE: u64 = 3 << 20;
 
@@ -152,7 +151,7 @@ mod tests {
     fn pool() -> Arc<MemoryPool> {
         let mut shares = MemoryShares::default();
         shares[MemoryUse::Results] = 5 << 20;
-        MemoryPool::new(shares, Arc::new(MemoryCache::new(0)))
+        MemoryPool::without_caches(shares)
     }
 
     #[test]

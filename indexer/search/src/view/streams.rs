@@ -43,13 +43,12 @@ impl StreamSlots {
 mod tests {
     use super::*;
     use siltstone_runtime::memory::MemoryShares;
-    use siltstone_runtime::read::MemoryCache;
 
     #[test]
     fn first_export_of_a_caller_is_admitted_when_another_has_filled_the_share() {
         let mut shares = MemoryShares::default();
         shares[MemoryUse::Streams] = 10;
-        let slots = StreamSlots::new(MemoryPool::new(shares, Arc::new(MemoryCache::new(0))));
+        let slots = StreamSlots::new(MemoryPool::without_caches(shares));
         let open = |caller: &str| slots.try_reserve(&Principal(caller.to_owned()), 5);
         let stalled: Vec<_> = std::iter::from_fn(|| open("ann")).take(100).collect();
         let other = open("bob");
