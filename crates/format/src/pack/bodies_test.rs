@@ -12,6 +12,7 @@ use crate::wire::{DecodeError, WireReader, put_bytes};
 use memchr::memmem;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
+use siltstone_core::bitmap::Block;
 
 const ACCESS: &str =
     r#"10.0.0.1 - bob [10/Oct/2020:13:55:36 +0000] "GET /a?b=7 HTTP/1.1" 200 7 "-" "curl/8 a=1" b=2"#;
@@ -123,7 +124,7 @@ fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
         accepts: &|_| true,
     });
     for text in ["7", "a\":1", "v1ms"] {
-        let _ = bodies.rows_containing(&super::Substring::new(text.as_bytes(), true));
+        let _ = bodies.rows_containing(&super::Substring::new(text.as_bytes(), true), &Block::FULL);
     }
     for row in 0..bodies.len() {
         let _ = bodies.read(row, &mut Vec::new());
@@ -220,7 +221,8 @@ proptest! {
             let has_text = |row: &u16| substring.is_in(&lines[usize::from(*row)], &mut Vec::new());
             let wanted = Vec::from_iter((0..lines.len() as u16).filter(has_text));
             for chunk in &stored {
-                let found = chunk.bodies().unwrap().rows_containing(&substring).unwrap();
+                let found = chunk.bodies().unwrap().rows_containing(&substring, &Block::FULL).unwrap();
+                prop_assert_eq!(chunk.bodies().unwrap().rows_containing(&substring, &found), Ok(found));
                 prop_assert_eq!(&Vec::from_iter(&found), &wanted, "{}", text.escape_ascii());
             }
         }

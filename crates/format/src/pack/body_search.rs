@@ -33,11 +33,12 @@ impl ChunkBodies {
         Ok(counts)
     }
 
-    /// Returns the rows whose body contains a substring.
-    pub fn rows_containing(&self, substring: &Substring) -> Result<Block, DecodeError> {
+    /// Returns the rows whose body contains a substring. Rows outside `wanted` may be omitted.
+    pub fn rows_containing(&self, substring: &Substring, wanted: &Block) -> Result<Block, DecodeError> {
+        let wanted = wanted.iter().map(usize::from).take_while(|row| *row < self.len());
         if substring.needs_lines() {
             let (mut rows, mut line, mut folded) = (Block::EMPTY, Vec::new(), Vec::new());
-            for row in 0..self.len() {
+            for row in wanted {
                 self.read(row, &mut line)?;
                 if substring.is_in(&line, &mut folded) {
                     rows.insert(row as u16);
@@ -54,7 +55,7 @@ impl ChunkBodies {
             Ok(if is_possible { self.values(column)?.containing(substring) } else { Block::EMPTY })
         })?;
         if !substring.is_one_run() {
-            self.add_crossing(substring, &mut rows)?;
+            self.add_crossing(substring, wanted, &mut rows)?;
         }
         Ok(rows)
     }
@@ -75,12 +76,18 @@ impl ChunkBodies {
     }
 
     /// Adds the rows with a match that is partly in the skeleton and partly in values.
-    fn add_crossing(&self, substring: &Substring, rows: &mut Block) -> Result<(), DecodeError> {
+    fn add_crossing(
+        &self,
+        substring: &Substring,
+        wanted: impl Iterator<Item = usize>,
+        rows: &mut Block,
+    ) -> Result<(), DecodeError> {
         let patterns = self.skeleton_patterns()?;
         let (mut line, mut folded) = (Vec::new(), Vec::new());
         let mut crossed = vec![(None, Vec::new(), None); patterns.count()];
         let mut known = FxHashMap::default();
-        for (row, layout) in self.layout_ids().iter().enumerate() {
+        for row in wanted {
+            let layout = &self.layout_ids()[row];
             let (of_layout, markers, only) = &mut crossed[usize::from(patterns.id(row))];
             if of_layout.replace(layout) != Some(layout) {
                 let pattern = substring.fold(patterns.get(patterns.id(row)), &mut folded);

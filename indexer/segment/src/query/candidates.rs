@@ -104,6 +104,12 @@ impl Evaluator<'_> {
         if self.has_gaps(ordinal) { ranks.iter().map(offset).collect() } else { *ranks }
     }
 
+    /// Converts the offsets of rows to their indexes.
+    pub(super) fn ranks_of(&self, ordinal: u32, offsets: &Block) -> Block {
+        let rank = |offset: u16| self.reader.layout.chunks.rank_of_offset(ordinal, offset) as u16;
+        if self.has_gaps(ordinal) { offsets.iter().map(rank).collect() } else { *offsets }
+    }
+
     /// Returns the rows whose lines have a text. Rows outside `limits` may be omitted.
     pub(super) fn verify(
         &self,

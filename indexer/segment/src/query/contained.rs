@@ -45,7 +45,9 @@ impl Evaluator<'_> {
         let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
             // A long needle assembles lines, but counting them would reject queries of earlier releases.
             let stored = self.stored(ordinal, ChunkAccess::Columns)?;
-            let ranks = stored.bodies().and_then(|bodies| bodies.rows_containing(&substring));
+            let open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
+            let open = self.ranks_of(ordinal, &open);
+            let ranks = stored.bodies().and_then(|bodies| bodies.rows_containing(&substring, &open));
             Ok(self.offsets_of(ordinal, &ranks.map_err(SegmentError::of_chunk(stored.entry().chunk))?))
         })?;
         Ok(MatchSet { patterns: candidates.found.clone(), rows })

@@ -76,12 +76,7 @@ impl Evaluator<'_> {
                 };
                 let mut matches = intersection(&offsets, &in_range);
                 self.remove_deleted(ordinal, &mut matches);
-                if self.has_gaps(ordinal) {
-                    matches = matches
-                        .iter()
-                        .map(|offset| self.reader.layout.chunks.rank_of_offset(ordinal, offset) as u16)
-                        .collect();
-                }
+                let matches = self.ranks_of(ordinal, &matches);
                 if !matches.is_empty()
                     && !visit(&SegmentBatch { evaluator: *self, columns: &columns, ordinal, chunk, matches })?
                 {
