@@ -112,7 +112,7 @@ impl Merger {
         };
         let planned = assignment.of(manifest).map(|namespace| (namespace.id, plan(namespace)));
         let planned = planned.filter(|(_, plan)| !plan.is_empty()).take(namespaces_max);
-        let mut plans = plan::first_batch(planned, &self.config);
+        let mut plans = plan::first_batch(planned, self.config.pack_bytes_max);
         if plans.is_empty() && may_compact {
             plans =
                 compact::plan_compaction(manifest, &self.config, &|namespace| assignment.contains(namespace));
@@ -148,7 +148,7 @@ impl Merger {
             let _turn = self.rewriter.turn().await;
             let manifest = self.job.metadata().manifest();
             let plans = waiting.iter().filter_map(|(id, _)| plan(&manifest, *id));
-            let batch = plan::first_batch(plans.take(namespaces_max), &self.config);
+            let batch = plan::first_batch(plans.take(namespaces_max), self.rewriter.config.input_bytes_max());
             if batch.is_empty() {
                 return true;
             }

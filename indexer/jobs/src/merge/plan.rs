@@ -147,13 +147,13 @@ fn consolidated_count(sizes: impl Iterator<Item = u64>, bytes_max: u64) -> usize
 /// a query reads them together.
 pub(super) fn first_batch(
     plans: impl Iterator<Item = (NamespaceId, MergePlan)>,
-    config: &MergeConfig,
+    bytes_max: u64,
 ) -> BTreeMap<NamespaceId, Vec<MergePlan>> {
     let mut batch = BTreeMap::new();
     let mut bytes = 0;
     for (namespace, plan) in plans {
         bytes += plan.bytes();
-        if bytes > config.pack_bytes_max && !batch.is_empty() {
+        if bytes > bytes_max && !batch.is_empty() {
             break;
         }
         batch.insert(namespace, vec![plan]);
@@ -223,9 +223,8 @@ mod tests {
             };
             MergePlan { segments: vec![segment.into()], packs: Vec::new() }
         };
-        let config = MergeConfig { pack_bytes_max: 100, ..MergeConfig::default() };
         for (sizes, expected) in [([60, 40, 1], 2), ([500, 1, 1], 1), ([1, 1, 1], 3)] {
-            assert_eq!(first_batch((1..).map(NamespaceId).zip(sizes.map(plan)), &config).len(), expected);
+            assert_eq!(first_batch((1..).map(NamespaceId).zip(sizes.map(plan)), 100).len(), expected);
         }
     }
 

@@ -172,17 +172,15 @@ impl SegmentCache {
         Ok(chunks)
     }
 
-    /// Reads the tables and the first forward pages of an open segment into the disk cache, unless they are
-    /// in memory.
-    pub async fn prefetch_tables(&self, segment: SegmentId) -> Result<(), ReadError> {
+    /// Reads the tables of an open segment into the disk cache, unless they are in memory. If a search needs
+    /// the patterns of rows, this includes the first forward pages.
+    pub async fn prefetch_tables(&self, segment: SegmentId, needs_patterns: bool) -> Result<(), ReadError> {
         let Some(opened) = self.memory.get::<OpenedSegment>(&CacheKey::Footer(segment)) else {
             return Ok(());
         };
-        let requests = opened
-            .footer
-            .tables_request()
-            .into_iter()
-            .chain(opened.footer.forward_requests().take(PREFETCHED_PAGES_MAX));
+        let requests = opened.footer.tables_request().into_iter().chain(
+            opened.footer.forward_requests().take(if needs_patterns { PREFETCHED_PAGES_MAX } else { 0 }),
+        );
         let missing: Vec<_> = requests
             .filter(|request| !self.memory.contains(&CacheKey::OfSegment(segment, request.key.clone())))
             .collect();

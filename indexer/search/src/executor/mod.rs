@@ -23,6 +23,7 @@ use rustc_hash::FxHashMap;
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage::{self, StageTimer};
+use siltstone_segment::required_id;
 use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -34,6 +35,13 @@ const ROUND_FACTOR: usize = 4;
 /// A round that must read segments takes further ones up to this many rows, because they cost less than
 /// another round trip.
 const COLD_ROUND_ROWS: u64 = 1 << 19;
+
+/// The same with a remote store, once the limit is unlikely to be reached soon: after such a round, or for
+/// an id.
+const WIDE_ROUND_ROWS: u64 = 1 << 24;
+
+/// Neither extends a round beyond this many leaves.
+const COLD_ROUND_LEAVES: usize = 1024;
 
 /// A plan's filter for one namespace.
 struct NamespaceFilter {
@@ -126,19 +134,24 @@ fn run(
         // A further round costs little locally, but a round trip with peers.
         round_size = if context.placement().is_some() { ROUND_FACTOR } else { 1 };
     }
+    let mut is_rare = waiting.first().is_some_and(|task| required_id(&task.namespace.expr).is_some());
     while let Some(range) = plan.remaining(&state) {
         waiting.retain(|task| range.overlaps(task.leaf.bounds_ns));
         if waiting.is_empty() {
             break;
         }
         if !context.is_open(&waiting[0].leaf) {
+            let rows_max =
+                if is_rare && context.has_disk_cache() { WIDE_ROUND_ROWS } else { COLD_ROUND_ROWS };
+            is_rare = true;
             let mut rows = 0;
             round_size = round_size.max(
                 waiting
                     .iter()
+                    .take(COLD_ROUND_LEAVES)
                     .take_while(|task| {
                         rows += task.leaf.rows;
-                        rows <= COLD_ROUND_ROWS
+                        rows <= rows_max
                     })
                     .count(),
             );

@@ -4,10 +4,10 @@
 use super::leaves::{LeafData, LeafRef, ViewContext};
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use siltstone_query::Expr;
+use siltstone_query::{Expr, Text};
 use siltstone_runtime::read::{ReadError, ReadSize};
 use siltstone_segment::{TimeOrder, required_id};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// The number of segments that are prefetched concurrently. The disk cache limits the bytes in transit.
 const CONCURRENT_SEGMENTS: usize = 1024;
@@ -17,6 +17,9 @@ const CONCURRENT_WHOLE_SEGMENTS: usize = 16;
 
 /// The maximum number of chunks per segment that are prefetched because they may have an id.
 const ID_CHUNKS_MAX: usize = 16;
+
+/// The same for all segments of a search in time order, which needs only a few chunks of a common id.
+const ID_CHUNKS_TOTAL_MAX: usize = 256;
 
 /// The chunks that a plan is likely to read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -44,6 +47,7 @@ impl ViewContext {
     ) -> Result<(), ReadError> {
         let segments = leaves.iter().filter_map(|(leaf, _)| leaf.segment());
         self.views.inner.segments.fetch_small(&self.manifest, segments);
+        let id_chunks = AtomicUsize::new(0);
         let (mut room, mut has_whole, mut reads) =
             (self.views.config().cache_bytes_max / 2, false, Vec::new());
         let (mut live_bytes, live_bytes_max) = (0, self.views.inner.live.held().bytes_max / 2);
@@ -51,7 +55,7 @@ impl ViewContext {
             if let LeafData::Live(live) = &leaf.data {
                 live_bytes += live.bytes;
                 if live_bytes <= live_bytes_max && !self.has_slices(live) {
-                    reads.push(self.prefetch_leaf(leaf, expr, packs));
+                    reads.push(self.prefetch_leaf(leaf, expr, packs, &id_chunks));
                 }
             }
             let Some(record) = leaf.segment() else { continue };
@@ -63,7 +67,7 @@ impl ViewContext {
                 continue;
             }
             has_whole |= is_whole;
-            reads.push(self.prefetch_leaf(leaf, expr, packs));
+            reads.push(self.prefetch_leaf(leaf, expr, packs, &id_chunks));
         }
         stream::iter(reads)
             .take_while(|_| std::future::ready(!stop.load(Ordering::Relaxed)))
@@ -72,7 +76,13 @@ impl ViewContext {
             .await
     }
 
-    async fn prefetch_leaf(&self, leaf: &LeafRef, expr: &Expr, packs: PackReads) -> Result<(), ReadError> {
+    async fn prefetch_leaf(
+        &self,
+        leaf: &LeafRef,
+        expr: &Expr,
+        packs: PackReads,
+        id_chunks: &AtomicUsize,
+    ) -> Result<(), ReadError> {
         let (record, chunks) = match &leaf.data {
             LeafData::Live(live) => return self.read_slices(live.namespace, &live.slices).await.map(drop),
             LeafData::Uncovered(..) => return Ok(()),
@@ -100,8 +110,13 @@ impl ViewContext {
             tokio::try_join!(segments.prefetch(&self.manifest, chunks.namespace(), record, expr), first)?;
         if !with_id.is_empty() {
             with_id.truncate(ID_CHUNKS_MAX);
+            let is_ordered = matches!(packs, PackReads::First(_));
+            if is_ordered && id_chunks.fetch_add(with_id.len(), Ordering::Relaxed) >= ID_CHUNKS_TOTAL_MAX {
+                with_id.clear();
+            }
+            let needs_patterns = !is_ordered || !matches!(expr, Expr::Text(Text::Term(_)));
             tokio::try_join!(
-                segments.prefetch_tables(record.id),
+                segments.prefetch_tables(record.id, needs_patterns),
                 try_join_all(with_id.iter().map(|chunk| chunks.load(*chunk, ReadSize::Exact)))
             )?;
         }

@@ -80,7 +80,7 @@ const DISK_WRITES_MAX: usize = 8;
 const READ_SHARE: u64 = 4;
 
 /// A part of at most 1/N of a block is cheaper to fetch whole, with its neighbours, than page by page.
-const SMALL_PART_SHARE: u64 = 4;
+const SMALL_PART_SHARE: u64 = 2;
 
 /// The number of blocks of one read that are fetched concurrently.
 const CONCURRENT_BLOCK_READS: usize = 32;
@@ -297,6 +297,8 @@ impl DiskCache {
         if blocks.is_empty() || !files.takes_writes() {
             return;
         }
+        // The smallest save the most requests for their bytes.
+        blocks.sort_by_key(CacheBlock::len);
         blocks.truncate(config.files_max / READ_SHARE as usize);
         let mut room = config.transfer_bytes_max.min(config.bytes_max / READ_SHARE);
         let mut transfers = transfers.lock();
