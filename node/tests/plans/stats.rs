@@ -128,6 +128,10 @@ impl StatsQuery {
         for key in if random.once_in(5) { Vec::new() } else { random.several(candidates, keys_max) } {
             keys.extend((!keys.contains(&key)).then_some(key));
         }
+        if random.once_in(5) {
+            let stages = vec![Stage::Sort(vec![(keys.len(), true)]), Stage::Limit(random.pick(&[1, 3]))];
+            return Self { stages, ..Self::new(keys, vec![Call { function: "count", field: "" }]) };
+        }
         let mut query = Self::new(keys, (0..=random.index(4)).map(|_| random_call(random)).collect());
         query.step_s = random.pick(&[7, 60, 3_600]);
         let columns: Vec<_> = (0..query.keys.len() + query.calls.len()).collect();

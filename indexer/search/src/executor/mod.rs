@@ -134,7 +134,8 @@ fn run(
         // A further round costs little locally, but a round trip with peers.
         round_size = if context.placement().is_some() { ROUND_FACTOR } else { 1 };
     }
-    let mut is_rare = waiting.first().is_some_and(|task| required_id(&task.namespace.expr).is_some());
+    let mut is_limit_distant =
+        waiting.first().is_some_and(|task| required_id(&task.namespace.expr).is_some());
     while let Some(range) = plan.remaining(&state) {
         waiting.retain(|task| range.overlaps(task.leaf.bounds_ns));
         if waiting.is_empty() {
@@ -142,8 +143,8 @@ fn run(
         }
         if !context.is_open(&waiting[0].leaf) {
             let rows_max =
-                if is_rare && context.has_disk_cache() { WIDE_ROUND_ROWS } else { COLD_ROUND_ROWS };
-            is_rare = true;
+                if is_limit_distant && context.has_disk_cache() { WIDE_ROUND_ROWS } else { COLD_ROUND_ROWS };
+            is_limit_distant = true;
             let mut rows = 0;
             round_size = round_size.max(
                 waiting

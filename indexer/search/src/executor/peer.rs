@@ -2,7 +2,7 @@
 
 use super::remote::{PeerRequest, PeerResponse};
 use super::run;
-use crate::plan::aggregate::{Aggregate, CountPatternSeries, FieldInput};
+use crate::plan::aggregate::{Aggregate, CountLargest, CountPatternSeries, FieldInput};
 use crate::plan::count::{Count, Probe};
 use crate::plan::logql::SampleProgram;
 use crate::plan::patterns::{PatternDetails, PatternMessages, PatternTexts, PatternTotals, PatternsOfRows};
@@ -31,12 +31,13 @@ const VERSION_WAIT: Duration = Duration::from_millis(200);
 type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
-const HANDLERS: [(&str, Handler); 21] = [
+const HANDLERS: [(&str, Handler); 22] = [
     handler::<Aggregate<FieldInput>>(),
     handler::<Aggregate<SampleProgram>>(),
     handler::<Bitmaps>(),
     handler::<ByTime>(),
     handler::<Count>(),
+    handler::<CountLargest>(),
     handler::<CountPatternSeries>(),
     handler::<Explain>(),
     handler::<Fetch>(),

@@ -4,11 +4,13 @@
 //! in the result are ever built.
 
 use super::{ColumnKind, QueryError, RowFilter, Table, TableColumn, for_each_partition};
+use crate::executor::execute_reserved;
 use crate::plan::Plan;
-use crate::plan::aggregate::{Aggregate, Buckets, FieldInput, Groups, KeyColumn, Partition};
+use crate::plan::aggregate::{Aggregate, Buckets, CountLargest, FieldInput, Groups, KeyColumn, Partition};
 use crate::plan::cell::{Cell, SortValue};
 use crate::view::NamespaceView;
 use siltstone_core::Severity;
+use siltstone_format::manifest::StorageVersion;
 use siltstone_query::{
     Comparison, Condition, EntryField, Function, GroupKey, Number, SortKey, Stats, TableStage,
 };
@@ -52,7 +54,27 @@ pub(crate) fn stats(
         if let Some(TableStage::Limit(rows)) = late.first() { *rows as usize } else { limit + 1 },
     );
     let functions = collector.functions.clone();
-    for_each_partition(views, Plan { filter: filter.clone(), collector }, "groups", |groups| {
+    let is_by_count =
+        |key: &SortKey<usize>| key.is_descending && matches!(sources[key.by], ColumnSource::Count);
+    // Members of earlier releases lack this collector.
+    let is_upgraded =
+        views.first().is_some_and(|view| view.context.manifest.storage_version() >= StorageVersion::V3);
+    let largest = if is_upgraded
+        && functions.is_empty()
+        && best.conditions.is_empty()
+        && !late.is_empty()
+        && best.order.first().is_some_and(is_by_count)
+    {
+        let plan = Plan {
+            filter: filter.clone(),
+            collector: CountLargest { aggregate: collector.clone(), limit: best.limit },
+        };
+        let (state, memory) = execute_reserved(views, plan)?;
+        state.into_proven(best.limit).map(|groups| (groups, memory))
+    } else {
+        None
+    };
+    let mut offer = |groups: &mut Groups| {
         if stats.by.is_empty() && groups.len() == 0 {
             *groups = Groups::of_no_rows(&functions);
         }
@@ -95,7 +117,11 @@ pub(crate) fn stats(
             best.offer(&value, || (0..sources.len()).map(cell).collect());
         }
         Ok::<_, QueryError>(true)
-    })?;
+    };
+    match largest {
+        Some((mut groups, _memory)) => offer(&mut groups).map(drop)?,
+        None => for_each_partition(views, Plan { filter: filter.clone(), collector }, "groups", offer)?,
+    }
     let mut rows = best.finish();
     for stage in late {
         match stage {

@@ -61,6 +61,10 @@ pub(super) fn series_of(key: &[u8]) -> &[u8] {
     key.get(BUCKET_BYTES..).unwrap_or_default()
 }
 
+fn hash_of(key: &[u8]) -> u32 {
+    (xxh3_64(key) >> 32) as u32
+}
+
 fn spread(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
@@ -130,11 +134,9 @@ impl Groups {
     /// Returns the group of a key, adding it if it is new. The caller then grows the functions.
     #[inline]
     pub(super) fn insert(&mut self, key: &[u8]) -> u32 {
-        let hash = (xxh3_64(key) >> 32) as u32;
-        if let Some((group, _)) =
-            self.table.find(spread(hash), |(group, other)| *other == hash && self.key(*group) == key)
-        {
-            return *group;
+        let hash = hash_of(key);
+        if let Some(group) = self.find(hash, key) {
+            return group;
         }
         let group = self.len() as u32;
         self.keys.extend_from_slice(key);
@@ -142,6 +144,28 @@ impl Groups {
         self.counts.push(0);
         self.table.insert_unique(spread(hash), (group, hash), |(_, hash)| spread(*hash));
         group
+    }
+
+    #[inline]
+    fn find(&self, hash: u32, key: &[u8]) -> Option<u32> {
+        let found = self.table.find(spread(hash), |(group, other)| *other == hash && self.key(*group) == key);
+        found.map(|(group, _)| *group)
+    }
+
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.find(hash_of(key), key).is_some()
+    }
+
+    /// Keeps the groups whose number, key and count are accepted. There must be no functions.
+    pub(super) fn retain(&mut self, mut is_kept: impl FnMut(u32, &[u8], u64) -> bool) {
+        let mut kept = Self { reserved_bytes: self.reserved_bytes, ..Self::default() };
+        for (group, count) in (0..).zip(&self.counts) {
+            if is_kept(group, self.key(group), *count) {
+                let new = kept.insert(self.key(group));
+                kept.counts[new as usize] = *count;
+            }
+        }
+        *self = kept;
     }
 
     /// Gives every group a state in each function.
@@ -158,12 +182,17 @@ impl Groups {
         memory: &StateMemory,
     ) {
         self.rejected = self.rejected.into_iter().chain(other.rejected).min();
-        self.reserved_bytes += other.reserved_bytes;
         // A peer does not send whether it has stopped, so the series must be counted again.
         self.counted_groups = 0;
         if self.is_overflow || other.is_overflow {
+            memory.reservation.release(other.reserved_bytes);
             return self.overflow(memory);
         }
+        self.add_groups(other, functions);
+    }
+
+    pub(super) fn add_groups(&mut self, other: Self, functions: impl Iterator<Item = Function>) {
+        self.reserved_bytes += other.reserved_bytes;
         let groups: Vec<u32> = (0..other.len() as u32).map(|group| self.insert(other.key(group))).collect();
         self.grow_functions(functions);
         for (group, more) in groups.iter().zip(other.counts) {
@@ -200,7 +229,7 @@ impl Groups {
         }
     }
 
-    fn reserve(&mut self, memory: &StateMemory) -> bool {
+    pub(super) fn reserve(&mut self, memory: &StateMemory) -> bool {
         let functions: usize = self.functions.iter().map(|function| function.get().memory_bytes()).sum();
         let bytes =
             (self.keys.capacity() + self.ends.capacity() * 12 + self.table.capacity() * 10 + functions)

@@ -11,12 +11,14 @@ mod distinct;
 mod exact_sum;
 mod functions;
 mod groups;
+mod largest;
 mod pattern_series;
 mod quantiles;
 
 pub(crate) use buckets::Buckets;
 pub(crate) use combine::{Combinations, list_of};
 pub(crate) use groups::{Groups, write_key};
+pub(crate) use largest::CountLargest;
 pub(crate) use pattern_series::CountPatternSeries;
 
 use super::fields::column_of;
