@@ -24,7 +24,7 @@ const K: usize = 10;
 const QUERIES: u64 = 8;
 /// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
-/// Seal immediately and never merge, so that any object written while everything is sealed is an index.
+/// Seal immediately and disable tiered merges, so that an object written after sealing is an index.
 const TUNING: [&str; 5] = [
     "--flush-interval-ms=5",
     "--chunk-age-ms-max=50",

@@ -100,7 +100,7 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
     let live_share = live.bytes_max.min(shares.of(Live));
     lower(&mut ingest.writer.chunks.open_bytes_max, live_share);
     // A sealing backlog borrows from the cache, because its rows would otherwise be decoded again.
-    lower(&mut live.bytes_max, (live_share + shares.of(Cache)).div_ceil(2).max(live_share));
+    lower(&mut live.bytes_max, live_share + shares.of(Cache) / 4 * 3);
     // Queries and jobs decode a chunk as a whole.
     lower(&mut ingest.writer.chunks.bytes_max, (shares.bytes / 32).max(CHUNK_BYTES_MIN));
     lower(&mut cache.transfer_bytes_max, shares.of(DiskCache) * 4 / 5);

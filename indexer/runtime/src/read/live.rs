@@ -138,6 +138,9 @@ impl LiveRows {
     where
         R: Future<Output = Result<Arc<Rows>, E>>,
     {
+        if let Some(rows) = self.get(batch, offset) {
+            return Ok(rows);
+        }
         self.cache.get_or_insert_async(&(batch, offset), read).await.inspect(|_| self.update_charge())
     }
 
