@@ -7,6 +7,7 @@
 pub mod address;
 pub mod analyze;
 pub mod bitmap;
+pub mod bytes;
 pub mod clock;
 pub mod entry;
 mod entry_vector;

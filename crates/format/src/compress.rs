@@ -11,6 +11,9 @@ use zstd::zstd_safe::{CParameter, InBuffer, OutBuffer};
 
 const CODEC_STORED: u8 = 0;
 const CODEC_ZSTD: u8 = 1;
+/// A frame without its magic number.
+const CODEC_BARE_ZSTD: u8 = 2;
+const MAGIC: [u8; 4] = zstd::zstd_safe::MAGICNUMBER.to_le_bytes();
 
 /// The maximum zstd expansion ratio: a 128 KiB block takes at least 4 bytes (RFC 8878, section 3.1.1.2).
 const EXPANSION_MAX: usize = 128 * 1024 / 4;
@@ -23,6 +26,7 @@ const RAW_BYTES_MAX: usize = 3 * ROWS_BYTES_MAX + (1 << 20);
 /// Compresses blocks, reusing its memory.
 pub(crate) struct BlockCompressor {
     zstd: Compressor<'static>,
+    is_bare: bool,
 }
 
 impl BlockCompressor {
@@ -30,7 +34,12 @@ impl BlockCompressor {
         let mut zstd = Compressor::new(level).expect("the zstd level is valid");
         // The block stores its own length and has its own checksum.
         zstd.include_contentsize(false).expect("zstd supports this parameter");
-        Self { zstd }
+        Self { zstd, is_bare: false }
+    }
+
+    /// Omits magic numbers, which pack version 4 allows.
+    pub(crate) fn bare(self, is_bare: bool) -> Self {
+        Self { is_bare, ..self }
     }
 
     pub(crate) fn with_match_min(mut self, bytes: u32) -> Self {
@@ -65,6 +74,9 @@ impl BlockCompressor {
             out.truncate(frame);
             out[start] = CODEC_STORED;
             out.extend_from_slice(raw);
+        } else if self.is_bare {
+            out[start] = CODEC_BARE_ZSTD;
+            out.drain(frame..frame + MAGIC.len());
         }
     }
 
@@ -74,7 +86,9 @@ impl BlockCompressor {
         let mut start = 0;
         for end in cuts.iter().copied().chain([raw.len()]) {
             context.compress_stream(&mut out, &mut InBuffer::around(&raw[start..end])).ok()?;
-            context.flush_stream(&mut out).ok().filter(|unwritten| *unwritten == 0)?;
+            if end < raw.len() {
+                context.flush_stream(&mut out).ok().filter(|unwritten| *unwritten == 0)?;
+            }
             start = end;
         }
         (context.end_stream(&mut out) == Ok(0)).then(|| out.pos())
@@ -83,7 +97,7 @@ impl BlockCompressor {
 
 /// Returns the bounds of the planes that end at `end`, unless they are too short for tables of their own.
 pub(crate) fn plane_cuts(end: usize, values: usize, width: u8) -> impl Iterator<Item = usize> {
-    const VALUES_MIN: usize = 256;
+    const VALUES_MIN: usize = 128;
     (0..=usize::from(width))
         .rev()
         .filter(move |_| values >= VALUES_MIN)
@@ -104,10 +118,11 @@ pub(crate) fn decompress(block: &'static str, bytes: &[u8]) -> Result<Vec<u8>, D
     match codec {
         CODEC_STORED if frame.len() == length => Ok(frame.to_vec()),
         CODEC_STORED => Err(reader.corrupt("an uncompressed block does not match its declared length")),
-        CODEC_ZSTD if length / EXPANSION_MAX > frame.len() => {
+        CODEC_ZSTD | CODEC_BARE_ZSTD if length / EXPANSION_MAX > frame.len() => {
             Err(reader.corrupt("the declared length is too large for the zstd frame"))
         }
-        CODEC_ZSTD => {
+        CODEC_ZSTD | CODEC_BARE_ZSTD => {
+            let frame = if codec == CODEC_BARE_ZSTD { &[&MAGIC, frame].concat() } else { frame };
             let raw = DECOMPRESSOR.with_borrow_mut(|zstd| zstd.decompress(frame, length));
             let raw = raw.map_err(|_| reader.corrupt("a zstd frame is corrupt"))?;
             if raw.len() == length {

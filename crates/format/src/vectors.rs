@@ -134,7 +134,7 @@ impl PatternVectors {
         Self::build(model, dimension, dense.collect(), Vec::new())
     }
 
-    /// Builds a set of token rows, which only version 2 can store. If a pattern occurs twice, the first
+    /// Builds a set of token rows, which version 1 cannot store. If a pattern occurs twice, the first
     /// vector is kept.
     pub fn of_tokens(
         model: &ModelId,
@@ -234,7 +234,7 @@ impl PatternVectors {
         usize::from(self.dimension)
     }
 
-    /// The patterns, in no particular order.
+    /// The patterns, in no particular order. Their hashes may be [shortened](PatternHash::shortened).
     #[must_use]
     pub fn hashes(&self) -> &[PatternHash] {
         &self.hashes

@@ -1,5 +1,5 @@
 //! The stored forms of a set of pattern vectors. Version 1 has one dense row per pattern. Version 2 adds
-//! shared rows and token rows.
+//! shared rows and token rows. Version 3 shortens the hashes.
 
 use super::tokens::{ROW_TOKENS_MAX, TokenRows};
 use super::{PatternVectors, PatternVectorsError, check_dimension, inconsistent, is_scale};
@@ -12,6 +12,7 @@ use siltstone_core::pattern::PatternHash;
 
 const VERSION_1: EnvelopeKind = EnvelopeKind { what: "pattern vectors", magic: *b"SLpv", version: 1 };
 const VERSION_2: EnvelopeKind = EnvelopeKind { version: 2, ..VERSION_1 };
+const VERSION_3: EnvelopeKind = EnvelopeKind { version: 3, ..VERSION_1 };
 
 const ZSTD_LEVEL: i32 = 3;
 
@@ -29,7 +30,7 @@ struct StoredV1 {
 }
 
 #[derive(Serialize, Deserialize)]
-struct StoredV2 {
+struct StoredRows {
     model: ModelId,
     dimension: u16,
     hashes: ByteBuf,
@@ -43,15 +44,19 @@ struct StoredV2 {
 impl PatternVectors {
     /// Encodes the set in the newest format that `version` allows.
     pub fn encode(&self, version: StorageVersion) -> Result<Vec<u8>, PatternVectorsError> {
-        if version >= StorageVersion::V2 { self.encode_v2() } else { self.encode_v1() }
+        match version {
+            StorageVersion::V1 => self.encode_v1(),
+            StorageVersion::V2 => self.encode_rows::<16>(VERSION_2),
+            StorageVersion::V3 => self.encode_rows::<6>(VERSION_3),
+        }
     }
 
-    /// Decodes and validates a set of either version that spans all of `bytes`.
+    /// Decodes and validates a set of any version that spans all of `bytes`.
     pub fn decode(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
-        let set = if VERSION_2.version_of(bytes) == Some(1) {
-            Self::decode_v1(bytes)?
-        } else {
-            Self::decode_v2(bytes)?
+        let set = match VERSION_3.version_of(bytes) {
+            Some(1) => Self::decode_v1(bytes)?,
+            Some(2) => Self::decode_rows::<16>(VERSION_2, bytes)?,
+            _ => Self::decode_rows::<6>(VERSION_3, bytes)?,
         };
         check_dimension(set.dimension())?;
         let (rows, patterns) =
@@ -104,13 +109,18 @@ impl PatternVectors {
         })
     }
 
-    fn encode_v2(&self) -> Result<Vec<u8>, PatternVectorsError> {
+    fn encode_rows<const HASH_BYTES: usize>(
+        &self,
+        kind: EnvelopeKind,
+    ) -> Result<Vec<u8>, PatternVectorsError> {
         let table = postcard::to_extend(&(&self.counts, &self.tokens), Vec::new())
             .map_err(|_| inconsistent("failed to encode the row table"))?;
-        Ok(VERSION_2.encode(&StoredV2 {
+        let hashes =
+            self.hashes.iter().flat_map(|hash| hash.0.to_le_bytes().into_iter().skip(16 - HASH_BYTES));
+        Ok(kind.encode(&StoredRows {
             model: self.model.clone(),
             dimension: self.dimension,
-            hashes: self.hashes.iter().flat_map(|hash| hash.0.to_le_bytes()).collect::<Vec<_>>().into(),
+            hashes: hashes.collect::<Vec<_>>().into(),
             scales: self.scales.clone(),
             numbers: self.numbers.clone(),
             table_len: table.len() as u64,
@@ -120,11 +130,16 @@ impl PatternVectors {
         })?)
     }
 
-    fn decode_v2(bytes: &[u8]) -> Result<Self, PatternVectorsError> {
-        let StoredV2 { model, dimension, hashes, mut scales, mut numbers, table_len, table } =
-            VERSION_2.decode(bytes)?;
+    fn decode_rows<const HASH_BYTES: usize>(
+        kind: EnvelopeKind,
+        bytes: &[u8],
+    ) -> Result<Self, PatternVectorsError> {
+        let StoredRows { model, dimension, hashes, mut scales, mut numbers, table_len, table } =
+            kind.decode(bytes)?;
         let corrupt = || inconsistent("the row table is corrupt");
-        let (hashes, []) = hashes.as_chunks::<16>() else { return Err(inconsistent("a hash is truncated")) };
+        let (hashes, []) = hashes.as_chunks::<HASH_BYTES>() else {
+            return Err(inconsistent("a hash is truncated"));
+        };
         let len_max = (scales.len() + 1).saturating_mul(TABLE_ROW_BYTES_MAX);
         let len = usize::try_from(table_len).ok().filter(|len| *len <= len_max).ok_or_else(corrupt)?;
         let table = zstd::bulk::decompress(&table, len)
@@ -136,7 +151,14 @@ impl PatternVectors {
         };
         scales.shrink_to_fit();
         numbers.shrink_to_fit();
-        let hashes = hashes.iter().map(|hash| PatternHash(u128::from_le_bytes(*hash))).collect();
+        let hashes = hashes
+            .iter()
+            .map(|hash| {
+                let mut whole = [0; 16];
+                whole[16 - HASH_BYTES..].copy_from_slice(hash);
+                PatternHash(u128::from_le_bytes(whole))
+            })
+            .collect();
         Ok(Self { model, dimension, hashes, counts, scales, numbers, tokens })
     }
 }

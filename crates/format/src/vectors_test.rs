@@ -1,5 +1,5 @@
 use super::*;
-use crate::manifest::StorageVersion::{V1, V2};
+use crate::manifest::StorageVersion::{V1, V2, V3};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -123,17 +123,25 @@ fn token_rows_require_version_2_and_known_tokens() {
 
 /// Compares the decoded set, because the compressed bytes may change with the zstd version.
 #[test]
-fn the_golden_file_of_version_2_is_readable() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/pattern-vectors-v2.hex");
+fn golden_files_are_readable() {
+    assert_eq!(golden_set(V2), mixed_set());
+    let hashes = mixed_set().hashes.into_iter().map(PatternHash::shortened).collect();
+    assert_eq!(golden_set(V3), PatternVectors { hashes, ..mixed_set() });
+    assert_eq!(PatternVectors::decode(&mixed_set().encode(V3).unwrap()), Ok(golden_set(V3)));
+}
+
+fn golden_set(version: crate::manifest::StorageVersion) -> PatternVectors {
+    let path = &format!("{}/tests/golden/pattern-vectors-v{}.hex", env!("CARGO_MANIFEST_DIR"), version as u8);
     if std::env::var_os("SILTSTONE_BLESS").is_some() {
-        let hex: String = mixed_set().encode(V2).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
+        let hex: String =
+            mixed_set().encode(version).unwrap().iter().map(|byte| format!("{byte:02x}")).collect();
         std::fs::write(path, format!("pattern_vectors {hex}\n")).unwrap();
     }
     let text = std::fs::read_to_string(path).unwrap();
     let hex = text.split_whitespace().nth(1).unwrap();
     let bytes: Vec<u8> =
         (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap()).collect();
-    assert_eq!(PatternVectors::decode(&bytes), Ok(mixed_set()));
+    PatternVectors::decode(&bytes).unwrap()
 }
 
 #[test]

@@ -2,11 +2,15 @@
 
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
+use siltstone_core::bytes::ByteClass;
 pub(crate) use siltstone_core::pattern::is_run;
 use std::ops::Range;
 
 /// Objects nested deeper than this are kept as JSON text, because such paths are impractical to query.
 const FLATTENED_LEVELS_MAX: usize = 16;
+
+/// The bytes of a number or another unquoted value.
+const BARE_BYTES: ByteClass<6> = ByteClass([*b"++", *b"-.", *b"09", *b"AZ", *b"az", [0x80, 0xff]]);
 
 /// A callback for each field: the ranges of its keys (outermost first), the range of its value, and the
 /// value's syntax.
@@ -148,14 +152,10 @@ impl JsonWalker<'_, '_, '_> {
                 (end, at..end, ValueSyntax::JsonNested)
             }
             _ => {
-                let is_bare = |byte: &u8| is_run(*byte) || matches!(byte, b'+' | b'-' | b'.');
-                let end = at + self.text[at..].iter().position(|byte| !is_bare(byte))?;
+                let end = value_end(self.text, at, ValueSyntax::JsonBare)?;
                 (end, at..end, ValueSyntax::JsonBare)
             }
         };
-        if value.is_empty() && form == ValueSyntax::JsonBare {
-            return None;
-        }
         (self.each)(&self.keys, value, form);
         Some(end)
     }
@@ -169,28 +169,28 @@ impl JsonWalker<'_, '_, '_> {
 /// or it is unterminated.
 #[inline]
 pub(crate) fn text_end(text: &[u8], at: usize) -> Option<usize> {
-    if text.get(at) != Some(&b'"') {
-        return None;
-    }
-    let mut at = at + 1;
+    text.get(at).filter(|byte| **byte == b'"')?;
+    Some(closing_quote(text, at + 1)? + 1)
+}
+
+#[inline(always)]
+fn closing_quote(text: &[u8], mut at: usize) -> Option<usize> {
     loop {
-        at += quote_or_backslash(text.get(at..)?)?;
+        at = ByteClass([[b'"'; 2], [b'\\'; 2]]).find(text, at..text.len())?;
         if text[at] == b'"' {
-            return Some(at + 1);
+            return Some(at);
         }
-        at += 2;
+        at = text.len().min(at + 2);
     }
 }
 
-/// Most keys and values end within 16 bytes, for which a call of `memchr` costs more than the search.
-#[inline]
-fn quote_or_backslash(text: &[u8]) -> Option<usize> {
-    const ONES: u128 = u128::from_ne_bytes([1; 16]);
-    let word = text.first_chunk().map_or(0, |start| u128::from_le_bytes(*start));
-    let zeros = |word: u128| word.wrapping_sub(ONES) & !word & (0x80 * ONES);
-    match zeros(word ^ (u128::from(b'"') * ONES)) | zeros(word ^ (u128::from(b'\\') * ONES)) {
-        0 => memchr::memchr2(b'"', b'\\', text),
-        found => Some(found.trailing_zeros() as usize / 8),
+/// Returns the end of a string's content, an array or an unquoted value, if one starts at `at`.
+#[inline(always)]
+pub(crate) fn value_end(text: &[u8], at: usize, syntax: ValueSyntax) -> Option<usize> {
+    match syntax {
+        ValueSyntax::JsonText => closing_quote(text, at),
+        ValueSyntax::JsonNested => text[at..].starts_with(b"[").then(|| nested_end(text, at))?,
+        _ => Some(BARE_BYTES.skip(text, at..text.len())).filter(|end| (at + 1..text.len()).contains(end)),
     }
 }
 

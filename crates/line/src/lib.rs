@@ -41,7 +41,7 @@ pub use pattern::{
     names_of_pattern,
 };
 pub use reader::{LineContext, LineFormat, LineHeader, LinePrefix, read_line, read_usual_line};
-pub use scanner::{FieldScanner, LineField};
+pub use scanner::{FIELD_NAME_BYTES_MAX, FieldScanner, LineField};
 pub use trace::{TraceKind, trace_at_start};
 pub use value_syntax::ValueSyntax;
 

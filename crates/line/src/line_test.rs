@@ -323,6 +323,27 @@ proptest! {
     }
 
     #[test]
+    fn the_scanner_notices_every_difference_from_a_known_line(
+        line in line(),
+        edits in prop::collection::vec(
+            (any::<prop::sample::Index>(), prop::sample::select(b"{}[]\"\\:=, 0a".to_vec()), any::<bool>()),
+            12,
+        ),
+    ) {
+        let mut scanner = FieldScanner::default();
+        for (at, byte, replaces) in edits {
+            let (at, mut edited) = (at.index(line.len() + 1), line.clone());
+            edited.splice(at..line.len().min(at + usize::from(replaces)), [byte]);
+            for line in [&line, &edited] {
+                let found = scanner.scan(line).map(|field| {
+                    (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
+                });
+                prop_assert_eq!(found.collect::<Vec<_>>(), fields(line), "{}", line.escape_ascii());
+            }
+        }
+    }
+
+    #[test]
     fn objects_parse_like_reference_json_parser(object in json(), is_escaped: bool) {
         let mut wanted = Vec::new();
         flattened(&object, "", &mut wanted);
@@ -419,4 +440,14 @@ fn array_elements_inherit_enclosing_keys() {
 #[test]
 fn id_with_a_leading_zero_and_an_exponent_is_text() {
     assert_eq!(crate::ValueSyntax::JsonBare.value(b"012e3"), Some(text("012e3")));
+}
+
+#[test]
+fn members_do_not_each_hold_a_long_key() {
+    let line = format!(r#"{{"{}":{{{}"a":1}},"b":2}}"#, "é".repeat(5_000), r#""a":1,"#.repeat(999));
+    let mut scanner = FieldScanner::default();
+    for _ in 0..2 {
+        let lengths = Vec::from_iter(scanner.scan(line.as_bytes()).map(|field| field.name.len()));
+        assert_eq!(lengths, [vec![FIELD_NAME_BYTES_MAX + 2; 1_000], vec![1]].concat());
+    }
 }

@@ -3,8 +3,14 @@
 use crate::json::{is_run, text_end};
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
+use siltstone_core::bytes::ByteClass;
 use std::borrow::Cow;
 use std::ops::Range;
+
+/// The bytes of runs, and `- . / @ _`.
+const KEY_BYTES: ByteClass<5> = ByteClass([*b"-9", *b"@Z", *b"__", *b"az", [0x80, 0xff]]);
+
+const WHITESPACE: ByteClass<3> = ByteClass([*b"\t\n", *b"\x0c\r", *b"  "]);
 
 /// A `key=value` pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -109,15 +115,14 @@ impl LogfmtPairs<'_> {
     }
 
     fn word_end(&self, at: usize) -> usize {
-        self.line[at..].iter().position(u8::is_ascii_whitespace).map_or(self.line.len(), |length| at + length)
+        WHITESPACE.find(self.line, at..self.line.len()).unwrap_or(self.line.len())
     }
 }
 
 /// Returns the length of the key at the start of `text`, or `None` if no pair starts there.
 fn key_length(text: &[u8]) -> Option<usize> {
     let first = text.first()?;
-    let length =
-        text.iter().position(|byte| !is_run(*byte) && !matches!(byte, b'_' | b'.' | b'-' | b'/' | b'@'))?;
+    let length = KEY_BYTES.skip(text, 0..text.len());
     let is_key = is_run(*first) || matches!(first, b'_' | b'@');
-    (is_key && text[length] == b'=' && text.get(length + 1) != Some(&b'=')).then_some(length)
+    (is_key && text.get(length) == Some(&b'=') && text.get(length + 1) != Some(&b'=')).then_some(length)
 }

@@ -5,9 +5,8 @@
 
 use crate::ValueSyntax;
 use crate::scanner::{FieldScanner, LineField};
-use siltstone_core::pattern::{
-    ESCAPE_BYTE, PatternHash, SHORT_BYTES, SLOT_BYTE, Split, append_range, for_each_slot, is_run, split,
-};
+use siltstone_core::bytes::{ByteClass, SHORT_BYTES, append_range, for_each_bit};
+use siltstone_core::pattern::{ESCAPE_BYTE, PatternHash, RUN_BYTES, SLOT_BYTE, Split, is_run, split};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::ops::Range;
@@ -33,6 +32,27 @@ fn is_source(name: &str) -> bool {
     matches!(name, "logger" | "logger_name" | "caller" | "component")
 }
 
+/// The properties of a field's name, as bits.
+const KEPT: u16 = 1;
+const KEPT_IF_PROSE: u16 = 2;
+const ERROR: u16 = 4;
+const SOURCE: u16 = 8;
+
+#[cold]
+fn properties_of(name: &str) -> u16 {
+    let key = name.rsplit('.').next().unwrap_or(name);
+    let may_be_prose = !["agent", "Agent", "stack"].iter().any(|word| name.contains(word));
+    [
+        (KEPT, is_kept_key(key)),
+        (KEPT_IF_PROSE, may_be_prose),
+        (ERROR, is_error_key(name)),
+        (SOURCE, is_source(name)),
+    ]
+    .into_iter()
+    .filter_map(|(bit, is_set)| is_set.then_some(bit))
+    .sum()
+}
+
 const ESC: u8 = 0x1b;
 
 thread_local! {
@@ -49,7 +69,11 @@ pub fn masked_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
     }
     let mut ranges =
         if memchr::memchr2(b'=', b'"', pattern).is_some() { value_ranges(pattern) } else { Vec::new() };
-    for_each_slot(pattern, |slot| ranges.extend(uuid_end(pattern, slot + 1).map(|end| slot..end)));
+    let before_dash =
+        |at: usize| ByteClass::of(b'-').mask(pattern, at + 1) & ByteClass::of(SLOT_BYTE).mask(pattern, at);
+    for_each_bit(pattern, before_dash, |slot| {
+        ranges.extend(uuid_end(pattern, slot + 1).map(|end| slot..end))
+    });
     add_frames(pattern, &mut ranges);
     ranges.sort_by_key(|range| range.start);
     let escaped = escaped_stretches(pattern);
@@ -115,10 +139,14 @@ fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
             let mut has_error = false;
             let mut sources = Vec::new();
             for field in fields {
-                has_error |= is_error_key(field.name);
-                let part = masked_part(&field, shape);
-                let target = if is_source(field.name) { &mut sources } else { &mut ranges };
-                target.extend(part.filter(|range| shape[range.clone()].iter().copied().any(is_run)));
+                let properties = field.memo.get().unwrap_or_else(|| properties_of(field.name));
+                field.memo.set(Some(properties));
+                has_error |= properties & ERROR != 0;
+                if let Some(part) = masked_part(&field, properties, shape)
+                    && RUN_BYTES.find(shape, part.clone()).is_some()
+                {
+                    if properties & SOURCE != 0 { sources.push(part) } else { ranges.push(part) }
+                }
             }
             if !has_error {
                 ranges.append(&mut sources);
@@ -128,7 +156,11 @@ fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
     })
 }
 
-fn masked_part(LineField { name, value, syntax }: &LineField<'_>, shape: &[u8]) -> Option<Range<usize>> {
+fn masked_part(
+    LineField { name, value, syntax, .. }: &LineField<'_>,
+    properties: u16,
+    shape: &[u8],
+) -> Option<Range<usize>> {
     let is_kept = match (syntax, *name) {
         (ValueSyntax::Positional, "path") => {
             let query = shape[value.end..].strip_prefix(b"?")?;
@@ -136,12 +168,7 @@ fn masked_part(LineField { name, value, syntax }: &LineField<'_>, shape: &[u8]) 
         }
         (ValueSyntax::Positional, _) => *name == "method",
         (ValueSyntax::JsonBare | ValueSyntax::JsonNested, _) => false,
-        _ => {
-            let key = &name[name.bytes().rposition(|byte| byte == b'.').map_or(0, |dot| dot + 1)..];
-            is_kept_key(key)
-                || (is_prose(&shape[value.clone()])
-                    && !["agent", "Agent", "stack"].iter().any(|word| name.contains(word)))
-        }
+        _ => properties & KEPT != 0 || (properties & KEPT_IF_PROSE != 0 && is_prose(shape, value)),
     };
     (!is_kept).then(|| value.clone())
 }
@@ -163,8 +190,9 @@ fn add_frames(pattern: &[u8], ranges: &mut Vec<Range<usize>>) {
 }
 
 /// Whether a value has at least three words.
-fn is_prose(value: &[u8]) -> bool {
-    value.len() >= 5 && memchr::memchr_iter(b' ', value).nth(1).is_some()
+fn is_prose(shape: &[u8], value: &Range<usize>) -> bool {
+    let after_space = |from: usize| Some(ByteClass::of(b' ').find(shape, from..value.end)? + 1);
+    after_space(value.start).and_then(after_space).is_some() && value.len() >= 5
 }
 
 /// Returns the end of the four groups that follow the first group of a UUID. A group without a digit is not

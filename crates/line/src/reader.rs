@@ -3,18 +3,22 @@
 //! A line is read in layers: any prefixes (`prefix`), then the application's own line, which is JSON, logfmt
 //! or text.
 
-use crate::json::{for_each_place, object_ranges};
 use crate::keys::{HeaderKeys, KeyRole, RAW_LINE_KEYS};
 use crate::logfmt::{is_logfmt, logfmt};
 use crate::plain::UncoloredPrefix;
 use crate::prefix::{SourceNames, after_container, after_names, after_tags, is_line_start};
+use crate::scanner::{FieldScanner, LineField};
 use crate::severity;
 use crate::timestamp::{ParsedTimestamp, iso_timestamp_at_start, month_first_at_start, timestamp_at_start};
 use crate::trace::trace_at_start;
 use crate::value_syntax::{ValueSyntax, unescaped};
 use siltstone_core::Severity;
-
+use std::cell::RefCell;
 use std::ops::Range;
+
+thread_local! {
+    static SCANNER: RefCell<FieldScanner> = RefCell::default();
+}
 
 /// A container's name, a tool's timestamp and syslog's header can precede the same line.
 const PREFIXES_MAX: usize = 3;
@@ -273,31 +277,17 @@ impl LayerReader<'_> {
     /// Reads a JSON object. Its keys may be in any order, so the preferred key with a usable value wins.
     fn object(self, line: &[u8], prefixes: usize) -> Option<LineHeader> {
         line.trim_ascii_start().first().filter(|first| **first == b'{')?;
-        let mut path = String::new();
-        let plain = crate::value_syntax::plain_start(line);
-        object_ranges(line).find_map(|place| {
-            let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
-            let mut message = None;
-            let is_valid = for_each_place(line, place, &mut |keys, value, syntax| {
-                let name = match keys {
-                    [name] => plain.get(name.clone()).or_else(|| str::from_utf8(&line[name.clone()]).ok()),
-                    _ => syntax.name_in(line, plain, keys, &mut path),
-                };
-                let Some(name) = name else { return };
-                // Such a value may be an application's entire line.
-                if keys.len() == 1
-                    && syntax == ValueSyntax::JsonText
-                    && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(name))
-                {
-                    message.get_or_insert(value.clone());
-                }
-                let Some(key) = self.keys.header_key(name) else { return };
+        let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
+        let message = SCANNER.with_borrow_mut(|scanner| {
+            let mut fields = scanner.scan_object(line)?;
+            for LineField { name, value, .. } in fields.clone() {
+                let Some(key) = self.keys.header_key(name) else { continue };
                 let Some(text) = str::from_utf8(&line[value])
                     .ok()
                     .filter(|text| *text != "null")
                     .map(|text| unescaped(text, false))
                 else {
-                    return;
+                    continue;
                 };
                 match key.role {
                     KeyRole::Time => {
@@ -314,25 +304,23 @@ impl LayerReader<'_> {
                     }
                     KeyRole::Severity => {}
                 }
-            });
-            let (timestamp, severity) = (time.map(|(_, stamp)| stamp), level.map(|(_, severity)| severity));
-            let mut header = is_valid.then_some(LineHeader {
-                format: LineFormat::Json,
-                timestamp,
-                severity,
-                prefix: None,
-            })?;
-            if (timestamp.is_none() || severity.is_none())
-                && let Some(message) =
-                    message.filter(|_| prefixes > 0).and_then(|value| str::from_utf8(&line[value]).ok())
-            {
-                let inner = self.read_colored(unescaped(message, false).as_bytes(), prefixes - 1);
-                header.timestamp =
-                    timestamp.or_else(|| inner.timestamp_ns(self.context).map(ParsedTimestamp::At));
-                header.severity = severity.or(inner.severity);
             }
-            Some(header)
-        })
+            // Such a value may be an application's entire line.
+            let is_raw_line = |field: &LineField<'_>| {
+                field.syntax == ValueSyntax::JsonText
+                    && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.name))
+            };
+            let is_needed = prefixes > 0 && (time.is_none() || level.is_none());
+            Some(is_needed.then(|| fields.find(is_raw_line)).flatten().map(|field| field.value))
+        })?;
+        let mut timestamp = time.map(|(_, stamp)| stamp);
+        let mut severity = level.map(|(_, severity)| severity);
+        if let Some(message) = message.and_then(|value| str::from_utf8(&line[value]).ok()) {
+            let inner = self.read_colored(unescaped(message, false).as_bytes(), prefixes - 1);
+            timestamp = timestamp.or_else(|| inner.timestamp_ns(self.context).map(ParsedTimestamp::At));
+            severity = severity.or(inner.severity);
+        }
+        Some(LineHeader { format: LineFormat::Json, timestamp, severity, prefix: None })
     }
 }
 

@@ -1,102 +1,226 @@
 //! Locates the fields of many lines without decoding their values.
+//!
+//! The lines of a statement have the same text between their values. The scanner records those texts in a
+//! trie, and parses keys only for a line that leaves it.
 
 use crate::value_syntax::ValueSyntax;
 use crate::{access, json, logfmt};
-use siltstone_core::entry::TENANT_ATTRIBUTE;
+use std::cell::Cell;
 use std::ops::Range;
 
+/// A longer name is truncated just after this length, because each member repeats the keys of its objects.
+pub const FIELD_NAME_BYTES_MAX: usize = 256;
+
+/// A larger trie is discarded before the next line.
+const TRIE_BYTES_MAX: usize = 256 << 10;
+
+/// Only this many children of a node are compared, the most recently used first. Keys may be ids.
+const CHILDREN_MAX: usize = 64;
+
+const JSON_ROOT: usize = 0;
+const PAIRS_ROOT: usize = 1;
+const ACCESS_ROOT: usize = 2;
+const ROOTS: usize = 3;
+
+/// A root is never a child.
+const NO_NODE: usize = 0;
+
 /// A field of a line.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, Debug)]
 pub struct LineField<'a> {
-    /// The decoded name.
+    /// The decoded name. See [`FIELD_NAME_BYTES_MAX`].
     pub name: &'a str,
     /// The position of the value in the line, without quotes.
     pub value: Range<usize>,
     /// How to decode the value.
     pub syntax: ValueSyntax,
+    /// Caches a number that the caller derives from the name, for similar lines.
+    pub memo: &'a Cell<Option<u16>>,
 }
 
-/// Finds the same fields as [`fields`](crate::fields), reusing its buffers.
+/// Finds the same fields as [`fields`](crate::fields).
 #[derive(Default)]
 pub struct FieldScanner {
-    name: String,
-    /// The line if it is UTF-8, so that most names need no copy, and then the other names.
+    nodes: Vec<TrieNode>,
+    texts: Vec<u8>,
     names: String,
-    /// The range of each field's name in `names`, and of its value in the line.
-    places: Vec<(Range<usize>, Range<usize>, ValueSyntax)>,
+    name: String,
+    /// The node, the value and the syntax of each field of the line.
+    found: Vec<(usize, Range<usize>, ValueSyntax)>,
+}
+
+#[derive(Default)]
+struct TrieNode {
+    /// In `texts`: for JSON, the bytes since the previous value; otherwise the key.
+    text: Range<usize>,
+    /// In `names`. Empty if it is invalid.
+    name: Range<usize>,
+    is_named: bool,
+    /// `None` at the end of an object.
+    syntax: Option<ValueSyntax>,
+    memo: Cell<Option<u16>>,
+    first_child: usize,
+    next_sibling: usize,
 }
 
 impl FieldScanner {
     /// Returns the fields of a line in order. If a name occurs more than once, the last value wins.
+    #[inline]
     pub fn scan(
         &mut self,
         line: &[u8],
     ) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + use<'_> {
-        self.names.clear();
-        self.names.push_str(str::from_utf8(line).unwrap_or_default());
-        let text_end = self.names.len();
-        let plain_end = memchr::memchr(b'\\', self.names.as_bytes()).unwrap_or(text_end);
-        let is_plain = |key: &Range<usize>| {
-            key.end <= plain_end || (key.end <= text_end && !line[key.clone()].contains(&b'\\'))
-        };
-        self.places.clear();
-        for (name, value) in access::places(line) {
-            self.names.push_str(name);
-            self.places.push((
-                self.names.len() - name.len()..self.names.len(),
-                value,
-                ValueSyntax::Positional,
-            ));
-        }
-        let positional = self.places.len();
-        let is_json = json::object_ranges(line).any(|object| {
-            self.places.truncate(positional);
-            json::for_each_place(line, object, &mut |keys, value, syntax| {
-                self.push(line, keys.iter().all(is_plain), keys, value, syntax)
-            })
-        });
-        if !is_json {
-            self.places.truncate(positional);
-            let mut pairs = logfmt(if memchr::memchr(b'=', line).is_some() { line } else { &[] });
-            while let Some((key, value, syntax)) = pairs.next_place() {
-                self.push(line, is_plain(&key) && !line[key.start].is_ascii_digit(), &[key], value, syntax);
-            }
-        }
-        self.places.iter().map(|(name, value, syntax)| LineField {
-            name: &self.names[name.clone()],
-            value: value.clone(),
-            syntax: *syntax,
-        })
+        self.locate(line);
+        self.fields()
+    }
+
+    /// Returns only the fields of the line's JSON object, if it has a valid one.
+    pub(crate) fn scan_object(&mut self, line: &[u8]) -> Option<impl Iterator<Item = LineField<'_>> + Clone> {
+        self.begin_line();
+        self.add_object(line).then(|| self.fields())
+    }
+
+    /// Discards the trie with its memos.
+    pub fn reset(&mut self) {
+        *self = Self::default();
+        self.nodes.resize_with(ROOTS, TrieNode::default);
     }
 
     #[inline]
-    fn push(
-        &mut self,
-        line: &[u8],
-        is_plain: bool,
-        keys: &[Range<usize>],
-        value: Range<usize>,
-        syntax: ValueSyntax,
-    ) {
-        let start = self.names.len();
-        let name = match keys {
-            _ if syntax == ValueSyntax::JsonBare && line[value.clone()] == *b"null" => return,
-            [key] if is_plain => key.clone(),
-            [_, ..] if is_plain => {
-                for key in keys {
-                    self.names.push('.');
-                    self.names.extend_from_within(key.clone());
-                }
-                start + 1..self.names.len()
-            }
-            _ if syntax.name_of(keys.iter().map(|key| &line[key.clone()]), &mut self.name) => {
-                self.names.push_str(&self.name);
-                start..self.names.len()
-            }
-            _ => return,
-        };
-        if self.names.as_bytes()[name.clone()] != *TENANT_ATTRIBUTE.as_bytes() {
-            self.places.push((name, value, syntax));
+    fn fields(&self) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + Clone {
+        self.found.iter().map(|(node, value, syntax)| {
+            let TrieNode { name, memo, .. } = &self.nodes[*node];
+            LineField { name: &self.names[name.clone()], value: value.clone(), syntax: *syntax, memo }
+        })
+    }
+
+    fn begin_line(&mut self) {
+        self.found.clear();
+        let bytes = size_of_val(&*self.nodes) + self.texts.len() + self.names.len();
+        if self.nodes.is_empty() || bytes > TRIE_BYTES_MAX {
+            self.reset();
         }
+    }
+
+    fn locate(&mut self, line: &[u8]) {
+        self.begin_line();
+        let mut node = ACCESS_ROOT;
+        for (name, value) in access::places(line) {
+            node = self.node_of_key(node, name.as_bytes());
+            self.add_field(line, node, value, ValueSyntax::Positional);
+        }
+        if !self.add_object(line) && memchr::memchr(b'=', line).is_some() {
+            let mut pairs = logfmt(line);
+            node = PAIRS_ROOT;
+            while let Some((key, value, syntax)) = pairs.next_place() {
+                node = self.node_of_key(node, &line[key]);
+                self.add_field(line, node, value, syntax);
+            }
+        }
+    }
+
+    fn node_of_key(&mut self, parent: usize, key: &[u8]) -> usize {
+        match self.find_child(parent, |text, _| (text == key).then_some(())) {
+            Some((node, ())) => node,
+            None => self.add_child(parent, key, Some(ValueSyntax::Pair), [key].into_iter()),
+        }
+    }
+
+    fn add_object(&mut self, line: &[u8]) -> bool {
+        let before = self.found.len();
+        json::object_ranges(line).any(|object| {
+            let is_valid = self.add_members(&line[..object.end], object.start);
+            if !is_valid {
+                self.found.truncate(before);
+            }
+            is_valid
+        })
+    }
+
+    /// Returns whether the text from `start` is a valid object. The parser's state depends only on the bytes
+    /// between values, so a path of the trie has the same result as parsing.
+    fn add_members(&mut self, text: &[u8], start: usize) -> bool {
+        let mut node = JSON_ROOT;
+        let mut at = start;
+        while let Some((child, field)) = self.find_child(node, |expected, syntax| {
+            let start = text[at..].starts_with(expected).then_some(at + expected.len())?;
+            match syntax {
+                Some(syntax) => Some(Some((start..json::value_end(text, start, syntax)?, syntax))),
+                None => (start == text.len()).then_some(None),
+            }
+        }) {
+            let Some((value, syntax)) = field else { return true };
+            (node, at) = (child, value.end);
+            self.add_field(text, node, value, syntax);
+        }
+        let is_valid = json::for_each_place(text, start..text.len(), &mut |keys, value, syntax| {
+            if value.start > at {
+                let keys = keys.iter().map(|key| &text[key.clone()]);
+                node = self.add_child(node, &text[at..value.start], Some(syntax), keys);
+                at = value.end;
+                self.add_field(text, node, value, syntax);
+            }
+        });
+        if is_valid {
+            self.add_child(node, &text[at..], None, std::iter::empty());
+        }
+        is_valid
+    }
+
+    #[inline(always)]
+    fn add_field(&mut self, line: &[u8], node: usize, value: Range<usize>, syntax: ValueSyntax) {
+        if self.nodes[node].is_named && !(syntax == ValueSyntax::JsonBare && line[value.clone()] == *b"null")
+        {
+            self.found.push((node, value, syntax));
+        }
+    }
+
+    /// Returns the child whose text and syntax are accepted, and makes it the first.
+    #[inline(always)]
+    fn find_child<T>(
+        &mut self,
+        parent: usize,
+        accept: impl Fn(&[u8], Option<ValueSyntax>) -> Option<T>,
+    ) -> Option<(usize, T)> {
+        let first = self.nodes[parent].first_child;
+        let (mut previous, mut child) = (NO_NODE, first);
+        for _ in 0..CHILDREN_MAX {
+            let node = self.nodes.get(child).filter(|_| child != NO_NODE)?;
+            if let Some(found) = accept(&self.texts[node.text.clone()], node.syntax) {
+                if child != first {
+                    self.nodes[previous].next_sibling = node.next_sibling;
+                    self.nodes[child].next_sibling = first;
+                    self.nodes[parent].first_child = child;
+                }
+                return Some((child, found));
+            }
+            (previous, child) = (child, node.next_sibling);
+        }
+        None
+    }
+
+    fn add_child<'k>(
+        &mut self,
+        parent: usize,
+        text: &[u8],
+        syntax: Option<ValueSyntax>,
+        keys: impl Iterator<Item = &'k [u8]>,
+    ) -> usize {
+        let is_named = syntax.is_some_and(|syntax| syntax.name_of(keys, &mut self.name));
+        let name =
+            if is_named { &self.name[..self.name.ceil_char_boundary(FIELD_NAME_BYTES_MAX + 1)] } else { "" };
+        let child = self.nodes.len();
+        let next_sibling = std::mem::replace(&mut self.nodes[parent].first_child, child);
+        self.nodes.push(TrieNode {
+            text: self.texts.len()..self.texts.len() + text.len(),
+            name: self.names.len()..self.names.len() + name.len(),
+            is_named,
+            syntax,
+            next_sibling,
+            ..TrieNode::default()
+        });
+        self.texts.extend_from_slice(text);
+        self.names.push_str(name);
+        child
     }
 }

@@ -51,31 +51,6 @@ impl ValueSyntax {
         })
     }
 
-    /// Like [`name_of`](Self::name_of), and faster for keys within the line's [`plain_start`].
-    #[inline]
-    pub(crate) fn name_in<'n>(
-        self,
-        line: &[u8],
-        plain: &'n str,
-        keys: &[std::ops::Range<usize>],
-        buffer: &'n mut String,
-    ) -> Option<&'n str> {
-        let (last, outer) = keys.split_last()?;
-        let Some(mut name) = plain.get(last.clone()).filter(|_| self.is_json()) else {
-            return self.name_of(keys.iter().map(|key| &line[key.clone()]), buffer).then_some(buffer);
-        };
-        if !outer.is_empty() {
-            buffer.clear();
-            for key in outer {
-                buffer.push_str(plain.get(key.clone())?);
-                buffer.push('.');
-            }
-            buffer.push_str(name);
-            name = buffer;
-        }
-        (name != TENANT_ATTRIBUTE).then_some(name)
-    }
-
     /// Builds a field's name from the keys of its enclosing objects and its own key. Returns false if it has
     /// no valid name.
     pub(crate) fn name_of<'k, K>(self, keys: K, name: &mut String) -> bool
@@ -97,11 +72,6 @@ impl ValueSyntax {
         }
         name != TENANT_ATTRIBUTE
     }
-}
-
-/// Returns the start of a line, up to its first backslash, if that is valid UTF-8.
-pub(crate) fn plain_start(line: &[u8]) -> &str {
-    str::from_utf8(&line[..memchr::memchr(b'\\', line).unwrap_or(line.len())]).unwrap_or_default()
 }
 
 /// Characters that no writer escapes numerically (`\u0061`). Such an escape in a name is left undecoded, so

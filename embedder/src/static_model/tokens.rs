@@ -6,6 +6,7 @@ use super::{Buffers, StaticModel};
 use crate::wordpiece::UNKNOWN;
 use rustc_hash::FxHashMap;
 use siltstone_core::ModelId;
+use siltstone_core::bytes::{ByteClass, Interner};
 use std::ops::Range;
 
 /// The number of components that are summed together. They fit in the vector registers.
@@ -15,6 +16,7 @@ const LANES: usize = 32;
 /// about as much for words.
 const CACHED_VECTORS_MAX: usize = 4_096;
 const CACHED_WORD_TOKENS_MAX: usize = 32_768;
+const CACHED_WORD_BYTES_MAX: usize = 256 << 10;
 
 impl StaticModel {
     /// Returns the built-in model with this id. Only their vectors are stored in factored form, because every
@@ -57,8 +59,9 @@ struct CachedToken {
 /// namespace share most of them.
 pub struct TextFactorizer<'a> {
     model: &'a StaticModel,
+    words: Interner,
     /// The range of each word in `word_tokens`.
-    words: FxHashMap<Box<str>, Range<usize>>,
+    word_ranges: Vec<Range<usize>>,
     /// `None` is an unknown word, which counts towards the token limit.
     word_tokens: Vec<Option<CachedToken>>,
     first_blocks: FxHashMap<u16, usize>,
@@ -75,7 +78,8 @@ impl<'a> TextFactorizer<'a> {
     pub fn new(model: &'a StaticModel) -> Option<Self> {
         (model.token_count() <= 1 << 16).then(|| Self {
             model,
-            words: FxHashMap::default(),
+            words: Interner::default(),
+            word_ranges: Vec::new(),
             word_tokens: Vec::new(),
             first_blocks: FxHashMap::default(),
             blocks: Vec::new(),
@@ -87,25 +91,33 @@ impl<'a> TextFactorizer<'a> {
     /// Appends the text's tokens to `tokens`, and returns the scale that normalizes their sum. It is 0 for a
     /// text with no known word.
     pub fn factorize(&mut self, text: &str, tokens: &mut Vec<u16>) -> f32 {
-        if self.first_blocks.len() > CACHED_VECTORS_MAX || self.word_tokens.len() > CACHED_WORD_TOKENS_MAX {
-            self.words.clear();
+        if self.first_blocks.len() > CACHED_VECTORS_MAX
+            || self.word_tokens.len() > CACHED_WORD_TOKENS_MAX
+            || self.words.bytes().len() > CACHED_WORD_BYTES_MAX
+        {
+            self.words = Interner::default();
+            self.word_ranges.clear();
             self.word_tokens.clear();
             self.first_blocks.clear();
             self.blocks.clear();
         }
         self.text_blocks.clear();
         let mut room = self.model.parts.pieces_max;
-        for word in text.split(' ') {
-            let range = self.words.get(word).cloned().unwrap_or_else(|| self.add_word(word));
+        let mut start = 0;
+        while start < text.len() && room > 0 {
+            let end = ByteClass::of(b' ').find(text.as_bytes(), start..text.len()).unwrap_or(text.len());
+            let word = self.words.intern_range(text.as_bytes(), start..end) as usize;
+            if word == self.word_ranges.len() {
+                self.add_word(&text[start..end]);
+            }
+            start = end + 1;
+            let range = self.word_ranges[word].clone();
             let taken = range.len().min(room);
             for token in self.word_tokens[range][..taken].iter().flatten() {
                 tokens.push(token.id);
                 self.text_blocks.push(token.first_block);
             }
             room -= taken;
-            if room == 0 {
-                break;
-            }
         }
         let mut squares = [0.0_f32; LANES];
         for block in 0..self.model.parts.dimension.div_ceil(LANES) {
@@ -119,7 +131,7 @@ impl<'a> TextFactorizer<'a> {
         if length > f32::MIN_POSITIVE { 1.0 / length } else { 0.0 }
     }
 
-    fn add_word(&mut self, word: &str) -> Range<usize> {
+    fn add_word(&mut self, word: &str) {
         let (model, start) = (self.model, self.word_tokens.len());
         model.cut(word, &mut self.buffers);
         for &id in &self.buffers.ids {
@@ -138,12 +150,7 @@ impl<'a> TextFactorizer<'a> {
                 CachedToken { id, first_block }
             }));
         }
-        let range = start..self.word_tokens.len();
-        // A long word is rare, and would make the size of the cache unbounded.
-        if word.len() <= 64 {
-            self.words.insert(word.into(), range.clone());
-        }
-        range
+        self.word_ranges.push(start..self.word_tokens.len());
     }
 }
 

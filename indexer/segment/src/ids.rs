@@ -6,7 +6,9 @@
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, POSITIONS_VERSION, PagedBlock, put_varint};
+use siltstone_core::bytes::{ByteClass, DIGITS, lanes_at};
 use siltstone_core::pattern::PatternHash;
+use std::ops::Range;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 const BLOCK: &str = "ids";
@@ -33,14 +35,17 @@ pub(crate) fn is_id(token: &str) -> bool {
 /// Version 4 finds numbers in columns.
 #[inline]
 pub(crate) fn is_number(token: &[u8]) -> bool {
-    match token.iter().take_while(|byte| byte.is_ascii_digit()).count() {
-        digits @ 1.. if matches!(token[digits..], [] | [b'z' | b'Z']) => true,
-        _ => {
-            (token.len() == 4 || token.len() >= ID_BYTES_MIN)
-                && token.iter().all(u8::is_ascii_hexdigit)
-                && token.iter().any(u8::is_ascii_digit)
-        }
-    }
+    is_number_at(token, 0..token.len())
+}
+
+/// Like [`is_number`], for a part of a text.
+#[inline(always)]
+pub(crate) fn is_number_at(text: &[u8], token: Range<usize>) -> bool {
+    let end = DIGITS.skip(text, token.clone());
+    (matches!(text[end..token.end], [] | [b'z' | b'Z']) && end > token.start)
+        || ((token.len() == 4 || token.len() >= ID_BYTES_MIN)
+            && ByteClass([*b"09", *b"AF", *b"af"]).skip(text, token.clone()) == token.end
+            && DIGITS.find(text, token).is_some())
 }
 
 /// Whether the filter has a number. The others occur in most chunks, or only in times.
@@ -49,13 +54,36 @@ pub(crate) fn is_selective(number: &[u8]) -> bool {
     number.len() > 4 && !matches!(number, [.., b'z' | b'Z'])
 }
 
+/// Returns the seconds of a number that has the length of a time since the epoch.
+#[inline]
+pub(crate) fn epoch_seconds(number: &[u8]) -> Option<i64> {
+    (matches!(number.len(), 10 | 13 | 16 | 19) && DIGITS.skip(number, 0..number.len()) == number.len())
+        .then(|| number[..10].iter().fold(0, |seconds, digit| 10 * seconds + i64::from(digit - b'0')))
+}
+
+/// Whether a time is within a second of a chunk's timestamps. Version 4 has no entry for such a number,
+/// because the chunk is found by its time range.
+pub(crate) fn is_time_of(seconds: i64, (first_ns, last_ns): (i64, i64)) -> bool {
+    (first_ns / 1_000_000_000 - 1..=last_ns / 1_000_000_000 + 1).contains(&seconds)
+}
+
 /// Returns the value of a token that can be a part of an IPv4 address.
 #[inline]
 pub(crate) fn octet(token: &[u8]) -> Option<u8> {
-    let push = |value: u8, digit: &u8| {
-        value.checked_mul(10)?.checked_add(digit.is_ascii_digit().then(|| digit - b'0')?)
-    };
-    matches!(token, [_] | [b'1'..=b'9', _] | [b'1' | b'2', _, _]).then(|| token.iter().try_fold(0, push))?
+    short_decimal(token, 0..token.len()).and_then(|(value, is_octet)| is_octet.then_some(value))
+}
+
+/// If a token has one to four digits, returns the low byte of its value and whether it is an octet. Most
+/// variables are such tokens, and a branch on their value would be unpredictable.
+#[inline(always)]
+pub(crate) fn short_decimal(text: &[u8], token: Range<usize>) -> Option<(u8, bool)> {
+    let (bytes, length) = (lanes_at(text, token.start), token.len());
+    (length.wrapping_sub(1) < (DIGITS.matches(&bytes) & 0xf).trailing_ones() as usize).then(|| {
+        let digits = (u128::from_le_bytes(bytes) as u32 & 0x0f0f_0f0f) << (32 - 8 * length);
+        let pairs = 10 * digits + (digits >> 8);
+        let value = 100 * (pairs & 0xff) + (pairs >> 16 & 0xff);
+        (value as u8, (value < 256) & (value >= [0, 10, 100, 1000][length - 1]))
+    })
 }
 
 /// The lengths of span and trace ids. Without longer numbers, a substring of this length is a whole token.
@@ -87,9 +115,9 @@ impl FilterKey<'_> {
     }
 }
 
-/// With 25 bits and 6,000 keys per chunk, a lookup names one wrong chunk in 5,600.
+/// With 23 bits and 6,000 keys per chunk, a lookup names one wrong chunk in 1,400.
 const fn hash_bits(version: u32) -> u32 {
-    if version > POSITIONS_VERSION { 25 } else { 32 }
+    if version > POSITIONS_VERSION { 23 } else { 32 }
 }
 
 /// An entry of the filter: the hash in the high half, and the chunk ordinal in the low half.
@@ -206,10 +234,10 @@ impl BitWriter {
     fn put(&mut self, number: u64, bits: u32) {
         self.pending |= number << self.pending_bits;
         self.pending_bits += bits;
-        while self.pending_bits >= 8 {
-            self.bytes.push(self.pending as u8);
-            (self.pending, self.pending_bits) = (self.pending >> 8, self.pending_bits - 8);
-        }
+        let whole = self.pending_bits / 8;
+        self.bytes.extend_from_slice(&self.pending.to_le_bytes());
+        self.bytes.truncate(self.bytes.len() - 8 + whole as usize);
+        (self.pending, self.pending_bits) = (self.pending >> (8 * whole), self.pending_bits % 8);
     }
 }
 

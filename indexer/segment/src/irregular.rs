@@ -5,7 +5,9 @@
 //! none of these rows or many. They are decoded only for ranking and for positions.
 
 use crate::error::SegmentError;
-use crate::wire::{Cursor, compress, decompress, put_varint, unzigzag, zigzag};
+use crate::wire::{
+    Cursor, POSITIONS_VERSION, compress, compress_in_parts, decompress, put_varint, unzigzag, zigzag,
+};
 use siltstone_core::bitmap::RowSet;
 
 const BLOCK: &str = "irregular rows";
@@ -39,32 +41,40 @@ impl IrregularRows {
     }
 
     /// Layout: the row count; then per row the gap since the previous row and the extra tokens, compressed as
-    /// one block.
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut raw = Vec::new();
+    /// one block. Since version 4, all gaps come first.
+    pub(crate) fn encode(&self, version: u32) -> Vec<u8> {
+        let has_columns = version > POSITIONS_VERSION;
+        let (mut raw, mut extras) = (Vec::new(), Vec::new());
         let mut next = 0;
         for (row, extra) in self.rows.iter().zip(&self.extra_tokens) {
             put_varint(&mut raw, u64::from(row - next));
-            put_varint(&mut raw, zigzag(i64::from(*extra)));
+            put_varint(if has_columns { &mut extras } else { &mut raw }, zigzag(i64::from(*extra)));
             next = row + 1;
         }
+        let cut = raw.len();
+        raw.append(&mut extras);
         let mut out = Vec::new();
         put_varint(&mut out, self.rows.len() as u64);
         put_varint(&mut out, raw.len() as u64);
-        out.extend_from_slice(&compress(&raw));
+        out.extend_from_slice(&if has_columns { compress_in_parts(&raw, &[cut]) } else { compress(&raw) });
         out
     }
 
-    pub(crate) fn decode(bytes: &[u8]) -> Result<Self, SegmentError> {
+    pub(crate) fn decode(bytes: &[u8], version: u32) -> Result<Self, SegmentError> {
         let mut cursor = Cursor::new(BLOCK, bytes);
         let count = cursor.bounded(u64::from(u32::MAX), "too many rows")? as usize;
         let raw_bytes = cursor.varint()?;
         let raw = decompress(BLOCK, cursor.rest(), raw_bytes)?;
         let mut cursor = Cursor::new(BLOCK, &raw);
+        let mut gaps = (version > POSITIONS_VERSION).then(|| cursor.clone());
+        if gaps.is_some() {
+            (0..count).try_for_each(|_| cursor.varint().map(drop))?;
+        }
         let mut irregular = Self::default();
         let mut next = 0_u64;
         for _ in 0..count {
-            let row = next + cursor.bounded(u64::from(u32::MAX), "row out of range")?;
+            let row = next
+                + gaps.as_mut().unwrap_or(&mut cursor).bounded(u64::from(u32::MAX), "row out of range")?;
             let extra =
                 i32::try_from(unzigzag(cursor.varint()?)).map_err(|_| cursor.corrupt("integer overflow"))?;
             irregular.push(u32::try_from(row).map_err(|_| cursor.corrupt("row out of range"))?, extra);

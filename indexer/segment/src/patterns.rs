@@ -92,10 +92,8 @@ fn encode_meta(sizes: &[u8], metas: &[PatternMeta]) -> Vec<u8> {
     // any two.
     let base = metas.iter().map(|meta| meta.first_ns).min().unwrap_or(0);
     let distance = |time: i64| time.wrapping_sub(base) as u64;
-    let unit = metas
-        .iter()
-        .fold(0, |unit, meta| gcd(gcd(unit, distance(meta.first_ns)), distance(meta.last_ns)))
-        .max(1);
+    let times = metas.iter().flat_map(|meta| [meta.first_ns, meta.last_ns]);
+    let unit = times.fold(0, |unit, time| if unit == 1 { 1 } else { gcd(distance(time), unit) }).max(1);
     let mut out = Vec::new();
     put_varint(&mut out, zigzag(base));
     put_varint(&mut out, unit);

@@ -108,3 +108,23 @@ fn ids_and_addresses_are_searched_in_one_chunk() {
         assert_eq!((segment.explain(&expr).unwrap().rows, segment.count(&expr).unwrap()), (1, 1), "{expr}");
     }
 }
+
+#[test]
+fn epoch_times_are_found_inside_and_outside_their_chunks_time_range() {
+    let numbers =
+        |seconds: i64| ["", "999", "999999", "999999999"].map(|fraction| format!("{seconds}{fraction}"));
+    let times = 1_700_000_000..1_700_000_008;
+    let lines =
+        Vec::from_iter(times.clone().map(|seconds| format!(" {} ", numbers(seconds).join(" ")).into_bytes()));
+    let mut case = case_of(vec![lines; 3]);
+    case.chunks[1].rows.iter_mut().for_each(|(_, row)| row.timestamp_ns = 1_700_000_003_500_000_000);
+    let memory = case.memory(Formats::V3);
+    let halves = [0, 1].map(|half| memory.reader(memory.build(|id| id.0 % 2 == half)));
+    let segment = memory.source_by_range(merge(&halves.each_ref()).unwrap());
+    for number in times.flat_map(numbers) {
+        let substring = Expr::Contains(Needle { text: format!(" {number} "), ignores_case: false });
+        for expr in [substring, Expr::Text(Text::Term(number))] {
+            assert_eq!(segment.count(&expr).unwrap(), 3, "{expr}");
+        }
+    }
+}

@@ -21,7 +21,11 @@ const ASYNC_DIRECTORIES: [&str; 11] = [
 ];
 
 /// Where `unsafe` is allowed, and why.
-const UNSAFE_PATHS: [(&str, &str); 5] = [
+const UNSAFE_PATHS: [(&str, &str); 6] = [
+    (
+        "crates/core/src/bytes/kernel.rs",
+        "SIMD, with a scalar equivalent and a property test that compares them",
+    ),
     (
         "crates/core/src/bitmap/kernels/",
         "SIMD, with a scalar equivalent and a property test that compares them",

@@ -4,7 +4,8 @@
 //! The context is derived once per pattern and applies to all of its rows.
 
 use super::cut::{self, is_of_word};
-use crate::pattern::{ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
+use crate::bytes::{ByteClass, for_each_bit};
+use crate::pattern::{ESCAPE_BYTE, PatternPiece, RUN_BYTES, SLOT_BYTE, pieces};
 
 const ESC: u8 = 0x1b;
 
@@ -79,13 +80,17 @@ impl SlotContexts {
 }
 
 impl VariableReader<'_> {
-    /// If the next variable is one token except for its ASCII case, skips it and returns true.
+    /// Skips the next variable, which must be ASCII, and returns true if it is one token except for its case.
     #[inline]
     pub fn skip_plain(&mut self, variable: &[u8]) -> bool {
         let mut is_open = self.is_open;
-        let escape =
-            self.before.as_slice().first().and_then(|before| before.leading_escape(variable, &mut is_open));
-        let is_plain = escape.is_none() && variable.is_ascii();
+        let escape = self
+            .before
+            .as_slice()
+            .first()
+            .filter(|before| **before != WordContext::Other)
+            .and_then(|before| before.leading_escape(variable, &mut is_open));
+        let is_plain = escape.is_none();
         if is_plain {
             self.before.next();
             self.is_open = false;
@@ -189,7 +194,9 @@ fn hexadecimal(digits: &[u8]) -> Option<char> {
 
 /// A run or slot of a pattern, with its preceding context.
 pub(super) enum PatternElement<'a> {
-    /// Letters and digits of the pattern. Empty if they only introduce a longer escape.
+    /// A run that is one token, in lower case.
+    Word(&'a str),
+    /// Other letters and digits. Empty if they only introduce a longer escape.
     Run(&'a [u8], WordContext),
     Slot(WordContext),
 }
@@ -214,21 +221,33 @@ where
     F: FnMut(PatternElement<'_>),
 {
     let marked = marked(pattern);
-    let (mut at, mut stretch, mut last) = (0, Stretch::default(), WordContext::Other);
-    while let Some(distance) = marked[at..].iter().position(|byte| is_part(*byte)) {
-        let start = at + distance;
-        let before = before(&marked, start, &mut stretch, last);
+    let is_ascii = marked.is_ascii();
+    let lowercase = String::from_utf8(marked.to_ascii_lowercase()).unwrap_or_default();
+    let has_context = has_context(&marked);
+    let (mut stretch, mut last) = (Stretch::default(), WordContext::Other);
+    let mut carry = 0;
+    let starts = |at: usize| {
+        let runs = RUN_BYTES.mask(&marked, at);
+        let continued = runs << 1 | std::mem::replace(&mut carry, runs >> 63);
+        runs & !continued | ByteClass::of(SLOT_BYTE).mask(&marked, at)
+    };
+    for_each_bit(&marked, starts, |start| {
+        let before =
+            if has_context { before(&marked, start, &mut stretch, last) } else { WordContext::Other };
         if marked[start] == SLOT_BYTE {
             last = before;
-            each(PatternElement::Slot(before));
-            at = start + 1;
-            continue;
+            return each(PatternElement::Slot(before));
         }
-        at = start + run_length(&marked[start..]);
-        let run = &marked[start..at];
-        let is_escape = before == WordContext::Backslash && begins_longer_escape(run, &marked[at..]);
-        each(PatternElement::Run(if is_escape { &[] } else { run }, before));
-    }
+        let end = RUN_BYTES.skip(&marked, start..marked.len());
+        let run = &marked[start..end];
+        each(match (before, lowercase.get(start..end)) {
+            (WordContext::Other, Some(word)) if is_ascii || word.is_ascii() => PatternElement::Word(word),
+            (WordContext::Backslash, _) if begins_longer_escape(run, &marked[end..]) => {
+                PatternElement::Run(&[], before)
+            }
+            _ => PatternElement::Run(run, before),
+        });
+    });
 }
 
 /// The text between quotation marks that was examined last.
@@ -253,8 +272,10 @@ impl Stretch {
 /// Flattens a pattern so that the slot byte marks only slots. Escaped bytes are not letters, so any separator
 /// can replace them.
 fn marked(pattern: &[u8]) -> std::borrow::Cow<'_, [u8]> {
-    if memchr::memchr(ESCAPE_BYTE, pattern).is_none() {
-        return pattern.into();
+    // Masked patterns end with an escape byte.
+    let plain = pattern.strip_suffix(&[ESCAPE_BYTE]).unwrap_or(pattern);
+    if memchr::memchr(ESCAPE_BYTE, plain).is_none() {
+        return plain.into();
     }
     let mut marked = Vec::with_capacity(pattern.len());
     for piece in pieces(pattern) {
@@ -283,7 +304,17 @@ fn begins_longer_escape(run: &[u8], behind: &[u8]) -> bool {
 }
 
 /// Returns the context of the run or slot at `start`. `last` is the context of the previous slot.
+#[inline]
 fn before(marked: &[u8], start: usize, stretch: &mut Stretch, last: WordContext) -> WordContext {
+    const MARKS: &[u8; 16] = b"\\{#[():;<=>?????";
+    match marked[..start] {
+        [.., byte] if ByteClass::of(byte).matches(MARKS) != 0 => after_mark(marked, start, stretch, last),
+        _ => WordContext::Other,
+    }
+}
+
+/// Like [`before`], if the previous byte can end a context.
+fn after_mark(marked: &[u8], start: usize, stretch: &mut Stretch, last: WordContext) -> WordContext {
     let is_slot = marked[start] == SLOT_BYTE;
     let behind = &marked[..start];
     let mut is_escape =

@@ -40,7 +40,7 @@ pub use offsets::tokens_with_offsets;
 pub use prose::AttributeTextPolicy;
 pub use unescape::unescaped;
 
-use crate::pattern::{PatternPiece, Split, pieces, split};
+use crate::pattern::{Split, split};
 use context::{PatternElement, parts_in_context};
 
 /// The version of the tokenization rules. Data indexed under another version is reindexed.
@@ -94,23 +94,13 @@ where
         slot += 1;
         PatternToken::Slot(slot - 1)
     };
-    if has_context(pattern) {
-        parts_in_context(pattern, |part| match part {
-            PatternElement::Run(run, before) => {
-                before.words(run, &mut false, scratch, &mut |word| each(PatternToken::Word(word)))
-            }
-            PatternElement::Slot(_) => each(next_slot()),
-        });
-        return;
-    }
-    for piece in pieces(pattern) {
-        match piece {
-            PatternPiece::Literal(bytes) => {
-                cut::words(bytes, scratch, &mut |word| each(PatternToken::Word(word)))
-            }
-            PatternPiece::Slot => each(next_slot()),
+    parts_in_context(pattern, |part| match part {
+        PatternElement::Word(word) => each(PatternToken::Word(word)),
+        PatternElement::Run(run, before) => {
+            before.words(run, &mut false, scratch, &mut |word| each(PatternToken::Word(word)))
         }
-    }
+        PatternElement::Slot(_) => each(next_slot()),
+    });
 }
 
 /// Calls `each` with the tokens of a body that was split into a pattern and variables, in order.
@@ -121,20 +111,12 @@ where
 {
     let mut variables = variables.into_iter();
     let mut next = || variables.next().unwrap_or_default();
-    if has_context(pattern) {
-        let mut is_open = false;
-        parts_in_context(pattern, |part| match part {
-            PatternElement::Run(run, before) => before.words(run, &mut false, scratch, &mut each),
-            PatternElement::Slot(before) => before.words(next(), &mut is_open, scratch, &mut each),
-        });
-        return;
-    }
-    for piece in pieces(pattern) {
-        match piece {
-            PatternPiece::Literal(bytes) => cut::words(bytes, scratch, &mut each),
-            PatternPiece::Slot => cut::words(next(), scratch, &mut each),
-        }
-    }
+    let mut is_open = false;
+    parts_in_context(pattern, |part| match part {
+        PatternElement::Word(word) => each(word),
+        PatternElement::Run(run, before) => before.words(run, &mut false, scratch, &mut each),
+        PatternElement::Slot(before) => before.words(next(), &mut is_open, scratch, &mut each),
+    });
 }
 
 #[cfg(test)]

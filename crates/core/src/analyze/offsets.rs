@@ -30,6 +30,7 @@ where
     parts_in_context(parts.pattern(), |element| {
         let Some(run) = next_run() else { return };
         match element {
+            PatternElement::Word(word) => each(word, run),
             PatternElement::Run([], _) => {}
             PatternElement::Run(_, before) => words(text, run, before, &mut false, scratch, &mut each),
             PatternElement::Slot(before) => words(text, run, before, &mut is_open, scratch, &mut each),

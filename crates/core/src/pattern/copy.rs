@@ -1,24 +1,9 @@
-//! Copies the pieces of lines, most of which are a few bytes long.
+//! Assembles a body from its pattern and variables.
 
 use super::ESCAPE_BYTE;
-use super::pieces::{PatternPiece, pieces};
-use super::scan::for_each_slot;
+use super::pieces::{PatternPiece, for_each_slot, pieces};
+use crate::bytes::append_range;
 use std::ops::Range;
-
-/// Copying this many bytes and dropping the excess is faster than a call to copy fewer.
-pub const SHORT_BYTES: usize = 32;
-
-/// Appends a range of some bytes.
-#[inline(always)]
-pub fn append_range(bytes: &[u8], range: Range<usize>, out: &mut Vec<u8>) {
-    match bytes[range.start..].first_chunk::<SHORT_BYTES>() {
-        Some(short) if range.len() <= SHORT_BYTES => {
-            out.extend_from_slice(short);
-            out.truncate(out.len() - SHORT_BYTES + range.len());
-        }
-        _ => out.extend_from_slice(&bytes[range]),
-    }
-}
 
 /// Appends a body, given its pattern and the ranges of `bytes` that are its variables.
 #[inline]

@@ -17,6 +17,18 @@ impl PatternHash {
     pub fn of(pattern: &[u8]) -> Self {
         Self(xxhash_rust::xxh3::xxh3_128_with_seed(pattern, u64::from(SPLITTER_VERSION)))
     }
+
+    /// Returns the part that [`shortened`](Self::shortened) keeps.
+    #[must_use]
+    pub const fn short_id(self) -> u64 {
+        (self.0 >> 80) as u64
+    }
+
+    /// Keeps the high 48 bits. Vector sets store no more, because a collision only affects ranking.
+    #[must_use]
+    pub const fn shortened(self) -> Self {
+        Self(self.0 >> 80 << 80)
+    }
 }
 
 impl fmt::Display for PatternHash {

@@ -15,7 +15,6 @@ mod alphabet;
 mod copy;
 mod hash;
 mod pieces;
-mod scan;
 mod split;
 
 #[cfg(test)]
@@ -23,11 +22,12 @@ mod split;
 mod tests;
 
 pub use alphabet::Alphabet;
-pub use copy::{SHORT_BYTES, append_range, join};
+pub use copy::join;
 pub use hash::PatternHash;
-pub use pieces::{PatternPiece, PatternPieces, literal_bytes, pieces, slot_count};
-pub use scan::for_each_slot;
-pub use split::{BODY_BYTES_MAX, Split, split};
+pub use pieces::{PatternPiece, PatternPieces, for_each_slot, literal_bytes, pieces, slot_count};
+pub use split::{BODY_BYTES_MAX, Split, split, split_range};
+
+use crate::bytes::ByteClass;
 
 /// The version of the splitting rules and of the pattern's escapes. Patterns of different versions never
 /// share a hash.
@@ -39,6 +39,9 @@ pub const SLOT_BYTE: u8 = 0x11;
 
 /// Marks the next byte of a pattern as a literal rather than a slot or an escape. ASCII "data link escape".
 pub const ESCAPE_BYTE: u8 = 0x10;
+
+/// The bytes that [`is_run`] accepts.
+pub const RUN_BYTES: ByteClass<4> = ByteClass([*b"09", *b"AZ", *b"az", [0x80, 0xff]]);
 
 /// Whether a byte belongs to a run, and so can be part of a variable.
 #[must_use]

@@ -1,6 +1,10 @@
 //! Reading patterns: iterating over literals and slots.
 
 use super::{ESCAPE_BYTE, SLOT_BYTE};
+use crate::bytes::{ByteClass, for_each_bit};
+
+/// The bytes of a body that its pattern escapes.
+pub(super) const SPECIAL_BYTES: ByteClass<1> = ByteClass([[ESCAPE_BYTE, SLOT_BYTE]]);
 
 /// A part of a pattern.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,7 +31,7 @@ pub fn pieces(pattern: &[u8]) -> PatternPieces<'_> {
 /// How many variables a pattern has.
 #[must_use]
 pub fn slot_count(pattern: &[u8]) -> usize {
-    count_plain_slots(pattern)
+    count_plain_slots(pattern.strip_suffix(&[ESCAPE_BYTE]).unwrap_or(pattern))
         .unwrap_or_else(|| pieces(pattern).filter(|piece| *piece == PatternPiece::Slot).count())
 }
 
@@ -39,15 +43,9 @@ pub fn literal_bytes(pattern: &[u8]) -> usize {
         .map_or_else(|| pieces(pattern).map(length).sum(), |slots| pattern.len() - slots)
 }
 
-/// Counts the slots of a pattern without escapes. The counters are bytes, so that the loop is vectorized.
+/// Counts the slots of a pattern without escapes.
 fn count_plain_slots(pattern: &[u8]) -> Option<usize> {
-    pattern.chunks(224).try_fold(0, |total, part| {
-        let count = |(slots, has_escape): (u8, bool), byte: &u8| {
-            (slots + u8::from(*byte == SLOT_BYTE), has_escape | (*byte == ESCAPE_BYTE))
-        };
-        let (slots, has_escape) = part.iter().fold((0, false), count);
-        (!has_escape).then_some(total + usize::from(slots))
-    })
+    memchr::memchr(ESCAPE_BYTE, pattern).is_none().then(|| memchr::memchr_iter(SLOT_BYTE, pattern).count())
 }
 
 impl<'a> Iterator for PatternPieces<'a> {
@@ -69,27 +67,17 @@ impl<'a> Iterator for PatternPieces<'a> {
             ESCAPE_BYTE => (rest, 1),
             _ => (self.rest, 1),
         };
-        let end = find_special(&literal[from..]).map_or(literal.len(), |found| from + found);
+        let end = SPECIAL_BYTES.find(literal, from..literal.len()).unwrap_or(literal.len());
         let (piece, rest) = literal.split_at(end);
         self.rest = rest;
         Some(PatternPiece::Literal(piece))
     }
 }
 
-/// Returns the position of the first slot or escape byte, testing eight bytes at a time.
+/// Calls `each` with the position of every slot byte in a pattern.
 #[inline]
-fn find_special(bytes: &[u8]) -> Option<usize> {
-    const ONES: u64 = u64::from_ne_bytes([1; 8]);
-    let (words, rest) = bytes.as_chunks::<8>();
-    for (index, word) in words.iter().enumerate() {
-        let differences = (u64::from_le_bytes(*word) & (0xfe * ONES)) ^ (u64::from(ESCAPE_BYTE) * ONES);
-        // The lowest set bit marks the first zero byte.
-        let zeros = differences.wrapping_sub(ONES) & !differences & (0x80 * ONES);
-        if zeros != 0 {
-            return Some(8 * index + zeros.trailing_zeros() as usize / 8);
-        }
-    }
-    rest.iter().position(|byte| byte & 0xfe == ESCAPE_BYTE).map(|found| 8 * words.len() + found)
+pub fn for_each_slot(pattern: &[u8], each: impl FnMut(usize)) {
+    for_each_bit(pattern, |at| ByteClass::of(SLOT_BYTE).mask(pattern, at), each);
 }
 
 const _: () = assert!(SLOT_BYTE & 0xfe == ESCAPE_BYTE, "one comparison finds both bytes");

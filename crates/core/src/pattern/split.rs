@@ -1,7 +1,11 @@
 //! Splits a body into a pattern and the positions of its variables.
 
-use super::scan::{BLOCK_BYTES, ByteClasses, classify};
-use super::{ESCAPE_BYTE, SLOT_BYTE};
+use super::pieces::SPECIAL_BYTES;
+use super::{ESCAPE_BYTE, RUN_BYTES, SLOT_BYTE};
+use crate::bytes::{DIGITS, LANES, append_range, lanes_at};
+use std::ops::Range;
+
+const BLOCK_BYTES: usize = 64;
 
 /// The longest body that can be split, because variable positions are 32-bit.
 pub const BODY_BYTES_MAX: usize = u32::MAX as usize;
@@ -43,7 +47,7 @@ impl Split {
 
     /// The positions of its variables.
     #[inline]
-    pub fn ranges(&self) -> impl ExactSizeIterator<Item = std::ops::Range<usize>> {
+    pub fn ranges(&self) -> impl ExactSizeIterator<Item = Range<usize>> {
         self.variables.iter().map(|variable| variable.start as usize..variable.end as usize)
     }
 }
@@ -53,19 +57,48 @@ impl Split {
 /// # Panics
 /// If `body` is longer than [`BODY_BYTES_MAX`]. Ingest rejects such bodies earlier.
 pub fn split(body: &[u8], out: &mut Split) {
+    split_range(body, 0..body.len(), out);
+}
+
+/// Like [`split`], for a part of a text. The positions of the variables refer to the whole text.
+pub fn split_range(body: &[u8], Range { start, end }: Range<usize>, out: &mut Split) {
     assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes should have been rejected", body.len());
     out.pattern.clear();
     out.variables.clear();
-    let mut cutter = Cutter { body, out, copied: 0, run_start: 0, open_with_digit: 0 };
-    let (blocks, rest) = body.as_chunks::<BLOCK_BYTES>();
-    for (index, block) in blocks.iter().enumerate() {
-        cutter.block(index * BLOCK_BYTES, classify(block));
+    let mut cutter = Cutter { body, out, copied: start, run_start: start, open_with_digit: false };
+    // The last block is never full, so it closes any open run.
+    for base in (start..end + 1).step_by(BLOCK_BYTES) {
+        cutter.block(base, ByteClasses::of(body, base, BLOCK_BYTES.min(end - base)));
     }
-    // Zero padding closes any open run. There is always at least one byte of padding.
-    let mut last = [0; BLOCK_BYTES];
-    last[..rest.len()].copy_from_slice(rest);
-    cutter.block(blocks.len() * BLOCK_BYTES, classify(&last[..rest.len().next_multiple_of(8)]));
-    cutter.literal_until(body.len());
+    cutter.literal_until(end);
+}
+
+/// The byte classes of a block. Bit `i` describes byte `i`.
+#[derive(Default)]
+struct ByteClasses {
+    run: u64,
+    digit: u64,
+    special: u64,
+}
+
+impl ByteClasses {
+    fn of(body: &[u8], base: usize, length: usize) -> Self {
+        let mut classes = Self::default();
+        let mut add = |at: usize, bytes: &[u8; LANES]| {
+            classes.run |= u64::from(RUN_BYTES.matches(bytes)) << at;
+            classes.digit |= u64::from(DIGITS.matches(bytes)) << at;
+            classes.special |= u64::from(SPECIAL_BYTES.matches(bytes)) << at;
+        };
+        if length == BLOCK_BYTES {
+            let blocks = body[base..][..BLOCK_BYTES].as_chunks().0;
+            blocks.iter().enumerate().for_each(|(index, bytes)| add(index * LANES, bytes));
+            return classes;
+        }
+        (0..length.div_ceil(LANES))
+            .for_each(|index| add(index * LANES, &lanes_at(body, base + index * LANES)));
+        let within = (1 << length) - 1;
+        Self { run: classes.run & within, digit: classes.digit & within, special: classes.special & within }
+    }
 }
 
 struct Cutter<'a> {
@@ -76,15 +109,15 @@ struct Cutter<'a> {
     /// Start of the run that reaches the end of the previous block, or the end of that block if there is
     /// none.
     run_start: usize,
-    /// 1 if a run with a digit reaches the end of the previous block, otherwise 0.
-    open_with_digit: u64,
+    /// Whether a run with a digit reaches the end of the previous block.
+    open_with_digit: bool,
 }
 
 impl Cutter<'_> {
     fn block(&mut self, base: usize, classes: ByteClasses) {
         // Adding a run's digit bits to the run carries a bit to the position just past its end; a run without
         // digits is unchanged. A run from the previous block that already had a digit carries into bit 0.
-        let (sum, carry) = classes.run.carrying_add_once(classes.digit, self.open_with_digit);
+        let (sum, carry) = classes.run.carrying_add(classes.digit, self.open_with_digit);
         let mut ends = sum & !classes.run;
         if classes.special != 0 {
             self.block_with_specials(base, classes.run, classes.special, ends);
@@ -133,20 +166,7 @@ impl Cutter<'_> {
 
     #[inline(always)]
     fn literal_until(&mut self, end: usize) {
-        super::append_range(self.body, self.copied..end, &mut self.out.pattern);
+        append_range(self.body, self.copied..end, &mut self.out.pattern);
         self.copied = end;
-    }
-}
-
-trait CarryingAddOnce {
-    fn carrying_add_once(self, other: u64, carry: u64) -> (u64, u64);
-}
-
-impl CarryingAddOnce for u64 {
-    /// The sum with a carry in and a carry out, both 0 or 1.
-    fn carrying_add_once(self, other: u64, carry: u64) -> (u64, u64) {
-        let (sum, first) = self.overflowing_add(other);
-        let (sum, second) = sum.overflowing_add(carry);
-        (sum, u64::from(first | second))
     }
 }

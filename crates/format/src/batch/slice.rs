@@ -20,8 +20,9 @@ const SLICE_VERSION: u8 = 1;
 /// The version of the layout of a slice with vectors.
 const SLICE_VERSION_VECTORS: u8 = 2;
 
-/// zstd's level for slices.
-const ZSTD_LEVEL: i32 = 1;
+/// Slices last only until their chunk is sealed, so speed matters more than size.
+const ZSTD_LEVEL: i32 = -3;
+const MATCH_BYTES_MIN: u32 = 7;
 
 /// Encodes slices, reusing its buffers.
 pub(super) struct SliceEncoder {
@@ -31,7 +32,7 @@ pub(super) struct SliceEncoder {
 
 impl Default for SliceEncoder {
     fn default() -> Self {
-        Self { compressor: BlockCompressor::new(ZSTD_LEVEL), raw: Vec::new() }
+        Self { compressor: BlockCompressor::new(ZSTD_LEVEL).with_match_min(MATCH_BYTES_MIN), raw: Vec::new() }
     }
 }
 

@@ -3,6 +3,7 @@
 //! Not handled here: bodies, which batches encode for speed and packs for size.
 
 mod attributes;
+mod magnitudes;
 mod numbers;
 mod planes;
 mod tags;

@@ -19,7 +19,7 @@ pub enum StorageVersion {
     /// Segment 3, pack 3, pattern vectors 2, vector index 2, batches that are committed sealed, deletes,
     /// updates and named indexes.
     V2 = 2,
-    /// Segment 4, pack 4 and vector index 3.
+    /// Segment 4, pack 4, pattern vectors 3 and vector index 3.
     V3 = 3,
 }
 

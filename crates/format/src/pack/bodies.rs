@@ -3,14 +3,17 @@
 //!
 //! In packs before version 3, the skeleton is the whole line and no field has a column.
 
+use super::error::{BLOCK, corrupt};
+use super::indexes::decode_indexes;
 use super::layout::{
-    COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, RowLayout, VALUE_MARKER,
-    ValuePlace, place_bits,
+    COLUMNS_MAX, CodeKind, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, RowLayout,
+    VALUE_MARKER, ValuePlace, place_bits,
 };
 use super::meta::get_meta_timestamps;
+use super::pattern_list::PatternList;
 use super::patterns::PackPatterns;
 use super::streams::STREAMS;
-use super::texts::{BLOCK, PatternList, TextList, corrupt};
+use super::texts::TextList;
 use crate::columns::width_of;
 use crate::compress::decompress;
 use crate::rows::ROWS_BYTES_MAX;
@@ -53,7 +56,7 @@ pub(super) struct StoredColumn {
     name: Range<usize>,
     bounds: Option<NumberBounds>,
     distinct: usize,
-    has_forward_codes: bool,
+    code_kind: CodeKind,
     pub(super) variable_bytes_max: usize,
     /// The codes, the patterns and the streams.
     pieces: [Piece; 2 + STREAMS],
@@ -130,7 +133,8 @@ impl ChunkBodies {
             return Err(corrupt("the pieces do not fill the block"));
         }
         (bodies.pieces_at, bodies.head) = (head.len() - directory.used[0], head);
-        bodies.layout_ids = indexes(&bodies.piece(&ids)?, rows, bodies.layouts.len())?;
+        bodies.layout_ids =
+            indexes(&bodies.piece(&ids)?, rows, bodies.layouts.len(), bodies.has_typed_values())?;
         Ok(bodies)
     }
 
@@ -151,7 +155,7 @@ impl ChunkBodies {
         shared.of_chunk(&own)?.into_iter().for_each(|pattern| put_bytes(&mut patterns, pattern));
         let patterns = PatternList::open(patterns, u16::MAX.into())?;
         let [ids, streams @ ..] = streams;
-        let ids = indexes(&ids, rows, patterns.len())?;
+        let ids = indexes(&ids, rows, patterns.len(), false)?;
         let skeletons = StoredColumn {
             variable_bytes_max: usize::MAX,
             values: Box::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
@@ -287,6 +291,10 @@ impl ChunkBodies {
         number.map_or(&self.skeletons, |number| &self.columns[usize::from(number)])
     }
 
+    const fn has_typed_values(&self) -> bool {
+        self.flags & HAS_TYPED_VALUES != 0
+    }
+
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
         match piece.is_block {
             true => decompress(BLOCK, &self.blocks[piece.range.clone()]),
@@ -301,13 +309,21 @@ impl ChunkBodies {
 
     pub(super) fn patterns(&self, number: Option<u16>) -> Result<&PatternList, DecodeError> {
         let column = self.column(number);
-        decoded(&column.patterns, || PatternList::open(self.piece(&column.pieces[1])?, column.distinct))
+        decoded(&column.patterns, || match self.piece(&column.pieces[1])? {
+            piece if self.has_typed_values() => PatternList::open_front_coded(&piece, column.distinct),
+            piece => PatternList::open(piece, column.distinct),
+        })
     }
 
     fn pattern_ids(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
         let column = self.column(number);
         decoded(&column.pattern_ids, || {
-            indexes(&self.piece(&column.pieces[2])?, column.distinct, self.patterns(number)?.len())
+            indexes(
+                &self.piece(&column.pieces[2])?,
+                column.distinct,
+                self.patterns(number)?.len(),
+                self.has_typed_values(),
+            )
         })
     }
 
@@ -350,7 +366,7 @@ impl ChunkBodies {
         };
         let of_layouts: Vec<bool> = self.layouts.iter().map(has_value).collect();
         if !of_layouts.contains(&false) {
-            return self.dense_codes(column, self.len());
+            return self.dense_codes(column, self.layout_ids.iter().copied());
         }
         let (mut rows, mut count) = (vec![0_u16; self.len() + 1], 0);
         for (row, id) in (0..).zip(&self.layout_ids) {
@@ -358,23 +374,38 @@ impl ChunkBodies {
             count += usize::from(of_layouts[usize::from(*id)]);
         }
         let mut codes = vec![NO_VALUE; self.len()];
+        let layouts = rows[..count].iter().map(|row| self.layout_ids[usize::from(*row)]);
         rows.iter()
-            .zip(self.dense_codes(column, count)?)
+            .zip(self.dense_codes(column, layouts)?)
             .for_each(|(row, code)| codes[usize::from(*row)] = code);
         Ok(codes)
     }
 
-    /// Returns the codes of the `count` rows that have a value.
-    fn dense_codes(&self, column: &StoredColumn, count: usize) -> Result<Vec<u16>, DecodeError> {
+    /// Returns the codes of the rows that have a value, given their layouts.
+    fn dense_codes(
+        &self,
+        column: &StoredColumn,
+        layouts: impl ExactSizeIterator<Item = u16>,
+    ) -> Result<Vec<u16>, DecodeError> {
+        let count = layouts.len();
         if column.distinct == 1 && count > 0 {
             return Ok(vec![0; count]);
         }
         let bytes = self.piece(&column.pieces[0])?;
-        let mut codes = planes(&bytes, count, (bytes.len() / count.max(1)).min(2) as u8)?;
+        let mut codes = decode_indexes(&bytes, count, self.has_typed_values())?;
+        if column.code_kind == CodeKind::ByLayout {
+            let mut last = vec![0; self.layouts.len()];
+            for (code, layout) in codes.iter_mut().zip(layouts) {
+                let last = &mut last[usize::from(layout)];
+                *last = select_unpredictable(*code == 0, *last, code.wrapping_sub(1));
+                *code = *last;
+            }
+            return all_below(codes, column.distinct);
+        }
         let mut next = 0_u16;
         for block in codes.chunks_mut(32) {
             // Without a new value, codes are independent of each other, and the loops are vectorized.
-            match (block.contains(&0), column.has_forward_codes) {
+            match (block.contains(&0), column.code_kind == CodeKind::Forward) {
                 (false, true) => block.iter_mut().for_each(|code| *code -= 1),
                 (false, false) => block.iter_mut().for_each(|code| *code = next.wrapping_sub(*code)),
                 (true, is_forward) => block.iter_mut().for_each(|code| {
@@ -405,30 +436,25 @@ pub(super) fn decoded<T>(
     cell.get().map_or_else(|| decode().map(|value| cell.get_or_init(|| value)), Ok)
 }
 
-/// Decodes a plane column of numbers below `end`.
-fn indexes(bytes: &[u8], count: usize, end: usize) -> Result<Vec<u16>, DecodeError> {
-    let numbers = planes(bytes, count, width_of(end.saturating_sub(1) as u64))?;
-    match numbers.iter().copied().max() {
-        Some(largest) if usize::from(largest) >= end => {
-            Err(corrupt("a layout or pattern number is out of range"))
-        }
-        _ => Ok(numbers),
+/// Decodes a list of indexes below `end`.
+fn indexes(bytes: &[u8], count: usize, end: usize, has_typed_values: bool) -> Result<Vec<u16>, DecodeError> {
+    let is_valid = if has_typed_values {
+        bytes.is_empty() == (end < 2)
+    } else {
+        bytes.len() == count * usize::from(width_of(end.saturating_sub(1) as u64))
+    };
+    if !is_valid {
+        return Err(corrupt("a piece does not have one number per row"));
     }
+    all_below(decode_indexes(bytes, count, has_typed_values)?, end)
 }
 
-/// Decodes numbers of at most two byte planes.
-fn planes(bytes: &[u8], count: usize, width: u8) -> Result<Vec<u16>, DecodeError> {
-    match width {
-        _ if bytes.len() != count * usize::from(width) => {
-            Err(corrupt("a piece does not have one number per row"))
+fn all_below(numbers: Vec<u16>, end: usize) -> Result<Vec<u16>, DecodeError> {
+    match numbers.iter().copied().max() {
+        Some(largest) if usize::from(largest) >= end => {
+            Err(corrupt("a layout, pattern or value number is out of range"))
         }
-        0 => Ok(vec![0; count]),
-        1 => Ok(bytes.iter().map(|byte| u16::from(*byte)).collect()),
-        _ => Ok(bytes[..count]
-            .iter()
-            .zip(&bytes[count..])
-            .map(|(low, high)| u16::from_le_bytes([*low, *high]))
-            .collect()),
+        _ => Ok(numbers),
     }
 }
 
@@ -557,7 +583,10 @@ impl DirectoryReader<'_> {
         let (distinct, variable_bytes_max) =
             (self.reader.varint_max(self.rows)?, self.reader.varint_max(ROWS_BYTES_MAX)?);
         let mut column = StoredColumn { distinct, variable_bytes_max, ..StoredColumn::default() };
-        column.has_forward_codes = flags & HAS_TYPED_VALUES != 0 && self.reader.u8()? != 0;
+        if flags & HAS_TYPED_VALUES != 0 {
+            column.code_kind =
+                [CodeKind::Backward, CodeKind::Forward, CodeKind::ByLayout][self.reader.varint_max(2)?];
+        }
         for piece in &mut column.pieces {
             *piece = self.piece()?;
         }

@@ -67,16 +67,24 @@ fn lines() -> impl Strategy<Value = Vec<Vec<u8>>> {
 }
 
 const fn time_ns(row: usize) -> i64 {
-    (row as i64 + 1).pow(3) * 7_654_321_987
+    (row as i64 + 1).pow(3) * 7_654_321 + 1_700_000_000_000_000_000 + row as i64 * 987
 }
 
-/// Lines with a time in three precisions, slightly before their timestamps.
+/// Lines with a time in several precisions, slightly before their timestamps.
 fn timed_lines(count: usize) -> Vec<Vec<u8>> {
     let line = |row| {
         let ns = time_ns(row) - (row % 3) as i64;
         let (second, fraction) = (ns / 1_000_000_000 % 60, format!("{:09}", ns % 1_000_000_000));
-        format!("1:2:{second:02}.{}Z {} {}", fraction.trim_end_matches('0'), &fraction[..6], &fraction[..3])
-            .into_bytes()
+        format!(
+            "1:2:{second:02}.{}Z {} {} {} {} {}",
+            fraction.trim_end_matches('0'),
+            &fraction[..6],
+            &fraction[..3],
+            ns / 1_000_000_000,
+            ns / 1_000_000,
+            ns / 1_000
+        )
+        .into_bytes()
     };
     (0..count).map(line).collect()
 }
@@ -320,4 +328,30 @@ fn a_footer_with_huge_sizes_does_not_overflow_the_memory_estimate() {
         .memory_bytes()
             > 0
     );
+}
+
+#[test]
+fn values_that_follow_from_the_layout_take_little_space() {
+    let mut rng = siltstone_testkit::Rng::new(1);
+    let kinds = Vec::from_iter((0..2_000).map(|_| ["w", "x", "y", "z"][rng.index(4)]));
+    let line = |(row, kind)| format!("{kind}=on a={kind} b={}", if row % 500 == 7 { "odd" } else { kind });
+    let lines = Vec::from_iter(kinds.into_iter().enumerate().map(line).map(String::into_bytes));
+    let block = block_of(&lines);
+    // The layouts alone take two bits per row.
+    assert!(block.len() < 1_000, "{}", block.len());
+    let (bodies, mut read) = (open(&block.into(), lines.len()).unwrap(), Vec::new());
+    for (row, line) in lines.iter().enumerate() {
+        bodies.read(row, &mut read).unwrap();
+        assert_eq!(&read, line);
+    }
+}
+
+#[test]
+fn a_field_with_a_long_name_is_read_from_the_lines() {
+    let name = "n".repeat(300);
+    let bodies = open(&block_of(&[format!("{name}=1 a=2").into_bytes()]).into(), 1).unwrap();
+    assert!(matches!(
+        [bodies.field(&name), bodies.field("a")],
+        [FieldStorage::InLines, FieldStorage::Column(_)]
+    ));
 }

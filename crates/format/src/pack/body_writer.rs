@@ -2,34 +2,37 @@
 //! encodes each as a column.
 
 use super::compounds::next_compound;
+use super::indexes::encode_indexes;
 use super::layout::{
-    COLUMNS_MAX, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, RowLayout, VALUE_MARKER,
+    COLUMNS_MAX, CodeKind, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, VALUE_MARKER,
     ValuePlace, place_bits,
 };
+use super::pattern_list::put_front_coded;
 use super::streams::BodyStreams;
 use super::text_writer::TextWriter;
-use crate::columns::{put_planes, width_of};
 use crate::compress::BlockCompressor;
 use crate::manifest::StorageVersion;
 use crate::rows::{BodySplitter, Rows};
 use crate::wire::{put_bytes, put_varint};
-use hashbrown::HashTable;
-use rustc_hash::{FxBuildHasher, FxHashMap};
-use siltstone_core::pattern::append_range;
-use siltstone_line::FieldScanner;
-use std::hash::BuildHasher;
+use rustc_hash::FxHashMap;
+use siltstone_core::CHUNK_ROWS_MAX;
+use siltstone_core::bytes::{Interner, LANES, append_range};
+use siltstone_line::{FIELD_NAME_BYTES_MAX, FieldScanner};
 use std::ops::Range;
 
 /// Smaller pieces are compressed together in the head, because each compressed block has its own entropy
 /// tables.
 const OWN_BLOCK_BYTES_MIN: usize = 384;
 
-/// Patterns are the only piece in which a longer search finds more: they shrink by a sixth from level 3.
-const PATTERNS_ZSTD_LEVEL: i32 = 6;
+/// Patterns are the only piece in which a longer search finds more.
+const PATTERNS_ZSTD_LEVEL: i32 = 5;
 
 /// Shorter matches cost more than they save. In numbers, they are accidental.
 const PATTERNS_MATCH_MIN: u32 = 6;
 const NUMBERS_MATCH_MIN: u32 = 7;
+
+/// A value that its layout does not predict takes about as much space as this many other codes.
+const MISS_COST: usize = 5;
 
 /// Further compounds stay in the skeletons.
 const COMPOUND_COLUMNS_MAX: usize = 40;
@@ -50,10 +53,11 @@ pub(super) struct BodyWriter {
     columns: Vec<ValueColumn>,
     skeletons: ValueColumn,
     has_other_fields: bool,
-    layouts: FxHashMap<RowLayout, u16>,
+    /// In their stored form.
+    layouts: Interner,
     layout_ids: Vec<u64>,
     fields: Vec<(u16, ValuePlace, Range<usize>)>,
-    layout: RowLayout,
+    layout: Vec<u8>,
     skeleton: Vec<u8>,
     encoder: ColumnEncoder,
 }
@@ -62,64 +66,61 @@ pub(super) struct BodyWriter {
 #[derive(Default)]
 struct ValueColumn {
     name: Box<[u8]>,
-    /// The column of the previous field, when this one was last seen.
-    preceded_by: u16,
     /// One more than the last row that has the field.
     rows_seen: usize,
     /// Whether the text of some values does not show their numbers.
     is_unbounded: bool,
-    known: HashTable<u16>,
-    bytes: Vec<u8>,
-    values: Vec<Range<usize>>,
-    /// The first row of each value.
-    first_rows: Vec<u16>,
-    /// 0 for a new value, and otherwise how many values before the next new one it is.
-    codes: Vec<u64>,
+    values: Interner,
+    /// Each row that has a value, and the number of that value.
+    rows: Vec<(u16, u16)>,
 }
 
 impl ValueColumn {
-    /// Returns codes that count from the first value, if they are smaller than those from the last. Frequent
-    /// values appear early, whereas ids repeat soon.
-    fn forward_codes(&self) -> Option<Vec<u64>> {
+    #[inline]
+    fn push(&mut self, text: &[u8], value: Range<usize>, row: usize) {
+        if self.rows.len() == self.rows.capacity() {
+            self.rows.reserve(512);
+        }
+        let is_constant =
+            value.len() > LANES && self.values.len() == 1 && *self.values.bytes() == text[value.clone()];
+        self.rows
+            .push((row as u16, if is_constant { 0 } else { self.values.intern_range(text, value) as u16 }));
+    }
+
+    /// Returns the codes that are likely to compress best.
+    fn best_codes(&self, layout_ids: &[u64]) -> (CodeKind, Vec<u64>) {
+        if MISS_COST * self.values.len() < self.rows.len() {
+            let mut last = [0; CHUNK_ROWS_MAX];
+            let codes = Vec::from_iter(self.rows.iter().map(|(row, value)| {
+                let before = std::mem::replace(&mut last[layout_ids[usize::from(*row)] as usize], *value);
+                u64::from(value + 1) * u64::from(before != *value)
+            }));
+            if MISS_COST * codes.iter().filter(|code| **code != 0).count() < codes.len() {
+                return (CodeKind::ByLayout, codes);
+            }
+        }
+        let forward = Vec::from_iter(self.codes(true));
+        if forward.iter().sum::<u64>() <= self.codes(false).sum() {
+            (CodeKind::Forward, forward)
+        } else {
+            (CodeKind::Backward, self.codes(false).collect())
+        }
+    }
+
+    fn codes(&self, is_forward: bool) -> impl Iterator<Item = u64> {
         let mut next = 0;
-        let forward = Vec::from_iter(self.codes.iter().map(|back| {
-            next += u64::from(*back == 0);
-            if *back == 0 { 0 } else { next - back + 1 }
-        }));
-        (forward.iter().sum::<u64>() <= self.codes.iter().sum()).then_some(forward)
+        self.rows.iter().map(move |(_, value)| {
+            let back = next - value;
+            next += u16::from(back == 0);
+            u64::from(if is_forward { (value + 1) * u16::from(back != 0) } else { back })
+        })
     }
 
-    fn push(&mut self, value: &[u8], row: usize) {
-        if self.values.len() == 1 && self.bytes == value {
-            return self.codes.push(1);
-        }
-        let (hash, bytes, values) = (FxBuildHasher.hash_one(value), &self.bytes, &self.values);
-        if let Some(known) =
-            self.known.find(hash, |known| bytes[values[usize::from(*known)].clone()] == *value)
-        {
-            self.codes.push((values.len() - usize::from(*known)) as u64);
-            return;
-        }
-        self.known.insert_unique(hash, values.len() as u16, |known| {
-            FxBuildHasher.hash_one(&bytes[values[usize::from(*known)].clone()])
-        });
-        self.values.push(self.bytes.len()..self.bytes.len() + value.len());
-        self.bytes.extend_from_slice(value);
-        if self.values.len() == 32 {
-            // Such a column usually keeps growing.
-            let (bytes, values) = (&self.bytes, &self.values);
-            self.known
-                .reserve(800, |known| FxBuildHasher.hash_one(&bytes[values[usize::from(*known)].clone()]));
-            self.values.reserve(1024);
-            self.codes.reserve(2048);
-            self.first_rows.reserve(1024);
-        }
-        self.first_rows.push(row as u16);
-        self.codes.push(0);
-    }
-
-    fn values(&self) -> impl Iterator<Item = &[u8]> {
-        self.values.iter().map(|range| &self.bytes[range.clone()])
+    /// Returns the first row of each value.
+    fn first_rows(&self) -> Vec<u16> {
+        let mut first = vec![0; self.values.len()];
+        self.rows.iter().rev().for_each(|(row, value)| first[usize::from(*value)] = *row);
+        first
     }
 }
 
@@ -128,8 +129,8 @@ impl BodyWriter {
         let has_typed_values = version >= StorageVersion::V3;
         let by_kind = has_typed_values.then(|| {
             [
-                BlockCompressor::new(PATTERNS_ZSTD_LEVEL).with_match_min(PATTERNS_MATCH_MIN),
-                BlockCompressor::new(1).with_match_min(NUMBERS_MATCH_MIN),
+                BlockCompressor::new(PATTERNS_ZSTD_LEVEL).bare(true).with_match_min(PATTERNS_MATCH_MIN),
+                BlockCompressor::new(1).bare(true).with_match_min(NUMBERS_MATCH_MIN),
             ]
         });
         Self { has_typed_values, by_kind, ..Self::default() }
@@ -172,15 +173,10 @@ impl BodyWriter {
         let (has_marker, has_brace) =
             (memchr::memchr(VALUE_MARKER, line).is_some(), line.trim_ascii_start().starts_with(b"{"));
         let mut free_end = line.len();
-        let mut following = 0;
         for field in self.scanner.scan(line).rev() {
-            // Fields mostly have the same order in every line.
-            let guess = self.columns.get(following).map(|column| column.preceded_by);
-            let guess =
-                guess.filter(|guess| *self.columns[usize::from(*guess)].name == *field.name.as_bytes());
-            let number = match guess.or_else(|| self.numbers.get(field.name).copied()) {
+            let number = match field.memo.get().or_else(|| self.numbers.get(field.name).copied()) {
                 Some(number) => number,
-                None if self.columns.len() == COLUMNS_MAX => {
+                None if self.columns.len() == COLUMNS_MAX || field.name.len() > FIELD_NAME_BYTES_MAX => {
                     self.has_other_fields = true;
                     continue;
                 }
@@ -191,12 +187,12 @@ impl BodyWriter {
                     self.columns.len() as u16 - 1
                 }
             };
-            self.columns[std::mem::replace(&mut following, number.into())].preceded_by = number;
+            field.memo.set(Some(number));
             let column = &mut self.columns[usize::from(number)];
             if std::mem::replace(&mut column.rows_seen, row + 1) > row {
                 continue;
             }
-            let plain = ValuePlace::of(field.syntax, &line[field.value.clone()]);
+            let plain = ValuePlace::of(field.syntax, line, field.value.clone());
             let json = (self.has_typed_values && plain == ValuePlace::Skeleton)
                 .then(|| ValuePlace::of_json(field.syntax, line, &field.value));
             let (mut place, value) = json.flatten().unwrap_or((plain, field.value));
@@ -226,7 +222,7 @@ impl BodyWriter {
                 Some((_, _, value)) => value.clone(),
                 None => line.len()..line.len(),
             };
-            while let Some(compound) = next_compound(&line[..value.start], at) {
+            while let Some(compound) = next_compound(line, at..value.start) {
                 at = compound.range.end;
                 if let Some(number) = self.compound_column(compound.kind, row) {
                     self.columns[usize::from(number)].rows_seen = row + 1;
@@ -259,26 +255,22 @@ impl BodyWriter {
 
     fn push_line(&mut self, line: &[u8], row: usize) {
         self.layout.clear();
+        put_varint(&mut self.layout, self.fields.len() as u64);
+        let bits = place_bits(if self.has_typed_values { HAS_TYPED_VALUES } else { 0 });
         self.skeleton.clear();
         let mut copied = 0;
         for (number, place, value) in self.fields.iter().rev() {
-            self.layout.push((*number, *place));
+            put_varint(&mut self.layout, u64::from(*number) << bits | *place as u64);
             if place.is_in_column() {
-                self.columns[usize::from(*number)].push(&line[value.clone()], row);
+                self.columns[usize::from(*number)].push(line, value.clone(), row);
                 append_range(line, copied..value.start, &mut self.skeleton);
                 self.skeleton.push(VALUE_MARKER);
                 copied = value.end;
             }
         }
         self.skeleton.extend_from_slice(&line[copied..]);
-        self.skeletons.push(&self.skeleton, row);
-        let next = self.layouts.len() as u16;
-        let id = self
-            .layouts
-            .get(&self.layout)
-            .copied()
-            .unwrap_or_else(|| *self.layouts.entry(self.layout.clone()).or_insert(next));
-        self.layout_ids.push(u64::from(id));
+        self.skeletons.push(&self.skeleton, 0..self.skeleton.len(), row);
+        self.layout_ids.push(self.layouts.intern(&self.layout).into());
     }
 
     /// Writes everything that was collected, and resets the writer.
@@ -288,34 +280,26 @@ impl BodyWriter {
             | if self.has_typed_values { HAS_TYPED_VALUES } else { 0 };
         head.directory.push(flags);
         put_varint(&mut head.directory, self.columns.len() as u64);
-        let mut layouts: Vec<_> = self.layouts.drain().collect();
-        layouts.sort_unstable_by_key(|(_, id)| *id);
+        let layouts = std::mem::take(&mut self.layouts);
         put_varint(&mut head.directory, layouts.len() as u64);
-        for (layout, _) in &layouts {
-            put_varint(&mut head.directory, layout.len() as u64);
-            layout.iter().for_each(|(number, place)| {
-                put_varint(&mut head.directory, u64::from(*number) << place_bits(flags) | *place as u64)
-            });
-        }
-        let mut ids = Vec::new();
-        put_planes(
-            &mut ids,
-            &std::mem::take(&mut self.layout_ids),
-            width_of(layouts.len().saturating_sub(1) as u64),
-        );
-        head.piece(&ids, PieceKind::Other);
-        self.encoder.put(&std::mem::take(&mut self.skeletons), head);
+        head.directory.extend_from_slice(layouts.bytes());
+        let layout_ids = std::mem::take(&mut self.layout_ids);
+        head.indexes(layout_ids.clone());
+        self.encoder.put(&std::mem::take(&mut self.skeletons), &layout_ids, head);
+        self.scanner.reset();
         self.numbers.clear();
         self.compounds.clear();
         for column in self.columns.drain(..) {
             put_bytes(&mut head.directory, &column.name);
             let mut bounds = if column.is_unbounded { NumberBounds::ANY } else { NumberBounds::NONE };
-            column.values().take_while(|_| !column.is_unbounded).for_each(|value| bounds.add(value));
+            for value in (0..column.values.len() as u32).take_while(|_| !column.is_unbounded) {
+                bounds.add(column.values.get(value));
+            }
             head.directory.push(u8::from(bounds != NumberBounds::NONE));
             if bounds != NumberBounds::NONE {
                 head.directory.extend([bounds.min, bounds.max].into_iter().flat_map(f64::to_le_bytes));
             }
-            self.encoder.put(&column, head);
+            self.encoder.put(&column, &layout_ids, head);
         }
     }
 }
@@ -343,6 +327,11 @@ struct Head<'a> {
 }
 
 impl Head<'_> {
+    fn indexes(&mut self, indexes: Vec<u64>) {
+        let (bytes, cuts) = encode_indexes(indexes, self.has_typed_values);
+        self.piece(&bytes, PieceKind::Numbers(&cuts));
+    }
+
     fn piece(&mut self, bytes: &[u8], kind: PieceKind<'_>) {
         if bytes.len() < OWN_BLOCK_BYTES_MIN {
             put_varint(&mut self.directory, (bytes.len() as u64) << 1);
@@ -372,9 +361,11 @@ struct ColumnEncoder {
 }
 
 impl ColumnEncoder {
-    fn put(&mut self, column: &ValueColumn, head: &mut Head<'_>) {
+    fn put(&mut self, column: &ValueColumn, layout_ids: &[u64], head: &mut Head<'_>) {
         self.splitter.restart(&mut self.values);
-        column.values().for_each(|value| _ = self.splitter.push(&mut self.values, value));
+        for value in 0..column.values.len() as u32 {
+            self.splitter.push(&mut self.values, column.values.bytes(), column.values.range(value));
+        }
         if head.has_typed_values && self.values.patterns.len() > 1 {
             sort_patterns(&mut self.values);
         }
@@ -382,32 +373,36 @@ impl ColumnEncoder {
         let longest = ends.iter().zip(std::iter::once(&0).chain(ends)).map(|(end, start)| end - start).max();
         put_varint(&mut head.directory, column.values.len() as u64);
         put_varint(&mut head.directory, u64::from(longest.unwrap_or(0)));
-        let forward =
-            (head.has_typed_values && column.values.len() > 1).then(|| column.forward_codes()).flatten();
-        head.directory.extend(head.has_typed_values.then_some(u8::from(forward.is_some())));
+        let (kind, codes) = match column.values.len() {
+            ..2 => Default::default(),
+            _ if head.has_typed_values => column.best_codes(layout_ids),
+            _ => (CodeKind::Backward, column.codes(false).collect()),
+        };
+        head.directory.extend(head.has_typed_values.then_some(kind as u8));
+        head.indexes(codes);
         self.piece.clear();
-        // With one value, only the first code is 0.
-        if column.values.len() > 1 {
-            let codes = forward.as_ref().unwrap_or(&column.codes);
-            put_planes(&mut self.piece, codes, width_of(codes.iter().copied().max().unwrap_or(0)));
+        if head.has_typed_values {
+            put_front_coded(&self.values.patterns, &mut self.piece);
+        } else {
+            self.values.patterns.iter().for_each(|pattern| put_bytes(&mut self.piece, &pattern.bytes));
         }
-        head.piece(&self.piece, PieceKind::Numbers(&[]));
-        self.piece.clear();
-        self.values.patterns.iter().for_each(|pattern| put_bytes(&mut self.piece, &pattern.bytes));
         head.piece(&self.piece, PieceKind::Patterns);
+        head.indexes(self.values.pattern_ids.iter().copied().map(u64::from).collect());
         self.streams.clear();
-        let times_ns =
-            column.first_rows.iter().filter_map(|row| head.timestamps_ns.get(usize::from(*row)).copied());
-        self.texts.put(&self.values, &Vec::from_iter(times_ns), &mut self.streams);
-        let BodyStreams { ids, heads, planes, distinct, hex, lengths, text, plane_cuts } = &self.streams;
-        [ids, heads].into_iter().for_each(|stream| head.piece(stream, PieceKind::Other));
+        let times_ns = column
+            .first_rows()
+            .into_iter()
+            .filter_map(|row| head.timestamps_ns.get(usize::from(row)).copied());
+        self.texts.put(&self.values, true, &Vec::from_iter(times_ns), &mut self.streams);
+        let BodyStreams { heads, planes, distinct, hex, lengths, text, plane_cuts, .. } = &self.streams;
+        head.piece(heads, PieceKind::Other);
         head.piece(planes, PieceKind::Numbers(plane_cuts));
         head.piece(distinct, PieceKind::Other);
         [hex, lengths, text].into_iter().for_each(|stream| head.piece(stream, PieceKind::Numbers(&[])));
     }
 }
 
-/// Makes similar patterns adjacent, which shrinks them by a sixth.
+/// Makes similar patterns adjacent, so that they share prefixes.
 fn sort_patterns(rows: &mut Rows) {
     let mut sorted = Vec::from_iter(rows.patterns.drain(..).enumerate());
     sorted.sort_unstable_by(|(_, left), (_, right)| left.bytes.cmp(&right.bytes));

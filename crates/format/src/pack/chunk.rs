@@ -1,10 +1,10 @@
 //! A chunk that was read from a pack. Its blocks are verified and decoded when they are first needed.
 
 use super::bodies::{ChunkBodies, decoded};
+use super::error::{BLOCK, corrupt};
 use super::footer::{ChunkEntry, PackColumn};
 use super::meta::{ChunkMeta, get_meta};
 use super::patterns::PackPatterns;
-use super::texts::{BLOCK, corrupt};
 use super::vectors::get_vector_directory;
 use crate::columns::get_attributes;
 use crate::compress::decompress;
@@ -131,7 +131,7 @@ impl StoredChunk {
         let (mut splitter, mut line, mut bytes) = (BodySplitter::default(), Vec::new(), 0);
         for row in 0..bodies.len() {
             bodies.read(row, &mut line)?;
-            bytes += splitter.push(&mut rows, &line);
+            bytes += splitter.push(&mut rows, &line, 0..line.len());
             if bytes > ROWS_BYTES_MAX {
                 return Err(corrupt("the bodies are too large for a block of rows"));
             }

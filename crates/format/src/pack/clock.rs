@@ -15,17 +15,21 @@ pub(super) struct ClockPart {
 
 impl ClockPart {
     /// The position is the stored number.
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 10] = [
         Self { digits: 2, is_trimmed: false, modulus: 60 },
-        Self::fraction(3, false),
-        Self::fraction(6, false),
-        Self::fraction(9, false),
-        Self::fraction(3, true),
-        Self::fraction(6, true),
-        Self::fraction(9, true),
+        Self::decimal(3, false),
+        Self::decimal(6, false),
+        Self::decimal(9, false),
+        Self::decimal(3, true),
+        Self::decimal(6, true),
+        Self::decimal(9, true),
+        // Seconds, milliseconds and microseconds since the epoch.
+        Self::decimal(10, false),
+        Self::decimal(13, false),
+        Self::decimal(16, false),
     ];
 
-    pub(super) const fn fraction(digits: u8, is_trimmed: bool) -> Self {
+    pub(super) const fn decimal(digits: u8, is_trimmed: bool) -> Self {
         Self { digits, is_trimmed, modulus: 10_i64.pow(digits as u32) }
     }
 
@@ -36,12 +40,13 @@ impl ClockPart {
         differences: &mut Vec<u64>,
     ) -> bool {
         differences.clear();
+        let near = (self.modulus / 16).min(self.units(60_000_000_000));
         let mut far = 0;
         for (text, time_ns) in values {
             let Some(number) = self.parse(text) else { return false };
             let half = self.modulus / 2;
             let difference = self.wrap(number - self.wrap(self.units(time_ns)) + half) - half;
-            far += usize::from(difference.abs() > self.modulus / 16);
+            far += usize::from(difference.abs() > near);
             if far > 1 + differences.len() / 4 {
                 return false;
             }
@@ -57,9 +62,9 @@ impl ClockPart {
     // The divisors are constants, because dividing by a variable is slower.
     const fn units(self, time_ns: i64) -> i64 {
         match self.digits {
-            2 => time_ns / 1_000_000_000,
-            3 => time_ns / 1_000_000,
-            6 => time_ns / 1_000,
+            2 | 10 => time_ns / 1_000_000_000,
+            3 | 13 => time_ns / 1_000_000,
+            6 | 16 => time_ns / 1_000,
             _ => time_ns,
         }
     }
@@ -70,7 +75,8 @@ impl ClockPart {
             2 => number.rem_euclid(60),
             3 => number.rem_euclid(1_000),
             6 => number.rem_euclid(1_000_000),
-            _ => number.rem_euclid(1_000_000_000),
+            9 => number.rem_euclid(1_000_000_000),
+            _ => number.rem_euclid(self.modulus),
         }
     }
 

@@ -64,9 +64,14 @@ impl ColumnWriter {
     }
 
     /// Writes the next column of the pattern. `earlier(slot, row)` returns the value of a row in an earlier
-    /// slot.
-    pub(super) fn put<'a, F>(&mut self, values: &[&'a [u8]], earlier: F, streams: &mut BodyStreams)
-    where
+    /// slot. `are_distinct` saves the search for repeated values.
+    pub(super) fn put<'a, F>(
+        &mut self,
+        values: &[&'a [u8]],
+        are_distinct: bool,
+        earlier: F,
+        streams: &mut BodyStreams,
+    ) where
         F: Fn(usize, usize) -> &'a [u8],
     {
         if values[1..].iter().all(|value| *value == values[0]) {
@@ -79,7 +84,13 @@ impl ColumnWriter {
         if self.put_clock(values, streams) {
             return self.columns.push(0);
         }
-        let hash = self.number_values(values);
+        let hash = if are_distinct {
+            self.distinct.clear();
+            self.distinct.extend(0..values.len() as u32);
+            0
+        } else {
+            self.number_values(values)
+        };
         let same = self.columns.iter().rposition(|other| *other == hash);
         let slot = self.columns.len();
         self.columns.push(hash);
@@ -94,7 +105,8 @@ impl ColumnWriter {
         let middle = |value: &&'a [u8]| &value[prefix..value.len() - suffix];
         let distinct = self.distinct.iter().map(|row| &values[*row as usize]).map(middle);
         let shape = shape_of(distinct.clone());
-        let is_dictionary = values.len() >= DICTIONARY_ROWS_MIN
+        let is_dictionary = !are_distinct
+            && values.len() >= DICTIONARY_ROWS_MIN
             && self.is_dictionary_shorter(values.len(), shape, distinct.clone());
         let start = streams.heads.len();
         let mut head = put_head(0, values[0], (prefix, suffix), streams);
@@ -258,8 +270,5 @@ fn put_numbers(numbers: &mut [u64], streams: &mut BodyStreams) -> u8 {
 }
 
 pub(super) fn nibble(digit: u8) -> u8 {
-    match digit {
-        b'0'..=b'9' => digit - b'0',
-        _ => (digit & 0xdf) - b'A' + 10,
-    }
+    (digit & 15) + 9 * (digit >> 6)
 }

@@ -1,7 +1,8 @@
 //! Finds *compounds*: times, dates, addresses and ids, which are one long variable or several. In a column of
 //! their own, they are deduplicated and encoded by type across all patterns.
 
-use siltstone_core::pattern::is_run;
+use siltstone_core::bytes::DIGITS;
+use siltstone_core::pattern::{RUN_BYTES, is_run};
 use std::ops::Range;
 
 /// Two variables are usually a decimal number.
@@ -16,18 +17,19 @@ pub(super) struct Compound {
     pub(super) kind: u64,
 }
 
-/// Returns the first compound from a position that is not within a variable.
-pub(super) fn next_compound(text: &[u8], mut at: usize) -> Option<Compound> {
-    let run_at = |at: usize| &text[at..at + text[at..].iter().take_while(|byte| is_run(**byte)).count()];
+/// Returns the first compound in a part of a line that does not start within a variable.
+pub(super) fn next_compound(line: &[u8], Range { start: mut at, end }: Range<usize>) -> Option<Compound> {
+    let text = &line[..end];
+    let run_at = |at: usize| &line[at..RUN_BYTES.skip(line, at..end)];
     loop {
-        let digit = at + text[at..].iter().position(u8::is_ascii_digit)?;
+        let digit = DIGITS.find(line, at..end)?;
         let start = digit - text[at..digit].iter().rev().take_while(|byte| is_run(**byte)).count();
         at = digit + run_at(digit).len();
         let (mut separators, mut parts, mut last) = (0_u64, 1, at - start);
         while let Some(separator @ (b'-' | b':' | b'.' | b',')) = text.get(at).copied() {
             let run = run_at(at + 1);
             let is_of_uuid = || separator == b'-' && run.len() == 4 && run.iter().all(u8::is_ascii_hexdigit);
-            if !run.iter().any(u8::is_ascii_digit) && !is_of_uuid() {
+            if DIGITS.find(line, at + 1..at + 1 + run.len()).is_none() && !is_of_uuid() {
                 break;
             }
             separators = separators << 8 | u64::from(separator);

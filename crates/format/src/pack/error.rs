@@ -1,4 +1,4 @@
-//! Errors when adding chunks to a pack.
+//! Errors when writing or reading the chunks of a pack.
 
 use crate::wire::DecodeError;
 use siltstone_core::{ChunkId, ErrorKind, NamespaceId};
@@ -61,4 +61,11 @@ impl PackError {
     pub const fn kind(&self) -> ErrorKind {
         if let Self::Copy { source, .. } = self { source.kind() } else { ErrorKind::Internal }
     }
+}
+
+pub(super) const BLOCK: &str = "a pack's body block";
+
+/// Returns the error for a damaged body block.
+pub(super) const fn corrupt(what: &'static str) -> DecodeError {
+    DecodeError::Corrupt { block: BLOCK, what }
 }

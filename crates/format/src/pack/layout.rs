@@ -2,6 +2,7 @@
 //! in the *skeleton*.
 
 use serde::de::IgnoredAny;
+use siltstone_core::bytes::{ByteClass, DIGITS};
 use siltstone_line::ValueSyntax;
 use std::ops::Range;
 
@@ -106,32 +107,44 @@ impl ValuePlace {
 
     /// A value goes to the column if every parser reads it verbatim and would parse the rest of the line
     /// alike with any other such value.
-    pub(super) fn of(syntax: ValueSyntax, value: &[u8]) -> Self {
-        let is_text = || {
-            let (has_special, bits) = value.iter().fold((false, 0), |(found, bits), byte| {
-                (found | (*byte < b' ') | (*byte == b'\\') | (*byte == b'"'), bits | byte)
-            });
-            !has_special
-                && (bits < 0x80
-                    || str::from_utf8(value).is_ok_and(|text| !text.contains(char::REPLACEMENT_CHARACTER)))
-        };
+    #[inline]
+    pub(super) fn of(syntax: ValueSyntax, line: &[u8], range: Range<usize>) -> Self {
+        const SPECIAL: ByteClass<3> = ByteClass([[0, 0x1f], [b'"'; 2], [b'\\'; 2]]);
+        const PLAIN: ByteClass<3> = ByteClass([*b" !", *b"#[", *b"]\x7f"]);
+        let value = &line[range.clone()];
+        let is_text = PLAIN.skip(line, range.clone()) == range.end
+            || (SPECIAL.find(line, range.clone()).is_none()
+                && str::from_utf8(value).is_ok_and(|text| !text.contains(char::REPLACEMENT_CHARACTER)));
         match syntax {
             _ if value.is_empty() => Self::Empty,
-            ValueSyntax::JsonText if is_text() => Self::JsonText,
-            ValueSyntax::JsonBare if is_decimal(value) || matches!(value, b"true" | b"false") => {
+            ValueSyntax::JsonText if is_text => Self::JsonText,
+            ValueSyntax::JsonBare if is_decimal(line, range) || matches!(value, b"true" | b"false") => {
                 Self::JsonBare
             }
-            ValueSyntax::Pair if is_text() && !value.contains(&b'=') => Self::Pair,
-            ValueSyntax::PairText if is_text() => Self::Pair,
-            ValueSyntax::Positional if is_text() => Self::Positional,
+            ValueSyntax::Pair if is_text && !value.contains(&b'=') => Self::Pair,
+            ValueSyntax::PairText if is_text => Self::Pair,
+            ValueSyntax::Positional if is_text => Self::Positional,
             _ => Self::Skeleton,
         }
     }
 }
 
-fn is_decimal(value: &[u8]) -> bool {
-    let mut parts = value.strip_prefix(b"-").unwrap_or(value).splitn(2, |byte| *byte == b'.');
-    parts.all(|digits| !digits.is_empty() && digits.iter().all(u8::is_ascii_digit))
+fn is_decimal(line: &[u8], Range { start, end }: Range<usize>) -> bool {
+    let after_digits = |from: usize| Some(DIGITS.skip(line, from..end)).filter(|after| *after > from);
+    after_digits(start + usize::from(line[start] == b'-'))
+        .is_some_and(|at| at == end || (line[at] == b'.' && after_digits(at + 1) == Some(end)))
+}
+
+/// How the codes of a column refer to its values.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) enum CodeKind {
+    /// 0 is the next new value, and other codes count back from it. Suits ids, which repeat soon.
+    #[default]
+    Backward,
+    /// 0 is the next new value, and other codes count from the first. Frequent values appear early.
+    Forward,
+    /// 0 is the value of the previous row with the same layout, and other codes count from the first.
+    ByLayout,
 }
 
 /// The fields of a row: each one's column and place. Those in columns are in line order.

@@ -1,7 +1,7 @@
 //! The meta block of a chunk: times, severities, flags and tags of its rows.
 
 use crate::columns::{get_tag_sets, get_timestamps, put_tag_sets, put_timestamps};
-use crate::compress::{BlockCompressor, decompress, plane_cuts};
+use crate::compress::{BlockCompressor, decompress};
 use crate::rows::{Rows, TagColumn};
 use crate::wire::{DecodeError, WireReader};
 
@@ -24,18 +24,15 @@ pub(super) struct ChunkMeta {
     pub(super) container: TagColumn,
 }
 
-/// Appends the meta block of rows to `out`. `is_cut` compresses each plane of the timestamps by itself.
+/// Appends the meta block of rows to `out`.
 pub(super) fn put_meta(
     rows: &Rows,
-    is_cut: bool,
+    is_version_4: bool,
     compressor: &mut BlockCompressor,
     out: &mut Vec<u8>,
 ) -> usize {
     let mut raw = Vec::with_capacity(rows.len() * 8);
-    put_timestamps(&mut raw, &rows.timestamps_ns);
-    let differences = rows.len().saturating_sub(1);
-    let width = (raw.len() / differences.max(1)) as u8;
-    let cuts = Vec::from_iter(plane_cuts(raw.len(), differences, width).filter(|_| is_cut));
+    let cuts = put_timestamps(&mut raw, &rows.timestamps_ns, is_version_4);
     put_u8s(&mut raw, &rows.severities);
     put_u8s(&mut raw, &rows.flags);
     put_tag_sets(&mut raw, [&rows.deployment, &rows.pod, &rows.container]);

@@ -154,7 +154,7 @@ proptest! {
         // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
         let mut streams = streams::BodyStreams::default();
-        text_writer::TextWriter::default().put(&rows, &[], &mut streams);
+        text_writer::TextWriter::default().put(&rows, false, &[], &mut streams);
         let mut patterns = patterns::PatternCollector::default();
         let numbers = patterns.add(&rows.patterns);
         let mut compressor = crate::compress::BlockCompressor::new(1);

@@ -74,7 +74,7 @@ pub(super) struct PatternCollector {
 
 struct CollectedPattern {
     hash: PatternHash,
-    bytes: Box<[u8]>,
+    bytes: std::sync::Arc<[u8]>,
     chunks: u32,
 }
 

@@ -10,7 +10,7 @@ use super::shape::{DIGITS_MAX, parse_decimal, write_decimal};
 use crate::columns::{get_planes, width_of};
 use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, unzigzag};
-use siltstone_core::pattern::append_range;
+use siltstone_core::bytes::append_range;
 
 /// A range of a buffer.
 #[derive(Clone, Copy, Debug, Default)]
@@ -141,7 +141,7 @@ impl Slot {
             }
             SlotValues::Numbers { first, digits, is_trimmed } => {
                 let wanted = if is_trimmed {
-                    ClockPart::fraction(digits, true).parse(text)? as u64
+                    ClockPart::decimal(digits, true).parse(text)? as u64
                 } else {
                     number(digits)?
                 };

@@ -2,7 +2,6 @@
 
 use super::column::ColumnWriter;
 use super::streams::BodyStreams;
-use crate::columns::{put_planes, width_of};
 use crate::rows::Rows;
 use crate::wire::put_varint;
 
@@ -10,7 +9,7 @@ use crate::wire::put_varint;
 /// more than columns save.
 pub(super) const COLUMN_ROWS_MIN: usize = 4;
 
-/// Writes the bodies of rows into streams, reusing its buffers.
+/// Writes the variables of rows into streams, reusing its buffers.
 #[derive(Default)]
 pub(super) struct TextWriter {
     columns: ColumnWriter,
@@ -21,10 +20,14 @@ pub(super) struct TextWriter {
 
 impl TextWriter {
     /// `times_ns` has the timestamp of each text, or is empty if the version has no clock layout.
-    pub(super) fn put(&mut self, rows: &Rows, times_ns: &[i64], streams: &mut BodyStreams) {
+    pub(super) fn put(
+        &mut self,
+        rows: &Rows,
+        are_distinct: bool,
+        times_ns: &[i64],
+        streams: &mut BodyStreams,
+    ) {
         self.group(rows);
-        let ids = rows.pattern_ids.iter().map(|id| u64::from(*id)).collect::<Vec<_>>();
-        put_planes(&mut streams.ids, &ids, width_of(rows.patterns.len().saturating_sub(1) as u64));
         let mut values = Vec::new();
         for (pattern, range) in self.starts.windows(2).enumerate() {
             let members = &self.order[range[0] as usize..range[1] as usize];
@@ -39,10 +42,11 @@ impl TextWriter {
             }
             self.columns.begin_pattern(members.iter().filter_map(|row| times_ns.get(*row as usize).copied()));
             let value_of = |slot: usize, index: usize| rows.variable_of(members[index] as usize, slot);
-            for slot in 0..rows.patterns[pattern].slots as usize {
+            let slots = rows.patterns[pattern].slots as usize;
+            for slot in 0..slots {
                 values.clear();
                 values.extend((0..members.len()).map(|index| value_of(slot, index)));
-                self.columns.put(&values, value_of, streams);
+                self.columns.put(&values, are_distinct && slots == 1, value_of, streams);
             }
         }
     }

@@ -1,5 +1,7 @@
 //! A list of texts stored as patterns and slot columns, with random access to each text and each variable.
 
+use super::error::BLOCK;
+use super::pattern_list::PatternList;
 use super::slots::{Slot, SlotReader, SlotStreams, Span, TextTimes};
 use super::streams::STREAMS;
 use super::substring::{Substring, VariableRun};
@@ -10,16 +12,9 @@ use crate::wire::{DecodeError, WireReader};
 use bytes::Bytes;
 use memchr::memmem;
 use siltstone_core::bitmap::Block;
-use siltstone_core::pattern::{
-    Alphabet, ESCAPE_BYTE, PatternPiece, SHORT_BYTES, SLOT_BYTE, join, pieces, slot_count,
-};
+use siltstone_core::bytes::SHORT_BYTES;
+use siltstone_core::pattern::{ESCAPE_BYTE, PatternPiece, join, pieces, slot_count};
 use std::cell::LazyCell;
-
-pub(super) const BLOCK: &str = "a pack's body block";
-
-pub(super) const fn corrupt(what: &'static str) -> DecodeError {
-    DecodeError::Corrupt { block: BLOCK, what }
-}
 
 /// At most a chunk's number of texts.
 #[derive(Debug, Default)]
@@ -49,46 +44,6 @@ struct ListPattern {
 impl ListPattern {
     fn has_columns(&self) -> bool {
         usize::from(self.texts) >= COLUMN_ROWS_MIN
-    }
-}
-
-/// The patterns of a list of texts, which can be read without its variables.
-#[derive(Debug, Default)]
-pub(super) struct PatternList {
-    /// Each pattern after its length.
-    pub(super) bytes: Bytes,
-    spans: Vec<Span>,
-}
-
-impl PatternList {
-    pub(super) fn open(bytes: Vec<u8>, count_max: usize) -> Result<Self, DecodeError> {
-        let mut reader = WireReader::new(BLOCK, &bytes);
-        let mut spans = Vec::new();
-        while reader.remaining() > 0 && spans.len() < count_max {
-            let length = reader.prefixed()?.len() as u32;
-            let end = (bytes.len() - reader.remaining()) as u32;
-            spans.push(Span { start: end - length, end });
-        }
-        reader.end()?;
-        Ok(Self { bytes: bytes.into(), spans })
-    }
-
-    pub(super) const fn len(&self) -> usize {
-        self.spans.len()
-    }
-
-    pub(super) fn get(&self, id: u16) -> &[u8] {
-        self.spans[usize::from(id)].of(&self.bytes)
-    }
-
-    /// Returns the ASCII bytes that texts with these patterns may have.
-    pub(super) fn alphabet(&self) -> Alphabet {
-        let mut has_byte = [false; 256];
-        for span in &self.spans {
-            span.of(&self.bytes).iter().for_each(|byte| has_byte[usize::from(*byte)] = true);
-        }
-        let literal = Alphabet::from_iter((0..0x80).filter(|byte| has_byte[usize::from(*byte)]));
-        if literal.contains(SLOT_BYTE) { Alphabet(literal.0 | Alphabet::VARIABLE.0) } else { literal }
     }
 }
 

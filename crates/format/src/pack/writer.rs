@@ -10,7 +10,7 @@ use super::row_slots::SlotLayout;
 use super::streams::BodyStreams;
 use super::text_writer::TextWriter;
 use super::vectors::put_vectors;
-use crate::columns::{put_attributes, put_vector_heads, put_vector_values};
+use crate::columns::{put_attributes, put_planes, put_vector_heads, put_vector_values, width_of};
 use crate::compress::BlockCompressor;
 use crate::manifest::{CheckedRange, StorageVersion};
 use crate::rows::{Rows, VectorColumn};
@@ -73,7 +73,7 @@ impl PackWriter {
     pub fn new(namespace: NamespaceId, version: StorageVersion) -> Self {
         Self {
             namespace,
-            compressor: BlockCompressor::new(ZSTD_LEVEL),
+            compressor: BlockCompressor::new(ZSTD_LEVEL).bare(version >= StorageVersion::V3),
             has_field_columns: version >= StorageVersion::V2,
             is_version_4: version >= StorageVersion::V3,
             bodies: BodyWriter::new(version),
@@ -106,7 +106,9 @@ impl PackWriter {
             (self.bodies.put(rows, &mut self.compressor, &mut streams), Vec::new())
         } else {
             self.streams.clear();
-            self.lines.put(rows, &[], &mut self.streams);
+            let ids = Vec::from_iter(rows.pattern_ids.iter().copied().map(u64::from));
+            put_planes(&mut self.streams.ids, &ids, width_of(rows.patterns.len().saturating_sub(1) as u64));
+            self.lines.put(rows, false, &[], &mut self.streams);
             (self.streams.compress(&mut self.compressor, &mut streams), self.patterns.add(&rows.patterns))
         };
         raw_bytes += put_meta(rows, self.is_version_4, &mut self.compressor, &mut meta);

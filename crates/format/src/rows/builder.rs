@@ -128,7 +128,7 @@ impl RowsBuilder {
         // The body's exact size is added after splitting.
         self.bytes += bytes - 2 * entry.body.len();
         let row = self.len() as u32;
-        self.bytes += self.bodies.push(&mut self.rows, entry.body);
+        self.bytes += self.bodies.push(&mut self.rows, entry.body, 0..entry.body.len());
         self.rows.timestamps_ns.push(entry.timestamp_ns);
         self.rows.severities.push(entry.severity.number());
         self.rows.flags.push(entry.flags.0);

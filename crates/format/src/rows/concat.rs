@@ -47,7 +47,8 @@ impl Rows {
         self.variable_ends.reserve(parts.iter().map(|part| part.variable_ends.len()).sum());
         for part in parts {
             let mut number = |pattern: &super::Pattern| {
-                let number = numbers.number(&mut self.patterns, pattern.hash, &pattern.bytes, pattern.slots);
+                let number =
+                    numbers.number(&mut self.patterns, pattern.hash, pattern.bytes.clone(), pattern.slots);
                 if let Some(mask) = pattern.mask.0.get() {
                     self.patterns[number as usize].mask.0.get_or_init(|| mask.clone());
                 }

@@ -6,6 +6,7 @@ use hashbrown::HashTable;
 use rustc_hash::FxHasher;
 use siltstone_core::pattern::PatternHash;
 use std::hash::Hasher;
+use std::sync::Arc;
 
 /// Assigns local numbers to patterns.
 #[derive(Default)]
@@ -24,13 +25,13 @@ impl PatternIntern {
         &mut self,
         patterns: &mut Vec<Pattern>,
         hash: PatternHash,
-        bytes: &[u8],
+        bytes: impl AsRef<[u8]> + Into<Arc<[u8]>>,
         slots: u32,
     ) -> u32 {
         let place = |hash: PatternHash| hash.0 as u64;
         let is_same = |number: &u32| {
             let known = &patterns[*number as usize];
-            known.hash == hash && *known.bytes == *bytes
+            known.hash == hash && *known.bytes == *bytes.as_ref()
         };
         if let Some(number) = self.table.find(place(hash), is_same) {
             return *number;

@@ -22,6 +22,8 @@ pub use words::RowWords;
 
 use siltstone_core::pattern::{PatternHash, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
+use std::ops::Range;
+use std::sync::Arc;
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256
 /// MiB. It guarantees that a reader can hold any block. Ingest seals much earlier, so in practice this only
@@ -75,7 +77,7 @@ pub struct Pattern {
     /// The 128-bit hash of (splitter version, bytes).
     pub hash: PatternHash,
     /// The constant text with a placeholder for each slot, in the `siltstone_core::pattern` format.
-    pub bytes: Box<[u8]>,
+    pub bytes: Arc<[u8]>,
     /// How many variables a row of this pattern has.
     pub slots: u32,
     pub(crate) mask: DerivedValue<derived::PatternMask>,
@@ -186,8 +188,16 @@ impl Rows {
 
     /// The variables of a row, slot by slot.
     pub fn variables(&self, row: usize) -> impl Iterator<Item = &[u8]> {
+        self.variable_ranges(row).map(|range| &self.variable_bytes[range])
+    }
+
+    /// Their ranges of `variable_bytes`.
+    #[inline]
+    pub fn variable_ranges(&self, row: usize) -> impl Iterator<Item = Range<usize>> {
         let first = self.variable_starts[row] as usize;
-        (first..first + self.pattern(row).slots as usize).map(|variable| self.variable(variable))
+        let mut start = self.variable_ends[..first].last().map_or(0, |end| *end as usize);
+        let ends = self.variable_ends[first..][..self.pattern(row).slots as usize].iter();
+        ends.map(move |end| std::mem::replace(&mut start, *end as usize)..*end as usize)
     }
 
     /// The variable of a slot of a row.
@@ -195,26 +205,17 @@ impl Rows {
     /// # Panics
     /// When the row's pattern has no such slot.
     #[must_use]
+    #[inline]
     pub fn variable_of(&self, row: usize, slot: usize) -> &[u8] {
         assert!(slot < self.pattern(row).slots as usize, "slot {slot} is out of range for the pattern");
-        self.variable(self.variable_starts[row] as usize + slot)
-    }
-
-    #[inline]
-    fn variable(&self, variable: usize) -> &[u8] {
-        &self.variable_bytes[self.variable_range(variable)]
-    }
-
-    #[inline]
-    fn variable_range(&self, variable: usize) -> std::ops::Range<usize> {
+        let variable = self.variable_starts[row] as usize + slot;
         let start = if variable == 0 { 0 } else { self.variable_ends[variable - 1] as usize };
-        start..self.variable_ends[variable] as usize
+        &self.variable_bytes[start..self.variable_ends[variable] as usize]
     }
 
     /// Appends the exact body of a row to `out`.
     pub fn body(&self, row: usize, out: &mut Vec<u8>) {
-        let ranges = (self.variable_starts[row] as usize..).map(|variable| self.variable_range(variable));
-        join(&self.pattern(row).bytes, &self.variable_bytes, ranges, out);
+        join(&self.pattern(row).bytes, &self.variable_bytes, self.variable_ranges(row), out);
     }
 
     /// Converts a row to an entry with the given namespace name.

@@ -2,7 +2,9 @@
 
 use super::Rows;
 use super::intern::PatternIntern;
-use siltstone_core::pattern::{PatternHash, Split, append_range, split};
+use siltstone_core::bytes::append_range;
+use siltstone_core::pattern::{PatternHash, Split, split_range};
+use std::ops::Range;
 
 /// Fills the body columns of one block of rows at a time, reusing its buffers.
 #[derive(Default)]
@@ -22,26 +24,22 @@ impl BodySplitter {
             .for_each(Vec::clear);
     }
 
-    /// Appends a body and returns the bytes that it adds to [`Rows::block_bytes`].
-    pub(crate) fn push(&mut self, rows: &mut Rows, body: &[u8]) -> usize {
-        split(body, &mut self.split);
+    /// Appends a part of a text as a body, and returns the bytes that it adds to [`Rows::block_bytes`].
+    pub(crate) fn push(&mut self, rows: &mut Rows, text: &[u8], body: Range<usize>) -> usize {
+        split_range(text, body, &mut self.split);
         let (pattern, known, bytes) = (self.split.pattern(), rows.patterns.len(), rows.variable_bytes.len());
         let last =
             rows.pattern_ids.last().copied().filter(|last| *rows.patterns[*last as usize].bytes == *pattern);
         let number = last.unwrap_or_else(|| {
-            self.patterns.number(
-                &mut rows.patterns,
-                PatternHash::of(pattern),
-                pattern,
-                self.split.slots() as u32,
-            )
+            let hash = PatternHash::of(pattern);
+            self.patterns.number(&mut rows.patterns, hash, pattern, self.split.slots() as u32)
         });
         rows.pattern_ids.push(number);
         rows.variable_starts.push(rows.variable_ends.len() as u32);
-        for variable in self.split.ranges() {
-            append_range(body, variable, &mut rows.variable_bytes);
-            rows.variable_ends.push(rows.variable_bytes.len() as u32);
-        }
+        rows.variable_ends.extend(self.split.ranges().map(|variable| {
+            append_range(text, variable, &mut rows.variable_bytes);
+            rows.variable_bytes.len() as u32
+        }));
         rows.variable_bytes.len() - bytes + if rows.patterns.len() > known { pattern.len() } else { 0 }
     }
 }

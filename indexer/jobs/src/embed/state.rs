@@ -25,7 +25,7 @@ use tokio::time::Instant;
 pub(super) type PendingPattern = (PatternHash, Arc<[u8]>);
 
 /// The memory of a pending pattern in addition to its bytes.
-const PENDING_OVERHEAD_BYTES: usize = 64;
+const PENDING_OVERHEAD_BYTES: usize = 80;
 
 /// An amount of memory in states, as a usage or a limit.
 #[derive(Clone, Copy, Default)]
@@ -50,22 +50,22 @@ impl CheckBudget {
 /// The patterns that are known to have a vector, and those that need one.
 #[derive(Default)]
 struct PatternIndex {
-    /// The low halves of hashes. After a collision, a pattern is ranked by words alone.
+    /// Short ids. After a collision, a pattern has no vector of its own.
     keys: FxHashSet<u64>,
-    pending: FxHashMap<PatternHash, Arc<[u8]>>,
+    pending: FxHashMap<u64, PendingPattern>,
     pending_bytes: usize,
 }
 
 impl PatternIndex {
     fn is_embedded(&self, hash: PatternHash) -> bool {
-        self.keys.contains(&(hash.0 as u64))
+        self.keys.contains(&hash.short_id())
     }
 
     fn add_pending<'a>(&mut self, hash: PatternHash, bytes: impl FnOnce() -> Cow<'a, [u8]>) {
         if !self.is_embedded(hash)
-            && let Entry::Vacant(entry) = self.pending.entry(hash)
+            && let Entry::Vacant(entry) = self.pending.entry(hash.short_id())
         {
-            self.pending_bytes += entry.insert(bytes().into()).len() + PENDING_OVERHEAD_BYTES;
+            self.pending_bytes += entry.insert((hash, bytes().into())).1.len() + PENDING_OVERHEAD_BYTES;
         }
     }
 
@@ -73,11 +73,11 @@ impl PatternIndex {
     /// cached.
     fn add_embedded(&mut self, hashes: &[PatternHash], keep_all: bool) {
         for hash in hashes {
-            let pending = self.pending.remove(hash);
+            let pending = self.pending.remove(&hash.short_id());
             if keep_all || pending.is_some() {
-                self.keys.insert(hash.0 as u64);
+                self.keys.insert(hash.short_id());
             }
-            self.pending_bytes -= pending.map_or(0, |bytes| bytes.len() + PENDING_OVERHEAD_BYTES);
+            self.pending_bytes -= pending.map_or(0, |(_, bytes)| bytes.len() + PENDING_OVERHEAD_BYTES);
         }
         if self.pending.is_empty() {
             self.pending = FxHashMap::default();
@@ -93,7 +93,7 @@ impl PatternIndex {
         bytes_max: usize,
     ) -> Result<Option<u32>, SegmentError> {
         let is_new = |(hash, number): &(PatternHash, u32)| {
-            *number >= first && !self.is_embedded(*hash) && !self.pending.contains_key(hash)
+            *number >= first && !self.is_embedded(*hash) && !self.pending.contains_key(&hash.short_id())
         };
         let mut new: Vec<(PatternHash, u32)> =
             reader.patterns_by_hash()?.iter().copied().filter(is_new).collect();
@@ -163,7 +163,7 @@ impl EmbedState {
 
     /// Returns up to `count` pending patterns. They stay pending until their vectors are committed.
     pub(super) fn pending(&self, count: usize) -> Vec<PendingPattern> {
-        self.index.lock().pending.iter().take(count).map(|(hash, bytes)| (*hash, bytes.clone())).collect()
+        self.index.lock().pending.values().take(count).cloned().collect()
     }
 
     /// Records a set that this job committed, so that it is not read back. `embedded` is empty for a merge.

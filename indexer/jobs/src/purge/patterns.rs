@@ -86,7 +86,8 @@ impl Purger {
             while (unused.len() as u64) < patterns_max
                 && let Some(set) = sets.pop()
             {
-                unused.extend(self.readers.vector_sets.open_once(manifest, set).await?.hashes());
+                let vectors = self.readers.vector_sets.open_once(manifest, set).await?;
+                unused.extend(vectors.hashes().iter().map(|hash| hash.shortened()));
                 checked.push(set);
             }
             let unused = Arc::new(self.retain_unused(manifest, namespace, unused).await?);
@@ -110,7 +111,7 @@ impl Purger {
         {
             let rows =
                 self.readers.packs.slice_rows(manifest, namespace.id, &self.readers.live, &slice).await?;
-            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.masked_hash()));
+            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.masked_hash().shortened()));
         }
         for record in namespace.segments.values().collect::<Vec<_>>() {
             if patterns.is_empty() {
@@ -120,7 +121,7 @@ impl Purger {
             let subtract = move || {
                 reader
                     .patterns_by_hash()
-                    .map(|used| used.iter().for_each(|(hash, _)| _ = patterns.remove(hash)))
+                    .map(|used| used.iter().for_each(|(hash, _)| _ = patterns.remove(&hash.shortened())))
                     .map(|()| patterns)
             };
             patterns = usage::spawn_blocking(subtract).await?.map_err(|source| ReadError::Segment {
@@ -141,14 +142,15 @@ impl Purger {
     ) -> Result<bool, PurgeError> {
         let (vectors, version) =
             (self.readers.vector_sets.open_once(manifest, set).await?, manifest.storage_version());
-        let patterns = vectors.hashes().iter().filter(|hash| !unused.contains(hash)).count();
+        let patterns = vectors.hashes().iter().filter(|hash| !unused.contains(&hash.shortened())).count();
         if patterns == vectors.hashes().len() {
             return Ok(true);
         }
         let (mut object, mut sets_out) = (self.committer.begin(1).await?, Vec::new());
         if patterns > 0 {
             let encode = move || {
-                PatternVectors::join_filtered(&[&vectors], &|hash| !unused.contains(&hash))?.encode(version)
+                PatternVectors::join_filtered(&[&vectors], &|hash| !unused.contains(&hash.shortened()))?
+                    .encode(version)
             };
             let range = object
                 .add(SectionKind::Vectors, &usage::spawn_blocking(encode).await.map_err(ReadError::from)??);

@@ -36,9 +36,12 @@ pub fn nearest_patterns(
         )?;
         // Vectors outlive their patterns, as after an expiry or the upgrade to masked patterns.
         if totals.len() >= count || by_hash.len() < candidates || candidates >= CANDIDATES_MAX {
+            let by_hash =
+                FxHashMap::from_iter(by_hash.iter().map(|(hash, score)| (hash.shortened(), *score)));
             let fusion = Fusion::new(0.0).with_query_outcome(near.outcome);
-            let score =
-                |hash, outcome| fusion.score_with(by_hash.get(hash).copied().unwrap_or(0.0), 0.0, outcome);
+            let score = |hash: &PatternHash, outcome| {
+                fusion.score_with(by_hash.get(&hash.shortened()).copied().unwrap_or(0.0), 0.0, outcome)
+            };
             let mut scored: Vec<(f32, PatternHash)> =
                 totals.iter().map(|(hash, total)| (score(hash, total.outcome()), *hash)).collect();
             return Ok(best_of(&mut scored, count));

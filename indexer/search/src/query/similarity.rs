@@ -62,9 +62,10 @@ impl<'a> PatternScorer<'a> {
         patterns: &FxHashMap<PatternHash, T>,
     ) -> Result<FxHashMap<PatternHash, f32>, ReadError> {
         let mut found = FxHashMap::with_capacity_and_hasher(patterns.len(), Default::default());
+        let whole = FxHashMap::from_iter(patterns.keys().map(|hash| (hash.short_id(), hash)));
         self.scan(sets, |hash, similarity| {
-            if patterns.contains_key(&hash) {
-                found.insert(hash, similarity);
+            if let Some(hash) = whole.get(&hash.short_id()) {
+                found.insert(**hash, similarity);
             }
         })?;
         Ok(found)

@@ -42,7 +42,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
             &mut forward,
         );
     }
-    let mut writer = SegmentWriter::default();
+    let mut writer = SegmentWriter::new(builder.version);
     let pattern_rows = layout.cells.pattern_rows(order.len());
     let sorted = || (0..).zip(order.iter().map(|pattern| &builder.patterns.patterns[*pattern as usize]));
     let with_contexts: Vec<_> =
@@ -196,9 +196,13 @@ impl TextWriter {
         self.row_slots.clear();
         for same_row in occurrences.chunk_by(|left, right| left.0 == right.0) {
             self.rows.push(same_row[0].0);
-            self.slots.clear();
-            self.slots.extend(same_row.iter().map(|(_, slot)| *slot));
-            self.row_slots.push(&self.slots);
+            if let [(_, slot)] = same_row {
+                self.row_slots.push(&[*slot]);
+            } else {
+                self.slots.clear();
+                self.slots.extend(same_row.iter().map(|(_, slot)| *slot));
+                self.row_slots.push(&self.slots);
+            }
         }
         writer.put_token_rows(&self.rows, &self.row_slots, self.lengths.as_deref(), layout)
     }

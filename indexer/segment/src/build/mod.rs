@@ -6,7 +6,6 @@
 mod chunk;
 mod fields;
 mod finish;
-mod interner;
 mod patterns;
 mod row_slots;
 mod values;
@@ -25,9 +24,9 @@ use crate::pattern_tokens::is_slot_token;
 use crate::wire::{POSITIONS_VERSION, VERSION, WHOLE_VERSION};
 use chunk::BuiltChunk;
 use fields::FieldRows;
-use interner::Interner;
 use patterns::BuiltPatterns;
 use siltstone_core::address::CHUNK_ROWS_BITS;
+use siltstone_core::bytes::Interner;
 use siltstone_core::{ChunkId, NamespaceId};
 use siltstone_format::Rows;
 use siltstone_format::manifest::StorageVersion;

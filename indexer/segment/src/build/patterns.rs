@@ -1,9 +1,9 @@
 //! The patterns of the rows added to a builder.
 
-use super::interner::Interner;
 use crate::patterns::PatternMeta;
 use rustc_hash::FxHashMap;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
+use siltstone_core::bytes::Interner;
 use siltstone_core::pattern::{PatternHash, slot_count};
 use siltstone_format::{Pattern, Rows};
 

@@ -26,6 +26,7 @@ impl RowSlots {
     }
 
     /// Adds the next row.
+    #[inline(always)]
     pub(crate) fn push(&mut self, slots: &[u32]) {
         put_code(&mut self.codes, slots);
         self.ends.push(self.codes.len() as u32);
@@ -86,8 +87,10 @@ impl RowSlots {
             let chunk = group[0] >> CHUNK_ROWS_BITS;
             offsets.clear();
             offsets.extend(group.iter().map(|row| (row & (CHUNK_ROWS_MAX as u32 - 1)) as u16));
-            cell_rows.fill(&offsets, layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len())?;
-            put_cell_codes(&mut codes, &cell_rows, |place| self.code(first_row + place));
+            let cells = (layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk).len());
+            put_cell_codes(&mut codes, &mut cell_rows, cells, &offsets, |place| {
+                self.code(first_row + place)
+            })?;
             ends.push(codes.len());
             first_row += group.len();
         }

@@ -2,13 +2,16 @@
 //! get entries in the id filter, and are found in the columns of their chunks.
 
 use super::{Occurrence, SegmentBuilder};
-use crate::ids::{FilterKey, ID_BYTES_MIN, ID_LENGTHS, id_entry, is_number, is_selective, octet};
+use crate::ids::{
+    FilterKey, ID_BYTES_MIN, ID_LENGTHS, epoch_seconds, id_entry, is_number, is_number_at, is_selective,
+    is_time_of, short_decimal,
+};
 use crate::key;
 use crate::wire::VERSION;
-use rustc_hash::FxHashMap;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
-use siltstone_core::pattern::{ESCAPE_BYTE, SLOT_BYTE, for_each_slot};
+use siltstone_core::bytes::{ByteClass, Interner};
+use siltstone_core::pattern::{ESCAPE_BYTE, RUN_BYTES, SLOT_BYTE, for_each_slot};
 use siltstone_format::pack::fold_case;
 use siltstone_format::{Pattern, Rows};
 use std::ops::Range;
@@ -16,61 +19,87 @@ use std::ops::Range;
 /// The size of the table that drops most repeated entries of the id filter before they are sorted.
 const RECENT_HASHES: usize = 4096;
 
-/// What the rows with one masked value or one unmasked pattern have in common.
-#[derive(Default)]
-struct SharedKeys {
-    /// The ids of the words in masked values.
-    words: Vec<u32>,
-    /// Other keys.
-    keys: Vec<Vec<u8>>,
+/// The keys of a masked value.
+struct ValueKeys {
+    /// Its part of [`ChunkIndexer::words`].
+    words: Range<usize>,
+    others: Vec<Vec<u8>>,
 }
 
 /// An unmasked pattern of the chunk.
 struct LinePattern {
-    shared: SharedKeys,
     contexts: SlotContexts,
+    /// Its part of [`ChunkIndexer::value_ids`].
+    values: Range<usize>,
     /// Its part of [`ChunkIndexer::slots`].
     slots: Range<usize>,
 }
 
-#[derive(Clone, Copy)]
-struct SlotNeighbors {
-    is_after_word: bool,
-    is_before_dash: bool,
+/// The last tokens of a row that are octets.
+#[derive(Default)]
+struct Octets {
+    address: u32,
+    count: u32,
+}
+
+impl Octets {
+    /// Adds a token, and returns the address that it completes.
+    #[inline]
+    fn push(&mut self, (value, is_octet): (u8, bool)) -> Option<FilterKey<'static>> {
+        self.address = self.address << 8 | u32::from(value);
+        self.count = (self.count + 1) * u32::from(is_octet);
+        (self.count >= 4).then_some(FilterKey::Address(self.address))
+    }
 }
 
 struct ChunkIndexer<'b, 'r> {
     builder: &'b mut SegmentBuilder,
-    values: FxHashMap<&'r [u8], SharedKeys>,
-    slots: Vec<SlotNeighbors>,
+    rows: &'r Rows,
+    /// The variables of all rows in lower case.
+    lowercase: &'r [u8],
+    /// The distinct masked values.
+    values: Interner,
+    value_keys: Vec<ValueKeys>,
+    value_ids: Vec<u32>,
+    words: Vec<u32>,
+    /// The positions of the slots in their patterns.
+    slots: Vec<u32>,
+    bounds_ns: (i64, i64),
     recent: Vec<u32>,
     row: u32,
-    /// The last tokens of the row that are octets, and their count.
-    octets: (u32, u32),
-    lowercase: Vec<u8>,
 }
 
-/// Returns the distinct keys of the ASCII runs of a pattern that are not among its words.
+/// Returns the distinct keys of the ASCII runs of a pattern that may not be among its words.
 pub(super) fn run_keys_of_pattern(pattern: &[u8]) -> Vec<Vec<u8>> {
-    let precedes_letter =
-        |at: usize| pattern[at] != b'\\' || pattern.get(at + 1).is_some_and(u8::is_ascii_alphabetic);
-    if pattern.is_ascii() && !memchr::memchr2_iter(b'\\', 0x1b, pattern).any(precedes_letter) {
-        return Vec::new();
-    }
-    let mut words = Vec::new();
-    tokens_of_pattern(pattern, &mut String::new(), |token| {
-        if let PatternToken::Word(word) = token {
-            words.push(word.to_owned());
+    let mut keys = Vec::new();
+    if ByteClass([[0x1b; 2], [0x80, 0xff]]).find(pattern, 0..pattern.len()).is_some() {
+        let mut words = Vec::new();
+        tokens_of_pattern(pattern, &mut String::new(), |token| {
+            if let PatternToken::Word(word) = token {
+                words.push(word.to_owned());
+            }
+        });
+        keys = run_keys(pattern, words);
+    } else {
+        // Only a run directly after `\` or `\u{` can differ from its word.
+        for at in memchr::memchr_iter(b'\\', pattern) {
+            let after_brace = pattern[at..].starts_with(b"\\u{").then_some(at + 3);
+            for start in [at + 1].into_iter().chain(after_brace) {
+                let run = &pattern[start..RUN_BYTES.skip(pattern, start..pattern.len())];
+                let key = [key::RUN].into_iter().chain(run.iter().map(u8::to_ascii_lowercase));
+                keys.extend((!run.is_empty()).then(|| key.collect()));
+            }
         }
-    });
-    let mut keys = run_keys(pattern, words);
+    }
     keys.sort_unstable();
     keys.dedup();
     keys
 }
 
-fn has_escape(text: &[u8]) -> bool {
-    memchr::memchr2(b'\\', 0x1b, text).is_some()
+/// Whether a part of a pattern certainly has a word. The letters of an escape may not be one.
+fn has_word(pattern: &[u8], part: Range<usize>) -> bool {
+    ByteClass([*b"AZ", *b"az"]).find(pattern, part.clone()).is_some()
+        && memchr::memchr2(b'\\', 0x1b, &pattern[part]).is_none()
 }
 
 /// Returns the keys of the ASCII runs of a text that are not among its tokens.
@@ -93,100 +122,84 @@ pub(super) fn add(
 ) {
     let mut indexer = ChunkIndexer {
         builder,
-        values: FxHashMap::default(),
-        slots: Vec::new(),
+        rows,
+        lowercase: &rows.variable_bytes.to_ascii_lowercase(),
+        values: Interner::default(),
+        value_keys: Vec::new(),
+        value_ids: Vec::new(),
+        words: Vec::new(),
+        slots: Vec::with_capacity(rows.variable_ends.len()),
         recent: vec![u32::MAX; RECENT_HASHES],
+        bounds_ns: rows.time_range_ns().unwrap_or_default(),
         row: first_row,
-        octets: (0, 0),
-        lowercase: Vec::new(),
     };
     let mut patterns = Vec::from_iter(rows.patterns.iter().map(|_| None));
     for (index, offset) in offsets.iter().enumerate() {
         let pattern = patterns[rows.pattern_ids[index] as usize]
             .get_or_insert_with(|| indexer.analyze(rows.pattern(index)));
         indexer.row = first_row | u32::from(*offset);
-        indexer.add_row(pattern, rows.variables(index), masked[index] as usize);
+        indexer.add_row(pattern, index, masked[index] as usize);
     }
 }
 
-impl<'r> ChunkIndexer<'_, 'r> {
-    fn analyze(&mut self, pattern: &'r Pattern) -> LinePattern {
-        let mut shared = SharedKeys::default();
+impl ChunkIndexer<'_, '_> {
+    fn analyze(&mut self, pattern: &Pattern) -> LinePattern {
         if !pattern.masked_ranges().is_empty() {
             self.add_to_filter(FilterKey::Pattern(pattern.hash));
-            shared.words.reserve(2 * pattern.masked_ranges().len());
         }
-        let values = pattern.masked_ranges().iter().map(|range| &pattern.bytes[range.clone()]);
-        for value in values.filter(|value| **value != [SLOT_BYTE]) {
-            let of_value = self.values.entry(value).or_insert_with(|| Self::keys_of(value, self.builder));
-            shared.words.extend_from_slice(&of_value.words);
-            shared.keys.extend_from_slice(&of_value.keys);
+        let first_value = self.value_ids.len();
+        for range in pattern.masked_ranges() {
+            let value = &pattern.bytes[range.clone()];
+            if *value != [SLOT_BYTE] {
+                self.value_ids.push(self.values.intern_range(&pattern.bytes, range.clone()));
+                if self.values.len() > self.value_keys.len() {
+                    self.add_value_keys(value);
+                }
+            }
         }
         let first = self.slots.len();
-        let has_escapes = has_escape(&pattern.bytes);
-        let (bytes, mut end) = (&*pattern.bytes, 0);
-        for_each_slot(bytes, |slot| {
-            let gap = &bytes[end..slot];
-            if gap.iter().rev().take_while(|byte| **byte == ESCAPE_BYTE).count() % 2 == 0 {
-                let is_after_word =
-                    gap.iter().any(u8::is_ascii_alphabetic) && !(has_escapes && has_escape(gap));
-                self.slots.push(SlotNeighbors {
-                    is_after_word,
-                    is_before_dash: bytes.get(slot + 1) == Some(&b'-'),
-                });
-                end = slot + 1;
-            }
-        });
-        LinePattern { shared, contexts: SlotContexts::of(&pattern.bytes), slots: first..self.slots.len() }
+        for_each_slot(&pattern.bytes, |slot| self.slots.push(slot as u32));
+        if self.slots.len() - first > pattern.slots as usize {
+            let is_escaped = |slot: &mut u32| {
+                pattern.bytes[..*slot as usize].iter().rev().take_while(|byte| **byte == ESCAPE_BYTE).count()
+                    % 2
+                    == 1
+            };
+            self.slots.extract_if(first.., is_escaped).for_each(drop);
+        }
+        LinePattern {
+            values: first_value..self.value_ids.len(),
+            contexts: SlotContexts::of(&pattern.bytes),
+            slots: first..self.slots.len(),
+        }
     }
 
-    fn keys_of(value: &[u8], builder: &mut SegmentBuilder) -> SharedKeys {
-        let mut shared = SharedKeys::default();
-
-        tokens_of_pattern(value, &mut builder.scratch, |token| {
+    fn add_value_keys(&mut self, value: &[u8]) {
+        let first = self.words.len();
+        tokens_of_pattern(value, &mut self.builder.scratch, |token| {
             if let PatternToken::Word(word) = token {
-                shared.words.push(builder.tokens.intern(word.as_bytes()));
+                self.words.push(self.builder.tokens.intern(word.as_bytes()));
             }
         });
-        shared.keys = run_keys_of_pattern(value);
-        if shared.words.is_empty() && !value.contains(&SLOT_BYTE) {
-            shared.keys.push(key::EMPTY_SLOTS.to_vec());
+        let mut others = run_keys_of_pattern(value);
+        if self.words.len() == first && !value.contains(&SLOT_BYTE) {
+            others.push(key::EMPTY_SLOTS.to_vec());
         }
-        shared
+        self.value_keys.push(ValueKeys { words: first..self.words.len(), others });
     }
 
-    fn add_row<'v>(
-        &mut self,
-        pattern: &LinePattern,
-        variables: impl Iterator<Item = &'v [u8]>,
-        masked: usize,
-    ) {
+    fn add_row(&mut self, pattern: &LinePattern, index: usize, masked: usize) {
         let row = self.row;
-        self.builder.occurrences.extend(pattern.shared.words.iter().map(|token| Occurrence {
-            token: *token,
-            row,
-            slot: 0,
-        }));
-        pattern.shared.keys.iter().for_each(|key| self.builder.fields.extend(key, &[row]));
-        let mut length = pattern.shared.words.len() as i32;
-        let mut reader = pattern.contexts.reader();
-        self.octets = (0, 0);
-        for (slot, variable) in pattern.slots.clone().zip(variables) {
-            let neighbors = self.slots[slot];
-            if neighbors.is_after_word {
-                self.octets = (0, 0);
+        let mut length = 0;
+        for id in &self.value_ids[pattern.values.clone()] {
+            let ValueKeys { words, others } = &self.value_keys[*id as usize];
+            for token in &self.words[words.clone()] {
+                self.builder.occurrences.push(Occurrence { token: *token, row, slot: 0 });
             }
-            if reader.skip_plain(variable) {
-                length += 1;
-                self.add_plain(variable, neighbors);
-                continue;
-            }
-            let mut tokens = Vec::new();
-            reader.tokens(variable, &mut self.builder.scratch, |token| tokens.push(token.to_owned()));
-            length += tokens.len() as i32;
-            self.builder.patterns.patterns[masked].has_contexts |= !pattern.contexts.are_plain();
-            self.add_irregular(variable, tokens);
+            others.iter().for_each(|key| self.builder.fields.extend(key, &[row]));
+            length += words.len() as i32;
         }
+        length += self.add_variables(pattern, index, masked);
         let masked = &self.builder.patterns.patterns[masked];
         let extra = length - masked.slot_count;
         if extra != 0 {
@@ -196,34 +209,64 @@ impl<'r> ChunkIndexer<'_, 'r> {
             self.builder.length.wrapping_add_signed(i64::from(masked.meta.tokens) + i64::from(extra));
     }
 
-    /// Adds a variable that is one token, except for its case.
-    #[inline]
-    fn add_plain(&mut self, variable: &[u8], neighbors: SlotNeighbors) {
-        self.add_octet(variable);
-        let is_number = self.octets.1 > 0 || is_number(variable);
-        if is_number && !is_selective(variable) && variable.len() <= ID_BYTES_MIN {
-            return;
-        }
-        let mut token = std::mem::take(&mut self.lowercase);
-        token.clear();
-        token.extend(variable.iter().map(u8::to_ascii_lowercase));
-        if is_number {
-            self.add_number(&token);
-            if neighbors.is_before_dash && token.len() > ID_BYTES_MIN {
-                self.add_to_filter(FilterKey::Token(&token[token.len() - ID_BYTES_MIN..]));
+    /// Returns the number of their tokens.
+    #[inline(never)]
+    fn add_variables(&mut self, pattern: &LinePattern, index: usize, masked: usize) -> i32 {
+        let (rows, text) = (self.rows, self.lowercase);
+        let bytes = &*rows.pattern(index).bytes;
+        let mut reader = pattern.contexts.reader();
+        let mut octets = Octets::default();
+        let mut length = pattern.slots.len() as i32;
+        let mut is_regular = true;
+        for (slot, range) in (pattern.slots.start..).zip(rows.variable_ranges(index)) {
+            let variable = || &rows.variable_bytes[range.clone()];
+            let decimal = short_decimal(text, range.clone());
+            let is_ascii = decimal.is_some() || ByteClass([[0x80, 0xff]]).find(text, range.clone()).is_none();
+            if !(is_ascii && (pattern.contexts.are_plain() || reader.skip_plain(variable()))) {
+                let mut tokens = Vec::new();
+                reader.tokens(variable(), &mut self.builder.scratch, |token| tokens.push(token.to_owned()));
+                length += tokens.len() as i32 - 1;
+                is_regular = false;
+                self.builder.patterns.patterns[masked].has_contexts |= !pattern.contexts.are_plain();
+                octets = self.add_irregular(variable(), tokens, octets);
+            } else if let Some(decimal) = decimal {
+                if let Some(address) = octets.push(decimal)
+                    && !(is_regular
+                        && has_word(bytes, self.slots[slot - 3] as usize..self.slots[slot] as usize))
+                {
+                    self.add_to_filter(address);
+                }
+            } else {
+                octets.count = 0;
+                self.add_plain(range, bytes.get(self.slots[slot] as usize + 1) == Some(&b'-'));
             }
-        } else {
-            self.add_token(&token);
         }
-        self.lowercase = token;
+        length
+    }
+
+    /// Adds a variable that is one token, except for its case.
+    #[inline(never)]
+    fn add_plain(&mut self, range: Range<usize>, is_before_dash: bool) {
+        let text = self.lowercase;
+        if !is_number_at(text, range.clone()) {
+            return self.add_token(text, range);
+        }
+        let token = &text[range];
+        self.add_number(token);
+        if is_before_dash && token.len() > ID_BYTES_MIN {
+            self.add_to_filter(FilterKey::Token(&token[token.len() - ID_BYTES_MIN..]));
+        }
     }
 
     /// Adds any other variable. Its numbers get postings too, because a column search compares variables.
-    fn add_irregular(&mut self, variable: &[u8], tokens: Vec<String>) {
+    #[cold]
+    fn add_irregular(&mut self, variable: &[u8], tokens: Vec<String>, mut octets: Octets) -> Octets {
         let mut has_number = is_number(variable);
         for token in tokens.iter().map(String::as_bytes) {
-            self.add_octet(token);
-            self.add_token(token);
+            if let Some(address) = octets.push(short_decimal(token, 0..token.len()).unwrap_or_default()) {
+                self.add_to_filter(address);
+            }
+            self.add_token(token, 0..token.len());
             if is_number(token) {
                 has_number = true;
                 self.add_number(token);
@@ -243,15 +286,18 @@ impl<'r> ChunkIndexer<'_, 'r> {
         {
             self.builder.fields.extend(key, &[self.row]);
         }
+        octets
     }
 
-    fn add_token(&mut self, token: &[u8]) {
-        let token = self.builder.tokens.intern(token);
+    fn add_token(&mut self, text: &[u8], token: Range<usize>) {
+        let token = self.builder.tokens.intern_range(text, token);
         self.builder.occurrences.push(Occurrence { token, row: self.row, slot: 0 });
     }
 
     fn add_number(&mut self, number: &[u8]) {
-        if is_selective(number) {
+        if is_selective(number)
+            && !epoch_seconds(number).is_some_and(|seconds| is_time_of(seconds, self.bounds_ns))
+        {
             self.add_to_filter(FilterKey::Token(number));
         }
         for length in ID_LENGTHS.into_iter().filter(|length| number.len() > *length) {
@@ -259,16 +305,7 @@ impl<'r> ChunkIndexer<'_, 'r> {
         }
     }
 
-    #[inline]
-    fn add_octet(&mut self, token: &[u8]) {
-        let (address, count) = self.octets;
-        self.octets = octet(token).map_or((0, 0), |octet| (address << 8 | u32::from(octet), count + 1));
-        if self.octets.1 >= 4 {
-            self.add_to_filter(FilterKey::Address(self.octets.0));
-        }
-    }
-
-    #[inline]
+    #[inline(always)]
     fn add_to_filter(&mut self, key: FilterKey<'_>) {
         let hash = key.hash(VERSION);
         if std::mem::replace(&mut self.recent[hash as usize % RECENT_HASHES], hash) != hash {

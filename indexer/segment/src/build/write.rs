@@ -8,7 +8,7 @@ use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::postings::{PostingEncoder, SlotsView};
-use crate::wire::{BLOCKS, BlockKind, PagedBlock, PagesWriter, WHOLE_VERSION};
+use crate::wire::{BLOCKS, BlockKind, POSITIONS_VERSION, PagedBlock, PagesWriter, WHOLE_VERSION};
 use crate::{ids, key};
 use std::collections::BTreeSet;
 
@@ -44,6 +44,12 @@ pub(crate) struct SegmentParts<'a> {
 }
 
 impl SegmentWriter {
+    pub(crate) fn new(version: u32) -> Self {
+        let mut writer = Self::default();
+        writer.dictionary.has_parts = version > POSITIONS_VERSION;
+        writer
+    }
+
     /// Writes the patterns of a word as ascending (pattern, frequency) pairs.
     pub(crate) fn put_words(&mut self, patterns: &[(u32, u32)], pattern_rows: &[u32]) -> WordsRef {
         match patterns {
@@ -127,7 +133,7 @@ impl SegmentWriter {
             (BlockKind::Patterns, patterns),
             (BlockKind::PatternMeta, pattern_meta),
             (BlockKind::PatternSizes, pattern_sizes),
-            (BlockKind::Irregular, PagedBlock::of(parts.irregular.encode())),
+            (BlockKind::Irregular, PagedBlock::of(parts.irregular.encode(summary.version))),
             (BlockKind::Dictionary, dictionary),
             (BlockKind::Words, self.words.finish()),
             (BlockKind::Postings, self.postings.finish()),

@@ -2,11 +2,13 @@
 
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_ONE, WordsRef};
 use crate::error::SegmentError;
-use crate::wire::{Cursor, PAGE_BYTES, PagedBlock, compress, put_bytes, put_varint};
+use crate::wire::{Cursor, PAGE_BYTES, PagedBlock, compress, compress_in_parts, put_bytes, put_varint};
 
 /// Writes the dictionary block.
 #[derive(Default)]
 pub(crate) struct DictionaryWriter {
+    /// Whether each column of a page has its own entropy tables.
+    pub(crate) has_parts: bool,
     page_keys: Vec<PageKey>,
     block: PagedBlock,
     /// The current page.
@@ -127,19 +129,23 @@ impl DictionaryWriter {
         for size in sizes {
             page.extend_from_slice(&(size as u32).to_le_bytes());
         }
-        page.append(&mut self.blocks);
-        page.append(&mut self.keys);
-        page.append(&mut self.heads);
+        let mut cuts = Vec::new();
+        for column in [&mut self.blocks, &mut self.keys, &mut self.heads] {
+            page.append(column);
+            cuts.push(page.len());
+        }
         // Store the rows in byte planes: the high bytes are similar and compress well, separately from the
         // incompressible low bytes.
         for byte in 0..4 {
             page.extend(self.single_rows.iter().map(|row| row.to_le_bytes()[byte]));
+            cuts.push(page.len());
         }
         page.append(&mut self.numbers);
         page.append(&mut self.slots);
         self.single_rows.clear();
         self.block_start = [0; 4];
-        self.block.push(page.len(), &compress(&page));
+        let stored = if self.has_parts { compress_in_parts(&page, &cuts) } else { compress(&page) };
+        self.block.push(page.len(), &stored);
         self.page_keys.push(PageKey { first_key: self.first_key.as_slice().into(), base: self.page_base });
         self.count = 0;
     }

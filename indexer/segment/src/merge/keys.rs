@@ -79,7 +79,8 @@ pub(super) fn merge_keys(
             }
             head.advance()?;
         }
-        words.sort_unstable();
+        // Each segment provides a sorted run, which this sort detects.
+        words.sort_by_key(|(pattern, _)| *pattern);
         words.dedup_by_key(|(pattern, _)| *pattern);
         let entry =
             KeyEntry { words: writer.put_words(&words, &patterns.rows), rows: rows.write(segments, writer)? };

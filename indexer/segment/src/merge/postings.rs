@@ -264,11 +264,13 @@ impl MergedRows {
             if self.has_slots {
                 // A chunk comes from one segment, and keeps its cells.
                 let layout = &segments[first.segment].layout;
-                let cells = layout.cells.patterns(first.chunk_there).len();
-                self.cell_rows.fill(&self.offsets, layout.cell_of_offset(first.chunk_there)?, cells)?;
-                put_cell_codes(&mut in_cells, &self.cell_rows, |place| {
+                let cells = (
+                    layout.cell_of_offset(first.chunk_there)?,
+                    layout.cells.patterns(first.chunk_there).len(),
+                );
+                put_cell_codes(&mut in_cells, &mut self.cell_rows, cells, &self.offsets, |place| {
                     &self.codes[of_chunk[place].codes.clone()]
-                });
+                })?;
             }
             let (reader, impacts_start) = (segments[first.segment], self.impacts.len());
             if self.has_slots && reader.segment.footer.is_paged() {

@@ -131,7 +131,8 @@ proptest! {
         let mut rows = CellRows::default();
         rows.fill(&offsets, &cells, 4).expect("cells that exist");
         let mut bytes = Vec::new();
-        put_cell_codes(&mut bytes, &rows, |place| &codes[bounds[place]..bounds[place + 1]]);
+        let code_of = |place: usize| &codes[bounds[place]..bounds[place + 1]];
+        put_cell_codes(&mut bytes, &mut CellRows::default(), (&cells, 4), &offsets, code_of).unwrap();
         let mut read = CellSlots::default();
         read.clear(4);
         read.read(&bytes, &rows).expect("our own bytes");

@@ -25,6 +25,7 @@ pub(super) const LISTED: u8 = 0x7f;
 const MANY: u8 = 0x7f;
 
 /// Appends a code.
+#[inline(always)]
 pub(crate) fn put_code(out: &mut Vec<u8>, slots: &[u32]) {
     match slots {
         [slot] if *slot < u32::from(LISTED) => out.push(*slot as u8),
@@ -147,27 +148,31 @@ impl<'a> SlotsView<'a> {
 
 /// Writes a chunk's codes by cell. `code_of` returns a row's code by its index among the posting's rows in
 /// the chunk.
-pub(crate) fn put_cell_codes<'c, F>(out: &mut Vec<u8>, cells: &CellRows, code_of: F)
-where
-    F: Fn(usize) -> &'c [u8],
-{
-    let start = out.len();
-    let mut first: Option<&[u8]> = None;
-    let mut is_one = true;
+pub(crate) fn put_cell_codes<'c>(
+    out: &mut Vec<u8>,
+    cells: &mut CellRows,
+    (column, cell_count): (&[u16], usize),
+    offsets: &[u16],
+    code_of: impl Fn(usize) -> &'c [u8],
+) -> Result<(), SegmentError> {
+    // Most codes are one byte, for which a call of `memcmp` is slower.
+    let is_same = |one: usize, other: usize| code_of(one).iter().eq(code_of(other));
+    let has_cell =
+        |offset: &u16| column.get(usize::from(*offset)).is_some_and(|cell| usize::from(*cell) < cell_count);
+    if offsets.iter().all(has_cell) && (1..offsets.len()).all(|place| is_same(0, place)) {
+        out.extend_from_slice(code_of(0));
+        return Ok(());
+    }
+    cells.fill(offsets, column, cell_count)?;
     for places in cells.cells().map(|(_, range)| &cells.places()[range]).filter(|places| !places.is_empty()) {
-        let code = code_of(usize::from(places[0]));
-        if places.iter().all(|place| code_of(usize::from(*place)) == code) {
-            out.extend_from_slice(code);
-            is_one &= *first.get_or_insert(code) == code;
+        if places[1..].iter().all(|place| is_same(places[0].into(), usize::from(*place))) {
+            out.extend_from_slice(code_of(places[0].into()));
         } else {
-            is_one = false;
             out.push(LISTED);
             places.iter().for_each(|place| out.extend_from_slice(code_of(usize::from(*place))));
         }
     }
-    if let (true, Some(code)) = (is_one, first) {
-        out.truncate(start + code.len());
-    }
+    Ok(())
 }
 
 /// The slots of a chunk's rows, by cell.

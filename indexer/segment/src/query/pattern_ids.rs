@@ -10,9 +10,12 @@ use siltstone_core::bitmap::RowSet;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_query::Expr;
 
+/// A hash from a vector set may be shortened.
 fn numbers_of(by_hash: &[(PatternHash, u32)], hash: PatternHash) -> impl Iterator<Item = u32> {
     let from = &by_hash[by_hash.partition_point(|(other, _)| *other < hash)..];
-    from.iter().take_while(move |(other, _)| *other == hash).map(|(_, pattern)| *pattern)
+    from.iter()
+        .take_while(move |(other, _)| *other == hash || other.shortened() == hash)
+        .map(|(_, pattern)| *pattern)
 }
 
 impl<'e> Evaluator<'_> {

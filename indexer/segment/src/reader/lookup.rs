@@ -56,6 +56,22 @@ impl SegmentFooter {
         (pages > 0).then(|| (ids::page_of(hash, pages, self.summary.version), hash))
     }
 
+    /// Adds the chunks that may have a key although the filter omits it.
+    fn with_ordinals_of_time(&self, key: FilterKey<'_>, mut ordinals: Vec<u32>) -> Vec<u32> {
+        if let FilterKey::Token(number) = key
+            && self.is_masked()
+            && let Some(seconds) = ids::epoch_seconds(number)
+        {
+            let chunks = (0..).zip(self.chunks());
+            let of_time =
+                chunks.filter(|(_, chunk)| ids::is_time_of(seconds, (chunk.first_ns, chunk.last_ns)));
+            ordinals.extend(of_time.map(|(ordinal, _)| ordinal));
+            ordinals.sort_unstable();
+            ordinals.dedup();
+        }
+        ordinals
+    }
+
     /// Whether a token is found in columns instead of the dictionary.
     pub(crate) fn is_in_columns(&self, token: &str) -> bool {
         if self.is_masked() { ids::is_number(token.as_bytes()) } else { self.is_paged() && is_id(token) }
@@ -73,7 +89,9 @@ impl SegmentFooter {
             return Ok(Vec::new());
         };
         let page = self.tables[BlockKind::Ids as usize].decode(BlockKind::Ids, page, stored)?;
-        Ok(ids::look_up(&page, self.chunks.len(), hash)?
+        let ordinals = ids::look_up(&page, self.chunks.len(), hash)?;
+        Ok(self
+            .with_ordinals_of_time(FilterKey::Token(token.as_bytes()), ordinals)
             .into_iter()
             .map(|ordinal| self.chunks()[ordinal as usize].id)
             .collect())
@@ -166,6 +184,10 @@ impl Segment {
 
     /// Returns the ordinals of the chunks that may have a key.
     pub(crate) fn ordinals_with(&self, key: FilterKey<'_>) -> Result<Vec<u32>, SegmentError> {
+        Ok(self.footer.with_ordinals_of_time(key, self.ordinals_in_filter(key)?))
+    }
+
+    fn ordinals_in_filter(&self, key: FilterKey<'_>) -> Result<Vec<u32>, SegmentError> {
         let Some((number, hash)) = self.footer.id_page(key) else { return Ok(Vec::new()) };
         let load = || {
             self.file

@@ -177,7 +177,7 @@ impl SegmentReader {
             return Ok(known);
         }
         let irregular = self.segment.file.cached(Derived::Irregular, || {
-            let list = IrregularRows::decode(&self.encoded_irregular)?;
+            let list = IrregularRows::decode(&self.encoded_irregular, self.segment.footer.summary.version)?;
             let set = list.to_set()?;
             let bytes = 8 * list.rows.capacity() + set.heap_bytes();
             Ok(((list, set), bytes))

@@ -126,7 +126,8 @@ impl<'a> Scanner<'a> {
             Expr::Patterns(hashes) | Expr::MaskedPatterns(hashes) => {
                 let is_listed = |row: &u16| {
                     let pattern = self.rows.pattern(usize::from(*row));
-                    [pattern.masked_hash(), pattern.hash]
+                    // A hash from a vector set may be shortened.
+                    [pattern.masked_hash(), pattern.masked_hash().shortened(), pattern.hash]
                         .iter()
                         .any(|hash| hashes.binary_search(hash).is_ok())
                 };

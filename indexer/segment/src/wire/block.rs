@@ -3,6 +3,7 @@
 use super::{Cursor, put_varint};
 use crate::error::SegmentError;
 use std::cell::RefCell;
+use std::io::Write;
 use std::ops::Range;
 use zstd::bulk::{Compressor, Decompressor};
 
@@ -64,6 +65,9 @@ const PAGE_BYTES_MAX: u64 = 1 << 30;
 /// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
+/// A shorter part does not pay for its tables.
+const PART_BYTES_MIN: usize = 512;
+
 thread_local! {
     /// Reused, because creating them takes longer than a small page does.
     static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(COMPRESSION_LEVEL).expect("the zstd level is valid"));
@@ -76,6 +80,24 @@ pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
         Ok(packed) if packed.len() < bytes.len() => packed,
         _ => bytes.to_vec(),
     }
+}
+
+/// Like [`compress`], with new entropy tables from some ascending positions.
+pub(crate) fn compress_in_parts(bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
+    let packed = COMPRESSOR.with_borrow_mut(|zstd| {
+        let mut encoder = zstd::Encoder::with_context(Vec::new(), zstd.context_mut());
+        encoder.set_pledged_src_size(Some(bytes.len() as u64))?;
+        let mut start = 0;
+        for end in cuts.iter().copied() {
+            if end - start >= PART_BYTES_MIN {
+                encoder.write_all(&bytes[std::mem::replace(&mut start, end)..end])?;
+                encoder.flush()?;
+            }
+        }
+        encoder.write_all(&bytes[start..])?;
+        encoder.finish()
+    });
+    packed.ok().filter(|packed| packed.len() < bytes.len()).unwrap_or_else(|| bytes.to_vec())
 }
 
 /// Restores the `raw_bytes` bytes that were passed to [`compress`].

@@ -7,7 +7,7 @@ mod envelope;
 mod file;
 mod pages;
 
-pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, decompress};
+pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, compress_in_parts, decompress};
 pub(crate) use cursor::Cursor;
 pub use envelope::namespace_of;
 pub(crate) use envelope::{
