@@ -130,6 +130,14 @@ fn golden_files_are_readable() {
     assert_eq!(PatternVectors::decode(&mixed_set().encode(V3).unwrap()), Ok(golden_set(V3)));
 }
 
+#[test]
+fn version_3_stores_the_high_six_bytes_of_a_hash() {
+    let hash = PatternHash(u128::from_le_bytes(*b"0123456789abcdef"));
+    let bytes = token_set(&[(hash.0, &[7], 1.0)]).encode(V3).unwrap();
+    assert!(bytes.windows(7).any(|stored| stored == b"\x06abcdef"));
+    assert_eq!(PatternVectors::decode(&bytes).unwrap().hashes(), [hash.shortened()]);
+}
+
 fn golden_set(version: crate::manifest::StorageVersion) -> PatternVectors {
     let path = &format!("{}/tests/golden/pattern-vectors-v{}.hex", env!("CARGO_MANIFEST_DIR"), version as u8);
     if std::env::var_os("SILTSTONE_BLESS").is_some() {

@@ -99,8 +99,6 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
 
     let live_share = live.bytes_max.min(shares.of(Live));
     lower(&mut ingest.writer.chunks.open_bytes_max, live_share);
-    // A sealing backlog borrows from the cache, because its rows would otherwise be decoded again.
-    lower(&mut live.bytes_max, live_share + shares.of(Cache) / 4 * 3);
     // Queries and jobs decode a chunk as a whole.
     lower(&mut ingest.writer.chunks.bytes_max, (shares.bytes / 32).max(CHUNK_BYTES_MIN));
     lower(&mut cache.transfer_bytes_max, shares.of(DiskCache) * 4 / 5);
@@ -135,6 +133,8 @@ pub(crate) fn fit(config: &mut IndexerConfig, roles: Roles, limit_bytes: u64) {
         // The remainder is for indexes that are being loaded.
         cached = cached / 5 * 4;
     }
+    // A sealing backlog borrows from the cache, because its rows would otherwise be decoded again.
+    lower(&mut live.bytes_max, (cached / 5 * 4).max(live_share));
     // A size that differs from the default was chosen deliberately, and is only lowered.
     let is_default = view.cache_bytes_max == IndexerConfig::default().view.cache_bytes_max;
     view.cache_bytes_max = if is_default { cached } else { cached.min(view.cache_bytes_max) };

@@ -61,13 +61,15 @@ impl<'a> PatternScorer<'a> {
         sets: impl IntoIterator<Item = &'s VectorSet>,
         patterns: &FxHashMap<PatternHash, T>,
     ) -> Result<FxHashMap<PatternHash, f32>, ReadError> {
-        let mut found = FxHashMap::with_capacity_and_hasher(patterns.len(), Default::default());
-        let whole = FxHashMap::from_iter(patterns.keys().map(|hash| (hash.short_id(), hash)));
+        // Several patterns may have the same short id.
+        let mut scores = FxHashMap::from_iter(patterns.keys().map(|hash| (hash.short_id(), None)));
         self.scan(sets, |hash, similarity| {
-            if let Some(hash) = whole.get(&hash.short_id()) {
-                found.insert(**hash, similarity);
+            if let Some(score) = scores.get_mut(&hash.short_id()) {
+                *score = Some(similarity);
             }
         })?;
+        let mut found = FxHashMap::with_capacity_and_hasher(patterns.len(), Default::default());
+        found.extend(patterns.keys().filter_map(|hash| Some((*hash, scores[&hash.short_id()]?))));
         Ok(found)
     }
 
@@ -91,7 +93,7 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn a_set_of_another_model_is_an_error_that_names_its_object() {
+    fn patterns_are_scored_by_short_id_and_only_by_sets_of_the_same_model() {
         let model = |id: &str| ModelId::new(id).expect("an id");
         let near = SemanticQuery {
             model: model("ours+p1"),
@@ -111,9 +113,10 @@ mod tests {
                     .expect("a set"),
             ),
         };
-        let (mut scorer, patterns) =
-            (PatternScorer::new(&near), FxHashMap::from_iter([(PatternHash::of(b"a"), ())]));
-        assert_eq!(scorer.similarities(&[set(1, "ours+p1")], &patterns).expect("our own").len(), 1);
+        let hashes = [0, 1, 1 << 127].map(|flipped| PatternHash(PatternHash::of(b"a").0 ^ flipped));
+        let patterns = FxHashMap::from_iter(hashes.map(|hash| (hash, ())));
+        let mut scorer = PatternScorer::new(&near);
+        assert_eq!(scorer.similarities(&[set(1, "ours+p1")], &patterns).expect("our own").len(), 2);
         let foreign = set(2, "theirs+p1");
         let error = scorer.similarities(&[set(1, "ours+p1"), foreign.clone()], &patterns).expect_err("VE-1");
         assert_eq!(error.kind(), ErrorKind::Corrupt);
