@@ -1,4 +1,4 @@
-//! Reads, compares and copies a fixed number of bytes. Safe equivalents take about twice the instructions.
+//! Reads, compares and copies a fixed number of bytes. Safe equivalents need more bounds checks.
 
 use std::ops::Range;
 
