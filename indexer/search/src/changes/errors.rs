@@ -19,6 +19,10 @@ pub(crate) const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
 /// Warnings count half as much as errors.
 const WARNING_WEIGHT: f64 = 0.5;
 
+/// A group is rare if it has few entries, and the most frequent one has many times more.
+const RARE_ENTRIES_MAX: u64 = 3;
+const RARE_FACTOR: u64 = 10;
+
 /// The query for new errors covers this many groups, the most frequent ones.
 const QUERIED_GROUPS_MAX: usize = 4;
 
@@ -40,6 +44,8 @@ pub(crate) struct RisenErrors {
     pub(crate) workload: Workload,
     /// Sorted. Empty for server errors.
     pub(crate) patterns: Vec<PatternHash>,
+    /// The patterns whose first entry is the onset, sorted. A rare one may have occurred earlier by chance.
+    pub(crate) typical_patterns: Vec<PatternHash>,
     /// Whether they were absent from the baseline, so that their first entry is their onset.
     pub(crate) is_new: bool,
     is_warning: bool,
@@ -92,11 +98,17 @@ pub(crate) fn risen_errors(
         };
         let mut patterns: Vec<_> = members.iter().flat_map(|group| hashes(group)).collect();
         patterns.sort_unstable();
+        let typical = members.iter().filter(|group| {
+            in_window(group) > RARE_ENTRIES_MAX || RARE_FACTOR * in_window(group) >= in_window(first)
+        });
+        let mut typical_patterns = Vec::from_iter(typical.flat_map(|group| hashes(group)));
+        typical_patterns.sort_unstable();
         let workload = Workload { namespace: namespace.to_owned(), deployment: first.deployment.to_owned() };
         let count = members.iter().map(|group| in_window(group)).sum();
         found.push(RisenErrors {
             workload,
             patterns,
+            typical_patterns,
             is_new,
             is_warning: first.is_warning,
             rise,
@@ -161,7 +173,7 @@ impl RisenErrors {
     /// `first_ns` is the time of their first entry, if they are new.
     pub(crate) fn into_finding(self, first_ns: Option<i64>, sample: &SteppedSample) -> Finding {
         let (strength, periods) = (self.strength(), &sample.periods);
-        let Self { workload, patterns, is_new, is_warning, rise, count, example, condition } = self;
+        let Self { workload, patterns, is_new, is_warning, rise, count, example, condition, .. } = self;
         let lines = sample.lines_of(&workload).filter(|line| {
             let (part, entry) = (sample.lines[*line].part, &sample.lines[*line].entry);
             rise.parts.contains(&part)
@@ -207,6 +219,21 @@ impl RisenErrors {
 mod tests {
     use super::*;
     use crate::changes::shares::STRONG;
+
+    #[test]
+    fn a_stray_error_is_counted_but_is_not_typical() {
+        let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
+        let series = [1, 4, 66].map(|count| std::array::from_fn(|part| count * u64::from(part == 30)));
+        let groups = [0, 1, 2].map(|index| ErrorGroup {
+            deployment: "cart",
+            is_warning: false,
+            patterns: vec![(PatternHash(index as u128), &b"failed"[..])],
+            series: &series[index],
+            is_more_frequent: true,
+        });
+        let risen = &risen_errors("shop", &groups, &[100; PARTS], &periods, "")[0];
+        assert_eq!((risen.count, &risen.typical_patterns[..]), (71, &[1, 2].map(PatternHash)[..]));
+    }
 
     #[test]
     fn a_few_new_errors_are_not_significant_because_traffic_declines() {

@@ -125,7 +125,7 @@ fn first_ns(
     let filter = RowFilter {
         expr: Expr::And(vec![
             deployment,
-            Expr::MaskedPatterns(errors.patterns.as_slice().into()),
+            Expr::MaskedPatterns(errors.typical_patterns.as_slice().into()),
             expr.clone(),
         ]),
         range,
