@@ -126,3 +126,14 @@ fn severities_are_counted_by_their_keys() {
         assert!(plan.is_exact && plan.rows == 20, "{plan}");
     }
 }
+
+#[test]
+fn only_internal_queries_match_a_shortened_id() {
+    for formats in Formats::ALL {
+        let (leaf, _) = sample(formats);
+        let short = [leaf.patterns(&Expr::All).unwrap().rows[0].hash.shortened()];
+        let found = [Expr::Patterns(short.into()), Expr::MaskedPatterns(short.into())]
+            .map(|expr| leaf.patterns(&expr).unwrap().rows.len());
+        assert_eq!(found, [0, 1]);
+    }
+}

@@ -10,11 +10,15 @@ use siltstone_core::bitmap::RowSet;
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_query::Expr;
 
-/// A hash from a vector set may be shortened.
-fn numbers_of(by_hash: &[(PatternHash, u32)], hash: PatternHash) -> impl Iterator<Item = u32> {
+/// `may_be_short` allows the shortened hashes of vector sets.
+fn numbers_of(
+    by_hash: &[(PatternHash, u32)],
+    hash: PatternHash,
+    may_be_short: bool,
+) -> impl Iterator<Item = u32> {
     let from = &by_hash[by_hash.partition_point(|(other, _)| *other < hash)..];
     from.iter()
-        .take_while(move |(other, _)| *other == hash || other.shortened() == hash)
+        .take_while(move |(other, _)| *other == hash || (may_be_short && other.shortened() == hash))
         .map(|(_, pattern)| *pattern)
 }
 
@@ -25,15 +29,16 @@ impl<'e> Evaluator<'_> {
         hashes: &'e [PatternHash],
     ) -> Result<Node<'e>, SegmentError> {
         let masked = self.reader.patterns_by_hash()?;
-        let mut patterns = Vec::from_iter(hashes.iter().flat_map(|hash| numbers_of(masked, *hash)));
-        let unknown = hashes.iter().copied().filter(|hash| numbers_of(masked, *hash).next().is_none());
+        let numbers = |hash| numbers_of(masked, hash, matches!(expr, Expr::MaskedPatterns(_)));
+        let mut patterns = Vec::from_iter(hashes.iter().flat_map(|hash| numbers(*hash)));
+        let unknown = hashes.iter().copied().filter(|hash| numbers(*hash).next().is_none());
         let mut chunks = Vec::new();
         match expr {
             Expr::MaskedPatterns(_) => {}
             _ if self.reader.is_masked() => chunks = self.chunks_with_any(unknown.map(FilterKey::Pattern))?,
             _ => {
                 let stored = self.reader.sorted_hashes(false)?;
-                patterns.extend(unknown.flat_map(|hash| numbers_of(&stored, hash)));
+                patterns.extend(unknown.flat_map(|hash| numbers_of(&stored, hash, false)));
             }
         }
         patterns.sort_unstable();

@@ -127,7 +127,9 @@ impl<'a> Scanner<'a> {
                 let is_listed = |row: &u16| {
                     let pattern = self.rows.pattern(usize::from(*row));
                     // A hash from a vector set may be shortened.
-                    [pattern.masked_hash(), pattern.masked_hash().shortened(), pattern.hash]
+                    let short =
+                        matches!(expr, Expr::MaskedPatterns(_)).then(|| pattern.masked_hash().shortened());
+                    [pattern.masked_hash(), short.unwrap_or(pattern.hash)]
                         .iter()
                         .any(|hash| hashes.binary_search(hash).is_ok())
                 };
