@@ -1,7 +1,7 @@
 //! Completes an entry that a shipper sent. What the sender states wins; the rest is read from the line.
 
 use crate::keys::{ConventionalKeys, HeaderKeys, KeyRole};
-use crate::reader::{LineContext, read_line};
+use crate::reader::{LineContext, read_line, read_severity};
 use crate::timestamp::in_nanoseconds;
 use siltstone_core::{Entry, Severity, Value};
 use std::borrow::Cow;
@@ -27,12 +27,16 @@ pub fn complete_entry(entry: &mut Entry, observed_ns: Option<i64>, now_ns: i64) 
         written_ns: None,
         reference_ns: Some(entry.timestamp_ns.or(observed_ns).unwrap_or(now_ns)),
     };
+    if entry.timestamp_ns.is_some() {
+        entry.severity = read_severity(&entry.body, context, &ConventionalKeys).unwrap_or_default();
+        return;
+    }
     let header = read_line(&entry.body, context, &ConventionalKeys);
     if entry.severity == Severity::UNSPECIFIED {
         entry.severity = header.severity.unwrap_or_default();
     }
     let is_credible = |ns: &i64| observed_ns.is_none_or(|observed_ns| !is_local_time(*ns, observed_ns));
-    entry.timestamp_ns = entry.timestamp_ns.or_else(|| header.timestamp_ns(context).filter(is_credible));
+    entry.timestamp_ns = header.timestamp_ns(context).filter(is_credible);
 }
 
 /// A collector reads a line within moments of its being written, unless it is catching up. A line that seems

@@ -105,6 +105,11 @@ pub trait HeaderKeys {
     /// Looks up a flattened key.
     fn header_key(&self, name: &str) -> Option<HeaderKey>;
 
+    /// Returns an upper bound on the length of the keys.
+    fn name_bytes_max(&self) -> usize {
+        crate::FIELD_NAME_BYTES_MAX
+    }
+
     /// Calls `read` with the numeric scale of a key. An implementation may keep what the scale infers for
     /// later records.
     fn with_scale(

@@ -53,6 +53,9 @@ fn properties_of(name: &str) -> u16 {
     .sum()
 }
 
+/// A thread keeps no larger buffer.
+const SHAPE_BYTES_MAX: usize = 64 << 10;
+
 const ESC: u8 = 0x1b;
 
 thread_local! {
@@ -132,28 +135,36 @@ fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
     BUFFERS.with_borrow_mut(|(scanner, shape)| {
         shape.clear();
         shape.extend(pattern.iter().map(|byte| if *byte == SLOT_BYTE { b'0' } else { *byte }));
-        let fields = scanner.scan(shape);
-        let mut ranges = Vec::new();
-        if fields.len() >= FIELDS_MIN {
-            ranges.reserve(fields.len() + 2);
-            let mut has_error = false;
-            let mut sources = Vec::new();
-            for field in fields {
-                let properties = field.memo.get().unwrap_or_else(|| properties_of(field.name));
-                field.memo.set(Some(properties));
-                has_error |= properties & ERROR != 0;
-                if let Some(part) = masked_part(&field, properties, shape)
-                    && RUN_BYTES.find(shape, part.clone()).is_some()
-                {
-                    if properties & SOURCE != 0 { sources.push(part) } else { ranges.push(part) }
-                }
-            }
-            if !has_error {
-                ranges.append(&mut sources);
-            }
+        let ranges = ranges_of_shape(scanner, shape);
+        if shape.len() > SHAPE_BYTES_MAX {
+            (*scanner, *shape) = Default::default();
         }
         ranges
     })
+}
+
+fn ranges_of_shape(scanner: &mut FieldScanner, shape: &[u8]) -> Vec<Range<usize>> {
+    let fields = scanner.scan(shape);
+    if fields.len() < FIELDS_MIN {
+        return Vec::new();
+    }
+    let mut ranges = Vec::with_capacity(fields.len() + 2);
+    let mut has_error = false;
+    let mut sources = Vec::new();
+    for field in fields {
+        let properties = field.memo.get().unwrap_or_else(|| properties_of(field.name));
+        field.memo.set(Some(properties));
+        has_error |= properties & ERROR != 0 && !field.value.is_empty();
+        if let Some(part) = masked_part(&field, properties, shape)
+            && RUN_BYTES.find(shape, part.clone()).is_some()
+        {
+            if properties & SOURCE != 0 { sources.push(part) } else { ranges.push(part) }
+        }
+    }
+    if !has_error {
+        ranges.append(&mut sources);
+    }
+    ranges
 }
 
 fn masked_part(
@@ -234,6 +245,7 @@ mod tests {
             ("login failed user=ann tty=ssh by=key", "login failed user=ann tty=ssh by=key"),
             ("logger=db msg=slow a=x b=y", "logger=* msg=slow a=* b=*$"),
             ("logger=db err=full a=x b=y", "logger=db err=full a=* b=*$"),
+            (r#"logger=db err="" a=x b=y"#, r#"logger=* err="" a=* b=*$"#),
             ("job 550e8400-abcd-41d4-a716-446655440000 done", "job * done$"),
             ("boom\n\tat a.B(B:1)\n\tat c.D\nCaused by: x", "boom\n\tat *\nCaused by: x$"),
             ("C:\\d\n\tat \"f\"\nx\\ny", "C:\\d\n\tat \"f\"\nx\\ny"),

@@ -7,7 +7,7 @@ use crate::keys::{HeaderKeys, KeyRole, RAW_LINE_KEYS};
 use crate::logfmt::{is_logfmt, logfmt};
 use crate::plain::UncoloredPrefix;
 use crate::prefix::{SourceNames, after_container, after_names, after_tags, is_line_start};
-use crate::scanner::{FieldScanner, LineField};
+use crate::scanner::{FIELD_NAME_BYTES_MAX, FieldScanner, LineField};
 use crate::severity;
 use crate::timestamp::{ParsedTimestamp, iso_timestamp_at_start, month_first_at_start, timestamp_at_start};
 use crate::trace::trace_at_start;
@@ -118,6 +118,13 @@ pub fn read_line(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> Li
         .unwrap_or_else(|| LayerReader { context, keys }.read_colored(line, PREFIXES_MAX))
 }
 
+/// Returns the severity of [`read_line`]. It does not parse the times in a JSON line.
+pub(crate) fn read_severity(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> Option<Severity> {
+    let object = (line.starts_with(b"{") && UncoloredPrefix::of(line).is_none())
+        .then(|| LayerReader { context, keys }.object(line, PREFIXES_MAX, false));
+    object.flatten().unwrap_or_else(|| read_line(line, context, keys)).severity
+}
+
 /// The fast path of [`read_line`], for `2026-03-02T04:02:21Z INFO …`. Returns `None` for any other line.
 #[inline]
 #[must_use]
@@ -147,7 +154,7 @@ impl LayerReader<'_> {
         if let Some((stamp, end)) = iso_timestamp_at_start(line, reference_ns) {
             return self.dated(line, stamp, end, true, prefixes);
         }
-        if let Some(header) = self.object(line, prefixes).or_else(|| self.pairs(line)) {
+        if let Some(header) = self.object(line, prefixes, true).or_else(|| self.pairs(line)) {
             return header;
         }
         if let Some(rest) = after_container(line).filter(|_| prefixes > 0) {
@@ -275,13 +282,14 @@ impl LayerReader<'_> {
     }
 
     /// Reads a JSON object. Its keys may be in any order, so the preferred key with a usable value wins.
-    fn object(self, line: &[u8], prefixes: usize) -> Option<LineHeader> {
+    fn object(self, line: &[u8], prefixes: usize, needs_time: bool) -> Option<LineHeader> {
         line.trim_ascii_start().first().filter(|first| **first == b'{')?;
         let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
-        let message = SCANNER.with_borrow_mut(|scanner| {
+        let message = with_scanner(self.keys.name_bytes_max(), |scanner| {
             let mut fields = scanner.scan_object(line)?;
             for LineField { name, value, .. } in fields.clone() {
-                let Some(key) = self.keys.header_key(name) else { continue };
+                let key = self.keys.header_key(name).filter(|key| needs_time || key.role != KeyRole::Time);
+                let Some(key) = key else { continue };
                 let Some(text) = str::from_utf8(&line[value])
                     .ok()
                     .filter(|text| *text != "null")
@@ -310,7 +318,7 @@ impl LayerReader<'_> {
                 field.syntax == ValueSyntax::JsonText
                     && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.name))
             };
-            let is_needed = prefixes > 0 && (time.is_none() || level.is_none());
+            let is_needed = prefixes > 0 && ((needs_time && time.is_none()) || level.is_none());
             Some(is_needed.then(|| fields.find(is_raw_line)).flatten().map(|field| field.value))
         })?;
         let mut timestamp = time.map(|(_, stamp)| stamp);
@@ -322,6 +330,17 @@ impl LayerReader<'_> {
         }
         Some(LineHeader { format: LineFormat::Json, timestamp, severity, prefix: None })
     }
+}
+
+fn with_scanner<T>(name_bytes_max: usize, scan: impl FnOnce(&mut FieldScanner) -> T) -> T {
+    if name_bytes_max > FIELD_NAME_BYTES_MAX {
+        return scan(&mut FieldScanner::with_name_bytes_max(name_bytes_max));
+    }
+    SCANNER.with_borrow_mut(|scanner| {
+        let result = scan(scanner);
+        scanner.clear_line();
+        result
+    })
 }
 
 fn format_of(line: &[u8], behind_time: Option<&[u8]>) -> LineFormat {

@@ -11,6 +11,7 @@ const CONTEXT: LineContext = LineContext { written_ns: None, reference_ns: Some(
 /// Returns the second within the test minute, and the severity.
 fn read(line: &str) -> (Option<i64>, &'static str) {
     let header = read_line(line.as_bytes(), CONTEXT, &ConventionalKeys);
+    assert_eq!(read_severity(line.as_bytes(), CONTEXT, &ConventionalKeys), header.severity, "{line}");
     (
         header.timestamp_ns(CONTEXT).map(|ns| (ns - MINUTE_NS) / SECOND_NS),
         header.severity.unwrap_or_default().name(),
@@ -144,6 +145,36 @@ fn explicit_time_wins_and_zoneless_time_yields_to_observed() {
         assert_eq!(time(None, observed_ns), Some(own_ns), "{observed_ns:?}");
     }
     assert_eq!([-2, 5].map(|hours| time(None, Some(own_ns + hours * hour_ns + SECOND_NS))), [None; 2]);
+}
+
+#[test]
+fn a_long_mapped_key_is_compared_whole() {
+    use crate::{HeaderKey, severity::SeverityScale};
+
+    struct LevelKey(String);
+
+    impl HeaderKeys for LevelKey {
+        fn header_key(&self, name: &str) -> Option<HeaderKey> {
+            ConventionalKeys.header_key("level").filter(|_| name == self.0)
+        }
+
+        fn name_bytes_max(&self) -> usize {
+            self.0.len()
+        }
+
+        fn with_scale(
+            &self,
+            _: HeaderKey,
+            _: &mut dyn FnMut(&mut SeverityScale) -> Option<Severity>,
+        ) -> Option<Severity> {
+            None
+        }
+    }
+
+    for key in [256, 257, 300].map(|length| "k".repeat(length)) {
+        let line = format!(r#"{{"{key}":"warn","{key}s":"error"}}"#);
+        assert_eq!(read_line(line.as_bytes(), CONTEXT, &LevelKey(key)).severity, Some(Severity::WARN));
+    }
 }
 
 proptest! {

@@ -45,6 +45,8 @@ pub struct FieldScanner {
     texts: Vec<u8>,
     names: String,
     name: String,
+    /// Raises [`FIELD_NAME_BYTES_MAX`].
+    name_bytes_max: usize,
     /// The node, the value and the syntax of each field of the line.
     found: Vec<(usize, Range<usize>, ValueSyntax)>,
 }
@@ -64,6 +66,12 @@ struct TrieNode {
 }
 
 impl FieldScanner {
+    /// Creates a scanner that does not truncate names of up to this length.
+    #[must_use]
+    pub fn with_name_bytes_max(name_bytes_max: usize) -> Self {
+        Self { name_bytes_max, ..Self::default() }
+    }
+
     /// Returns the fields of a line in order. If a name occurs more than once, the last value wins.
     #[inline]
     pub fn scan(
@@ -76,13 +84,13 @@ impl FieldScanner {
 
     /// Returns only the fields of the line's JSON object, if it has a valid one.
     pub(crate) fn scan_object(&mut self, line: &[u8]) -> Option<impl Iterator<Item = LineField<'_>> + Clone> {
-        self.begin_line();
+        self.clear_line();
         self.add_object(line).then(|| self.fields())
     }
 
     /// Discards the trie with its memos.
     pub fn reset(&mut self) {
-        *self = Self::default();
+        *self = Self::with_name_bytes_max(self.name_bytes_max);
         self.nodes.resize_with(ROOTS, TrieNode::default);
     }
 
@@ -94,7 +102,8 @@ impl FieldScanner {
         })
     }
 
-    fn begin_line(&mut self) {
+    /// Forgets the last line, and frees the trie if that line made it too large.
+    pub(crate) fn clear_line(&mut self) {
         self.found.clear();
         let bytes = size_of_val(&*self.nodes) + self.texts.len() + self.names.len();
         if self.nodes.is_empty() || bytes > TRIE_BYTES_MAX {
@@ -103,7 +112,7 @@ impl FieldScanner {
     }
 
     fn locate(&mut self, line: &[u8]) {
-        self.begin_line();
+        self.clear_line();
         let mut node = ACCESS_ROOT;
         for (name, value) in access::places(line) {
             node = self.node_of_key(node, name.as_bytes());
@@ -207,8 +216,8 @@ impl FieldScanner {
         keys: impl Iterator<Item = &'k [u8]>,
     ) -> usize {
         let is_named = syntax.is_some_and(|syntax| syntax.name_of(keys, &mut self.name));
-        let name =
-            if is_named { &self.name[..self.name.ceil_char_boundary(FIELD_NAME_BYTES_MAX + 1)] } else { "" };
+        let end = self.name.ceil_char_boundary(FIELD_NAME_BYTES_MAX.max(self.name_bytes_max) + 1);
+        let name = if is_named { &self.name[..end] } else { "" };
         let child = self.nodes.len();
         let next_sibling = std::mem::replace(&mut self.nodes[parent].first_child, child);
         self.nodes.push(TrieNode {

@@ -146,7 +146,7 @@ impl Highlighter<'_> {
 
     /// Returns the value of a field of the body, if it matches.
     fn of_field(&self, name: &str, predicate: &Predicate) -> Option<Range<usize>> {
-        let mut scanner = FieldScanner::default();
+        let mut scanner = FieldScanner::with_name_bytes_max(name.len());
         let field = scanner.scan(self.body).rfind(|field| field.name == name)?;
         let value = field.syntax.value(&self.body[field.value.clone()])?;
         (self.is_matching)(&value, predicate).then_some(field.value)

@@ -82,7 +82,7 @@ impl Interner {
     /// Larger steps save most of the rehashing and copying while the table is small.
     #[cold]
     fn grow(&mut self) {
-        let size = (8 * self.table.len()).clamp(128, 8192).max(2 * self.table.len());
+        let size = (8 * self.table.len()).clamp(128, 4096).max(2 * self.table.len());
         self.table = vec![UNUSED; size];
         self.entries.reserve_exact(size / 3 + 1 - self.len());
         self.bytes.reserve(size);

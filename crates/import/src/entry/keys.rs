@@ -112,6 +112,7 @@ pub(super) struct FieldKeys {
     keys: Vec<KnownKey>,
     /// Key indexes, bucketed by length and first letter, because every key of every record is looked up.
     buckets: [Vec<usize>; BUCKETS],
+    name_bytes_max: usize,
 }
 
 const BUCKETS: usize = 64;
@@ -126,7 +127,8 @@ impl FieldKeys {
     /// controller's do, but cannot move there.
     pub(super) fn new(options: &ImportOptions, container: Option<&Entry>) -> Self {
         let mapping = &options.mapping;
-        let mut keys = Self { keys: Vec::new(), buckets: std::array::from_fn(|_| Vec::new()) };
+        let mut keys =
+            Self { keys: Vec::new(), buckets: std::array::from_fn(|_| Vec::new()), name_bytes_max: 0 };
         let is_tag = |field: Field| {
             matches!(field, Field::Namespace | Field::Deployment | Field::Pod | Field::Container)
         };
@@ -173,6 +175,7 @@ impl FieldKeys {
     }
 
     fn push(&mut self, key: MappedKey, is_mapped: bool) {
+        self.name_bytes_max = self.name_bytes_max.max(key.path.len());
         self.buckets[bucket(&key.path)].push(self.keys.len());
         self.keys.push(KnownKey { scale: Cell::new(SeverityScale::of_key(&key.path)), key, is_mapped });
     }
@@ -284,6 +287,10 @@ impl HeaderKeys for FieldKeys {
             Field::Severity => Some(self.keys[at].header_key(KeyRole::Severity, at)),
             _ => None,
         }
+    }
+
+    fn name_bytes_max(&self) -> usize {
+        self.name_bytes_max
     }
 
     fn with_scale(
