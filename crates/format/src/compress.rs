@@ -7,7 +7,7 @@ use crate::rows::ROWS_BYTES_MAX;
 use crate::wire::{DecodeError, WireReader, put_varint};
 use std::cell::RefCell;
 use zstd::bulk::{Compressor, Decompressor};
-use zstd::zstd_safe::{CParameter, InBuffer, OutBuffer};
+use zstd::zstd_safe::{CCtx, CParameter, InBuffer, OutBuffer, WriteBuf};
 
 const CODEC_STORED: u8 = 0;
 const CODEC_ZSTD: u8 = 1;
@@ -63,14 +63,8 @@ impl BlockCompressor {
         out.push(CODEC_ZSTD);
         put_varint(out, raw.len() as u64);
         let frame = out.len();
-        out.resize(frame + zstd::zstd_safe::compress_bound(raw.len()) + 16 * cuts.len(), 0);
-        let length = match cuts {
-            [] => self.zstd.compress_to_buffer(raw, &mut out[frame..]).ok(),
-            _ => self.stream(raw, cuts, &mut out[frame..]),
-        };
-        let length = length.expect("the buffer has the size of the compression bound");
-        out.truncate(frame + length);
-        if length >= raw.len() {
+        append_zstd_frame(&mut self.zstd, raw, cuts, out);
+        if out.len() - frame >= raw.len() {
             out.truncate(frame);
             out[start] = CODEC_STORED;
             out.extend_from_slice(raw);
@@ -79,20 +73,37 @@ impl BlockCompressor {
             out.drain(frame..frame + MAGIC.len());
         }
     }
+}
 
-    fn stream(&mut self, raw: &[u8], cuts: &[usize], out: &mut [u8]) -> Option<usize> {
-        let (context, mut out) = (self.zstd.context_mut(), OutBuffer::around(out));
-        context.set_pledged_src_size(Some(raw.len() as u64)).ok()?;
-        let mut start = 0;
-        for end in cuts.iter().copied().chain([raw.len()]) {
-            context.compress_stream(&mut out, &mut InBuffer::around(&raw[start..end])).ok()?;
-            if end < raw.len() {
-                context.flush_stream(&mut out).ok().filter(|unwritten| *unwritten == 0)?;
-            }
-            start = end;
+/// Appends a frame that has new entropy tables from each of some ascending positions.
+pub fn append_zstd_frame(zstd: &mut Compressor<'_>, raw: &[u8], cuts: &[usize], out: &mut Vec<u8>) {
+    let frame = out.len();
+    out.reserve(zstd::zstd_safe::compress_bound(raw.len()) + 16 * cuts.len());
+    let mut out = std::io::Cursor::new(out);
+    out.set_position(frame as u64);
+    let length = match cuts {
+        [] => zstd.compress_to_buffer(raw, &mut out).ok(),
+        _ => stream(zstd.context_mut(), raw, cuts, OutBuffer::around(&mut out)),
+    };
+    length.expect("the buffer has the size of the compression bound");
+}
+
+fn stream(
+    context: &mut CCtx<'_>,
+    raw: &[u8],
+    cuts: &[usize],
+    mut out: OutBuffer<'_, impl WriteBuf>,
+) -> Option<usize> {
+    context.set_pledged_src_size(Some(raw.len() as u64)).ok()?;
+    let mut start = 0;
+    for end in cuts.iter().copied().chain([raw.len()]) {
+        context.compress_stream(&mut out, &mut InBuffer::around(&raw[start..end])).ok()?;
+        if end < raw.len() {
+            context.flush_stream(&mut out).ok().filter(|unwritten| *unwritten == 0)?;
         }
-        (context.end_stream(&mut out) == Ok(0)).then(|| out.pos())
+        start = end;
     }
+    (context.end_stream(&mut out) == Ok(0)).then(|| out.pos())
 }
 
 /// Returns the bounds of the planes that end at `end`, unless they are too short for tables of their own.

@@ -18,6 +18,7 @@ pub mod snapshot;
 pub mod vectors;
 mod wire;
 
+pub use compress::append_zstd_frame;
 pub use rows::{
     AttributeColumn, AttributeValues, DerivedValue, EntryRef, Pattern, RowWords, Rows, RowsBuilder,
     RowsError, TagColumn, VectorColumn,

@@ -19,6 +19,13 @@ pub(crate) const ID_BYTES_MIN: usize = 8;
 /// The mean number of entries per page. A lookup decodes half a page.
 const PAGE_ENTRIES: usize = 1024;
 
+/// A shorter gap is nearly always between chunks with the same key, and is likely followed by another.
+const SHORT_GAP_END: u64 = 63;
+
+const fn is_short(gap: u64, version: u32) -> bool {
+    version > POSITIONS_VERSION && gap < SHORT_GAP_END
+}
+
 /// Whether a text can be part of an id token.
 pub(crate) fn is_hexadecimal(text: &[u8]) -> bool {
     text.iter().fold(true, |is_hex, byte| is_hex & (byte.is_ascii_digit() | (b'a'..=b'f').contains(byte)))
@@ -131,7 +138,7 @@ pub(crate) const fn page_of(hash: u32, pages: usize, version: u32) -> usize {
 }
 
 /// Encodes entries. A page has their count, the first as `hash * chunks + ordinal`, a Rice parameter, and the
-/// Rice-coded gaps.
+/// Rice-coded gaps. After a short gap, a set bit selects an Elias gamma code instead.
 pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> PagedBlock {
     // A merge provides sorted runs, which this sort detects.
     entries.sort();
@@ -144,12 +151,24 @@ pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> Page
         (own, rest) = rest
             .split_at(rest.partition_point(|entry| page_of((entry >> 32) as u32, pages, version) == number));
         let (first, last) = (own.first().map_or(0, value), own.last().map_or(0, value));
-        let shift = ((last - first) / own.len().max(1) as u64).max(1).ilog2();
+        let gaps = own.windows(2).map(|pair| value(&pair[1]) - value(&pair[0]) - 1);
+        let long = own.len() - gaps.clone().filter(|gap| is_short(*gap, version)).count();
+        let shift = ((last - first) / long.max(1) as u64).max(1).ilog2();
         let mut page = BitWriter::default();
         [own.len() as u64, first, u64::from(shift)]
             .into_iter()
             .for_each(|number| put_varint(&mut page.bytes, number));
-        for gap in own.windows(2).map(|pair| value(&pair[1]) - value(&pair[0]) - 1) {
+        let mut was_short = false;
+        for gap in gaps {
+            let is_short = is_short(gap, version);
+            if std::mem::replace(&mut was_short, is_short) {
+                page.put(is_short.into(), 1);
+                if is_short {
+                    let bits = (gap + 1).ilog2();
+                    page.put(((gap + 1 - (1 << bits)) << 1 | 1) << bits, 2 * bits + 1);
+                    continue;
+                }
+            }
             (0..(gap >> shift) / 32).for_each(|_| page.put(0, 32));
             page.put(1 << ((gap >> shift) % 32), ((gap >> shift) % 32) as u32 + 1);
             page.put(gap & ((1 << shift) - 1), shift);
@@ -164,17 +183,18 @@ pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> Page
 pub(crate) fn decode(
     page: &[u8],
     chunks: usize,
+    version: u32,
     mut each: impl FnMut(u32, u32) -> bool,
 ) -> Result<(), SegmentError> {
     let chunks = chunks.max(1) as u64;
-    for_each_value(page, |value| each((value / chunks) as u32, (value % chunks) as u32))
+    for_each_value(page, version, |value| each((value / chunks) as u32, (value % chunks) as u32))
 }
 
 /// Returns the ordinals of the chunks that a page has for a hash.
-pub(crate) fn look_up(page: &[u8], chunks: usize, hash: u32) -> Result<Vec<u32>, SegmentError> {
+pub(crate) fn look_up(page: &[u8], chunks: usize, version: u32, hash: u32) -> Result<Vec<u32>, SegmentError> {
     let (wanted, mut ordinals) =
         (u64::from(hash) * chunks as u64..(u64::from(hash) + 1) * chunks as u64, Vec::new());
-    for_each_value(page, |value| {
+    for_each_value(page, version, |value| {
         if wanted.contains(&value) {
             ordinals.push((value - wanted.start) as u32);
         }
@@ -183,7 +203,7 @@ pub(crate) fn look_up(page: &[u8], chunks: usize, hash: u32) -> Result<Vec<u32>,
     Ok(ordinals)
 }
 
-fn for_each_value(page: &[u8], mut each: impl FnMut(u64) -> bool) -> Result<(), SegmentError> {
+fn for_each_value(page: &[u8], version: u32, mut each: impl FnMut(u64) -> bool) -> Result<(), SegmentError> {
     let mut cursor = Cursor::new(BLOCK, page);
     let (count, mut value, shift) = (
         cursor.varint()?,
@@ -196,10 +216,13 @@ fn for_each_value(page: &[u8], mut each: impl FnMut(u64) -> bool) -> Result<(), 
         let padded = || rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
         rest.first_chunk().map_or_else(padded, |word| u64::from_le_bytes(*word)) >> (at % 8)
     };
+    let mut was_short = false;
     for left in (0..count).rev() {
         if !each(value) || left == 0 {
             break;
         }
+        let is_gamma = was_short && word(at) & 1 == 1;
+        at += usize::from(was_short);
         let start = at;
         let mut bits = word(at);
         while bits.trailing_zeros() >= WORD_BITS && at < 8 * bytes.len() {
@@ -208,9 +231,13 @@ fn for_each_value(page: &[u8], mut each: impl FnMut(u64) -> bool) -> Result<(), 
         }
         let unary = bits.trailing_zeros() as usize + 1;
         at += unary;
+        let zeros = at - 1 - start;
+        let shift = if is_gamma { zeros.min(WORD_BITS as usize) } else { shift };
         let low = if unary + shift <= WORD_BITS as usize { bits >> unary } else { word(at) };
-        let gap = ((at - 1 - start) as u64) << shift | low & ((1 << shift) - 1);
+        let mask = (1 << shift) - 1;
+        let gap = (low & mask) + if is_gamma { mask } else { (zeros as u64) << shift };
         at += shift;
+        was_short = is_short(gap, version);
         match value.checked_add(gap).and_then(|value| value.checked_add(1)) {
             Some(next) if at <= 8 * bytes.len() => value = next,
             _ => return Err(cursor.corrupt("invalid gap")),
@@ -247,6 +274,12 @@ mod tests {
     use proptest::prelude::*;
     use std::collections::BTreeSet;
 
+    #[test]
+    fn a_key_that_most_chunks_have_takes_few_bits() {
+        let entries = (0..10).flat_map(|key| (0..100).map(move |ordinal| id_entry(key << 19, ordinal)));
+        assert!(encode(entries.collect(), 100, 4).bytes.len() < 1_000 * 3 / 8);
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(48))]
 
@@ -255,17 +288,20 @@ mod tests {
             entries in prop::collection::btree_set((prop_oneof![any::<u32>(), 0..9_u32, Just(u32::MAX)],
                 any::<u32>()), 0..3000),
             chunks in prop::sample::select(vec![1, 7, 500, crate::layout::CHUNKS_MAX]),
+            version in 3..=4_u32,
         ) {
-            let entries: BTreeSet<_> =
-                entries.into_iter().map(|(hash, ordinal)| (hash, ordinal % chunks as u32)).collect();
-            let block =
-                encode(entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal)).collect(), chunks, 3);
+            let entries: BTreeSet<_> = entries
+                .into_iter()
+                .map(|(hash, ordinal)| (hash >> (32 - hash_bits(version)), ordinal % chunks as u32))
+                .collect();
+            let joined = entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal));
+            let block = encode(joined.collect(), chunks, version);
             let mut rest = block.bytes.as_slice();
             let pages: Vec<&[u8]> =
                 block.lengths.iter().map(|(_, bytes)| rest.split_off(..*bytes).unwrap()).collect();
             let mut decoded = Vec::new();
             for page in &pages {
-                decode(page, chunks, |hash, ordinal| {
+                decode(page, chunks, version, |hash, ordinal| {
                     decoded.push((hash, ordinal));
                     true
                 })
@@ -276,16 +312,19 @@ mod tests {
                 let expected: Vec<u32> =
                     entries.range((*hash, 0)..=(*hash, u32::MAX)).map(|(_, ordinal)| *ordinal).collect();
                 prop_assert_eq!(
-                    look_up(pages[page_of(*hash, pages.len(), 3)], chunks, *hash).unwrap(),
+                    look_up(pages[page_of(*hash, pages.len(), version)], chunks, version, *hash).unwrap(),
                     expected
                 );
             }
         }
 
         #[test]
-        fn any_page_is_decoded_or_rejected(page in prop::collection::vec(any::<u8>(), 0..40)) {
+        fn any_page_is_decoded_or_rejected(
+            page in prop::collection::vec(any::<u8>(), 0..40),
+            version in 3..=4_u32,
+        ) {
             let mut entries = 0;
-            let _ = decode(&page, 3, |_, _| {
+            let _ = decode(&page, 3, version, |_, _| {
                 entries += 1;
                 true
             });

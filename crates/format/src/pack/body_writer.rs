@@ -328,8 +328,17 @@ struct Head<'a> {
 
 impl Head<'_> {
     fn indexes(&mut self, indexes: Vec<u64>) {
+        let count = indexes.len();
         let (bytes, cuts) = encode_indexes(indexes, self.has_typed_values);
+        self.add_expansion(&bytes, count);
         self.piece(&bytes, PieceKind::Numbers(&cuts));
+    }
+
+    /// Readers estimate their memory from the uncompressed size, so it includes what an encoding saves.
+    const fn add_expansion(&mut self, encoded: &[u8], decoded_bytes: usize) {
+        if !encoded.is_empty() {
+            self.raw_bytes += decoded_bytes.saturating_sub(encoded.len());
+        }
     }
 
     fn piece(&mut self, bytes: &[u8], kind: PieceKind<'_>) {
@@ -386,6 +395,7 @@ impl ColumnEncoder {
         } else {
             self.values.patterns.iter().for_each(|pattern| put_bytes(&mut self.piece, &pattern.bytes));
         }
+        head.add_expansion(&self.piece, self.values.patterns.iter().map(|pattern| pattern.bytes.len()).sum());
         head.piece(&self.piece, PieceKind::Patterns);
         head.indexes(self.values.pattern_ids.iter().copied().map(u64::from).collect());
         self.streams.clear();

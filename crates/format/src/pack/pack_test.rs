@@ -154,6 +154,7 @@ proptest! {
         // Mutate the streams themselves, as a buggy writer would.
         let rows = build(&samples);
         let mut streams = streams::BodyStreams::default();
+        streams.ids.extend(rows.pattern_ids.iter().map(|id| *id as u8));
         text_writer::TextWriter::default().put(&rows, false, &[], &mut streams);
         let mut patterns = patterns::PatternCollector::default();
         let numbers = patterns.add(&rows.patterns);

@@ -70,13 +70,19 @@ fn merge_ids(segments: &[&SegmentReader], chunks: &MergedChunks) -> Result<Vec<u
     let mut entries = Vec::new();
     for (number, reader) in segments.iter().enumerate() {
         let file = &reader.segment.file;
+        let version = reader.segment.footer.summary.version;
         for page in 0..file.table(BlockKind::Ids).len() {
-            ids::decode(&file.page(BlockKind::Ids, page)?, reader.chunks().len(), |hash, ordinal| {
-                chunks
-                    .ordinal(number, ordinal)
-                    .map(|ordinal| entries.push(ids::id_entry(hash, ordinal)))
-                    .is_ok()
-            })?;
+            ids::decode(
+                &file.page(BlockKind::Ids, page)?,
+                reader.chunks().len(),
+                version,
+                |hash, ordinal| {
+                    chunks
+                        .ordinal(number, ordinal)
+                        .map(|ordinal| entries.push(ids::id_entry(hash, ordinal)))
+                        .is_ok()
+                },
+            )?;
         }
     }
     Ok(entries)

@@ -89,7 +89,7 @@ impl SegmentFooter {
             return Ok(Vec::new());
         };
         let page = self.tables[BlockKind::Ids as usize].decode(BlockKind::Ids, page, stored)?;
-        let ordinals = ids::look_up(&page, self.chunks.len(), hash)?;
+        let ordinals = ids::look_up(&page, self.chunks.len(), self.summary.version, hash)?;
         Ok(self
             .with_ordinals_of_time(FilterKey::Token(token.as_bytes()), ordinals)
             .into_iter()
@@ -196,7 +196,7 @@ impl Segment {
                 .map(|(bytes, page)| (page, bytes))
         };
         let page = self.file.cached(Derived::Page(BlockKind::Ids as u8, number as u32), load)?;
-        ids::look_up(&page, self.footer.chunks.len(), hash)
+        ids::look_up(&page, self.footer.chunks.len(), self.footer.summary.version, hash)
     }
 
     /// Whether a prose attribute has a word.

@@ -2,8 +2,8 @@
 
 use super::{Cursor, put_varint};
 use crate::error::SegmentError;
+use siltstone_format::append_zstd_frame;
 use std::cell::RefCell;
-use std::io::Write;
 use std::ops::Range;
 use zstd::bulk::{Compressor, Decompressor};
 
@@ -76,28 +76,20 @@ thread_local! {
 
 /// Compresses bytes. Data that does not shrink is stored as is, which the reader detects by its length.
 pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
-    match COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(bytes)) {
-        Ok(packed) if packed.len() < bytes.len() => packed,
-        _ => bytes.to_vec(),
-    }
+    compress_in_parts(bytes, &[])
 }
 
 /// Like [`compress`], with new entropy tables from some ascending positions.
 pub(crate) fn compress_in_parts(bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
-    let packed = COMPRESSOR.with_borrow_mut(|zstd| {
-        let mut encoder = zstd::Encoder::with_context(Vec::new(), zstd.context_mut());
-        encoder.set_pledged_src_size(Some(bytes.len() as u64))?;
-        let mut start = 0;
-        for end in cuts.iter().copied() {
-            if end - start >= PART_BYTES_MIN {
-                encoder.write_all(&bytes[std::mem::replace(&mut start, end)..end])?;
-                encoder.flush()?;
-            }
+    let mut spaced = Vec::new();
+    for cut in cuts {
+        if cut - spaced.last().unwrap_or(&0) >= PART_BYTES_MIN {
+            spaced.push(*cut);
         }
-        encoder.write_all(&bytes[start..])?;
-        encoder.finish()
-    });
-    packed.ok().filter(|packed| packed.len() < bytes.len()).unwrap_or_else(|| bytes.to_vec())
+    }
+    let mut packed = Vec::new();
+    COMPRESSOR.with_borrow_mut(|zstd| append_zstd_frame(zstd, bytes, &spaced, &mut packed));
+    if packed.len() < bytes.len() { packed } else { bytes.to_vec() }
 }
 
 /// Restores the `raw_bytes` bytes that were passed to [`compress`].
