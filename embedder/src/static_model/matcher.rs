@@ -16,13 +16,6 @@ const CACHED_WORDS_MAX: usize = 50_000;
 /// term.
 const SAME_STEM: f32 = 0.95;
 const EXPLAINED: f32 = 0.9;
-/// The factor for a part of an identifier or a path. These name a place, not what happened there.
-const IN_IDENTIFIER: f32 = 0.75;
-/// The penalty for a message of little but identifiers, such as a stack frame or a setting. It has fewer
-/// than `PROSE_WORDS_MIN` other words, and at least `IDENTIFIER_WORDS_MIN` within them.
-const NO_PROSE_PENALTY: f32 = 0.15;
-const PROSE_WORDS_MIN: usize = 2;
-const IDENTIFIER_WORDS_MIN: usize = 3;
 /// A long message matches more words by chance. The penalty is per natural logarithm of its distinct words
 /// beyond the first few.
 const LENGTH_PENALTY: f32 = 0.025;
@@ -124,27 +117,6 @@ fn is_content(word: &str) -> bool {
     STOP_WORDS.binary_search(&word).is_err()
 }
 
-/// Splits a text at spaces, brackets and quotes.
-fn parts(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|char: char| char.is_whitespace() || matches!(char, '[' | ']' | '"'))
-}
-
-/// Whether a text is a dotted or camel-case name or a path. The name of an error does describe an event, as
-/// does one in snake case.
-fn is_identifier(part: &str) -> bool {
-    let joins = |bytes: &[u8]| {
-        matches!(bytes, [b'a'..=b'z', b'A'..=b'Z', _])
-            || matches!(bytes, [before, b'.' | b'/' | b'$', after]
-                if before.is_ascii_alphabetic() && after.is_ascii_alphabetic())
-    };
-    // Shorter ones are abbreviations, such as `i/o`.
-    part.len() > 4
-        && part.as_bytes().windows(3).any(joins)
-        && !["Error", "Exception"]
-            .iter()
-            .any(|ending| part.trim_end_matches(|char: char| !char.is_alphabetic()).ends_with(ending))
-}
-
 /// Removes an English ending, so that "failure", "failing" and "fails" are equal.
 fn stem(word: &str) -> &str {
     let stem = ENDINGS
@@ -174,8 +146,6 @@ pub struct WordMatcher {
     /// The similarity of each message word to each probe.
     similarities: FxHashMap<String, Vec<f32>>,
     buffers: Buffers,
-    /// If the query has an identifier, those of messages count like other words.
-    has_identifier: bool,
 }
 
 impl StaticModel {
@@ -213,14 +183,7 @@ impl StaticModel {
             .into_iter()
             .map(|word| Probe { word: word.to_owned(), vector: self.word_vector(word, &mut buffers) })
             .collect();
-        Some(WordMatcher {
-            model: self,
-            probes,
-            explanations,
-            similarities: FxHashMap::default(),
-            buffers,
-            has_identifier: parts(query).any(is_identifier),
-        })
+        Some(WordMatcher { model: self, probes, explanations, similarities: FxHashMap::default(), buffers })
     }
 
     /// Returns a word's unit vector without the bias, which all texts share and which would make all words
@@ -242,48 +205,35 @@ impl WordMatcher {
         self.probes.iter().take(self.explanations.len()).map(|probe| probe.word.as_str())
     }
 
-    /// Returns the mean of `cosine` and the coverage of the message, less its penalties.
+    /// Returns the mean of `cosine` and the coverage of the message, less the penalty for its length.
     /// `weights` has one positive number for each of the [`words`](Self::words).
     pub fn similarity(&mut self, cosine: f32, message: &str, weights: &[f32]) -> f32 {
         if self.similarities.len() > CACHED_WORDS_MAX {
             self.similarities.clear();
         }
-        let texts = Vec::from_iter(
-            parts(message)
-                .filter(|part| part.chars().any(char::is_alphabetic))
-                .map(|part| (query_text(part).to_lowercase(), self.has_identifier || !is_identifier(part))),
-        );
-        let own = texts.iter().flat_map(|(text, is_prose)| text.split(' ').map(|word| (word, *is_prose)));
-        let count = |wanted: bool| {
-            own.clone().filter(|(word, is_prose)| *is_prose == wanted && is_content(word)).count()
-        };
-        let has_no_prose = count(true) < PROSE_WORDS_MIN && count(false) >= IDENTIFIER_WORDS_MIN;
-        let mut words = Vec::new();
-        for (word, is_prose) in own {
-            let explanation = self.model.glossary.explain(word).into_iter().flat_map(str::split_whitespace);
-            let factor = if is_prose { 1.0 } else { IN_IDENTIFIER };
-            words.extend([word].into_iter().chain(explanation).map(|word| (word, factor)));
-        }
+        let (text, glossary) = (query_text(message).to_lowercase(), &self.model.glossary);
+        let explained = text.split(' ').flat_map(|word| {
+            [word].into_iter().chain(glossary.explain(word).into_iter().flat_map(str::split_whitespace))
+        });
+        let mut words: Vec<&str> = explained.collect();
         let mut best = vec![0.0_f32; self.probes.len()];
-        for (word, factor) in words.iter().take(MESSAGE_WORDS_MAX) {
+        for word in words.iter().take(MESSAGE_WORDS_MAX) {
             if !self.similarities.contains_key(*word) {
                 let similarities = self.compare(word);
                 self.similarities.insert((*word).to_owned(), similarities);
             }
             best.iter_mut()
                 .zip(&self.similarities[*word])
-                .for_each(|(best, similarity)| *best = best.max(factor * similarity));
+                .for_each(|(best, similarity)| *best = best.max(*similarity));
         }
         let matches = self.explanations.iter().zip(&best).map(|(explanation, own)| {
             own.max(EXPLAINED * best[explanation.clone()].iter().copied().reduce(f32::min).unwrap_or(0.0))
         });
         let coverage = matches.zip(weights).map(|(matched, weight)| matched * weight).sum::<f32>()
             / weights.iter().sum::<f32>();
-        words.sort_unstable_by_key(|(word, _)| *word);
-        words.dedup_by_key(|(word, _)| *word);
-        cosine.midpoint(coverage)
-            - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
-            - NO_PROSE_PENALTY * f32::from(has_no_prose)
+        words.sort_unstable();
+        words.dedup();
+        cosine.midpoint(coverage) - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
     }
 
     fn compare(&mut self, word: &str) -> Vec<f32> {
@@ -326,16 +276,6 @@ mod tests {
         ] {
             assert!(similarity(query, wanted) > similarity(query, other), "{query}");
         }
-    }
-
-    #[test]
-    fn identifiers_count_less_unless_the_query_has_one() {
-        let loss =
-            |query, message: &str| similarity(query, &message.replace('.', " ")) - similarity(query, message);
-        assert!((0.1..NO_PROSE_PENALTY).contains(&loss("upload retry", "store.upload.retry has new value")));
-        assert!(loss("upload retry", "at store.upload.retry") > NO_PROSE_PENALTY);
-        assert!(loss("upload.retry", "at store.upload.retry").abs() < 1e-6);
-        assert!(loss("out of memory", "java.lang.OutOfMemoryError:").abs() < 1e-6);
     }
 
     #[test]
