@@ -3,7 +3,7 @@
 
 use crate::named_indexes;
 use crate::vector_search::{entry_of, vector_of};
-use siltstone_core::{Entry, Incarnation, ObjectId, SystemClock, Value};
+use siltstone_core::{Clock, Entry, Incarnation, ObjectId, SystemClock, Value};
 use siltstone_disk::RealDisk;
 use siltstone_format::command::{CommandBody, CommitDelete, DeleteTarget};
 use siltstone_format::manifest::{BackupRecord, DeleteState, backup_key};
@@ -492,4 +492,14 @@ async fn purge_copies_shared_pattern_vectors_within_its_memory_grant() {
             assert!(!response.found.is_empty() && response.info.degraded.is_empty());
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_deadline_counts_from_the_present_after_idle_days() {
+    let cluster = TestCluster::default();
+    let indexer = cluster.start_with("ingest,build,search", None, None).await;
+    write(&indexer, 0..100).await;
+    cluster.clock.advance_ns(100 * HOUR_MS * 1_000_000);
+    let outcome = engine(&indexer, HOUR_MS).delete_namespace(&admin(), "shop", false).await.unwrap();
+    assert_eq!(outcome.deadline_ms, Some(cluster.clock.now_ms() + HOUR_MS));
 }

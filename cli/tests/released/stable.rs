@@ -109,13 +109,6 @@ pub fn without_volatile(value: Value) -> Value {
                     masked.for_each(|(_, value)| *value = json!("#"));
                 }
             }
-            // A replayed delete can be overdue. Whether a status reports that depends on timing.
-            if let Some(Value::Array(problems)) = fields.get("problems")
-                && !problems.is_empty()
-                && problems.iter().all(|problem| problem.to_string().contains("missed its purge deadline"))
-            {
-                fields.remove("problems");
-            }
             // The duration in a response of the Elasticsearch API.
             if fields.contains_key("items") {
                 fields.remove("took");

@@ -163,23 +163,14 @@ impl JobSession {
         Ok(self.living().await?.held.epoch())
     }
 
-    /// Advances state time to the present. Ages are measured in state time, which one process with a wrong
-    /// clock cannot move far. It advances only with commands, so an idle group needs `idle`, a no-op command.
-    /// Each call of it moves state time toward the leader's clock by at most an hour.
+    /// Runs [`MetadataClientExt::advance_state_time`] with a command of the current epoch.
     pub async fn catch_up<F>(&self, idle: F) -> Result<(), ClientError>
     where
         F: Fn(Epoch) -> CommandBody + Send + Sync,
     {
-        const MOVED_MS_MAX: i64 = 3_600_000;
-        loop {
-            let before_ms = self.metadata.manifest().state_time_ms;
-            let outcome = self.metadata.apply(idle(self.epoch().await?)).await;
-            self.renew_if_fenced(&outcome).await?;
-            outcome?;
-            if self.metadata.manifest().state_time_ms - before_ms < MOVED_MS_MAX {
-                return Ok(());
-            }
-        }
+        let outcome = self.metadata.advance_state_time(&idle(self.epoch().await?)).await;
+        self.renew_if_fenced(&outcome).await?;
+        outcome
     }
 
     /// Registers a new epoch if a command failed because the current one is fenced. The process that took

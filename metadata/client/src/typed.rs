@@ -10,7 +10,7 @@ use siltstone_format::{
         CommandBody, CommitBatch, CommitIndexes, CommitMerge, CommitSeal, CommitUpdates, CommitVectors,
         Reply, SliceOutcome,
     },
-    manifest::Manifest,
+    manifest::{Manifest, STATE_TIME_JUMP_MS_MAX},
 };
 
 /// Proposals with typed replies. A rejection is returned as an error ([`ClientError::Rejected`]).
@@ -156,6 +156,19 @@ pub trait MetadataClientExt: MetadataClient {
         match self.apply(CommandBody::PutSetting { key: key.to_owned(), value, expected }).await?.1 {
             Reply::Setting { changed_at } => Ok(changed_at),
             _ => Err(ClientError::UnexpectedReply { command: "put_setting" }),
+        }
+    }
+
+    /// Advances state time to the present. Ages are measured in state time, which one process with a wrong
+    /// clock cannot move far. It advances only with commands, by at most an hour each, so an idle group needs
+    /// `idle`, a no-op command.
+    async fn advance_state_time(&self, idle: &CommandBody) -> Result<(), ClientError> {
+        loop {
+            let before_ms = self.manifest().state_time_ms;
+            self.apply(idle.clone()).await?;
+            if self.manifest().state_time_ms - before_ms < STATE_TIME_JUMP_MS_MAX {
+                return Ok(());
+            }
         }
     }
 

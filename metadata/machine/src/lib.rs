@@ -26,16 +26,12 @@ mod vectors;
 pub use incarnation::IncarnationError;
 
 use siltstone_core::{CommitIndex, Incarnation};
+use siltstone_format::manifest::STATE_TIME_JUMP_MS_MAX;
 use siltstone_format::{
     command::{Command, CommandBody, DerivedCommit, Rejection, Reply},
     manifest::{Manifest, StorageVersion},
     snapshot::{self, SnapshotError},
 };
-
-/// The most that one command can advance state time: one hour. A proposer with a wrong clock therefore cannot
-/// age everything in one step (retired objects are deleted after 24 h of state time, which takes two dozen
-/// such commands). A group that was down for days catches up at one hour per command.
-pub const STATE_TIME_JUMP_MS_MAX: i64 = 3_600_000;
 
 /// The state machine: the manifest at a log index.
 #[derive(Clone, Debug, Default)]

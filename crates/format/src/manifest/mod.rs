@@ -78,6 +78,11 @@ use siltstone_core::{
 };
 use std::sync::Arc;
 
+/// The most that one command can advance state time: one hour. A proposer with a wrong clock therefore cannot
+/// age everything in one step (retired objects are deleted after 24 h of state time, which takes two dozen
+/// such commands). A group that was down for days catches up at one hour per command.
+pub const STATE_TIME_JUMP_MS_MAX: i64 = 3_600_000;
+
 /// A persistent ordered map: clones share structure, and iteration is by key, so that equal states have equal
 /// bytes.
 pub type Map<K, V> = rpds::RedBlackTreeMapSync<K, V>;

@@ -16,7 +16,9 @@ use parking_lot::Mutex;
 use siltstone_core::bitmap::Block;
 use siltstone_core::{CommitToken, DeleteScope, ErrorKind, NamespaceId, Principal, ReadScope};
 use siltstone_format::command::{CommandBody, CommitDelete, DELETE_CHUNKS_MAX, DeleteTarget, Rejection};
-use siltstone_format::manifest::{DeletedRows, Manifest, NamespaceManifest, StorageVersion};
+use siltstone_format::manifest::{
+    DeletedRows, Manifest, NamespaceManifest, STATE_TIME_JUMP_MS_MAX, StorageVersion,
+};
 use siltstone_metadata_client::{ClientError, MetadataClientExt};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_runtime::cluster::{PeerMethod, encode};
@@ -273,6 +275,12 @@ impl SearchEngine {
         targets: Vec<DeleteTarget>,
     ) -> Result<DeleteOutcome, SearchError> {
         let (metadata, mut purge_within_ms) = (self.views.metadata().clone(), self.purge_deadline_ms);
+        // The deadline counts from the state time of the commit.
+        if self.clock.now_ms() - metadata.manifest().state_time_ms > STATE_TIME_JUMP_MS_MAX {
+            let idle = CommandBody::PutSetting { key: "unused".to_owned(), value: None, expected: None };
+            let advanced = RetryPolicy::default().repeat(|| metadata.advance_state_time(&idle)).await;
+            advanced.map_err(DeleteError::from)?;
+        }
         let newest = metadata.manifest().delete_requests.last().map_or(0, |(id, _)| *id);
         let mut id = self.clock.now_ns().unsigned_abs().max(newest.saturating_add(1));
         // Spawned, so that a client that disconnects does not leave a large delete half applied.
