@@ -69,6 +69,13 @@ pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
 /// Returns the value of one field of a line, consistent with [`fields`].
 #[must_use]
 pub fn field(line: &[u8], name: &str) -> Option<Value> {
+    field_with_range(line, name).map(|(value, _)| value)
+}
+
+/// Like [`field`], with the position of the value in the line, without quotes.
+#[must_use]
+pub fn field_with_range(line: &[u8], name: &str) -> Option<(Value, Range<usize>)> {
+    let decode = |form: ValueSyntax, range: Range<usize>| Some((form.value(&line[range.clone()])?, range));
     let mut found = String::new();
     let mut all = collect(line, |keys, value, form| {
         let key = &line[keys.last()?.clone()];
@@ -76,9 +83,9 @@ pub fn field(line: &[u8], name: &str) -> Option<Value> {
             return None;
         }
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut found);
-        if is_named && found == name { form.value(&line[value]) } else { None }
+        if is_named && found == name { decode(form, value) } else { None }
     });
-    all.pop().or_else(|| ValueSyntax::Positional.value(&line[access::place(line, name)?]))
+    all.pop().or_else(|| decode(ValueSyntax::Positional, access::place(line, name)?))
 }
 
 /// Calls `each` with the key and value ranges of every field in order, and collects the results.

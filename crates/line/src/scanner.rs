@@ -68,7 +68,7 @@ struct TrieNode {
 impl FieldScanner {
     /// Creates a scanner that does not truncate names of up to this length.
     #[must_use]
-    pub fn with_name_bytes_max(name_bytes_max: usize) -> Self {
+    pub(crate) fn with_name_bytes_max(name_bytes_max: usize) -> Self {
         Self { name_bytes_max, ..Self::default() }
     }
 

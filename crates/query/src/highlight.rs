@@ -7,7 +7,6 @@ use crate::expr::{Expr, Field, Predicate, Text};
 use crate::needle::Needle;
 use crate::span::SpanQuery;
 use siltstone_core::{Value, analyze};
-use siltstone_line::FieldScanner;
 use std::cell::OnceCell;
 use std::ops::Range;
 
@@ -146,10 +145,8 @@ impl Highlighter<'_> {
 
     /// Returns the value of a field of the body, if it matches.
     fn of_field(&self, name: &str, predicate: &Predicate) -> Option<Range<usize>> {
-        let mut scanner = FieldScanner::with_name_bytes_max(name.len());
-        let field = scanner.scan(self.body).rfind(|field| field.name == name)?;
-        let value = field.syntax.value(&self.body[field.value.clone()])?;
-        (self.is_matching)(&value, predicate).then_some(field.value)
+        let (value, range) = siltstone_line::field_with_range(self.body, name)?;
+        (self.is_matching)(&value, predicate).then_some(range)
     }
 }
 

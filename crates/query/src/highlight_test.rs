@@ -33,6 +33,13 @@ fn word(term: &str) -> SpanQuery {
 }
 
 #[test]
+fn a_long_field_name_is_compared_whole() {
+    let key = "k".repeat(300);
+    let found = marked(&query(&format!("{key}a=7")), format!(r#"{{"{key}a":7,"{key}b":7}}"#));
+    assert_eq!(found, format!(r#"{{"{key}a":<7>,"{key}b":7}}"#));
+}
+
+#[test]
 fn words_phrases_and_prefixes_are_highlighted_as_whole_tokens() {
     assert_eq!(marked(&query("err"), "ERR error err."), "<ERR> error <err>.");
     assert_eq!(marked(&query("conn*"), "Connection reconnect"), "<Connection> reconnect");
