@@ -16,6 +16,10 @@ const CACHED_WORDS_MAX: usize = 50_000;
 /// term.
 const SAME_STEM: f32 = 0.95;
 const EXPLAINED: f32 = 0.9;
+/// The factor for a part of an identifier or a path. These name a place, not what happened there.
+const IN_IDENTIFIER: f32 = 0.75;
+/// The penalty for a stack frame, which describes no event.
+const FRAME_PENALTY: f32 = 0.15;
 /// A long message matches more words by chance. The penalty is per natural logarithm of its distinct words
 /// beyond the first few.
 const LENGTH_PENALTY: f32 = 0.025;
@@ -117,6 +121,26 @@ fn is_content(word: &str) -> bool {
     STOP_WORDS.binary_search(&word).is_err()
 }
 
+/// Splits a text at spaces, brackets and quotes.
+fn parts(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|char: char| char.is_whitespace() || matches!(char, '[' | ']' | '"'))
+}
+
+/// Whether a text is a compound name or a path. The name of an error is exempt: it describes an event.
+fn is_identifier(part: &str) -> bool {
+    let joins = |bytes: &[u8]| {
+        matches!(bytes, [b'a'..=b'z', b'A'..=b'Z', _])
+            || matches!(bytes, [before, b'.' | b'/' | b'$' | b'_', after]
+                if before.is_ascii_alphabetic() && after.is_ascii_alphabetic())
+    };
+    // Shorter ones are abbreviations, such as `i/o`.
+    part.len() > 4
+        && part.as_bytes().windows(3).any(joins)
+        && !["Error", "Exception"]
+            .iter()
+            .any(|ending| part.trim_end_matches(|char: char| !char.is_alphabetic()).ends_with(ending))
+}
+
 /// Removes an English ending, so that "failure", "failing" and "fails" are equal.
 fn stem(word: &str) -> &str {
     let stem = ENDINGS
@@ -146,6 +170,8 @@ pub struct WordMatcher {
     /// The similarity of each message word to each probe.
     similarities: FxHashMap<String, Vec<f32>>,
     buffers: Buffers,
+    /// If the query has an identifier, those of messages count like other words.
+    has_identifier: bool,
 }
 
 impl StaticModel {
@@ -183,7 +209,14 @@ impl StaticModel {
             .into_iter()
             .map(|word| Probe { word: word.to_owned(), vector: self.word_vector(word, &mut buffers) })
             .collect();
-        Some(WordMatcher { model: self, probes, explanations, similarities: FxHashMap::default(), buffers })
+        Some(WordMatcher {
+            model: self,
+            probes,
+            explanations,
+            similarities: FxHashMap::default(),
+            buffers,
+            has_identifier: parts(query).any(is_identifier),
+        })
     }
 
     /// Returns a word's unit vector without the bias, which all texts share and which would make all words
@@ -205,35 +238,45 @@ impl WordMatcher {
         self.probes.iter().take(self.explanations.len()).map(|probe| probe.word.as_str())
     }
 
-    /// Returns the mean of `cosine` and the coverage of the message, less the penalty for its length.
+    /// Returns the mean of `cosine` and the coverage of the message, less its penalties.
     /// `weights` has one positive number for each of the [`words`](Self::words).
     pub fn similarity(&mut self, cosine: f32, message: &str, weights: &[f32]) -> f32 {
         if self.similarities.len() > CACHED_WORDS_MAX {
             self.similarities.clear();
         }
-        let (text, glossary) = (query_text(message).to_lowercase(), &self.model.glossary);
-        let explained = text.split(' ').flat_map(|word| {
-            [word].into_iter().chain(glossary.explain(word).into_iter().flat_map(str::split_whitespace))
-        });
-        let mut words: Vec<&str> = explained.collect();
+        let texts = Vec::from_iter(
+            parts(message)
+                .filter(|part| part.chars().any(char::is_alphabetic))
+                .map(|part| (query_text(part).to_lowercase(), self.has_identifier || !is_identifier(part))),
+        );
+        let own = texts.iter().flat_map(|(text, is_prose)| text.split(' ').map(|word| (word, *is_prose)));
+        let is_frame = matches!(texts.as_slice(), [(first, _), (_, false), ..] if first == "at");
+        let mut words = Vec::new();
+        for (word, is_prose) in own {
+            let explanation = self.model.glossary.explain(word).into_iter().flat_map(str::split_whitespace);
+            let factor = if is_prose { 1.0 } else { IN_IDENTIFIER };
+            words.extend([word].into_iter().chain(explanation).map(|word| (word, factor)));
+        }
         let mut best = vec![0.0_f32; self.probes.len()];
-        for word in words.iter().take(MESSAGE_WORDS_MAX) {
+        for (word, factor) in words.iter().take(MESSAGE_WORDS_MAX) {
             if !self.similarities.contains_key(*word) {
                 let similarities = self.compare(word);
                 self.similarities.insert((*word).to_owned(), similarities);
             }
             best.iter_mut()
                 .zip(&self.similarities[*word])
-                .for_each(|(best, similarity)| *best = best.max(*similarity));
+                .for_each(|(best, similarity)| *best = best.max(factor * similarity));
         }
         let matches = self.explanations.iter().zip(&best).map(|(explanation, own)| {
             own.max(EXPLAINED * best[explanation.clone()].iter().copied().reduce(f32::min).unwrap_or(0.0))
         });
         let coverage = matches.zip(weights).map(|(matched, weight)| matched * weight).sum::<f32>()
             / weights.iter().sum::<f32>();
-        words.sort_unstable();
-        words.dedup();
-        cosine.midpoint(coverage) - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
+        words.sort_unstable_by_key(|(word, _)| *word);
+        words.dedup_by_key(|(word, _)| *word);
+        cosine.midpoint(coverage)
+            - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
+            - FRAME_PENALTY * f32::from(is_frame)
     }
 
     fn compare(&mut self, word: &str) -> Vec<f32> {
@@ -276,6 +319,16 @@ mod tests {
         ] {
             assert!(similarity(query, wanted) > similarity(query, other), "{query}");
         }
+    }
+
+    #[test]
+    fn identifiers_count_less_unless_the_query_has_one() {
+        let loss =
+            |query, message: &str| similarity(query, &message.replace('.', " ")) - similarity(query, message);
+        assert!((0.1..FRAME_PENALTY).contains(&loss("upload retry", "store.upload.retry has new value")));
+        assert!(loss("upload retry", "at store.upload.retry") > FRAME_PENALTY);
+        assert!(loss("upload.retry", "at store.upload.retry").abs() < 1e-6);
+        assert!(loss("out of memory", "java.lang.OutOfMemoryError:").abs() < 1e-6);
     }
 
     #[test]
