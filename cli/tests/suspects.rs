@@ -11,7 +11,7 @@ const MS: i64 = 1_000_000;
 const START_MS: i64 = 1_767_225_600_000;
 const WINDOW_MS: i64 = START_MS + 180_000;
 const FAULT_REQUESTS: std::ops::Range<i64> = 200..260;
-const FAULTS: [&str; 8] = ["none", "network", "pod", "skip", "crash", "field", "text", "queue"];
+const FAULTS: [&str; 9] = ["none", "cache", "network", "pod", "skip", "crash", "field", "text", "queue"];
 
 /// `gateway` calls `orders`, which calls `stock`. Every fifth request logs an error that means nothing.
 fn request(fault: &str, number: i64) -> String {
@@ -19,7 +19,8 @@ fn request(fault: &str, number: i64) -> String {
         (|name| fault == name && FAULT_REQUESTS.contains(&number), START_MS + number * 1_000, String::new());
     let mut log = |gap_ms: i64, deployment: &str, severity: &str, body: &str| {
         time_ms += gap_ms + number % 3;
-        let (pod, trace_id) = (format!("{deployment}-{}", number % 2), format!("{:032x}", number + 1));
+        let pod = format!("{deployment}-{}", number % 2);
+        let trace_id = (fault != "cache").then(|| format!("{:032x}", number + 1));
         let line = json!({
             "timestamp_ms": time_ms, "namespace": fault, "deployment": deployment, "pod": pod,
             "severity": severity, "trace_id": trace_id, "body": body,
@@ -42,6 +43,10 @@ fn request(fault: &str, number: i64) -> String {
         log(if has("pod") && number % 2 == 1 { 300 } else { 2 }, "stock", "INFO", "item reserved");
     }
     log(if has("network") { 500 } else { 2 }, "orders", "INFO", "order finished");
+    if has("cache") {
+        (0..3).for_each(|_| log(1, "orders", "ERROR", "no reply from orders-cache-0:6379"));
+        log(1, "orders-cache", "WARN", "orders-cache is full");
+    }
     if number % 5 == 0 {
         log(1, "gateway", "ERROR", "the banner is unavailable");
     }
@@ -88,6 +93,7 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
         ("pod", "stock", Slowdown, "the step after \"item lookup took <*>\" slowed", 18..22),
         ("skip", "stock", MissingStep, "\"item reserved\" follows \"item lookup took <*>\"", 15..19),
         ("crash", "stock", NewErrors, "60 new errors, such as \"the shelf table is locked\"", 60..61),
+        ("cache", "orders-cache", NewErrors, "60 new warnings", 60..61),
         ("field", "orders", Slowdown, "db_ms rose from 13 ms to 403 ms", 60..61),
         (
             "text",

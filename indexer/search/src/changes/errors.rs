@@ -52,6 +52,7 @@ pub(crate) struct RisenErrors {
     rise: Rise,
     count: u64,
     example: String,
+    templates: Vec<String>,
     condition: String,
 }
 
@@ -86,11 +87,9 @@ pub(crate) fn risen_errors(
             |group: &ErrorGroup<'_>| GroupTemplate::of(group.patterns.iter().map(|(_, bytes)| *bytes));
         let hashes =
             |group: &ErrorGroup<'_>| group.patterns.iter().map(|(hash, _)| *hash).collect::<Vec<_>>();
-        let queries: Vec<_> = members
-            .iter()
-            .take(QUERIED_GROUPS_MAX)
-            .map(|group| variants_query(&hashes(group), &template(group)))
-            .collect();
+        let frequent = members.iter().take(QUERIED_GROUPS_MAX);
+        let queries: Vec<_> =
+            frequent.clone().map(|group| variants_query(&hashes(group), &template(group))).collect();
         let (example, condition) = match queries.as_slice() {
             _ if first.patterns.is_empty() => (SERVER_ERRORS_TEXT.to_owned(), server_errors.to_owned()),
             [only] => (excerpt(&template(first)), only.clone()),
@@ -114,6 +113,7 @@ pub(crate) fn risen_errors(
             rise,
             count,
             example,
+            templates: frequent.map(|group| String::from_utf8_lossy(&template(group).0).into()).collect(),
             condition,
         });
     };
@@ -211,7 +211,7 @@ impl RisenErrors {
             caller: None,
             values: None,
         };
-        Finding { is_warning, ..Finding::new(evidence, strength, onset, lines) }
+        Finding { is_warning, templates: self.templates, ..Finding::new(evidence, strength, onset, lines) }
     }
 }
 

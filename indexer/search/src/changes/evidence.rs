@@ -188,6 +188,8 @@ pub(crate) struct Finding {
     pub(super) is_gap: bool,
     /// The other deployment of a call, which may be at fault instead.
     pub(super) partner: Option<Workload>,
+    /// The templates of the most frequent errors, which may name the deployment that caused them.
+    pub(super) templates: Vec<String>,
     pub(super) onset: Onset,
     /// The bad lines in the sample.
     pub(super) lines: Vec<usize>,
@@ -204,6 +206,7 @@ impl Finding {
             is_warning: false,
             is_gap: false,
             partner: None,
+            templates: Vec::new(),
             onset,
             lines,
         }

@@ -14,6 +14,10 @@ use std::collections::BTreeMap;
 
 const SUSPECTS_MAX: usize = 10;
 
+/// There are no suspects unless one has this score. Among all the series of a cluster, some are barely
+/// [`STRONG`] by chance.
+const INCIDENT_MIN: f64 = STRONG + 1.0;
+
 /// The deployments that are compared with each other.
 const CANDIDATES_MAX: usize = 40;
 
@@ -127,6 +131,20 @@ impl<'a> Candidate<'a> {
         !other.began_before(self) && other.effects.iter().filter(is_earlier).count() * 2 > other.effects.len()
     }
 
+    fn names(&self, other: &Self) -> bool {
+        let mut templates = self.findings.iter().take(FINDINGS_MAX).flat_map(|(_, found)| &found.templates);
+        templates.any(|template| has_name(template, &other.workload.deployment))
+    }
+
+    /// Whether the other's errors name this deployment, and nothing suggests the reverse.
+    fn is_blamed_by(&self, other: &Self) -> bool {
+        !other.began_before(self) && !other.fails_before(self) && other.names(self) && !self.names(other)
+    }
+
+    fn explains(&self, other: &Self) -> bool {
+        self.began_before(other) || self.fails_before(other) || self.is_blamed_by(other)
+    }
+
     fn is_called_by(&self, other: &Self) -> bool {
         let is_call = |finding: &Finding| {
             finding.evidence.caller.is_some() && finding.partner.as_ref() == Some(other.workload)
@@ -136,14 +154,14 @@ impl<'a> Candidate<'a> {
 
     fn to_suspect(&self, sample: &SteppedSample, all: &[Self], rollouts: &[Evidence]) -> Suspect {
         let others = all.iter().filter(|other| other.workload != self.workload);
-        let symptoms = others.clone().filter(|other| self.began_before(other) || self.fails_before(other));
+        let symptoms = others.clone().filter(|other| self.explains(other));
         let mut evidence: Vec<_> =
             self.findings.iter().take(FINDINGS_MAX).map(|(_, finding)| finding.evidence.clone()).collect();
         let first = &self.first.unwrap_or(self.findings[0].1).evidence;
         let conclusion =
             |kind, message| Evidence { kind, message, caller: None, values: None, ..first.clone() };
         evidence.extend(rollout_before(rollouts, self.workload, self.onset()).cloned());
-        let is_symptom = others.clone().any(|other| other.began_before(self) || other.fails_before(self));
+        let is_symptom = others.clone().any(|other| other.explains(self));
         let later = others
             .clone()
             .filter(|other| other.is_strong() && self.began_before(other))
@@ -172,6 +190,20 @@ impl<'a> Candidate<'a> {
             fields: own.map(|(_, finding)| distinguishing_values(sample, finding)).unwrap_or_default(),
         }
     }
+}
+
+/// A name may be followed by the suffix of a pod, but must not be a key, or part of a path or longer name.
+fn has_name(text: &str, name: &str) -> bool {
+    let is_word = |char: char| char.is_alphanumeric() || char == '_';
+    !name.is_empty()
+        && text.match_indices(name).any(|(at, _)| {
+            let (before, after) = (&text[..at], &text[at + name.len()..]);
+            let is_path = before.ends_with('/') && !before.ends_with("//");
+            let is_key = after.starts_with('=') || after.starts_with("\":");
+            let is_part = before.ends_with(|char| is_word(char) || char == '-')
+                || after.trim_start_matches('-').starts_with(is_word);
+            !(is_path || is_key || is_part)
+        })
 }
 
 fn rollout_before<'a>(
@@ -225,7 +257,7 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
     let without_warnings = |findings: &Vec<(f64, &Finding)>| {
         total(findings.iter().filter(|(_, found)| !found.is_warning).map(|found| found.0))
     };
-    if !workloads.values().any(|findings| without_warnings(findings) >= STRONG) {
+    if !workloads.values().any(|findings| without_warnings(findings) >= INCIDENT_MIN) {
         return Vec::new();
     }
     let mut candidates: Vec<_> = workloads
@@ -263,4 +295,20 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
     }
     suspects.truncate(SUSPECTS_MAX);
     suspects
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_whole_names_count() {
+        for text in ["api is down", "dial api-\x11.shop", "GET http://api/users"] {
+            assert!(has_name(text, "api") && !has_name(text, ""), "{text}");
+        }
+        for text in ["api-cache-\x11", "pay-api", "GET /api/users", "{\"api\":", "api=x", "api_key", "rapid"]
+        {
+            assert!(!has_name(text, "api"), "{text}");
+        }
+    }
 }

@@ -277,6 +277,7 @@ impl SearchEngine {
         let (metadata, mut purge_within_ms) = (self.views.metadata().clone(), self.purge_deadline_ms);
         // The deadline counts from the state time of the commit.
         if self.clock.now_ms() - metadata.manifest().state_time_ms > STATE_TIME_JUMP_MS_MAX {
+            // No setting has this key.
             let idle = CommandBody::PutSetting { key: "unused".to_owned(), value: None, expected: None };
             let advanced = RetryPolicy::default().repeat(|| metadata.advance_state_time(&idle)).await;
             advanced.map_err(DeleteError::from)?;
