@@ -115,14 +115,13 @@ impl LineHeader {
 /// Reads the header of a line, or of the first line of an entry.
 pub fn read_line(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> LineHeader {
     read_usual_line(line, context)
-        .unwrap_or_else(|| LayerReader { context, keys }.read_colored(line, PREFIXES_MAX))
+        .unwrap_or_else(|| LayerReader { context, keys, needs_time: true }.read_colored(line, PREFIXES_MAX))
 }
 
 /// Returns the severity of [`read_line`]. It does not parse the times in a JSON line.
 pub(crate) fn read_severity(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> Option<Severity> {
-    let object = (line.starts_with(b"{") && UncoloredPrefix::of(line).is_none())
-        .then(|| LayerReader { context, keys }.object(line, PREFIXES_MAX, false));
-    object.flatten().unwrap_or_else(|| read_line(line, context, keys)).severity
+    let reader = LayerReader { context, keys, needs_time: false };
+    read_usual_line(line, context).unwrap_or_else(|| reader.read_colored(line, PREFIXES_MAX)).severity
 }
 
 /// The fast path of [`read_line`], for `2026-03-02T04:02:21Z INFO …`. Returns `None` for any other line.
@@ -139,6 +138,7 @@ pub fn read_usual_line(line: &[u8], context: LineContext) -> Option<LineHeader> 
 struct LayerReader<'k> {
     context: LineContext,
     keys: &'k dyn HeaderKeys,
+    needs_time: bool,
 }
 
 impl LayerReader<'_> {
@@ -154,7 +154,7 @@ impl LayerReader<'_> {
         if let Some((stamp, end)) = iso_timestamp_at_start(line, reference_ns) {
             return self.dated(line, stamp, end, true, prefixes);
         }
-        if let Some(header) = self.object(line, prefixes, true).or_else(|| self.pairs(line)) {
+        if let Some(header) = self.object(line, prefixes).or_else(|| self.pairs(line)) {
             return header;
         }
         if let Some(rest) = after_container(line).filter(|_| prefixes > 0) {
@@ -189,7 +189,8 @@ impl LayerReader<'_> {
             timestamp_at_start(rest, self.context.reference())
                 .is_some_and(|(stamp, _)| stamp != ParsedTimestamp::Unreadable)
         };
-        let inner = (is_line_start(rest) || has_time()).then(|| self.read(rest, prefixes))?;
+        let inner = (is_line_start(rest) || has_time())
+            .then(|| Self { needs_time: true, ..self }.read(rest, prefixes))?;
         let severity = severity::of_plain(&line[..line.len() - rest.len()], None).or(inner.severity);
         (inner.timestamp.is_some() || inner.severity.is_some()).then_some(LineHeader {
             severity,
@@ -282,13 +283,14 @@ impl LayerReader<'_> {
     }
 
     /// Reads a JSON object. Its keys may be in any order, so the preferred key with a usable value wins.
-    fn object(self, line: &[u8], prefixes: usize, needs_time: bool) -> Option<LineHeader> {
+    fn object(self, line: &[u8], prefixes: usize) -> Option<LineHeader> {
         line.trim_ascii_start().first().filter(|first| **first == b'{')?;
         let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
         let message = with_scanner(self.keys.name_bytes_max(), |scanner| {
             let mut fields = scanner.scan_object(line)?;
             for LineField { name, value, .. } in fields.clone() {
-                let key = self.keys.header_key(name).filter(|key| needs_time || key.role != KeyRole::Time);
+                let key =
+                    self.keys.header_key(name).filter(|key| self.needs_time || key.role != KeyRole::Time);
                 let Some(key) = key else { continue };
                 let Some(text) = str::from_utf8(&line[value])
                     .ok()
@@ -318,7 +320,7 @@ impl LayerReader<'_> {
                 field.syntax == ValueSyntax::JsonText
                     && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.name))
             };
-            let is_needed = prefixes > 0 && ((needs_time && time.is_none()) || level.is_none());
+            let is_needed = prefixes > 0 && ((self.needs_time && time.is_none()) || level.is_none());
             Some(is_needed.then(|| fields.find(is_raw_line)).flatten().map(|field| field.value))
         })?;
         let mut timestamp = time.map(|(_, stamp)| stamp);

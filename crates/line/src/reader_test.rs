@@ -188,7 +188,8 @@ proptest! {
         "[Nest] 1 - 03/02/2026", "M", "é", "<3>",
     ][..]), 0..10)) {
         let line = pieces.concat().into_bytes();
-        let header = LayerReader { context: CONTEXT, keys: &ConventionalKeys }.read(&line, PREFIXES_MAX);
+        let reader = LayerReader { context: CONTEXT, keys: &ConventionalKeys, needs_time: true };
+        let header = reader.read(&line, PREFIXES_MAX);
         prop_assert!(header.prefix.as_ref().is_none_or(|prefix| line.get(prefix.names.clone()).is_some()));
         if let Some(usual) = read_usual_line(&line, CONTEXT) {
             prop_assert_eq!(usual.severity, header.severity, "{}", line.escape_ascii());
