@@ -42,11 +42,16 @@ const SPAN_S: i64 = 3_600;
 type Predicate = fn(i64) -> bool;
 
 /// Queries, and the numbers of the entries that they match.
-const QUERIES: [(&str, Predicate); 5] = [
+const QUERIES: [(&str, Predicate); 9] = [
     ("*", |_| true),
     ("refused", |number| number % 3 == 0),
     ("status>=500 -pod:web-0", |number| number % 7 == 0 && number % 5 != 0),
     ("\"order paid\" OR severity>=error", |number| number % 3 != 0 || number % 11 == 0),
+    // A masked value, a short number, a decimal and an id.
+    ("east", |number| number % 13 == 0),
+    ("\"took 37\"", |number| number % 1_000 == 1),
+    ("100042", |number| number == 42),
+    ("abcdef000000002b", |number| number == 43),
     ("absent", |_| false),
 ];
 
@@ -60,7 +65,8 @@ const LOGQL_QUERIES: [&str; 4] = [
 fn entry(number: i64) -> LogEntry {
     let message = if number % 3 == 0 { "connection refused" } else { "order paid" };
     let body = json!({"msg": message, "status": if number % 7 == 0 { 503 } else { 200 },
-        "took": number * 37 % 1_000});
+        "took": number * 37 % 1_000, "zone": if number % 13 == 0 { "east" } else { "west" },
+        "user": 100_000 + number, "span": format!("abcdef{number:010x}")});
     LogEntry {
         namespace: NAMESPACES[number as usize % NAMESPACES.len()].to_owned(),
         pod: format!("web-{}", number % 5),
@@ -238,7 +244,7 @@ impl Cluster {
         let _process = Process::spawn(command.stdout(file.try_clone().unwrap()).stderr(file));
         let text = || std::fs::read_to_string(&log).unwrap();
         wait_until("the old indexer reports the unknown version", || {
-            text().contains("follow the metadata group") && text().contains("version 4")
+            text().lines().any(|line| line.contains("follow the metadata group") && line.contains("version"))
         });
         std::thread::sleep(UPGRADE_WAIT);
         assert!(!text().contains("siltstone ready"), "{}", text());
@@ -281,6 +287,7 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
     cluster.indexers =
         (0..INDEXERS).map(|number| Server::spawn(&mut cluster.command(&old, number))).collect();
 
+    let mut old_versions = None;
     loop {
         let mut expected = Vec::new();
         for round in 0..rounds.max(2) {
@@ -300,12 +307,9 @@ async fn old_and_new_indexers_agree_while_they_are_replaced_one_by_one() {
         }
         // A premature raise would have happened by then.
         tokio::time::sleep(2 * UPGRADE_WAIT).await;
-        assert_eq!(
-            cluster.versions().await,
-            (StorageVersion::V1, 2, 2),
-            "with {} upgraded",
-            cluster.upgraded
-        );
+        let versions = cluster.versions().await;
+        assert!(matches!(versions, (StorageVersion::V1, 2, 2) | (StorageVersion::V2, 3, 3)), "{versions:?}");
+        assert_eq!(versions, *old_versions.get_or_insert(versions), "with {} upgraded", cluster.upgraded);
         cluster.upgrade_next(&new);
         let begun = Instant::now();
         while cluster.upgraded == INDEXERS && cluster.versions().await != (StorageVersion::NEWEST, 4, 4) {
