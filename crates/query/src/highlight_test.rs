@@ -35,7 +35,9 @@ fn word(term: &str) -> SpanQuery {
 #[test]
 fn a_long_field_name_is_compared_whole() {
     let key = "k".repeat(300);
-    let found = marked(&query(&format!("{key}a=7")), format!(r#"{{"{key}a":7,"{key}b":7}}"#));
+    let (Expr::Field(_, seven) | Expr::FieldOrWords(_, seven)) = query("a:7") else { panic!("not a field") };
+    let expr = Expr::Field(Field::Attribute(format!("{key}a")), seven);
+    let found = marked(&expr, format!(r#"{{"{key}a":7,"{key}b":7}}"#));
     assert_eq!(found, format!(r#"{{"{key}a":<7>,"{key}b":7}}"#));
 }
 

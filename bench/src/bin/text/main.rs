@@ -58,7 +58,7 @@ fn main() -> anyhow::Result<()> {
     }
     report("All queries", results.iter().map(|(kind, _, times)| (*kind, *times)));
     report(
-        "Queries that cannot match a hexadecimal id",
+        "Queries without phrases, numbers and ids",
         results.iter().filter(|(_, reads_ids, _)| !reads_ids).map(|(kind, _, times)| (*kind, *times)),
     );
     Ok(())

@@ -75,8 +75,7 @@ impl Ours {
         (segments, ScanLeaf::new(NAMESPACE, self.chunks.0.iter().map(slice).collect()).excluding(deleted))
     }
 
-    /// Whether a query searches for hexadecimal ids, which are verified in packs instead of being looked up
-    /// in the dictionary.
+    /// Whether a query is a phrase or may match numbers or ids, which are verified in packs.
     pub(crate) fn reads_ids(&self, expr: &Expr) -> anyhow::Result<bool> {
         self.forget_results();
         self.count(expr)?;

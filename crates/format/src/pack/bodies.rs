@@ -25,7 +25,7 @@ use std::ops::Range;
 use std::sync::OnceLock;
 
 /// The code of a row that has no value in a column.
-const NO_VALUE: u16 = u16::MAX;
+pub(super) const NO_VALUE: u16 = u16::MAX;
 
 /// The bodies of a chunk.
 #[derive(Debug, Default)]
@@ -328,7 +328,7 @@ impl ChunkBodies {
     }
 
     #[inline]
-    fn codes(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
+    pub(super) fn codes(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
         decoded(&self.column(number).codes, || self.decode_codes(number))
     }
 

@@ -128,7 +128,7 @@ fn open(block: &bytes::Bytes, rows: usize) -> Result<ChunkBodies, DecodeError> {
 fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
     let _ = bodies.rows_with_variable(&VariableSearch {
         part: memmem::Finder::new("7"),
-        length_min: 2,
+        lengths: 2..=usize::MAX,
         accepts: &|_| true,
     });
     for text in ["7", "a\":1", "v1ms"] {
@@ -188,17 +188,17 @@ proptest! {
         lines in lines(),
         part in "[0-9a-f]{0,2}",
         length_min in 1..18_usize,
+        more in 0..40_usize,
     ) {
         let rows = rows_of(&lines);
         let search = VariableSearch {
             part: memmem::Finder::new(&part),
-            length_min,
-            accepts: &|variable| !variable.ends_with(b"1"),
+            lengths: length_min..=length_min + more,
+            accepts: &|variable| memmem::find(variable, part.as_bytes()).is_some()
+                && !variable.ends_with(b"1"),
         };
         let is_match = |variable: Vec<u8>| {
-            variable.len() >= length_min
-                && search.part.find(&variable).is_some()
-                && (search.accepts)(&variable)
+            search.lengths.contains(&variable.len()) && (search.accepts)(&variable)
         };
         let wanted = (0..rows.len() as u16)
             .filter(|row| rows.variables(usize::from(*row)).map(<[u8]>::to_ascii_lowercase).any(is_match));

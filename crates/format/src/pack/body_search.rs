@@ -1,8 +1,8 @@
 //! Searches the bodies of a chunk column by column, without assembling their lines.
 
-use super::bodies::ChunkBodies;
+use super::bodies::{ChunkBodies, NO_VALUE};
 use super::substring::Substring;
-use super::texts::VariableSearch;
+use super::texts::{TextList, VariableSearch};
 use crate::wire::DecodeError;
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
@@ -11,22 +11,35 @@ impl ChunkBodies {
     /// Returns the rows that have a matching variable. Columns whose variables are all too short are not
     /// read.
     pub fn rows_with_variable(&self, search: &VariableSearch<'_>) -> Result<Block, DecodeError> {
-        self.rows_with(&|column| {
-            let is_possible = self.column(column).variable_bytes_max >= search.length_min;
-            Ok(if is_possible { self.values(column)?.find(search) } else { Block::EMPTY })
-        })
+        let counts = self.count_with(*search.lengths.start(), &|values| values.count_accepted(search))?;
+        Ok((0..).zip(counts).filter(|(_, count)| *count > 0).map(|(row, _)| row).collect())
     }
 
-    /// Returns how many variables of each row equal a text, ignoring ASCII case.
+    /// Returns how many variables of each row equal a lower-case text, ignoring their case.
     pub fn count_variables(&self, text: &[u8]) -> Result<Vec<u32>, DecodeError> {
+        let finder = memchr::memmem::Finder::new(text);
+        self.count_with(text.len(), &|values| values.count_equal(&finder))
+    }
+
+    /// Returns for each row the sum of the counts of its values.
+    fn count_with(
+        &self,
+        length_min: usize,
+        count: &dyn Fn(&TextList) -> Option<Vec<u32>>,
+    ) -> Result<Vec<u32>, DecodeError> {
         let mut counts = vec![0_u32; self.len()];
         for column in
-            self.all_columns().filter(|column| self.column(*column).variable_bytes_max >= text.len())
+            self.all_columns().filter(|column| self.column(*column).variable_bytes_max >= length_min)
         {
-            if let Some(of_values) = self.values(column)?.count_equal(text) {
-                let values = self.decode(column)?;
-                for (row, count) in counts.iter_mut().enumerate() {
-                    *count = count.saturating_add(values.code(row).map_or(0, |code| of_values[code]));
+            let Some(mut of_values) = count(self.values(column)?) else { continue };
+            // Rows without a value use a further count, because a branch would be unpredictable.
+            let none = of_values.len();
+            of_values.push(0);
+            for (counts, codes) in counts.chunks_mut(64).zip(self.codes(column)?.chunks(64)) {
+                if codes.iter().fold(NO_VALUE, |all, code| all & code) != NO_VALUE {
+                    for (count, code) in counts.iter_mut().zip(codes) {
+                        *count = count.saturating_add(of_values[none.min(usize::from(*code))]);
+                    }
                 }
             }
         }

@@ -30,6 +30,13 @@ impl Span {
         append_range(bytes, self.start as usize..self.end as usize, out);
     }
 
+    /// Compares only the first bytes, without a branch.
+    #[inline(always)]
+    fn may_start(self, bytes: &[u8], text: &[u8]) -> bool {
+        let [own, other] = [bytes.get(self.start as usize), text.first()].map(|byte| *byte.unwrap_or(&0));
+        (self.len() == 0) | (own | 0x20 == other | 0x20)
+    }
+
     const fn len(self) -> usize {
         (self.end - self.start) as usize
     }
@@ -113,13 +120,20 @@ impl Slot {
             .map_or(rank, |(at, width, rows)| number_at(&streams.distinct, at, width, rows, rank) as usize)
     }
 
-    /// Increments the count of each of the pattern's texts whose value equals a text, ignoring ASCII case.
-    pub(super) fn count_equal(&self, streams: &SlotStreams, text: &[u8], counts: &mut [u32]) -> Option<()> {
+    /// Adds the indexes of the stored values that equal a text, ignoring ASCII case.
+    #[inline]
+    pub(super) fn find_equal(
+        &self,
+        streams: &SlotStreams,
+        text: &[u8],
+        found: &mut Vec<usize>,
+    ) -> Option<()> {
+        let is_stored = |span: Span, text: &[u8]| {
+            ((span.len() == text.len()) & span.may_start(&streams.text, text))
+                && span.of(&streams.text).eq_ignore_ascii_case(text)
+        };
         let (prefix, rest) = text.split_at_checked(self.prefix.len())?;
         let (text, suffix) = rest.split_at(rest.len().checked_sub(self.suffix.len())?);
-        let is_stored = |span: Span, text: &[u8]| {
-            span.len() == text.len() && span.of(&streams.text).eq_ignore_ascii_case(text)
-        };
         (is_stored(self.prefix, prefix) && is_stored(self.suffix, suffix)).then_some(())?;
         let number = |digits: u8| {
             let has_form = if digits > 0 {
@@ -130,14 +144,12 @@ impl Slot {
             (has_form && text.len() <= DIGITS_MAX && text.iter().all(u8::is_ascii_digit))
                 .then(|| parse_decimal(text))
         };
+        let count = usize::from(self.count);
         match self.values {
-            SlotValues::Constant if text.is_empty() => self.count_where(streams, counts, |_| true),
+            SlotValues::Constant if text.is_empty() => found.push(0),
             SlotValues::Planes { at, width, digits, base } => {
-                let wanted =
-                    Some(number(digits)?.wrapping_sub(base)).filter(|wanted| width_of(*wanted) <= width)?;
-                self.count_where(streams, counts, |index| {
-                    number_at(&streams.planes, at, width, self.count, index) == wanted
-                });
+                let wanted = number(digits)?.wrapping_sub(base);
+                find_number(&streams.planes, at, width, self.count, wanted, |index| found.push(index));
             }
             SlotValues::Numbers { first, digits, is_trimmed } => {
                 let wanted = if is_trimmed {
@@ -145,37 +157,51 @@ impl Slot {
                 } else {
                     number(digits)?
                 };
-                self.count_where(streams, counts, |index| streams.numbers[first as usize + index] == wanted);
+                let numbers = &streams.numbers[first as usize..][..count];
+                found.extend((0..count).filter(|index| numbers[*index] == wanted));
             }
             SlotValues::Hex { at, width, .. }
                 if text.len() == 2 * usize::from(width) && text.iter().all(u8::is_ascii_hexdigit) =>
             {
-                let wanted = || text.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1]));
-                let value = |index: usize| &streams.hex[at as usize + index * usize::from(width)..];
-                self.count_where(streams, counts, |index| {
-                    wanted().zip(value(index)).all(|(left, right)| left == *right)
-                });
+                let wanted = text.chunks_exact(2).map(|pair| nibble(pair[0]) << 4 | nibble(pair[1]));
+                let wanted = Vec::from_iter(wanted);
+                let value = |index: usize| &streams.hex[at as usize + index * wanted.len()..];
+                found
+                    .extend((0..count).filter(|index| wanted.iter().zip(value(*index)).all(|(a, b)| a == b)));
             }
             SlotValues::Fixed { at, length } if text.len() == usize::from(length) => {
                 let value = |index: usize| &streams.text[at as usize + index * text.len()..][..text.len()];
-                self.count_where(streams, counts, |index| value(index).eq_ignore_ascii_case(text));
+                found.extend((0..count).filter(|index| value(*index).eq_ignore_ascii_case(text)));
             }
             SlotValues::Text { first, step } => {
-                self.count_where(streams, counts, |index| {
-                    is_stored(streams.spans[first as usize + index * step as usize], text)
-                });
+                let span = |index: usize| streams.spans[first as usize + index * step as usize];
+                found.extend((0..count).filter(|index| is_stored(span(*index), text)));
             }
             _ => {}
         }
         Some(())
     }
 
-    fn count_where(&self, streams: &SlotStreams, counts: &mut [u32], is_match: impl Fn(usize) -> bool) {
-        if (0..usize::from(self.count)).any(&is_match) {
-            (0..)
-                .zip(counts)
-                .for_each(|(rank, count)| *count += u32::from(is_match(self.index_of(streams, rank))));
+    /// Increments the count of each of the pattern's texts that has one of these stored values, which are
+    /// ascending.
+    pub(super) fn count_texts(&self, streams: &SlotStreams, found: &[usize], counts: &mut [u32]) {
+        match (self.values, self.dictionary, found) {
+            (SlotValues::Constant, _, [_]) => counts.iter_mut().for_each(|count| *count += 1),
+            (_, None, _) => found.iter().for_each(|rank| counts[*rank] += 1),
+            (_, Some((at, width, rows)), [only]) => {
+                find_number(&streams.distinct, at, width, rows, *only as u64, |rank| counts[rank] += 1);
+            }
+            _ => {
+                for (rank, count) in counts.iter_mut().enumerate() {
+                    *count += u32::from(found.binary_search(&self.index_of(streams, rank)).is_ok());
+                }
+            }
         }
+    }
+
+    /// Returns the number of stored values.
+    pub(super) const fn stored_count(&self) -> usize {
+        self.count as usize
     }
 
     /// Whether the type of the values allows them to contain a text, in any case.
@@ -195,14 +221,8 @@ impl Slot {
                 .count()
     }
 
-    /// Appends every stored value, unless none can contain `text` or all are shorter than `length_min`.
-    pub(super) fn append_all(
-        &self,
-        streams: &SlotStreams,
-        text: &[u8],
-        length_min: usize,
-        out: &mut Vec<u8>,
-    ) {
+    /// Returns bounds on the lengths of the values.
+    pub(super) fn lengths(&self, streams: &SlotStreams) -> (usize, usize) {
         let longest = match self.values {
             SlotValues::Constant => 0,
             SlotValues::Planes { width: width @ ..8, digits, base, .. } => {
@@ -216,10 +236,17 @@ impl Slot {
                     .fold(1_u64, |all, number| all | number);
                 (largest.ilog10() as usize + 1).max(usize::from(digits))
             }
-            SlotValues::Planes { .. } | SlotValues::Text { .. } => length_min,
+            SlotValues::Planes { .. } | SlotValues::Text { .. } => ROWS_BYTES_MAX,
         };
+        let is_fixed = matches!(self.values, SlotValues::Hex { .. } | SlotValues::Fixed { .. });
+        let affixes = self.prefix.len() + self.suffix.len();
+        (if is_fixed { longest + affixes } else { affixes }, longest + affixes)
+    }
+
+    /// Appends every stored value, unless none can contain `text`.
+    pub(super) fn append_all(&self, streams: &SlotStreams, text: &[u8], out: &mut Vec<u8>) {
         match self.values {
-            _ if longest + self.prefix.len() + self.suffix.len() < length_min => {}
+            _ if self.lengths(streams).1 < text.len() => {}
             _ if !self.may_contain(streams, text) => {}
             SlotValues::Fixed { at, length } if self.prefix.len() + self.suffix.len() == 0 => {
                 out.extend_from_slice(
@@ -244,7 +271,7 @@ impl Slot {
     }
 
     #[inline]
-    fn append_stored(&self, streams: &SlotStreams, index: usize, out: &mut Vec<u8>) {
+    pub(super) fn append_stored(&self, streams: &SlotStreams, index: usize, out: &mut Vec<u8>) {
         if self.prefix.len() > 0 {
             self.prefix.append(&streams.text, out);
         }
@@ -305,6 +332,18 @@ fn number_at(planes: &[u8], at: u32, width: u8, count: u16, index: usize) -> u64
         1 => byte(0),
         2 => byte(0) | byte(1) << 8,
         _ => (0..usize::from(width)).fold(0, |number, plane| number | byte(plane) << (8 * plane)),
+    }
+}
+
+/// Calls `each` with the indexes of a number in a plane column, ascending.
+#[inline]
+fn find_number(planes: &[u8], at: u32, width: u8, count: u16, number: u64, each: impl FnMut(usize)) {
+    match width {
+        _ if width_of(number) > width => {}
+        0 => (0..count.into()).for_each(each),
+        _ => memchr::memchr_iter(number as u8, &planes[at as usize..][..count.into()])
+            .filter(|index| number_at(planes, at, width, count, *index) == number)
+            .for_each(each),
     }
 }
 

@@ -161,60 +161,80 @@ impl TextList {
         }
     }
 
-    /// Returns how many variables of each text equal a text, ignoring ASCII case, or `None` if none does.
-    pub(super) fn count_equal(&self, text: &[u8]) -> Option<Vec<u32>> {
-        let is_in_text =
-            memmem::find(&self.streams.text.to_ascii_lowercase(), &text.to_ascii_lowercase()).is_some();
-        let mut counts = Vec::with_capacity(self.len());
+    /// Returns how many variables of each text match, or `None` if none does. `find` adds the indexes of a
+    /// slot's matching stored values. Every match contains `part`, which is in lower case.
+    fn count_with(
+        &self,
+        part: &memmem::Finder<'_>,
+        mut find: impl FnMut(&Slot, &mut Vec<usize>),
+    ) -> Option<Vec<u32>> {
+        // The variables of patterns without columns are all in this stream.
+        let is_in_text = LazyCell::new(|| part.find(&self.streams.text.to_ascii_lowercase()).is_some());
+        let (mut counts, mut found, mut start) = (Vec::new(), Vec::new(), 0);
         let mut starts = Vec::with_capacity(self.patterns.len());
         for pattern in &self.patterns {
-            let start = counts.len();
-            starts.push(start);
-            counts.resize(start + usize::from(pattern.texts), 0);
-            for slot in (0..pattern.slots).take_while(|_| is_in_text || pattern.has_columns()) {
-                self.slot(pattern, slot).count_equal(&self.streams, text, &mut counts[start..]);
+            if pattern.has_columns() {
+                for slot in &self.slots[pattern.first..][..pattern.slots] {
+                    find(slot, &mut found);
+                    if !found.is_empty() {
+                        counts.resize(self.len(), 0);
+                        slot.count_texts(&self.streams, &found, &mut counts[start..][..pattern.texts.into()]);
+                        found.clear();
+                    }
+                }
+            } else if pattern.slots > 0 && *is_in_text {
+                // Its slots have too few values to be searched separately.
+                let variables = pattern.slots * usize::from(pattern.texts);
+                for first in (0..variables).step_by(u16::MAX.into()) {
+                    let count = u16::try_from(variables - first).unwrap_or(u16::MAX);
+                    find(&Slot::of_texts((pattern.first + first) as u32, 1, count), &mut found);
+                    for index in found.drain(..) {
+                        counts.resize(self.len(), 0);
+                        counts[start + (first + index) / pattern.slots] += 1;
+                    }
+                }
             }
+            starts.push(start);
+            start += usize::from(pattern.texts);
         }
         let count = |(id, rank): &(u16, u16)| counts[starts[usize::from(*id)] + usize::from(*rank)];
-        counts.iter().any(|count| *count > 0).then(|| self.places.iter().map(count).collect())
+        match (counts.is_empty(), starts.len()) {
+            (true, _) => None,
+            (false, 1) => Some(counts),
+            (false, _) => Some(self.places.iter().map(count).collect()),
+        }
     }
 
-    /// Returns the texts that have a variable that `search` accepts. Each slot is searched as a whole first.
-    pub(super) fn find(&self, search: &VariableSearch<'_>) -> Block {
-        let (mut buffer, mut hits) = (Vec::new(), Vec::<(u16, Vec<usize>)>::new());
-        for (id, pattern) in (0..).zip(&self.patterns) {
-            let has_hit = |slot: &usize| {
+    /// Counts the variables that equal a lower-case text, ignoring their case.
+    pub(super) fn count_equal(&self, text: &memmem::Finder<'_>) -> Option<Vec<u32>> {
+        self.count_with(text, |slot, found| _ = slot.find_equal(&self.streams, text.needle(), found))
+    }
+
+    /// Counts the variables that `search` accepts. Each slot is searched as a whole first.
+    pub(super) fn count_accepted(&self, search: &VariableSearch<'_>) -> Option<Vec<u32>> {
+        let (mut buffer, VariableSearch { part, lengths, accepts }) = (Vec::new(), search);
+        self.count_with(part, |slot, found| {
+            let (shortest, longest) = slot.lengths(&self.streams);
+            if shortest > *lengths.end() || longest < *lengths.start() {
+                return;
+            }
+            if !part.needle().is_empty() {
                 buffer.clear();
-                self.slot(pattern, *slot).append_all(
-                    &self.streams,
-                    search.part.needle(),
-                    search.length_min,
-                    &mut buffer,
-                );
+                slot.append_all(&self.streams, part.needle(), &mut buffer);
                 buffer.make_ascii_lowercase();
-                !buffer.is_empty() && search.part.find(&buffer).is_some()
-            };
-            hits.extend(
-                Some((id, (0..pattern.slots).filter(has_hit).collect::<Vec<_>>()))
-                    .filter(|(_, slots)| !slots.is_empty()),
-            );
-        }
-        let has_variable = |index: &usize| {
-            hits.binary_search_by_key(&self.places[*index].0, |(id, _)| *id).is_ok_and(|hit| {
-                hits[hit].1.iter().any(|slot| {
-                    buffer.clear();
-                    self.append_variable(*index, *slot, &mut buffer);
+                if part.find(&buffer).is_none() {
+                    return;
+                }
+            }
+            found.extend((0..slot.stored_count()).filter(|index| {
+                buffer.clear();
+                slot.append_stored(&self.streams, *index, &mut buffer);
+                lengths.contains(&buffer.len()) && {
                     buffer.make_ascii_lowercase();
-                    buffer.len() >= search.length_min
-                        && search.part.find(&buffer).is_some()
-                        && (search.accepts)(&buffer)
-                })
-            })
-        };
-        (0..if hits.is_empty() { 0 } else { self.len() })
-            .filter(has_variable)
-            .map(|index| index as u16)
-            .collect()
+                    accepts(&buffer)
+                }
+            }));
+        })
     }
 
     /// Returns the texts that contain a substring that has shapes.
@@ -250,7 +270,6 @@ impl TextList {
                             self.slot(pattern, first + at).append_all(
                                 &self.streams,
                                 run.needle(),
-                                run.needle().len(),
                                 &mut buffer,
                             );
                             !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
@@ -286,10 +305,10 @@ impl TextList {
 
 /// A search among the variables of bodies, which are converted to lower case.
 pub struct VariableSearch<'a> {
-    /// A text that the variable contains.
+    /// A text that every accepted variable contains.
     pub part: memmem::Finder<'a>,
-    /// Shorter variables do not match.
-    pub length_min: usize,
-    /// A further condition.
+    /// Variables of other lengths do not match.
+    pub lengths: std::ops::RangeInclusive<usize>,
+    /// The condition.
     pub accepts: &'a dyn Fn(&[u8]) -> bool,
 }

@@ -33,6 +33,10 @@ impl FuzzyAutomaton {
         (CharacterSet::of_ascii(String::from_iter(&self.word).as_bytes()), self.edits as u32)
     }
 
+    pub(super) const fn lengths(&self) -> std::ops::RangeInclusive<usize> {
+        self.word.len().saturating_sub(self.edits)..=self.word.len() + self.edits
+    }
+
     pub(super) const fn start(&self) -> MatcherState {
         MatcherState([0b1, 0b11 & self.all(), 0b111 & self.all(), 0, 0])
     }

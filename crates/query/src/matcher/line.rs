@@ -65,7 +65,7 @@ impl LineRegex {
     }
 }
 
-fn required(hir: &Hir) -> Vec<Needle> {
+pub(super) fn required(hir: &Hir) -> Vec<Needle> {
     match hir.kind() {
         HirKind::Literal(_) => best_of(std::slice::from_ref(hir)),
         HirKind::Concat(parts) => best_of(parts),

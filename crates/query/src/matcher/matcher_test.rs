@@ -34,13 +34,31 @@ fn characters(text: &str) -> CharacterSet {
     set
 }
 
+fn passes_filters(matcher: &Matcher, text: &str) -> bool {
+    let has_text = text.to_lowercase().contains(str::from_utf8(matcher.required_text()).unwrap());
+    matcher.may_match_characters(characters(text))
+        && (!text.is_ascii() || (has_text && matcher.ascii_lengths().contains(&text.len())))
+}
+
+#[test]
+fn only_a_text_of_every_match_is_required() {
+    let found = [".+BEEF", "abc|def", "(abc)?1"].map(|pattern| Matcher::regex(pattern).unwrap());
+    assert_eq!(found.each_ref().map(Matcher::required_text), [b"beef".as_slice(), b"", b""]);
+}
+
 proptest! {
+    #[test]
+    fn a_text_made_from_a_wildcard_passes_its_filters(pattern in "[aEks1*?]{0,12}", any in "[a1]{0,2}") {
+        let text = pattern.replace('*', &any).replace('?', "B");
+        prop_assert!(passes_filters(&Matcher::wildcard(&pattern).unwrap(), &text));
+    }
+
     #[test]
     fn wildcards_match_as_by_backtracking(pattern in "[aeEéж1.*?]{0,5}", text in "[aAeÉéж1.]{0,5}") {
         let (matcher, expected) =
             (Matcher::wildcard(&pattern).unwrap(), is_wildcard_match(&plain(&pattern), &plain(&text)));
         prop_assert_eq!(matcher.is_match(&text), expected);
-        prop_assert!(!expected || matcher.may_match_characters(characters(&text)));
+        prop_assert!(!expected || passes_filters(&matcher, &text));
     }
 
     #[test]
@@ -70,7 +88,7 @@ proptest! {
             distance(&plain(&word), &plain(&text)) <= usize::from(edits),
         );
         prop_assert_eq!(matcher.is_match(&text), expected);
-        prop_assert!(!expected || matcher.may_match_characters(characters(&text)));
+        prop_assert!(!expected || passes_filters(&matcher, &text));
     }
 }
 

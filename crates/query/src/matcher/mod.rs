@@ -73,6 +73,7 @@ struct Compiled {
     engine: Engine,
     /// Characters of every match, and how many of them edits may remove.
     required: (CharacterSet, u32),
+    required_text: Vec<u8>,
     may_match_hexadecimal: OnceLock<bool>,
 }
 
@@ -169,6 +170,21 @@ impl Matcher {
         (required.0 & !characters.0).count_ones() <= edits
     }
 
+    /// Returns a text that every ASCII match contains, both in lower case. It may be empty.
+    #[must_use]
+    pub fn required_text(&self) -> &[u8] {
+        &self.0.required_text
+    }
+
+    /// Returns bounds on the length of an ASCII match.
+    #[must_use]
+    pub fn ascii_lengths(&self) -> std::ops::RangeInclusive<usize> {
+        match &self.0.engine {
+            Engine::Regex(regex) => regex.lengths(),
+            Engine::Fuzzy(fuzzy) => fuzzy.lengths(),
+        }
+    }
+
     /// Whether it may match a token that indexes store apart from their dictionary: digits with an optional
     /// `z`, or exactly 4 or at least 8 hexadecimal digits that are not all letters.
     #[must_use]
@@ -222,7 +238,15 @@ impl TryFrom<MatcherSource> for Matcher {
             Engine::Regex(regex) => (regex.required(), 0),
             Engine::Fuzzy(fuzzy) => fuzzy.required(),
         };
-        Ok(Self(Arc::new(Compiled { source, engine, required, may_match_hexadecimal: OnceLock::new() })))
+        let required_text =
+            if let Engine::Regex(regex) = &engine { regex.required_text() } else { Vec::new() };
+        Ok(Self(Arc::new(Compiled {
+            source,
+            engine,
+            required,
+            required_text,
+            may_match_hexadecimal: OnceLock::new(),
+        })))
     }
 }
 

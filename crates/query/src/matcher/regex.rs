@@ -133,6 +133,18 @@ impl WholeRegex {
         CharacterSet::required_by(&self.hir)
     }
 
+    pub(super) fn required_text(&self) -> Vec<u8> {
+        match super::line::required(&self.hir).as_slice() {
+            [only] if only.text.is_ascii() => only.text.to_ascii_lowercase().into(),
+            _ => Vec::new(),
+        }
+    }
+
+    pub(super) fn lengths(&self) -> std::ops::RangeInclusive<usize> {
+        let properties = self.hir.properties();
+        properties.minimum_len().unwrap_or(0)..=properties.maximum_len().unwrap_or(usize::MAX)
+    }
+
     pub(super) fn start(&self) -> Option<MatcherState> {
         self.ascii.as_ref().map(|(_, start)| state_of(*start))
     }

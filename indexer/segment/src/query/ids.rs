@@ -57,7 +57,7 @@ impl IdFilter {
 fn text_of(word: &SpanWord) -> &[u8] {
     match word {
         SpanWord::Term(text) | SpanWord::Prefix(text) => text.as_bytes(),
-        SpanWord::Matching(_) => &[],
+        SpanWord::Matching(matcher) => matcher.required_text(),
     }
 }
 
@@ -188,8 +188,18 @@ impl Evaluator<'_> {
     ) -> Result<Block, SegmentError> {
         let text = text_of(word);
         let accepts = |token: &[u8]| str::from_utf8(token).is_ok_and(|token| word.is_match(token));
-        let is_match = |variable: &[u8]| is_number(variable) && accepts(variable);
+        let is_match = |variable: &[u8]| match word {
+            SpanWord::Matching(matcher) => {
+                variable.is_ascii() && matcher.is_ascii_match(variable) && is_number(variable)
+            }
+            _ => variable.starts_with(text) && is_number(variable) && accepts(variable),
+        };
+        // An escape such as `\u0061` may stand for the first character.
+        let id_part = memmem::Finder::new(text.get(1..).unwrap_or_default());
         let may_have_id = |variable: &[u8]| {
+            if id_part.find(variable).is_none() {
+                return false;
+            }
             if !variable.is_ascii() {
                 return true;
             }
@@ -210,13 +220,18 @@ impl Evaluator<'_> {
         let search = if self.reader.is_masked() {
             VariableSearch {
                 part: memmem::Finder::new(text),
-                length_min: text.len().max(1),
+                lengths: match word {
+                    SpanWord::Matching(matcher) => matcher.ascii_lengths(),
+                    _ => text.len()..=usize::MAX,
+                },
                 accepts: &is_match,
             }
         } else {
-            // An escape such as `\u0061` may stand for the first character.
-            let part = memmem::Finder::new(text.get(1..).unwrap_or_default());
-            VariableSearch { part, length_min: text.len().max(ID_BYTES_MIN), accepts: &may_have_id }
+            VariableSearch {
+                part: id_part.as_ref(),
+                lengths: text.len().max(ID_BYTES_MIN)..=usize::MAX,
+                accepts: &may_have_id,
+            }
         };
         let ranks = stored.bodies().and_then(|bodies| bodies.rows_with_variable(&search));
         Ok(self.offsets_of(ordinal, &ranks.map_err(SegmentError::of_chunk(stored.entry().chunk))?))
