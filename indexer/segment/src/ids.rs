@@ -16,7 +16,7 @@ const BLOCK: &str = "ids";
 /// Shorter tokens repeat often enough to belong in the dictionary.
 pub(crate) const ID_BYTES_MIN: usize = 8;
 
-/// The mean number of entries per page. A lookup decodes half a page.
+/// The mean number of entries per page. A lookup decodes half a page. Pages of common decimals are larger.
 const PAGE_ENTRIES: usize = 1024;
 
 /// A shorter gap is nearly always between chunks with the same key, and is likely followed by another.
@@ -113,18 +113,29 @@ impl FilterKey<'_> {
     #[inline]
     pub(crate) fn hash(self, version: u32) -> u32 {
         let hash = match self {
+            Self::Token(token) if version <= POSITIONS_VERSION => return (xxh3_64(token) >> 32) as u32,
+            Self::Token(token) if matches!(token.len(), 5 | 6) && token.iter().all(u8::is_ascii_digit) => {
+                let value = token.iter().fold(0, |value, digit| 10 * value + u32::from(digit - b'0'));
+                return HASHED_END + value;
+            }
+            Self::Pattern(hash) => return DECIMALS_END + hash.0 as u32 % (PATTERNS_END - DECIMALS_END),
             Self::Token(token) => xxh3_64(token),
             Self::Address(octets) => xxh3_64_with_seed(&octets.to_be_bytes(), 1),
-            Self::Pattern(hash) => hash.0 as u64,
             Self::Longer(length) => xxh3_64_with_seed(&[length as u8], 2),
         };
-        (hash >> (64 - hash_bits(version))) as u32
+        hash as u32 % HASHED_END
     }
 }
 
-/// With 23 bits and 6,000 keys per chunk, a lookup names one wrong chunk in 1,400.
-const fn hash_bits(version: u32) -> u32 {
-    if version > POSITIONS_VERSION { 23 } else { 32 }
+/// Version 4 has three ranges of hashes, and an entry in a denser one takes fewer bits. With 3,000 hashed
+/// keys per chunk, a lookup names one wrong chunk in 1,400. Short decimals need no hash. Unmasked patterns
+/// are rarely looked up.
+const HASHED_END: u32 = 1 << 22;
+const DECIMALS_END: u32 = HASHED_END + 1_000_000;
+const PATTERNS_END: u32 = DECIMALS_END + (1 << 19);
+
+const fn hashes_end(version: u32) -> u64 {
+    if version > POSITIONS_VERSION { PATTERNS_END as u64 } else { 1 << 32 }
 }
 
 /// An entry of the filter: the hash in the high half, and the chunk ordinal in the low half.
@@ -134,7 +145,7 @@ pub(crate) const fn id_entry(hash: u32, ordinal: u32) -> u64 {
 
 /// Returns the page that has a hash. Pages divide the hashes into equal ranges.
 pub(crate) const fn page_of(hash: u32, pages: usize, version: u32) -> usize {
-    ((hash as u64 * pages as u64) >> hash_bits(version)) as usize
+    (hash as u64 * pages as u64 / hashes_end(version)) as usize
 }
 
 /// Encodes entries. A page has their count, the first as `hash * chunks + ordinal`, a Rice parameter, and the
@@ -292,7 +303,7 @@ mod tests {
         ) {
             let entries: BTreeSet<_> = entries
                 .into_iter()
-                .map(|(hash, ordinal)| (hash >> (32 - hash_bits(version)), ordinal % chunks as u32))
+                .map(|(hash, ordinal)| (((u64::from(hash) * hashes_end(version)) >> 32) as u32, ordinal % chunks as u32))
                 .collect();
             let joined = entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal));
             let block = encode(joined.collect(), chunks, version);

@@ -8,6 +8,7 @@ use crate::error::SegmentError;
 use crate::wire::{
     Cursor, POSITIONS_VERSION, compress, compress_in_parts, decompress, put_varint, unzigzag, zigzag,
 };
+use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::bitmap::RowSet;
 
 const BLOCK: &str = "irregular rows";
@@ -32,6 +33,13 @@ impl IrregularRows {
 
     pub(crate) fn contains(&self, row: u32) -> bool {
         self.rows.binary_search(&row).is_ok()
+    }
+
+    /// Returns the length of a row, given that of its pattern.
+    #[inline]
+    pub(crate) fn length_of(&self, chunk: u32, offset: u16, regular: u32) -> u32 {
+        let row = chunk << CHUNK_ROWS_BITS | u32::from(offset);
+        regular.saturating_add_signed(self.rows.binary_search(&row).map_or(0, |at| self.extra_tokens[at]))
     }
 
     /// The rows as a set.

@@ -32,7 +32,7 @@ pub(crate) enum Derived {
     CellsByPattern,
     PatternSizes,
     PatternTimes,
-    ShortestRows,
+    LengthBounds,
     /// Whether the patterns are masked first.
     PatternsByHash(bool),
     Irregular,

@@ -169,12 +169,13 @@ fn one_page_of_the_id_filter_names_the_chunks_with_an_id() {
                 .unwrap()
         };
         let mut false_positives = 0;
-        for row in (0..CHUNKS * CHUNK_ROWS).step_by(101) {
+        for row in (0..CHUNKS * CHUNK_ROWS).step_by(10) {
             let chunks = chunks_with(id(row));
             assert!(chunks.contains(&ChunkId(row / CHUNK_ROWS)), "{row}");
             false_positives += chunks.len() - 1;
         }
-        assert!(false_positives <= 3, "{false_positives}");
+        // With 22 bits, 3,000 lookups among 30,000 ids are expected to have 21.
+        assert!(false_positives <= 35, "{false_positives}");
         assert_eq!(chunks_with("0123abcd".to_owned()), (0..CHUNKS).map(ChunkId).collect::<Vec<_>>());
     }
 }

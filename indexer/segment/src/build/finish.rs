@@ -7,11 +7,13 @@ use super::{Occurrence, SegmentBuilder, token_key};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::footer::{SegmentBytes, SegmentSummary};
+use crate::irregular::IrregularRows;
 use crate::key;
 use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::wire::{PagesWriter, WHOLE_VERSION};
 use rustc_hash::FxHashMap;
+use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
 
@@ -77,8 +79,10 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     }
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
     let rows = Grouped::occurrences(&builder.occurrences, builder.tokens.len());
-    let lengths =
-        (builder.version > WHOLE_VERSION).then(|| sorted().map(|(_, pattern)| pattern.meta.tokens).collect());
+    let of_patterns = Vec::from_iter(sorted().map(|(_, pattern)| pattern.meta.tokens));
+    let lengths = (builder.version > WHOLE_VERSION)
+        .then(|| impact_lengths(&layout, &of_patterns, is_masked.then_some(&builder.irregular)))
+        .transpose()?;
     let mut text = TextWriter { lengths, ..TextWriter::default() };
     let mut key = Vec::new();
     for token in builder.tokens.sorted() {
@@ -98,6 +102,25 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     };
     let (chunks, cells, irregular) = (&*layout.chunks, &*layout.cells, &builder.irregular);
     Ok(writer.finish(SegmentParts { summary, chunks, cells, forward, patterns, irregular, ids: builder.ids }))
+}
+
+/// Returns `SegmentReader::impact_length` for each row.
+fn impact_lengths(
+    layout: &Layout,
+    of_patterns: &[u32],
+    irregular: Option<&IrregularRows>,
+) -> Result<Vec<u32>, SegmentError> {
+    let mut lengths = vec![0; layout.chunks.len() * CHUNK_ROWS_MAX];
+    for (chunk, lengths) in (0..).zip(lengths.chunks_mut(CHUNK_ROWS_MAX)) {
+        let patterns = layout.cells.patterns(chunk);
+        for (length, cell) in lengths.iter_mut().zip(layout.cell_of_offset(chunk)?) {
+            *length = patterns.get(usize::from(*cell)).map_or(0, |pattern| of_patterns[*pattern as usize]);
+        }
+    }
+    for (row, extra) in irregular.into_iter().flat_map(IrregularRows::iter) {
+        lengths[*row as usize] = lengths[*row as usize].saturating_add_signed(*extra);
+    }
+    Ok(lengths)
 }
 
 /// Items grouped by token, in insertion order within each token.
@@ -165,7 +188,7 @@ impl Grouped<u32> {
 /// Buffers that are reused across tokens.
 #[derive(Default)]
 struct TextWriter {
-    /// The length of each pattern, if the format has impacts.
+    /// The result of [`impact_lengths`], if the format has impacts.
     lengths: Option<Vec<u32>>,
     words: Vec<(u32, u32)>,
     rows: Vec<u32>,

@@ -41,22 +41,13 @@ impl RowSlots {
         &self.codes[start..self.ends[row] as usize]
     }
 
-    /// Encodes the impacts of each chunk of these rows, given the length of each pattern.
-    pub(crate) fn impacts(
-        &self,
-        rows: &[u32],
-        lengths: &[u32],
-        layout: &Layout,
-    ) -> Result<Vec<u8>, SegmentError> {
+    /// Encodes the impacts of each chunk of these rows, given the length of each row of the segment.
+    pub(crate) fn impacts(&self, rows: &[u32], lengths: &[u32]) -> Result<Vec<u8>, SegmentError> {
         let (mut encoded, mut impacts, mut codes) =
             (Vec::new(), Impacts::default(), Cursor::new("slots", &self.codes));
         for group in rows.chunk_by(|left, right| left >> CHUNK_ROWS_BITS == right >> CHUNK_ROWS_BITS) {
-            let chunk = group[0] >> CHUNK_ROWS_BITS;
-            let (column, patterns) = (layout.cell_of_offset(chunk)?, layout.cells.patterns(chunk));
             for row in group {
-                let pattern = patterns[usize::from(column[*row as usize % CHUNK_ROWS_MAX])];
-                impacts
-                    .insert(Impact { length: lengths[pattern as usize], frequency: skip_code(&mut codes)? });
+                impacts.insert(Impact { length: lengths[*row as usize], frequency: skip_code(&mut codes)? });
             }
             impacts.flush(&mut encoded);
         }

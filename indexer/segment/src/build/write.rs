@@ -76,7 +76,7 @@ impl SegmentWriter {
     }
 
     /// Writes the ascending, distinct rows of a token, with the slots of each. Impacts are written if the
-    /// patterns' `lengths` are given.
+    /// rows' `lengths` are given.
     pub(crate) fn put_token_rows(
         &mut self,
         rows: &[u32],
@@ -89,10 +89,7 @@ impl SegmentWriter {
         let posting = std::mem::take(&mut self.scratch);
         let mut entry = Vec::new();
         if let Some(lengths) = lengths.filter(|_| !is_flat) {
-            SlotsView::put_impacts(
-                &mut entry,
-                [slots.impacts(rows, lengths, layout)?.as_slice()].into_iter(),
-            );
+            SlotsView::put_impacts(&mut entry, [slots.impacts(rows, lengths)?.as_slice()].into_iter());
         }
         entry.append(&mut slots.entry(rows, is_flat, layout)?);
         let rows = self.put_posting(&posting, &entry);

@@ -275,12 +275,8 @@ impl MergedRows {
             let (reader, impacts_start) = (segments[first.segment], self.impacts.len());
             if self.has_slots && reader.segment.footer.is_paged() {
                 for (single, offset) in of_chunk.iter().zip(&self.offsets) {
-                    let length = reader
-                        .patterns
-                        .sizes()?
-                        .tokens(reader.layout.pattern_of(first.chunk_there, *offset)?);
                     impacts.insert(Impact {
-                        length,
+                        length: reader.impact_length(first.chunk_there, *offset)?,
                         frequency: skip_code(&mut Cursor::new("slots", &self.codes[single.codes.clone()]))?,
                     });
                 }

@@ -97,8 +97,7 @@ impl<'a> TokenRows<'a> {
         out: &mut Vec<Impact>,
         mut each: impl FnMut(u32, Range<u32>),
     ) -> Result<(), SegmentError> {
-        let (mut stored, mut impacts, sizes) =
-            (self.impacts.clone(), Impacts::default(), reader.patterns.sizes()?);
+        let (mut stored, mut impacts) = (self.impacts.clone(), Impacts::default());
         out.reserve(2 * self.groups.len() + self.flat.len());
         for (group, slots) in &self.groups {
             let start = out.len() as u32;
@@ -116,7 +115,7 @@ impl<'a> TokenRows<'a> {
         {
             let (chunk, start) = (rows[0].0 >> CHUNK_ROWS_BITS, out.len() as u32);
             for (offset, code) in self.codes_of(rows) {
-                let length = sizes.tokens(reader.layout.pattern_of(chunk, offset)?);
+                let length = reader.impact_length(chunk, offset)?;
                 impacts.insert(Impact { length, frequency: skip_code(&mut Cursor::new("slots", code))? });
             }
             impacts.move_to(out);

@@ -185,6 +185,12 @@ impl SegmentReader {
         Ok(self.irregular.get_or_init(|| irregular))
     }
 
+    /// Returns the length that impacts have for a row: its own or, before version 4, its pattern's.
+    pub(crate) fn impact_length(&self, chunk: u32, offset: u16) -> Result<u32, SegmentError> {
+        let regular = self.patterns.sizes()?.tokens(self.layout.pattern_of(chunk, offset)?);
+        Ok(if self.is_masked() { self.irregular()?.0.length_of(chunk, offset, regular) } else { regular })
+    }
+
     pub(crate) fn is_masked(&self) -> bool {
         self.segment.footer.is_masked()
     }

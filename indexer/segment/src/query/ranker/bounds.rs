@@ -44,6 +44,12 @@ impl Ranker<'_> {
                 bounds.ranges[chunk as usize * terms + index] = range
             })?;
         }
+        // Before version 4, an impact has the length of a row's pattern.
+        for (index, range) in bounds.ranges.iter().enumerate().filter(|_| !reader.is_masked()) {
+            for impact in &mut bounds.impacts[range.start as usize..range.end as usize] {
+                impact.length = self.lengths.shortest_in((index / terms) as u32, impact.length);
+            }
+        }
         Ok(bounds)
     }
 
@@ -58,7 +64,7 @@ impl Ranker<'_> {
             for (impacts, frequency) in
                 words.iter_mut().zip(self.words.at(place)).filter(|(_, frequency)| **frequency > 0)
             {
-                impacts.insert(Impact { length: self.lengths.regular(*pattern), frequency: *frequency });
+                impacts.insert(Impact { length: self.lengths.shortest(*pattern), frequency: *frequency });
             }
         }
         let (none, mut candidates) =
@@ -93,9 +99,7 @@ impl Ranker<'_> {
                         self.counts[variable.term].saturating_add(Impact::frequency_max(impacts, length));
                 }
                 if self.filter.by_terms.may_match(&none, &self.counts) {
-                    best = best.max(Some(
-                        self.scorer.score(&self.counts, self.lengths.shortest_in(chunk, length)).to_bits(),
-                    ));
+                    best = best.max(Some(self.scorer.score(&self.counts, length).to_bits()));
                 }
             }
             if let Some(score) = best.filter(|score| self.can_enter(f32::from_bits(*score), summary.last_ns))

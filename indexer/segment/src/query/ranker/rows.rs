@@ -29,8 +29,7 @@ pub(super) struct ChunkTerms {
 }
 
 impl ChunkTerms {
-    /// Packs a row's cell and frequencies, if they fit. Regular rows with the same signature have the same
-    /// score.
+    /// Packs a row's cell and frequencies, if they fit. Rows with the same signature differ only in length.
     #[inline]
     fn signature(&self, cell: usize, offset: u16) -> Option<u64> {
         let pack =
@@ -82,8 +81,12 @@ impl Ranker<'_> {
         for offset in descending(&rows) {
             let timestamp_ns = self.evaluator.time_of(chunk, offset, &times)?;
             if self.can_enter(bound, timestamp_ns)
-                && let Some(score) =
-                    self.score(chunk, offset, patterns[usize::from(column[usize::from(offset)])])
+                && let Some(score) = self.score(
+                    chunk,
+                    offset,
+                    patterns[usize::from(column[usize::from(offset)])],
+                    timestamp_ns,
+                )
             {
                 self.push(chunk, offset, score, timestamp_ns);
             }
@@ -114,7 +117,7 @@ impl Ranker<'_> {
                     && self.may_enter(
                         chunk,
                         place,
-                        self.lengths.regular(*pattern),
+                        self.lengths.longest(*pattern),
                         self.lengths.shortest(*pattern),
                         bounds,
                     )
@@ -171,12 +174,13 @@ impl Ranker<'_> {
             if signature == Some(*slot) {
                 continue;
             }
-            let Some(score) =
-                self.score(chunk, offset, patterns[cell]).filter(|score| self.can_enter(*score, last_ns))
-            else {
-                *slot = signature.filter(|_| self.lengths.is_uniform(patterns[cell])).unwrap_or(u64::MAX);
+            let Some(score) = self.score(chunk, offset, patterns[cell], last_ns) else {
+                *slot = signature.unwrap_or(u64::MAX);
                 continue;
             };
+            if !self.can_enter(score, last_ns) {
+                continue;
+            }
             let times = match &mut times {
                 Some(times) => times,
                 none => none.insert(self.evaluator.timestamps(chunk)?),
@@ -187,18 +191,19 @@ impl Ranker<'_> {
     }
 
     fn may_enter_without_words(&mut self, chunk: u32, bounds: &ChunkBounds) -> bool {
-        bounds.of(chunk).flatten().any(|impact| {
-            self.may_enter(chunk, 0, impact.length, self.lengths.shortest_in(chunk, impact.length), bounds)
-        })
+        bounds
+            .of(chunk)
+            .flatten()
+            .any(|impact| self.may_enter(chunk, 0, impact.length, impact.length, bounds))
     }
 
-    /// Whether a chunk's rows with the words at `place` and a pattern of this length can be among the best.
+    /// Whether a chunk's rows with the words at `place` and a length in this range can be among the best.
     #[inline]
     fn may_enter(
         &mut self,
         chunk: u32,
         place: usize,
-        length: u32,
+        longest: u32,
         shortest: u32,
         bounds: &ChunkBounds,
     ) -> bool {
@@ -206,7 +211,7 @@ impl Ranker<'_> {
         self.counts.iter_mut().zip(words).for_each(|(count, words)| *count = *words);
         for (impacts, variable) in bounds.of(chunk).zip(&self.variables) {
             self.counts[variable.term] =
-                self.counts[variable.term].saturating_add(Impact::frequency_max(impacts, length));
+                self.counts[variable.term].saturating_add(Impact::frequency_max(impacts, longest));
         }
         self.can_enter(
             self.scorer.score(&self.counts, shortest),
@@ -227,9 +232,10 @@ impl Ranker<'_> {
         layout.rows_of_cells(chunk, is_chosen)
     }
 
-    /// Returns the score of a row of the loaded chunk, or `None` if its terms do not satisfy the filter.
+    /// Returns the score of a row of the loaded chunk, or `None` if its terms do not satisfy the filter or
+    /// would not suffice in the shortest row of its pattern.
     #[inline]
-    fn score(&mut self, chunk: u32, offset: u16, pattern: u32) -> Option<f32> {
+    fn score(&mut self, chunk: u32, offset: u16, pattern: u32, last_ns: i64) -> Option<f32> {
         self.counts
             .iter_mut()
             .zip(self.words.at(self.words.place(pattern)))
@@ -237,10 +243,12 @@ impl Ranker<'_> {
         for (term, variable) in self.loaded.terms.iter().zip(&self.variables) {
             self.counts[variable.term] = self.counts[variable.term].saturating_add(term.of(offset));
         }
-        self.filter
-            .by_terms
-            .may_match(&self.counts, &self.counts)
-            .then(|| self.scorer.score(&self.counts, self.lengths.of_row(chunk, offset, pattern)))
+        self.filter.by_terms.may_match(&self.counts, &self.counts).then_some(())?;
+        let bound = self.scorer.score(&self.counts, self.lengths.shortest(pattern));
+        self.can_enter(bound, last_ns).then(|| match self.lengths.is_uniform(pattern) {
+            true => bound,
+            false => self.scorer.score(&self.counts, self.lengths.of_row(chunk, offset, pattern)),
+        })
     }
 
     #[inline]
