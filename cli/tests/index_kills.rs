@@ -21,7 +21,8 @@ use tonic::Code;
 const DIMENSION: usize = 12;
 const ROWS: usize = 10_000;
 const K: usize = 10;
-const QUERIES: u64 = 8;
+/// Recall is a mean, and the indexes depend on the timing of the kills, so a few queries can fall below it.
+const QUERIES: u64 = 40;
 /// The timeout for every wait.
 const BOUND: Duration = Duration::from_secs(120);
 /// Seal immediately and disable tiered merges, so that an object written after sealing is an index.
@@ -141,6 +142,7 @@ async fn check(server: &Server, corpus: &Corpus, when: &str) {
         "{when}: brute force"
     );
     let hits = run_queries(server.grpc, corpus, truth, SearchWay::Unspecified).await.unwrap();
+    println!("{when}: {hits} of {all} neighbours");
     assert!(hits as f64 >= 0.98 * all as f64, "{when}: {hits} of {all}");
 }
 
