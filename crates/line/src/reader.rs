@@ -189,6 +189,7 @@ impl LayerReader<'_> {
             timestamp_at_start(rest, self.context.reference())
                 .is_some_and(|(stamp, _)| stamp != ParsedTimestamp::Unreadable)
         };
+        // The timestamp decides whether the tags are a prefix, so it is always read.
         let inner = (is_line_start(rest) || has_time())
             .then(|| Self { needs_time: true, ..self }.read(rest, prefixes))?;
         let severity = severity::of_plain(&line[..line.len() - rest.len()], None).or(inner.severity);

@@ -303,7 +303,9 @@ mod tests {
         ) {
             let entries: BTreeSet<_> = entries
                 .into_iter()
-                .map(|(hash, ordinal)| (((u64::from(hash) * hashes_end(version)) >> 32) as u32, ordinal % chunks as u32))
+                .map(|(hash, ordinal)| {
+                    (((u64::from(hash) * hashes_end(version)) >> 32) as u32, ordinal % chunks as u32)
+                })
                 .collect();
             let joined = entries.iter().map(|(hash, ordinal)| id_entry(*hash, *ordinal));
             let block = encode(joined.collect(), chunks, version);
