@@ -31,6 +31,7 @@ mod rank;
 mod reader;
 mod scan;
 mod source;
+mod token_index;
 mod wire;
 mod words;
 

@@ -44,6 +44,8 @@ pub(crate) enum Derived {
     NamedChunks(Arc<str>),
     /// By the first pattern of the group.
     PatternTokens(u32),
+    /// By chunk ordinal.
+    TokenIndex(u32),
     /// A substring's rows in a chunk or its candidates in the segment, and whether case is ignored.
     Substring(Option<u32>, Arc<str>, bool),
     /// The rows that have an id token.

@@ -6,6 +6,8 @@
 //! cached result. Neither engine scores prefixes, wildcards, regular expressions and fuzzy words: Siltstone
 //! returns their newest matches, and tantivy its first. The run fails if the counts differ. Run with
 //! `--release`.
+//!
+//! Numbers and phrases scan columns. With `--hot`, earlier searches have given each chunk its in-memory index.
 
 mod corpus;
 mod ours;
@@ -30,7 +32,8 @@ const LIMIT: usize = 10;
 const SEGMENT_LINES: usize = 2 << 20;
 
 fn main() -> anyhow::Result<()> {
-    let numbers = std::env::args().skip(1).map(|number| number.parse()).collect::<Result<Vec<u64>, _>>()?;
+    let (hot, numbers): (Vec<_>, Vec<_>) = std::env::args().skip(1).partition(|argument| argument == "--hot");
+    let numbers = numbers.iter().map(|number| number.parse()).collect::<Result<Vec<u64>, _>>()?;
     let (lines, mut queries) = match numbers.first() {
         None => {
             (corpus::real()?, queries::recorded(&siltstone_bench::shared_data()?.join("text_queries.jsonl"))?)
@@ -51,6 +54,10 @@ fn main() -> anyhow::Result<()> {
         peer.bytes()?
     );
     drop(lines);
+    if !hot.is_empty() {
+        let started = Instant::now();
+        println!("hot chunks: {} bytes in memory, after {:.1?} of searches", ours.heat()?, started.elapsed());
+    }
 
     let mut results = Vec::new();
     for query in &queries {

@@ -14,9 +14,11 @@ use siltstone_segment::{
 };
 use std::collections::HashMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const NAMESPACE: NamespaceId = NamespaceId(1);
+const HEATING_QUERIES: u32 = 50;
 
 pub(crate) struct Ours {
     /// Newest first.
@@ -41,7 +43,11 @@ impl Ours {
                 builder.add(chunk.stored.entry().chunk, &chunk.rows.rows, &chunk.rows.offsets)
             })?;
             let segment = builder.finish()?;
-            let cache = Arc::new(CachedSegment { bytes: segment.bytes.into(), values: Default::default() });
+            let cache = Arc::new(CachedSegment {
+                bytes: segment.bytes.into(),
+                values: Default::default(),
+                loaded_bytes: 0.into(),
+            });
             segments.push((Arc::new(SegmentFooter::open(cache.bytes.slice(segment.footer_at..))?), cache));
         }
         let index_bytes = segments.iter().map(|(_, cache)| cache.bytes.len()).sum();
@@ -82,7 +88,20 @@ impl Ours {
         Ok(self.segments.iter().any(|(_, cache)| !lock(&cache.values[1]).is_empty()))
     }
 
+    /// Searches for a number until every chunk is hot, and returns the bytes that this adds to the caches.
+    pub(crate) fn heat(&self) -> anyhow::Result<usize> {
+        let cached =
+            || self.segments.iter().map(|(_, cache)| cache.loaded_bytes.load(Relaxed)).sum::<usize>();
+        let before = cached();
+        for number in 0..HEATING_QUERIES {
+            self.count(&Expr::Text(siltstone_query::Text::Term(number.to_string())))?;
+        }
+        Ok(cached() - before)
+    }
+
+    /// Also prevents chunks from becoming hot.
     pub(crate) fn forget_results(&self) {
+        self.chunks.0.iter().for_each(|chunk| chunk.stored.scan_cost.store(0, Relaxed));
         self.segments.iter().for_each(|(_, cache)| lock(&cache.values[1]).clear());
     }
 
@@ -129,6 +148,8 @@ fn lock(values: &Mutex<Values>) -> MutexGuard<'_, Values> {
 struct CachedSegment {
     bytes: Bytes,
     values: [Mutex<Values>; 2],
+    /// The size of the decoded values.
+    loaded_bytes: AtomicUsize,
 }
 
 impl SegmentSource for CachedSegment {
@@ -146,8 +167,11 @@ impl SegmentSource for CachedSegment {
         load: &mut dyn FnMut() -> Option<(CachedValue, usize)>,
     ) -> Option<CachedValue> {
         let values = &self.values[usize::from(key.is_result())];
-        self.get(&key)
-            .or_else(|| load().map(|(value, _)| Arc::clone(lock(values).entry(key).or_insert(value))))
+        self.get(&key).or_else(|| {
+            let (value, bytes) = load()?;
+            self.loaded_bytes.fetch_add(if key.is_result() { 0 } else { bytes }, Relaxed);
+            Some(Arc::clone(lock(values).entry(key).or_insert(value)))
+        })
     }
 }
 

@@ -13,6 +13,7 @@ use crate::wire::{DecodeError, WireReader, check_range};
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicU32;
 
 const META: &str = "a pack's meta block";
 const ATTRIBUTES: &str = "a pack's attribute block";
@@ -26,6 +27,8 @@ pub struct StoredChunk {
     bytes: Bytes,
     bodies: OnceLock<ChunkBodies>,
     columns: OnceLock<Rows>,
+    /// The work that searches have spent on this copy, in units of their choice.
+    pub scan_cost: AtomicU32,
 }
 
 impl StoredChunk {
@@ -39,6 +42,7 @@ impl StoredChunk {
             bytes,
             bodies: OnceLock::new(),
             columns: OnceLock::new(),
+            scan_cost: 0.into(),
         }
     }
 

@@ -40,6 +40,13 @@ impl TokenFrequencies {
         self.frequencies.clear();
     }
 
+    pub(super) fn set(&mut self, offset: u16, frequency: u32) {
+        if frequency > 1 {
+            self.frequencies.resize(CHUNK_ROWS_MAX, 1);
+            self.frequencies[usize::from(offset)] = frequency;
+        }
+    }
+
     /// Reads the code of each row of a flat posting.
     pub(super) fn read_flat<'a>(
         &mut self,
@@ -47,11 +54,7 @@ impl TokenFrequencies {
     ) -> Result<(), SegmentError> {
         self.is_exact = true;
         for (offset, code) in codes {
-            let frequency = skip_code(&mut Cursor::new("slots", code))?;
-            if frequency > 1 {
-                self.frequencies.resize(CHUNK_ROWS_MAX, 1);
-                self.frequencies[usize::from(offset)] = frequency;
-            }
+            self.set(offset, skip_code(&mut Cursor::new("slots", code))?);
         }
         Ok(())
     }

@@ -1,7 +1,9 @@
 //! Reads the posting of a variable token: the rows that contain it, by chunk and cell, and their slots.
 
 use super::slots::{CellSlots, SlotsView, take_code};
-use super::{CellRows, GroupRef, Impact, Impacts, PostingView, TokenFrequencies, skip_code};
+use super::{
+    CellRows, GroupRef, Impact, Impacts, NumberPosting, NumberRows, PostingView, TokenFrequencies, skip_code,
+};
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
 use crate::layout::Layout;
@@ -10,6 +12,7 @@ use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// The opened posting of a token.
 #[derive(Default)]
@@ -19,6 +22,8 @@ pub(crate) struct TokenRows<'a> {
     flat_codes: Vec<u8>,
     groups: Vec<(GroupRef<'a>, GroupSlots<'a>)>,
     impacts: Option<Cursor<'a>>,
+    /// Replaces the other fields. It has no slots.
+    number: Option<Arc<NumberPosting>>,
 }
 
 #[derive(Clone, Copy)]
@@ -28,6 +33,14 @@ enum GroupSlots<'a> {
 }
 
 impl<'a> TokenRows<'a> {
+    pub(crate) fn of_number(posting: Arc<NumberPosting>) -> Self {
+        Self { number: Some(posting), ..Self::default() }
+    }
+
+    fn number_in(&self, chunk: u32) -> Option<&Arc<NumberRows>> {
+        self.number.as_ref()?.of_chunk(chunk)
+    }
+
     pub(crate) fn open(reader: &'a SegmentReader, rows: &RowsRef) -> Result<Self, SegmentError> {
         let mut token = Self::default();
         match *rows {
@@ -99,6 +112,11 @@ impl<'a> TokenRows<'a> {
     ) -> Result<(), SegmentError> {
         let (mut stored, mut impacts) = (self.impacts.clone(), Impacts::default());
         out.reserve(2 * self.groups.len() + self.flat.len());
+        for (chunk, found) in self.number.iter().flat_map(|posting| &posting.0) {
+            let start = out.len() as u32;
+            out.extend_from_slice(found.impacts.as_slice());
+            each(*chunk, start..out.len() as u32);
+        }
         for (group, slots) in &self.groups {
             let start = out.len() as u32;
             match (&mut stored, slots) {
@@ -139,6 +157,9 @@ impl<'a> TokenRows<'a> {
 
     /// Returns the number of rows in a chunk.
     pub(crate) fn count_in(&self, chunk: u32) -> usize {
+        if let Some(found) = self.number_in(chunk) {
+            return found.rows.count() as usize;
+        }
         self.group_of(chunk).map_or_else(|| self.flat_of(chunk).len(), |(group, _)| group.rows as usize)
     }
 
@@ -149,6 +170,11 @@ impl<'a> TokenRows<'a> {
         layout: &Layout,
         out: &mut TokenFrequencies,
     ) -> Result<(), SegmentError> {
+        if let Some(found) = self.number_in(chunk) {
+            out.reset(found.rows, true);
+            found.repeated.iter().for_each(|(offset, frequency)| out.set(*offset, *frequency));
+            return Ok(());
+        }
         match self.group_of(chunk) {
             Some((group, slots)) => out.reset(group.block(layout)?, matches!(slots, GroupSlots::Constant(_))),
             None => out.reset(self.codes_of(self.flat_of(chunk)).map(|(offset, _)| offset).collect(), false),

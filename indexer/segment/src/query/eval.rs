@@ -36,7 +36,15 @@ impl Evaluator<'_> {
     /// Returns the number of rows whose body contains a term. This is the document frequency for BM25, which
     /// ignores attributes.
     pub(crate) fn count_bodies(&self, term: &str) -> Result<u64, SegmentError> {
-        self.count_visible(&self.keys(&Expr::Nothing, vec![self.token(term)?])?)
+        let Some(posting) = self.number(term)? else {
+            return self.count_visible(&self.keys(&Expr::Nothing, vec![self.token(term)?])?);
+        };
+        let visible = posting.0.iter().map(|(ordinal, found)| {
+            let mut rows = found.rows;
+            self.remove_deleted(*ordinal, &mut rows);
+            u64::from(rows.count())
+        });
+        Ok(visible.sum())
     }
 
     fn count_visible(&self, node: &Node<'_>) -> Result<u64, SegmentError> {

@@ -1,6 +1,7 @@
 //! Finds the tokens that the dictionary lacks: ids and, since version 4, all numbers. The id filter names the
 //! chunks that may have a whole token, and their columns are searched. A part of one needs all chunks.
 
+use super::hot_chunks::{ID_COST, NUMBER_COST};
 use super::{Evaluator, RowRestriction};
 use crate::build::RowSlots;
 use crate::column::{difference, intersection};
@@ -9,7 +10,7 @@ use crate::error::SegmentError;
 use crate::fetch::ChunkAccess;
 use crate::ids::{ID_BYTES_MIN, is_hexadecimal, is_number};
 use crate::key;
-use crate::postings::PostingEncoder;
+use crate::postings::{NumberPosting, NumberRows, PostingEncoder};
 use crate::reader::{FoundPosting, Segment};
 use crate::source::Derived;
 use memchr::memmem;
@@ -19,6 +20,7 @@ use siltstone_core::bitmap::{Block, RowSet};
 use siltstone_core::pattern::{Split, split};
 use siltstone_format::pack::{StoredChunk, VariableSearch};
 use siltstone_query::SpanWord;
+use std::sync::Arc;
 
 /// An id in more chunks than this is common, and its chunks are read like those of a scan.
 pub(super) const LOOKUP_CHUNKS_MAX: usize = 16;
@@ -62,7 +64,31 @@ fn text_of(word: &SpanWord) -> &[u8] {
 }
 
 impl Evaluator<'_> {
-    /// Returns the patterns and rows that have a token, in all chunks.
+    /// Returns the posting of a token if it is a number of version 4.
+    pub(super) fn number(&self, token: &str) -> Result<Option<Arc<NumberPosting>>, SegmentError> {
+        let segment = &self.reader.segment;
+        let find = || {
+            let (ordinals, mut posting) = (segment.ordinals_with_id(token)?, Vec::new());
+            for ordinal in ordinals.iter().copied() {
+                segment.file.check_cancelled()?;
+                let found = match self.token_index(ordinal) {
+                    Some(index) => index.number(token),
+                    None => Some(
+                        self.scan_number(ordinal, &*self.stored(ordinal, access_for(&ordinals))?, token)?
+                            .into(),
+                    ),
+                };
+                posting.extend(found.filter(|found| !found.rows.is_empty()).map(|found| (ordinal, found)));
+            }
+            let bytes = posting.iter().map(|(_, found)| found.memory_bytes()).sum::<usize>();
+            Ok((NumberPosting(posting), bytes + token.len()))
+        };
+        (self.reader.is_masked() && is_number(token.as_bytes()))
+            .then(|| segment.file.cached(Derived::Id(token.into()), find))
+            .transpose()
+    }
+
+    /// Returns the patterns and rows that have any other token, in all chunks.
     pub(super) fn token(&self, token: &str) -> Result<KeyEntry, SegmentError> {
         let segment = &self.reader.segment;
         if !segment.footer.is_in_columns(token) {
@@ -89,18 +115,18 @@ impl Evaluator<'_> {
         let IdFilter { word, ordinals } = ids;
         let key = |ordinal| (Derived::MatchingIds(ordinal, word.clone()), text_of(word).len());
         self.search_chunks(ordinals, limits, &key, &|ordinal| {
+            if let Some(index) = self.token_index(ordinal) {
+                return Ok(index.rows_with_number(word));
+            }
             let access =
                 if matches!(word, SpanWord::Term(_)) { access_for(ordinals) } else { ChunkAccess::Columns };
             let stored = self.stored(ordinal, access)?;
             if let (SpanWord::Term(token), true) = (word, self.reader.is_masked()) {
-                return Ok(self
-                    .count_number(ordinal, &stored, token)?
-                    .into_iter()
-                    .map(|(offset, _)| offset)
-                    .collect());
+                return self.rows_with_number(ordinal, &stored, token);
             }
             let rows = self.rows_with_variable(ordinal, &stored, word)?;
             let unsure = if self.reader.is_masked() {
+                self.record_scan(ordinal, &stored, NUMBER_COST * stored.entry().rows)?;
                 intersection(&rows, &self.offsets_of_key(ordinal, key::IRREGULAR_NUMBERS)?)
             } else {
                 rows
@@ -115,24 +141,13 @@ impl Evaluator<'_> {
         let (mut rows, mut row_slots) = (Vec::new(), RowSlots::default());
         row_slots.clear();
         let word = SpanWord::Term(token.to_owned());
-        let mut zeros = Vec::new();
         for ordinal in ordinals.iter().copied() {
             self.reader.segment.file.check_cancelled()?;
             let stored = self.stored(ordinal, access_for(ordinals))?;
-            let mut push = |offset: u16, slots: &[u32]| {
+            let possible = self.rows_with_variable(ordinal, &stored, &word)?;
+            for (offset, slots) in self.slots_with(ordinal, &stored, &possible, &word)? {
                 rows.push(ordinal << CHUNK_ROWS_BITS | u32::from(offset));
-                row_slots.push(slots);
-            };
-            if self.reader.is_masked() {
-                for (offset, count) in self.count_number(ordinal, &stored, token)? {
-                    zeros.resize(count as usize, 0);
-                    push(offset, &zeros);
-                }
-            } else {
-                let possible = self.rows_with_variable(ordinal, &stored, &word)?;
-                self.slots_with(ordinal, &stored, &possible, &word)?
-                    .iter()
-                    .for_each(|(offset, slots)| push(*offset, slots));
+                row_slots.push(&slots);
             }
         }
         let mut found = FoundPosting::default();
@@ -143,13 +158,28 @@ impl Evaluator<'_> {
         Ok(found)
     }
 
-    /// Returns the offsets of a chunk's rows that have a number, with its frequency. Needs version 4.
-    pub(super) fn count_number(
+    /// Returns the offsets of a chunk's rows that have a number. Needs version 4.
+    pub(super) fn rows_with_number(
         &self,
         ordinal: u32,
         stored: &StoredChunk,
         number: &str,
-    ) -> Result<Vec<(u16, u32)>, SegmentError> {
+    ) -> Result<Block, SegmentError> {
+        // A ranked query has counted its terms before.
+        Ok(match self.reader.segment.file.get::<NumberPosting>(Derived::Id(number.into())) {
+            Some(posting) => posting.of_chunk(ordinal).map_or(Block::EMPTY, |found| found.rows),
+            None => self.scan_number(ordinal, stored, number)?.rows,
+        })
+    }
+
+    fn scan_number(
+        &self,
+        ordinal: u32,
+        stored: &StoredChunk,
+        number: &str,
+    ) -> Result<NumberRows, SegmentError> {
+        let cost = if number.len() < ID_BYTES_MIN { NUMBER_COST } else { ID_COST };
+        self.record_scan(ordinal, stored, cost * stored.entry().rows)?;
         let chunks = &self.reader.layout.chunks;
         let counts = stored.bodies().and_then(|bodies| bodies.count_variables(number.as_bytes()));
         let mut counts = counts.map_err(SegmentError::of_chunk(stored.entry().chunk))?;
@@ -168,7 +198,7 @@ impl Evaluator<'_> {
             }
         }
         let found = counts.into_iter().enumerate().filter(|(_, count)| *count > 0);
-        Ok(found.map(|(rank, count)| (chunks.offset_of_rank(ordinal, rank), count)).collect())
+        Ok(NumberRows::new(found.map(|(rank, count)| (chunks.offset_of_rank(ordinal, rank), count)), |_| 0))
     }
 
     fn offsets_of_key(&self, ordinal: u32, key: &[u8]) -> Result<Block, SegmentError> {

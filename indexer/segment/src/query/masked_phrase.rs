@@ -2,8 +2,10 @@
 //! other rows are read if they have all its tokens, and one of them in a slot.
 
 use super::candidates::Candidates;
+use super::hot_chunks::LINE_COST;
 use super::ids::access_for;
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
+use crate::column::intersection;
 use crate::error::SegmentError;
 use crate::ids::{FilterKey, is_number, is_selective, octet};
 use crate::key;
@@ -87,19 +89,18 @@ impl Evaluator<'_> {
         numbers.truncate(NUMBERS_MAX);
         let key = |ordinal| (Derived::Phrase(Some(ordinal), Arc::clone(&shared)), size_of_words(words));
         let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
+            if let Some(index) = self.token_index(ordinal) {
+                return Ok(index.rows_with_phrase(words).unwrap_or_default());
+            }
             let stored = self.stored(ordinal, access_for(&candidates.chunks))?;
             let failed = SegmentError::of_chunk(stored.entry().chunk);
             let mut open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
             for number in &numbers {
                 if open.count() > UNFILTERED_ROWS_MAX {
-                    let counts = self.count_number(ordinal, &stored, number)?;
-                    open = counts
-                        .into_iter()
-                        .map(|(offset, _)| offset)
-                        .filter(|offset| open.contains(*offset))
-                        .collect();
+                    open = intersection(&open, &self.rows_with_number(ordinal, &stored, number)?);
                 }
             }
+            self.record_scan(ordinal, &stored, LINE_COST * open.count())?;
             let (mut line, mut finder) = (Vec::new(), PhraseFinder::new(words));
             let mut found = Block::EMPTY;
             for offset in &open {

@@ -11,6 +11,7 @@ mod deleted;
 mod eval;
 mod expansion;
 mod field;
+mod hot_chunks;
 mod ids;
 mod masked_phrase;
 mod match_set;

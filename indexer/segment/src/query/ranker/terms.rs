@@ -2,9 +2,10 @@
 
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
-use crate::postings::TokenRows;
+use crate::postings::{NumberPosting, TokenRows};
 use crate::query::{Evaluator, MatchSet};
 use siltstone_query::{Expr, Field, Text};
+use std::sync::Arc;
 
 /// A condition on the terms of a row, by their indexes.
 pub(super) enum TermFilter {
@@ -63,6 +64,8 @@ pub(super) struct RankedFilter {
     pub(super) found: Option<MatchSet>,
     /// The scoring terms, followed by those that only filter.
     pub(super) entries: Vec<KeyEntry>,
+    /// For each of them, the posting that replaces its entry.
+    numbers: Vec<Option<Arc<NumberPosting>>>,
 }
 
 impl RankedFilter {
@@ -107,12 +110,17 @@ impl RankedFilter {
             Some(evaluator.found(expr)?)
         };
         let terms = if found.as_ref().is_some_and(MatchSet::is_empty) { &[] } else { terms.as_slice() };
-        let entries = terms.iter().map(|term| evaluator.token(term)).collect::<Result<_, _>>()?;
+        let look_up = |term: &&str| match evaluator.number(term)? {
+            None => evaluator.token(term).map(|entry| (entry, None)),
+            Some(posting) => Ok((KeyEntry::default(), Some(posting).filter(|posting| !posting.0.is_empty()))),
+        };
+        let (entries, numbers) = terms.iter().map(look_up).collect::<Result<_, _>>()?;
         let mut by_terms = by_terms.unwrap_or_default();
         Ok(Self {
             by_terms: if by_terms.len() == 1 { by_terms.swap_remove(0) } else { TermFilter::And(by_terms) },
             found,
             entries,
+            numbers,
         })
     }
 }
@@ -194,9 +202,18 @@ impl<'a> VariableTerm<'a> {
                 term,
                 is_scoring: term < scoring,
                 is_required,
-                rows: TokenRows::open(evaluator.reader, &entry.rows)?,
+                rows: match &filter.numbers[term] {
+                    Some(posting) => TokenRows::of_number(Arc::clone(posting)),
+                    None => TokenRows::open(evaluator.reader, &entry.rows)?,
+                },
             })
         };
-        filter.entries.iter().enumerate().filter(|(_, entry)| entry.rows != RowsRef::None).map(open).collect()
+        filter
+            .entries
+            .iter()
+            .enumerate()
+            .filter(|(term, entry)| entry.rows != RowsRef::None || filter.numbers[*term].is_some())
+            .map(open)
+            .collect()
     }
 }
