@@ -134,6 +134,9 @@ struct ChunkKey {
 /// The bytes of bulk imports count this many times less toward a flush, so that their packs are large.
 const BULK_DISCOUNT: usize = 8;
 
+/// A slice's size is predicted from this many rows.
+const SAMPLE_ROWS: usize = 16;
+
 /// The open chunks of one writer.
 #[derive(Default)]
 pub(crate) struct Appender {
@@ -221,7 +224,7 @@ impl Appender {
     /// in the caller.
     pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64, is_bulk: bool) {
         let mut with_ids = Vec::new();
-        for admitted in &batch.entries {
+        for (admitted, remaining) in batch.entries.iter().zip((0..batch.entries.len()).rev()) {
             let row = row_of(admitted);
             let is_future = admitted.timestamp_ns > now_ns.saturating_add(FUTURE_NS_MAX);
             let key = ChunkKey { namespace: batch.namespace, is_future, is_bulk };
@@ -250,6 +253,9 @@ impl Appender {
                 with_ids.push(IdRow { id: id.to_owned(), is_shard: admitted.is_shard_update(), address });
             }
             chunk.push(&row, &batch.key, batch.namespace, builders);
+            if let Some(slice) = chunk.growing.as_mut().filter(|slice| slice.builder.len() == SAMPLE_ROWS) {
+                slice.builder.reserve(remaining.min(CHUNK_ROWS_MAX - usize::from(chunk.next_offset)));
+            }
             let bytes = row.body.len()
                 + row.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum::<usize>();
             self.pending_bytes += if is_bulk { bytes / BULK_DISCOUNT } else { bytes };

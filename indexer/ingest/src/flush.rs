@@ -311,6 +311,7 @@ impl Flusher {
 
 fn encode(flush: Flush, epoch: Epoch, batch: BatchId) -> EncodedBatch {
     let mut writer = BatchWriter::new();
+    writer.reserve(flush.slices.iter().map(|slice| slice.body_bytes as usize).sum());
     let slices = flush.slices.iter().map(|slice| commit_of(slice, writer.add_slice(&slice.rows))).collect();
     let rows = flush.slices.into_iter().map(|slice| Arc::new(slice.rows)).collect();
     let finished = writer.finish();

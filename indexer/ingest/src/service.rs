@@ -389,6 +389,10 @@ impl Ingest {
         let mut dimensions = Dimensions::default();
         let mut parts: Vec<NamespaceEntries> = Vec::new();
         let mut places: FxHashMap<String, Result<usize, RejectReason>> = FxHashMap::default();
+        let mut counts: FxHashMap<String, usize> = FxHashMap::default();
+        for run in admitted.chunk_by(|(_, left), (_, right)| left.entry.namespace == right.entry.namespace) {
+            *counts.entry(run[0].1.entry.namespace.clone()).or_default() += run.len();
+        }
         for (index, admitted) in admitted {
             if admitted.has_id && manifest.storage_version() < StorageVersion::V2 {
                 rejections.push(RejectedEntry::new(index, &admitted.entry, RejectReason::IdUnsupported));
@@ -398,7 +402,11 @@ impl Ingest {
             if !places.contains_key(name) {
                 let place = match self.namespace_id(&manifest, name).await? {
                     Ok(namespace) => {
-                        batches.push(ClientBatch { namespace, key: key.cloned(), entries: Vec::new() });
+                        batches.push(ClientBatch {
+                            namespace,
+                            key: key.cloned(),
+                            entries: Vec::with_capacity(counts[name]),
+                        });
                         let retention = manifest.retention_of(name);
                         kept.push((
                             retention,

@@ -19,10 +19,14 @@ const BLOCK: &str = "irregular rows";
 pub(crate) struct IrregularRows {
     pub(crate) rows: Vec<u32>,
     pub(crate) extra_tokens: Vec<i32>,
+    /// For every 64 rows of the segment: which are listed, and the index of the first of them.
+    ranks: Vec<(u64, u32)>,
 }
 
 impl IrregularRows {
     pub(crate) fn push(&mut self, row: u32, extra_tokens: i32) {
+        self.ranks.resize(row as usize / 64 + 1, (0, self.rows.len() as u32));
+        self.ranks[row as usize / 64].0 |= 1 << (row % 64);
         self.rows.push(row);
         self.extra_tokens.push(extra_tokens);
     }
@@ -32,14 +36,24 @@ impl IrregularRows {
     }
 
     pub(crate) fn contains(&self, row: u32) -> bool {
-        self.rows.binary_search(&row).is_ok()
+        self.index_of(row).is_some()
+    }
+
+    #[inline]
+    fn index_of(&self, row: u32) -> Option<usize> {
+        let ((listed, first), bit) = (self.ranks.get(row as usize / 64)?, 1 << (row % 64));
+        (listed & bit != 0).then(|| (first + (listed & (bit - 1)).count_ones()) as usize)
+    }
+
+    pub(crate) fn memory_bytes(&self) -> usize {
+        8 * self.rows.capacity() + 16 * self.ranks.capacity()
     }
 
     /// Returns the length of a row, given that of its pattern.
     #[inline]
     pub(crate) fn length_of(&self, chunk: u32, offset: u16, regular: u32) -> u32 {
         let row = chunk << CHUNK_ROWS_BITS | u32::from(offset);
-        regular.saturating_add_signed(self.rows.binary_search(&row).map_or(0, |at| self.extra_tokens[at]))
+        regular.saturating_add_signed(self.index_of(row).map_or(0, |at| self.extra_tokens[at]))
     }
 
     /// The rows as a set.
@@ -68,7 +82,7 @@ impl IrregularRows {
         out
     }
 
-    pub(crate) fn decode(bytes: &[u8], version: u32) -> Result<Self, SegmentError> {
+    pub(crate) fn decode(bytes: &[u8], version: u32, chunks: usize) -> Result<Self, SegmentError> {
         let mut cursor = Cursor::new(BLOCK, bytes);
         let count = cursor.bounded(u64::from(u32::MAX), "too many rows")? as usize;
         let raw_bytes = cursor.varint()?;
@@ -85,7 +99,10 @@ impl IrregularRows {
                 + gaps.as_mut().unwrap_or(&mut cursor).bounded(u64::from(u32::MAX), "row out of range")?;
             let extra =
                 i32::try_from(unzigzag(cursor.varint()?)).map_err(|_| cursor.corrupt("integer overflow"))?;
-            irregular.push(u32::try_from(row).map_err(|_| cursor.corrupt("row out of range"))?, extra);
+            if row >> CHUNK_ROWS_BITS >= chunks as u64 {
+                return Err(cursor.corrupt("row out of range"));
+            }
+            irregular.push(row as u32, extra);
             next = row + 1;
         }
         cursor.finish()?;

@@ -25,6 +25,9 @@ struct InternedString {
 
 const UNUSED: u32 = u32::MAX;
 
+/// The most bytes that are reserved for each future string.
+const RESERVED_BYTES_MAX: usize = 64;
+
 impl Interner {
     /// Returns the id of a string, adding it if it is new.
     #[inline]
@@ -85,7 +88,10 @@ impl Interner {
         let size = (8 * self.table.len()).clamp(128, 4096).max(2 * self.table.len());
         self.table = vec![UNUSED; size];
         self.entries.reserve_exact(size / 3 + 1 - self.len());
-        self.bytes.reserve(size);
+        self.bytes.reserve(
+            ((self.bytes.len() / self.len()).clamp(3, RESERVED_BYTES_MAX) * size / 3)
+                .saturating_sub(self.bytes.len()),
+        );
         for (id, entry) in (0..).zip(&self.entries) {
             if let Err(place) = self.find(entry.key, |_| false) {
                 self.table[place] = id;

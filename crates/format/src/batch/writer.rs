@@ -29,6 +29,11 @@ impl BatchWriter {
         }
     }
 
+    /// Reserves room for lines of this total size, which rarely compress to more than half.
+    pub fn reserve(&mut self, body_bytes: usize) {
+        self.object.reserve(body_bytes / 2);
+    }
+
     /// Appends rows as a slice. The commit references the returned range, and
     /// [`decode_slice`](super::decode_slice) verifies it.
     ///

@@ -31,6 +31,10 @@ impl ObjectWriter {
         Self { kind, bytes, sections: Vec::new() }
     }
 
+    pub(crate) fn reserve(&mut self, bytes: usize) {
+        self.bytes.reserve(bytes);
+    }
+
     /// Appends a section. Its bytes are opaque here.
     ///
     /// # Panics

@@ -136,12 +136,18 @@ impl BodyWriter {
         Self { has_typed_values, by_kind, ..Self::default() }
     }
 
-    /// Appends the body block of rows to `out`, and returns its uncompressed size.
-    pub(super) fn put(&mut self, rows: &Rows, compressor: &mut BlockCompressor, out: &mut Vec<u8>) -> usize {
-        let mut line = Vec::new();
+    /// Appends the body block of rows to `out`, and returns its uncompressed size and that of the lines.
+    pub(super) fn put(
+        &mut self,
+        rows: &Rows,
+        compressor: &mut BlockCompressor,
+        out: &mut Vec<u8>,
+    ) -> (usize, u64) {
+        let (mut line, mut body_bytes) = (Vec::new(), 0);
         for row in 0..rows.len() {
             line.clear();
             rows.body(row, &mut line);
+            body_bytes += line.len() as u64;
             self.locate_fields(&line, row);
             self.push_line(&line, row);
         }
@@ -164,7 +170,7 @@ impl BodyWriter {
         compressor.block(&directory, &mut block);
         put_bytes(out, &block);
         out.extend_from_slice(&blocks);
-        raw_bytes + directory.len()
+        (raw_bytes + directory.len(), body_bytes)
     }
 
     /// Fills `fields` with the last occurrence of each name, in reverse order.

@@ -102,14 +102,15 @@ impl PackWriter {
         }
 
         let (mut streams, mut meta, mut attributes) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut raw_bytes, patterns) = if self.has_field_columns {
+        let ((mut raw_bytes, body_bytes), patterns) = if self.has_field_columns {
             (self.bodies.put(rows, &mut self.compressor, &mut streams), Vec::new())
         } else {
             self.streams.clear();
             let ids = Vec::from_iter(rows.pattern_ids.iter().copied().map(u64::from));
             put_planes(&mut self.streams.ids, &ids, width_of(rows.patterns.len().saturating_sub(1) as u64));
             self.lines.put(rows, false, &[], &mut self.streams);
-            (self.streams.compress(&mut self.compressor, &mut streams), self.patterns.add(&rows.patterns))
+            let raw_bytes = self.streams.compress(&mut self.compressor, &mut streams);
+            ((raw_bytes, rows.body_bytes()), self.patterns.add(&rows.patterns))
         };
         raw_bytes += put_meta(rows, self.is_version_4, &mut self.compressor, &mut meta);
         if !rows.attributes.is_empty() {
@@ -142,7 +143,7 @@ impl PackWriter {
             rows: rows.len() as u32,
             timestamp_min_ns,
             timestamp_max_ns,
-            body_bytes: rows.body_bytes(),
+            body_bytes,
             raw_bytes: raw_bytes as u64,
             has_field_columns: self.has_field_columns,
             slots: slots.map(Arc::new),

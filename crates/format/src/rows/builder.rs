@@ -109,6 +109,24 @@ impl RowsBuilder {
         self.bytes
     }
 
+    /// Reserves room for further rows that resemble the pushed ones.
+    pub fn reserve(&mut self, additional: usize) {
+        /// Limits the waste if they are smaller.
+        const ROW_BYTES_MAX: usize = 512;
+        fn grow<T>(column: &mut Vec<T>, rows: usize, additional: usize) {
+            let expected = column.len() * (additional + additional / 4) / rows.max(1);
+            column.reserve_exact(expected.min(additional * ROW_BYTES_MAX / size_of::<T>()));
+        }
+        let (count, rows) = (self.len(), &mut self.rows);
+        grow(&mut rows.variable_bytes, count, additional);
+        grow(&mut rows.variable_ends, count, additional);
+        rows.timestamps_ns.reserve(additional);
+        let tags = [&mut rows.deployment.ids, &mut rows.pod.ids, &mut rows.container.ids];
+        for column in tags.into_iter().chain([&mut rows.pattern_ids, &mut rows.variable_starts]) {
+            column.reserve(additional);
+        }
+    }
+
     /// Appends an entry.
     ///
     /// # Errors

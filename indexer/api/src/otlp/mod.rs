@@ -103,8 +103,8 @@ impl OtlpReceiver {
         arrivals.iter_mut().for_each(|arrival| self.namespaces.assign(&mut arrival.entry, &origin.tenant));
         // Entries without a namespace need no permission check, because they are rejected.
         let names = arrivals
-            .iter()
-            .map(|arrival| arrival.entry.namespace.as_str())
+            .chunk_by(|left, right| left.entry.namespace == right.entry.namespace)
+            .map(|run| run[0].entry.namespace.as_str())
             .filter(|name| !name.is_empty())
             .collect::<BTreeSet<_>>();
         let names = names.into_iter().map(str::to_owned).collect();

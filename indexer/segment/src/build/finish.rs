@@ -18,7 +18,7 @@ use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
 
 pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentError> {
-    if builder.occurrences.len() > u32::MAX as usize {
+    if builder.occurrences_by_chunk.iter().map(Vec::len).sum::<usize>() > u32::MAX as usize {
         return Err(SegmentError::TooLarge {
             what: "the number of variable tokens",
             limit: u64::from(u32::MAX),
@@ -78,7 +78,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
         writer.put_key(&key, &KeyEntry { words, rows });
     }
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
-    let rows = Grouped::occurrences(&builder.occurrences, builder.tokens.len());
+    let rows = Grouped::occurrences(&builder.occurrences_by_chunk, builder.tokens.len());
     let of_patterns = Vec::from_iter(sorted().map(|(_, pattern)| pattern.meta.tokens));
     let lengths = (builder.version > WHOLE_VERSION)
         .then(|| impact_lengths(&layout, &of_patterns, is_masked.then_some(&builder.irregular)))
@@ -162,9 +162,12 @@ where
 
 impl Grouped<(u32, u32)> {
     /// Groups the (row, slot) pairs by token.
-    fn occurrences(occurrences: &[Occurrence], tokens: usize) -> Self {
+    fn occurrences(occurrences: &[Vec<Occurrence>], tokens: usize) -> Self {
         Self::new(
-            occurrences.iter().map(|occurrence| (occurrence.token, (occurrence.row, occurrence.slot))),
+            occurrences
+                .iter()
+                .flatten()
+                .map(|occurrence| (occurrence.token, (occurrence.row, occurrence.slot))),
             tokens,
         )
     }

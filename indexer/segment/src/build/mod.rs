@@ -42,7 +42,9 @@ pub struct SegmentBuilder {
     /// Keys of words and variable tokens, without the kind byte.
     tokens: Interner,
     /// (token, row, slot), in row order.
+    /// Of the current chunk. One list for the segment would be copied whenever it grows.
     occurrences: Vec<Occurrence>,
+    occurrences_by_chunk: Vec<Vec<Occurrence>>,
     fields: FieldRows,
     irregular: IrregularRows,
     /// The total token count of all rows.
@@ -74,6 +76,7 @@ impl SegmentBuilder {
             patterns: BuiltPatterns::new(version >= StorageVersion::V3),
             tokens: Interner::default(),
             occurrences: Vec::new(),
+            occurrences_by_chunk: Vec::new(),
             fields: FieldRows::default(),
             irregular: IrregularRows::default(),
             length: 0,
@@ -105,6 +108,8 @@ impl SegmentBuilder {
         } else {
             self.add_variables(rows, offsets, first_row, &patterns);
         }
+        self.occurrences_by_chunk.push(self.occurrences.clone());
+        self.occurrences.clear();
         self.fields.add_rows(rows, offsets, first_row);
         let (first_ns, last_ns) = rows
             .timestamps_ns

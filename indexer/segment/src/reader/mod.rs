@@ -177,9 +177,13 @@ impl SegmentReader {
             return Ok(known);
         }
         let irregular = self.segment.file.cached(Derived::Irregular, || {
-            let list = IrregularRows::decode(&self.encoded_irregular, self.segment.footer.summary.version)?;
+            let list = IrregularRows::decode(
+                &self.encoded_irregular,
+                self.segment.footer.summary.version,
+                self.chunks().len(),
+            )?;
             let set = list.to_set()?;
-            let bytes = 8 * list.rows.capacity() + set.heap_bytes();
+            let bytes = list.memory_bytes() + set.heap_bytes();
             Ok(((list, set), bytes))
         })?;
         Ok(self.irregular.get_or_init(|| irregular))
