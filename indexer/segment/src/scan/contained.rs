@@ -1,5 +1,6 @@
 //! Exact substring and regular expression search in the bodies of scanned rows.
 
+use super::id_filter::is_in_variables;
 use crate::needle::{NeedleFinder, NeedleParts, has_special};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
@@ -9,7 +10,7 @@ use siltstone_query::{LineRegex, Needle};
 /// reconstructed only if variables may contain part of the needle.
 pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
     let (mut finder, is_readable) = (NeedleFinder::new(needle), !has_special(needle));
-    let has_part = |part: &crate::needle::NeedlePart| part.finder().is_in(&rows.variable_bytes);
+    let has_part = |part: &crate::needle::NeedlePart| is_in_variables(rows, part.text.as_bytes());
     let may_vary = !is_readable
         || (!needle.text.is_ascii() && !rows.variable_bytes.is_ascii())
         || match NeedleParts::of(needle) {

@@ -7,6 +7,7 @@
 mod columns;
 mod contained;
 mod field;
+mod id_filter;
 mod names;
 pub(crate) mod prose;
 mod text;

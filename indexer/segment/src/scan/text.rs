@@ -1,7 +1,7 @@
 //! Word and phrase matching in the bodies of scanned rows.
 
+use super::id_filter::is_in_variables;
 use crate::column::{difference, union};
-use crate::needle::NeedleFinder;
 use crate::pattern_tokens::is_slot_token;
 use siltstone_core::analyze::{SlotContexts, tokens_of_row};
 use siltstone_core::bitmap::Block;
@@ -115,9 +115,8 @@ impl RowText {
         if among.is_empty() {
             return Block::EMPTY;
         }
-        let is_in_variables = || NeedleFinder::of(&wanted.as_bytes()[1..], true).is_in(&rows.variable_bytes);
         // Only variables have digits. An escape may stand for the first character.
-        if wanted.is_ascii() && is_slot_token(wanted) && !is_in_variables() {
+        if wanted.is_ascii() && is_slot_token(wanted) && !is_in_variables(rows, &wanted.as_bytes()[1..]) {
             return Block::EMPTY;
         }
         let found = match is_prefix {
@@ -130,8 +129,7 @@ impl RowText {
         };
         // In a regular row, a token is a substring of the variables, and searching for one is much faster
         // than tokenizing.
-        let has_regular = (is_prefix || is_slot_token(wanted))
-            && NeedleFinder::of(wanted.as_bytes(), true).is_in(&rows.variable_bytes);
+        let has_regular = (is_prefix || is_slot_token(wanted)) && is_in_variables(rows, wanted.as_bytes());
         if !has_regular && !rows.words().irregular_tokens.contains(wanted) {
             return found;
         }
@@ -154,7 +152,9 @@ impl RowText {
     /// Filters cheaply to the rows that have all the words, then checks those token by token.
     fn matching_phrase(&mut self, rows: &Rows, words: &[String], among: &Block) -> Block {
         let mut left = *among;
-        for word in words {
+        let mut longest_first = Vec::from_iter(words);
+        longest_first.sort_by_key(|word| std::cmp::Reverse(word.len()));
+        for word in longest_first {
             left = self.matching_tokens(rows, &left, word, false);
         }
         // Without a slot token, the regular rows of a pattern all match or all do not.
