@@ -94,7 +94,7 @@ pub(crate) fn entry(second: i64, body: impl Into<Vec<u8>>) -> Entry {
         deployment: if second % 2 == 0 { "cart" } else { "web" }.to_owned(),
         timestamp_ns: Some(MONDAY_NS + second * SECOND_NS),
         body: body.into(),
-        attributes: vec![("n".to_owned(), Value::Int(second))],
+        attributes: vec![("n".to_owned(), Value::Int(second))].into(),
         ..Entry::default()
     }
 }

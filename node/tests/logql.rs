@@ -55,7 +55,7 @@ pub(crate) fn entry(number: i64) -> Entry {
         // Some pairs of entries share a timestamp.
         timestamp_ns: Some(MONDAY_NS + (number - number % 7 / 6) * SECOND_NS),
         body: body.into_bytes(),
-        attributes,
+        attributes: attributes.into(),
         ..Entry::default()
     }
 }

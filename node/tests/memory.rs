@@ -24,7 +24,7 @@ async fn with_small_results(entries: impl Iterator<Item = Entry>) -> TestIndexer
 async fn attributes_count_toward_the_result_limit() {
     let attributes = vec![("stack".to_owned(), Value::Str("x".repeat(30 << 10)))];
     let indexer = with_small_results(
-        (0..50).map(|second| Entry { attributes: attributes.clone(), ..entry(second, "failed") }),
+        (0..50).map(|second| Entry { attributes: attributes.clone().into(), ..entry(second, "failed") }),
     )
     .await;
     let request = |limit| RowsRequest { limit, ..query_in(&["shop"], "*").into() };

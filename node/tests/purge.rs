@@ -86,7 +86,7 @@ async fn write(indexer: &TestIndexer, rows: Range<usize>) {
         namespace: "shop".to_owned(),
         body: format!("password {SECRET} of user {row}").into_bytes(),
         pod: SECRET.to_owned(),
-        attributes: vec![(SECRET.to_owned(), Value::Str(SECRET.to_owned()))],
+        attributes: vec![(SECRET.to_owned(), Value::Str(SECRET.to_owned()))].into(),
         timestamp_ns: Some(MONDAY_NS + row as i64),
         vectors: vec![siltstone_core::EntryVector { field: "text".into(), values: vector_of(row, 8) }],
         ..Entry::default()

@@ -63,7 +63,7 @@ async fn replacement_requires_exact_id_in_same_namespace() {
     for is_sealed in [false, true] {
         let indexer = start(&cluster(StorageVersion::V2), "ingest,build,search", 1).await;
         let with = |mut entry: IncomingEntry, attributes: Vec<(String, Value)>| {
-            entry.entry.attributes = attributes;
+            entry.entry.attributes = attributes.into();
             entry
         };
         let named = |id: &str| vec![(ID_ATTRIBUTE.to_owned(), Value::Str(id.to_owned()))];
@@ -201,7 +201,7 @@ async fn entry_with_the_id_of_a_shard_does_not_remove_it() {
     let indexer = start(&cluster(StorageVersion::V2), "ingest,build,search", 1).await;
     let write_shard = async |body| {
         let mut shard = entry("s3://b/2", body);
-        shard.entry.attributes = vec![("shard.uri".to_owned(), Value::Str("s3://b/2".to_owned()))];
+        shard.entry.attributes = vec![("shard.uri".to_owned(), Value::Str("s3://b/2".to_owned()))].into();
         let permissions = siltstone_ingest::WritePermissions { writes: admin(), deletes: Some(admin()) };
         assert_eq!(
             indexer.ingest().unwrap().write(&permissions, None, vec![shard]).await.unwrap().accepted,

@@ -3,6 +3,8 @@
 use crate::{EntryVector, Severity};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 
 /// The attribute that stores an entry's id. Setting it like any other attribute replaces no entry.
 pub const ID_ATTRIBUTE: &str = "siltstone.id";
@@ -34,7 +36,7 @@ pub struct Entry {
     /// The line, byte for byte. Not always UTF-8.
     pub body: Vec<u8>,
     /// All other fields, by name. Names are unique; if a source repeats one, the last value wins.
-    pub attributes: Vec<(String, Value)>,
+    pub attributes: EntryAttributes,
     /// Vectors supplied with the entry, by field. Fields are unique; if a source repeats one, the last vector
     /// wins.
     pub vectors: Vec<EntryVector>,
@@ -50,6 +52,68 @@ impl Entry {
             self.vectors.iter().map(|vector| size_of_val(vector) + size_of_val(vector.values.as_slice()));
         let tags = self.namespace.len() + self.deployment.len() + self.pod.len() + self.container.len();
         size_of::<Self>() + tags + self.body.len() + attributes.chain(vectors).sum::<usize>()
+    }
+}
+
+/// Names with their values. Mutable access copies a list that is shared.
+#[derive(Clone, Debug, Default)]
+pub struct EntryAttributes {
+    own: Vec<(String, Value)>,
+    /// Replaces `own`.
+    shared: Option<Arc<Vec<(String, Value)>>>,
+}
+
+impl EntryAttributes {
+    /// Returns a list that its clones share, as the lines of a stream do their labels.
+    #[must_use]
+    pub fn shared(attributes: Vec<(String, Value)>) -> Self {
+        Self { own: Vec::new(), shared: Some(attributes.into()) }
+    }
+}
+
+impl Deref for EntryAttributes {
+    type Target = Vec<(String, Value)>;
+
+    #[inline]
+    fn deref(&self) -> &Self::Target {
+        self.shared.as_deref().unwrap_or(&self.own)
+    }
+}
+
+impl DerefMut for EntryAttributes {
+    #[inline]
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        if let Some(shared) = self.shared.take() {
+            self.own = Arc::unwrap_or_clone(shared);
+        }
+        &mut self.own
+    }
+}
+
+impl PartialEq for EntryAttributes {
+    fn eq(&self, other: &Self) -> bool {
+        **self == **other
+    }
+}
+
+impl From<Vec<(String, Value)>> for EntryAttributes {
+    fn from(own: Vec<(String, Value)>) -> Self {
+        Self { own, shared: None }
+    }
+}
+
+impl FromIterator<(String, Value)> for EntryAttributes {
+    fn from_iter<I: IntoIterator<Item = (String, Value)>>(attributes: I) -> Self {
+        Vec::from_iter(attributes).into()
+    }
+}
+
+impl IntoIterator for EntryAttributes {
+    type Item = (String, Value);
+    type IntoIter = std::vec::IntoIter<Self::Item>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.shared.map_or(self.own, Arc::unwrap_or_clone).into_iter()
     }
 }
 

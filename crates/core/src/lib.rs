@@ -26,7 +26,7 @@ pub mod varint;
 
 pub use address::{CHUNK_ROWS_MAX, RowAddress};
 pub use clock::{Clock, ManualClock, SystemClock};
-pub use entry::{Entry, EntryFlags, Value};
+pub use entry::{Entry, EntryAttributes, EntryFlags, Value};
 pub use entry_vector::{EntryVector, VECTOR_DIMENSION_MAX, VectorFault};
 pub use error::{ErrorKind, text_with_causes, with_causes};
 pub use failure_log::FailureLogLimiter;

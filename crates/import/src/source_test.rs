@@ -103,7 +103,7 @@ fn plain_text_keeps_every_byte_of_its_lines() {
         timestamp_ns: Some(1_704_164_645_000_000_000),
         severity: Severity::INFO,
         body: b"2024-01-02T03:04:05Z caf\xe9\x00 ".to_vec(),
-        attributes: Vec::new(),
+        attributes: Default::default(),
     };
     assert_eq!(batches[0].entries[0], expected);
     assert_eq!(bodies(&batches)[1], b" \tx\xff");
@@ -402,7 +402,7 @@ fn extreme_attributes_and_timestamps_are_accepted() {
     let (batches, _) = drain(&mut source);
     let entries = &batches[0].entries;
     assert_eq!(entries[0].timestamp_ns, Some(-9_000_000_000_000_000_000));
-    assert_eq!(entries[0].attributes, [("big".to_owned(), Value::Str("99999999999999999999".to_owned()))]);
+    assert_eq!(*entries[0].attributes, [("big".to_owned(), Value::Str("99999999999999999999".to_owned()))]);
     assert_eq!(entries[1].timestamp_ns, Some(9_183_110_400_000_000_000));
     let summary = source.summary();
     assert_eq!(

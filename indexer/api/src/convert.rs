@@ -292,7 +292,7 @@ mod tests {
                 timestamp_ns: Some(timestamp_ns),
                 severity,
                 body,
-                attributes,
+                attributes: attributes.into(),
                 vectors,
             };
             let ranks = Ranks {

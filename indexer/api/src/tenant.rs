@@ -51,7 +51,10 @@ impl NamespacePolicy {
 /// Only the header sets the tenant. The attributes of an entry can come from its line, which any application
 /// can write.
 pub(crate) fn remove_claimed_tenant(entry: &mut Entry) {
-    entry.attributes.retain(|(name, _)| name != TENANT_ATTRIBUTE);
+    // Shared attributes are copied only if they change.
+    if entry.attributes.iter().any(|(name, _)| name == TENANT_ATTRIBUTE) {
+        entry.attributes.retain(|(name, _)| name != TENANT_ATTRIBUTE);
+    }
 }
 
 /// Returns the tenants that a request specifies. `None` means no restriction.
@@ -144,7 +147,7 @@ mod tests {
         ] {
             let claimed = vec![(TENANT_ATTRIBUTE.to_owned(), Value::Str("other".to_owned()))];
             let mut entry =
-                Entry { namespace: namespace.to_owned(), attributes: claimed, ..Entry::default() };
+                Entry { namespace: namespace.to_owned(), attributes: claimed.into(), ..Entry::default() };
             NamespacePolicy { prefix_with_tenant, default_namespace: default.map(str::to_owned) }
                 .assign(&mut entry, tenant);
             let found = entry

@@ -6,7 +6,9 @@ use super::rejection::{RejectReason, RejectedEntry, shown};
 use super::truncate::fit;
 use rustc_hash::FxHashSet;
 use siltstone_core::entry::{ID_ATTRIBUTE, SHARD_URI_ATTRIBUTE};
-use siltstone_core::{DeleteScope, Entry, EntryFlags, EntryVector, Value, VectorFault, WriteScope};
+use siltstone_core::{
+    DeleteScope, Entry, EntryAttributes, EntryFlags, EntryVector, Value, VectorFault, WriteScope,
+};
 use siltstone_format::manifest::{VECTOR_FIELD_LEN_MAX, VECTOR_FIELDS_MAX};
 
 /// A timestamp more than this far ahead of arrival is flagged and stored in separate chunks (DESIGN section
@@ -155,7 +157,7 @@ pub(super) fn vector_rejection_reason(vectors: &[EntryVector]) -> Option<RejectR
 }
 
 /// If an attribute name is repeated, the last value wins.
-fn keep_last_of_each_name(attributes: &mut Vec<(String, Value)>) {
+fn keep_last_of_each_name(attributes: &mut EntryAttributes) {
     /// Up to this many names, pairwise comparison is faster than hashing.
     const FEW: usize = 32;
     let repeats = if attributes.len() <= FEW {
@@ -171,7 +173,7 @@ fn keep_last_of_each_name(attributes: &mut Vec<(String, Value)>) {
         return;
     }
     let mut seen = FxHashSet::default();
-    let mut kept: Vec<_> =
+    let mut kept: EntryAttributes =
         std::mem::take(attributes).into_iter().rev().filter(|(name, _)| seen.insert(name.clone())).collect();
     kept.reverse();
     *attributes = kept;
@@ -245,7 +247,7 @@ mod tests {
     fn replacing_a_shard_by_its_uri_requires_permission_to_delete() {
         let writer = WritePermissions::from(scope().writes);
         let shard = Entry {
-            attributes: vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str("s3://logs/a".to_owned()))],
+            attributes: vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str("s3://logs/a".to_owned()))].into(),
             ..entry("shop")
         };
         let rejected = |scope: &WritePermissions, id: &str| {
@@ -276,16 +278,17 @@ mod tests {
             ("b".to_owned(), Value::Int(2)),
             ("a".to_owned(), Value::Int(3)),
         ];
-        let (admitted, _) = admit(&scope(), vec![Entry { attributes, ..entry("shop") }], 9);
+        let (admitted, _) =
+            admit(&scope(), vec![Entry { attributes: attributes.into(), ..entry("shop") }], 9);
         assert_eq!(
-            admitted[0].entry.attributes,
+            *admitted[0].entry.attributes,
             [("b".to_owned(), Value::Int(2)), ("a".to_owned(), Value::Int(3))]
         );
         let attributes: Vec<_> =
             (0..100).map(|number| (format!("a{}", number % 50), Value::Int(number))).collect();
         let (admitted, _) =
-            admit(&scope(), vec![Entry { attributes: attributes.clone(), ..entry("shop") }], 9);
-        assert_eq!(admitted[0].entry.attributes, attributes[50..]);
+            admit(&scope(), vec![Entry { attributes: attributes.clone().into(), ..entry("shop") }], 9);
+        assert_eq!(*admitted[0].entry.attributes, attributes[50..]);
     }
 
     #[test]

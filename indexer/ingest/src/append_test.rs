@@ -104,7 +104,7 @@ fn attributes_count_against_the_bytes_of_a_chunk() {
     let attributes: Vec<_> = (0..32)
         .map(|number| (format!("a{number}"), siltstone_core::Value::Str("x".repeat(32 << 10))))
         .collect();
-    large.entries.iter_mut().for_each(|admitted| admitted.entry.attributes.clone_from(&attributes));
+    large.entries.iter_mut().for_each(|admitted| admitted.entry.attributes = attributes.clone().into());
     assert!(appender.chunk_ids_needed(&large) <= appender.chunk_ids_left());
     appender.append(&large, 0, false);
     let flush = appender.take_flush();

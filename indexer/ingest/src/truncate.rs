@@ -49,12 +49,15 @@ pub(super) fn fit(entry: &mut Entry) {
         }
     }
     let (mut bytes, mut has_long_name) = (0, false);
-    for attribute in &mut entry.attributes {
-        if let Value::Str(text) = &mut attribute.1
+    for index in 0..entry.attributes.len() {
+        // Shared attributes are copied only if they change.
+        if bytes_of(&entry.attributes[index]) > VALUE_BYTES_MAX
+            && let (name, Value::Str(text)) = &mut entry.attributes[index]
             && cut_text(text, VALUE_BYTES_MAX)
         {
-            cut.push(attribute.0.clone());
+            cut.push(name.clone());
         }
+        let attribute = &entry.attributes[index];
         bytes += bytes_of(attribute);
         has_long_name |= attribute.0.len() > NAME_BYTES_MAX;
     }
@@ -159,7 +162,7 @@ mod tests {
         let entry = Entry {
             body: vec![b'x'; BODY_BYTES_MAX],
             pod: "p".repeat(TAG_BYTES_MAX),
-            attributes,
+            attributes: attributes.into(),
             ..Entry::default()
         };
         assert_eq!(fitted(entry.clone()), entry);
@@ -173,8 +176,12 @@ mod tests {
             ("retry".to_owned(), Value::Int(3)),
         ];
         let body = format!("x{}", "语".repeat(400_000)).into_bytes();
-        let entry =
-            fitted(Entry { body: body.clone(), container: "c".repeat(600), attributes, ..Entry::default() });
+        let entry = fitted(Entry {
+            body: body.clone(),
+            container: "c".repeat(600),
+            attributes: attributes.into(),
+            ..Entry::default()
+        });
         assert_eq!(text(&entry, CUT), "body, container, exception.stacktrace");
         assert_eq!(
             (text(&entry, "exception.stacktrace").as_str(), text(&entry, "retry").as_str()),
@@ -196,7 +203,7 @@ mod tests {
     fn deepest_excess_attributes_move_into_overflow_attribute() {
         let deep = (0..300).map(|number| (format!("object.spec.f{number}"), Value::Int(number)));
         let attributes: Vec<_> = deep.chain([("verb".to_owned(), Value::Str("update".to_owned()))]).collect();
-        let entry = fitted(Entry { attributes, ..Entry::default() });
+        let entry = fitted(Entry { attributes: attributes.into(), ..Entry::default() });
         assert_eq!((entry.attributes.len(), text(&entry, "verb").as_str()), (ATTRIBUTES_MAX + 2, "update"));
         let overflow: serde_json::Value = serde_json::from_str(&text(&entry, OVERFLOW)).expect("JSON");
         assert_eq!(
@@ -210,13 +217,15 @@ mod tests {
     #[test]
     fn long_names_and_excess_text_overflow() {
         let long = ("n".repeat(600), Value::Float(f64::NAN));
-        let entry =
-            fitted(Entry { attributes: vec![long, ("a".to_owned(), Value::Bool(true))], ..Entry::default() });
+        let entry = fitted(Entry {
+            attributes: vec![long, ("a".to_owned(), Value::Bool(true))].into(),
+            ..Entry::default()
+        });
         assert_eq!(text(&entry, OVERFLOW), format!("{{\"{}\": \"NaN\"}}", "n".repeat(600)));
         let attributes: Vec<_> = (0..40)
             .map(|number| (format!("a{number:02}"), Value::Str("x".repeat(VALUE_BYTES_MAX))))
             .collect();
-        let entry = fitted(Entry { attributes, ..Entry::default() });
+        let entry = fitted(Entry { attributes: attributes.into(), ..Entry::default() });
         assert_eq!(
             (entry.attributes.len(), text(&entry, CUT).as_str()),
             (33, "attributes, siltstone.overflow")

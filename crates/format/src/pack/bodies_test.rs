@@ -360,5 +360,5 @@ fn a_field_with_a_long_name_is_read_from_the_lines() {
 fn the_uncompressed_size_includes_the_prefixes_that_patterns_share() {
     let lines = Vec::from_iter((b'a'..=b'z').map(|last| [b"word ".repeat(200), vec![last]].concat()));
     let mut writer = BodyWriter::new(StorageVersion::V3);
-    assert!(writer.put(&rows_of(&lines), &mut BlockCompressor::new(1), &mut Vec::new()) > 26_000);
+    assert!(writer.put(&rows_of(&lines), &mut BlockCompressor::new(1), &mut Vec::new()).0 > 26_000);
 }

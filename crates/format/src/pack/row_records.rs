@@ -93,7 +93,7 @@ pub(super) fn get_record(
             timestamp_ns: Some(timestamp_ns),
             severity,
             body,
-            attributes,
+            attributes: attributes.into(),
             ..Entry::default()
         },
         flags,

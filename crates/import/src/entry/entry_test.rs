@@ -28,7 +28,7 @@ fn typed_values_fill_fields() {
     );
     assert_eq!(made.entry.body, b"\xff\x00");
     assert_eq!(
-        made.entry.attributes,
+        *made.entry.attributes,
         [("time".to_owned(), Value::Int(7)), ("bytes".to_owned(), Value::Str("ff00".to_owned()))]
     );
     assert_eq!(made.bytes, 2 + 1 + 1 + "time".len() + 8 + "bytes".len() + 4);

@@ -156,7 +156,7 @@ impl EntryFactory {
             timestamp_ns,
             severity,
             body: body.to_vec(),
-            attributes: Vec::new(),
+            attributes: Default::default(),
             vectors: Vec::new(),
         };
         Ok(ParsedEntry::new(entry, notes))
@@ -394,7 +394,7 @@ impl<'a> RecordBuilder<'a> {
             (None, _) => return Err(RecordRejection::because(LineRejectionReason::BodyMissing)),
         };
         entry.vectors = self.vectors;
-        entry.attributes = self.attributes;
+        entry.attributes = self.attributes.into();
         keep_last_of_each_name(&mut entry.attributes);
         within_limit(ParsedEntry::new(entry, notes))
     }

@@ -244,7 +244,7 @@ impl ShardFields {
             attributes.push((LABELS.to_owned(), Value::Str(labels)));
         }
         keep_last_of_each_name(&mut attributes);
-        entry.attributes = attributes;
+        entry.attributes = attributes.into();
         notes.timestamp_unreadable &= entry.timestamp_ns.is_none();
         notes.zone_unknown &= notes.timestamp_unreadable;
         notes.is_alone = true;

@@ -61,7 +61,7 @@ fn row_becomes_readable_line_and_queryable_attributes() {
         number("shard.end_ns", 1_772_427_600_000_000_000),
         text("loki.labels", "namespace,region"),
     ];
-    assert_eq!(entry.attributes, wanted);
+    assert_eq!(*entry.attributes, wanted);
 }
 
 #[test]

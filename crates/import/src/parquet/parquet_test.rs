@@ -73,7 +73,8 @@ fn the_rows_of_another_writer_are_typed_entries() {
                 ("http.peer.port".into(), Value::Int(443)),
                 text("tags", r#"["a","b\"c"]"#),
                 ("labels.x".into(), Value::Int(1)),
-            ],
+            ]
+            .into(),
         };
         assert_eq!(entries[0], first, "{codec}");
         assert_eq!(entries[1], Entry { namespace: "shop".into(), ..Entry::default() }, "{codec}");
@@ -100,7 +101,12 @@ fn a_uuid_has_its_dashes_and_a_struct_is_flattened_although_it_has_a_map_and_a_l
     ];
     assert_eq!(
         entries,
-        [Entry { namespace: "shop".into(), body: b"paid".to_vec(), attributes, ..Entry::default() }]
+        [Entry {
+            namespace: "shop".into(),
+            body: b"paid".to_vec(),
+            attributes: attributes.into(),
+            ..Entry::default()
+        }]
     );
 }
 
@@ -301,7 +307,7 @@ fn float_lists_are_vectors_and_need_no_body() {
     let options = ImportOptions { vector_columns: Some(vec!["other".into()]), ..options };
     let (entries, _) = read_all(stream(&bytes), &options).unwrap();
     assert!(entries.iter().all(|entry| entry.vectors.is_empty()));
-    assert_eq!(entries[0].attributes, [text("embedding", "[0.5,-1]")]);
+    assert_eq!(*entries[0].attributes, [text("embedding", "[0.5,-1]")]);
 }
 
 #[test]

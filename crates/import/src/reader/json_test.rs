@@ -19,7 +19,7 @@ fn entry(line: &str) -> Entry {
 }
 
 fn attributes(line: &str) -> Vec<(String, Value)> {
-    entry(line).attributes
+    entry(line).attributes.to_vec()
 }
 
 fn named(name: &str, value: impl Into<Option<Value>>) -> (String, Value) {
@@ -42,7 +42,7 @@ fn every_default_field_is_mapped() {
         timestamp_ns: Some(1_704_164_645_000_000_000),
         severity: Severity::ERROR,
         body: "a \"b\"\né".as_bytes().to_vec(),
-        attributes: Vec::new(),
+        attributes: Default::default(),
     };
     assert_eq!(entry(line), expected);
 }
@@ -98,13 +98,13 @@ fn the_last_of_a_repeated_name_wins() {
 fn the_first_usable_key_wins_and_the_others_stay() {
     let made = read(r#"{"body":"x","timestamp":"2024-01-02T03:04:05Z","timestamp_ms":5}"#).unwrap();
     assert_eq!(made.entry.timestamp_ns, Some(5_000_000));
-    assert_eq!(made.entry.attributes, [named("timestamp", text("2024-01-02T03:04:05Z"))]);
+    assert_eq!(*made.entry.attributes, [named("timestamp", text("2024-01-02T03:04:05Z"))]);
     let made = read(r#"{"body":"x","timestamp":"2024-01-02T03:04:05Z","timestamp_ms":"soon"}"#).unwrap();
     assert_eq!(
         (made.entry.timestamp_ns, made.notes.timestamp_unreadable),
         (Some(1_704_164_645_000_000_000), false)
     );
-    assert_eq!(made.entry.attributes, [named("timestamp_ms", text("soon"))]);
+    assert_eq!(*made.entry.attributes, [named("timestamp_ms", text("soon"))]);
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn unparsable_time_or_severity_is_preserved() {
     assert_eq!((made.entry.timestamp_ns, made.entry.severity), (None, Severity::UNSPECIFIED));
     assert!(made.notes.timestamp_unreadable && made.notes.severity_unreadable);
     assert_eq!(
-        made.entry.attributes,
+        *made.entry.attributes,
         [named("severity", text("loud")), named("timestamp", text("soon"))]
             .into_iter()
             .rev()
@@ -195,7 +195,7 @@ fn a_mapping_reaches_into_nested_objects_and_dotted_keys() {
     let options = ImportOptions { mapping: Mapping::from_text(text).unwrap(), ..ImportOptions::default() };
     let made = read_with(r#"{"@timestamp":"2024-01-02T03:04:05Z","kubernetes":{"namespace":"shop","node":"n1"},"log":"plain"}"#, &options).unwrap();
     assert_eq!((made.entry.namespace.as_str(), made.entry.body.as_slice()), ("shop", &b"plain"[..]));
-    assert_eq!(made.entry.attributes, [named("kubernetes.node", Value::Str("n1".to_owned()))]);
+    assert_eq!(*made.entry.attributes, [named("kubernetes.node", Value::Str("n1".to_owned()))]);
     let made = read_with(r#"{"kubernetes.namespace":"shop","log":{"message":"m"}}"#, &options).unwrap();
     assert_eq!(made.entry.body, br#"{"message":"m"}"#);
 }
@@ -290,6 +290,6 @@ proptest! {
         let line = serde_json::json!({"body": body, "namespace": "n", "x": {&name: value}}).to_string();
         let entry = entry(&line);
         prop_assert_eq!(entry.body, body.as_bytes());
-        prop_assert_eq!(entry.attributes, [(format!("x.{name}"), Value::Str(value))]);
+        prop_assert_eq!(entry.attributes.to_vec(), [(format!("x.{name}"), Value::Str(value))]);
     }
 }

@@ -82,7 +82,7 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
             let length =
                 line.strip_suffix("\r\n").or_else(|| line.strip_suffix('\n')).map_or(line.len(), str::len);
             line.truncate(length);
-            (entry.body, entry.attributes) = (line.into_bytes(), fields);
+            (entry.body, entry.attributes) = (line.into_bytes(), fields.into());
         }
         // Queries extract the fields from the body.
         None => entry.body = document.to_vec(),
@@ -184,7 +184,7 @@ mod tests {
         let Entry { namespace, severity, body, attributes, .. } = entry(&document);
         assert_eq!(
             (namespace.as_str(), severity, body, attributes),
-            ("shop", Severity::ERROR, document.to_string().into_bytes(), Vec::new())
+            ("shop", Severity::ERROR, document.to_string().into_bytes(), Default::default())
         );
     }
 }

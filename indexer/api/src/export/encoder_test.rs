@@ -47,7 +47,7 @@ prop_compose! {
         let vectors = vector.into_iter().map(|field| EntryVector { field, values: Vec::new() }).collect();
         let severity = Severity::from_number(severity);
         let entry = Entry { namespace, deployment, pod, container, timestamp_ns: Some(timestamp_ns), severity,
-            body, attributes, vectors };
+            body, attributes: attributes.into(), vectors };
         FoundRow { address: RowAddress::from_u64(address), entry, flags: EntryFlags(flags), score,
             ranks: None, distance: None, highlights: Vec::new() }
     }

@@ -7,7 +7,7 @@
 //! Sources: Loki's documentation, "Ingest logs" and `discover_service_name` in "Grafana Loki configuration
 //! parameters".
 
-use siltstone_core::{Entry, Severity, Value};
+use siltstone_core::{Entry, EntryAttributes, Severity, Value};
 use siltstone_ingest::{IncomingEntry, IngestError, WriteMemory};
 
 /// The attribute that lists a stream's label names, sorted and separated by commas.
@@ -125,7 +125,9 @@ fn shared_of(mut labels: Pairs) -> (Entry, Vec<String>) {
         .into_iter()
         .filter(|(name, _)| !has_place(name))
         .map(|(name, value)| (name, Value::Str(value)));
-    entry.attributes = attributes.chain([(LABELS.to_owned(), Value::Str(names.join(",")))]).collect();
+    entry.attributes = EntryAttributes::shared(
+        attributes.chain([(LABELS.to_owned(), Value::Str(names.join(",")))]).collect(),
+    );
     (entry, names)
 }
 

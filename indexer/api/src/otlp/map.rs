@@ -200,7 +200,7 @@ fn arrival(record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, now_ns
         timestamp_ns,
         severity,
         body: record.body.and_then(|body| body.value).map(body_of).unwrap_or_default(),
-        attributes: tags.attributes,
+        attributes: tags.attributes.into(),
         vectors: Vec::new(),
     };
     let observed_ns = time(record.observed_time_unix_nano).map(|number| in_nanoseconds(number, now_ns));

@@ -47,7 +47,7 @@ impl<'a> WireEntry<'a> {
             flags: EntryFlags(flags.0 | if *has_id { HAS_ID } else { 0 }),
             severity: entry.severity,
             body: Cow::Borrowed(serde_bytes::Bytes::new(&entry.body)),
-            attributes: Cow::from(&entry.attributes),
+            attributes: Cow::from(&*entry.attributes),
             vectors: entry
                 .vectors
                 .iter()
@@ -64,8 +64,16 @@ impl<'a> WireEntry<'a> {
             .into_iter()
             .map(|(field, values)| EntryVector { field: field.into_owned(), values: values.into_owned() })
             .collect();
-        let entry =
-            Entry { deployment, pod, container, severity, body, attributes, vectors, ..Entry::default() };
+        let entry = Entry {
+            deployment,
+            pod,
+            container,
+            severity,
+            body,
+            attributes: attributes.into(),
+            vectors,
+            ..Entry::default()
+        };
         AdmittedEntry {
             entry,
             timestamp_ns,
@@ -118,7 +126,7 @@ mod tests {
             container,
             severity: Severity::TRACE,
             body,
-            attributes,
+            attributes: attributes.into(),
             vectors,
             ..Entry::default()
         };

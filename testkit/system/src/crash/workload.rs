@@ -82,7 +82,7 @@ fn entry(rng: &mut Rng, namespace: &str, batch: usize, number: usize) -> Entry {
         timestamp_ns: Some(begin + milliseconds * 1_000_000),
         severity: Severity::from_number(u8::try_from(rng.below(25)).expect("below 25")),
         body: body(rng, batch, number),
-        attributes,
+        attributes: attributes.into(),
         vectors: Vec::new(),
     }
 }
