@@ -5,7 +5,7 @@ use super::{LeafTask, QueryError, Round};
 use crate::plan::LeafInput;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
-use siltstone_query::Expr;
+use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::cluster::encode;
 use siltstone_runtime::read::PlanStateKey;
 use siltstone_runtime::usage::{self, StageTimer};
@@ -43,11 +43,12 @@ impl Round {
             .views
             .helper_threads(threads.max(cold.min(COLD_THREADS)).min(units.len()).saturating_sub(1));
         let (next, results) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+        let open = Mutex::new(self.range);
         usage::on_threads(1 + helpers.as_ref().map_or(0, |permit| permit.num_permits()), &|| {
             let mut state = self.plan.empty_state();
             let mut mine = std::iter::from_fn(|| units.get(next.fetch_add(1, Ordering::Relaxed)))
                 .take_while(|_| !stop.load(Ordering::Relaxed));
-            let outcome = mine.try_for_each(|(task, part)| self.search(task, *part, &mut state, stop));
+            let outcome = mine.try_for_each(|(task, part)| self.search(task, *part, &mut state, &open, stop));
             stop.fetch_or(outcome.is_err(), Ordering::Relaxed);
             results.lock().push(outcome.map(|()| state));
         });
@@ -79,11 +80,13 @@ impl Round {
         units
     }
 
+    /// `open` has the times that no thread has excluded yet.
     fn search(
         &self,
         task @ LeafTask { namespace, leaf }: &LeafTask,
         part: LeafPart,
         state: &mut State,
+        open: &Mutex<TimeRange>,
         stop: &AtomicBool,
     ) -> Result<(), QueryError> {
         usage::check()?;
@@ -91,7 +94,11 @@ impl Round {
             stop.store(true, Ordering::Relaxed);
             return Ok(());
         };
-        let range = namespace.range.intersect(&self.range).intersect(&remaining);
+        let range = {
+            let mut open = open.lock();
+            *open = open.intersect(&remaining);
+            namespace.range.intersect(&open)
+        };
         if !range.overlaps(leaf.bounds_ns) {
             return Ok(());
         }
