@@ -98,3 +98,19 @@ async fn live_slices_outside_the_time_range_are_not_loaded() {
     assert_eq!(searcher.count(all()).await, 10);
     assert!(of_two > 0 && loaded() == 5 * of_two);
 }
+
+#[tokio::test]
+async fn indexes_of_hot_chunks_take_a_part_of_the_cache() {
+    const CACHE_BYTES: u64 = 8 << 20;
+    let indexer =
+        TestCluster::default().with_config(|config| config.view.cache_bytes_max = CACHE_BYTES).start().await;
+    // The indexes of all rows would take 10 MB.
+    let words = "a ".repeat(60);
+    indexer.write((0..40_000).map(|row| entry(row % 100, format!("{words}{}", row % 50)))).await;
+    indexer.compact().await;
+    for number in 0..50 {
+        assert_eq!(indexer.count(query_in(&["shop"], &number.to_string())).await, 800);
+    }
+    let bytes = indexer.views().held().iter().find(|(of, _)| *of == "segments").unwrap().1.bytes;
+    assert!((CACHE_BYTES / 4..CACHE_BYTES * 3 / 4).contains(&bytes), "{bytes}");
+}

@@ -214,6 +214,18 @@ mod tests {
         (admitted.into_iter().map(|(_, admitted)| admitted).collect(), rejections)
     }
 
+    #[test]
+    fn attributes_stay_shared_until_they_change() {
+        let attributes = EntryAttributes::shared(vec![("app".to_owned(), Value::Str("cart".to_owned()))]);
+        let arrival = |id: &str| IncomingEntry {
+            id: id.to_owned(),
+            ..Entry { attributes: attributes.clone(), ..entry("shop") }.into()
+        };
+        let (admitted, _) = super::admit(&scope(), [arrival("a"), arrival("")], 9);
+        assert_eq!((admitted[0].1.entry.attributes.len(), attributes.len()), (2, 1));
+        assert_eq!(admitted[1].1.entry.attributes.as_ptr(), attributes.as_ptr());
+    }
+
     fn entry(namespace: &str) -> Entry {
         Entry {
             namespace: namespace.to_owned(),

@@ -25,6 +25,7 @@ pub(crate) struct IrregularRows {
 
 impl IrregularRows {
     pub(crate) fn push(&mut self, row: u32, extra_tokens: i32) {
+        debug_assert!(self.rows.last() < Some(&row), "rows ascend");
         self.ranks.resize(row as usize / 64 + 1, (0, self.rows.len() as u32));
         self.ranks[row as usize / 64].0 |= 1 << (row % 64);
         self.rows.push(row);

@@ -14,12 +14,22 @@ pub type CachedValue = Arc<dyn Any + Send + Sync>;
 pub struct SegmentKey(pub(crate) Derived);
 
 impl SegmentKey {
+    /// Whether the value is the in-memory index of a chunk that is searched often.
+    #[must_use]
+    pub const fn is_index(&self) -> bool {
+        matches!(self.0, Derived::TokenIndex(_))
+    }
+
     /// Whether the value is the result of a part of a query, and of no use to other queries.
     #[must_use]
     pub const fn is_result(&self) -> bool {
         matches!(
             self.0,
-            Derived::Substring(..) | Derived::Phrase(..) | Derived::Id(_) | Derived::MatchingIds(..)
+            Derived::Substring(..)
+                | Derived::Phrase(..)
+                | Derived::Id(_)
+                | Derived::Number(_)
+                | Derived::MatchingIds(..)
         )
     }
 }
@@ -46,10 +56,14 @@ pub(crate) enum Derived {
     PatternTokens(u32),
     /// By chunk ordinal.
     TokenIndex(u32),
+    /// The work that was spent on each chunk without one.
+    ScanCosts,
     /// A substring's rows in a chunk or its candidates in the segment, and whether case is ignored.
     Substring(Option<u32>, Arc<str>, bool),
     /// The rows that have an id token.
     Id(Arc<str>),
+    /// The same for a number of version 4.
+    Number(Arc<str>),
     /// A phrase's rows in a chunk, or its candidates in the segment.
     Phrase(Option<u32>, Arc<[String]>),
     /// The rows of a chunk that have a matching id token.
@@ -81,6 +95,11 @@ pub trait SegmentSource: Send + Sync {
         load: &mut dyn FnMut() -> Option<(CachedValue, usize)>,
     ) -> Option<CachedValue> {
         load().map(|(value, _)| value)
+    }
+
+    /// Whether the cache accepts another [index](SegmentKey::is_index).
+    fn has_room_for_index(&self) -> bool {
+        false
     }
 
     /// Fails if the query should stop. Long loops over cached data call this, because they read nothing.

@@ -27,7 +27,7 @@ const fn offset_of(occurrence: u32) -> u16 {
     (occurrence >> POSITION_BITS) as u16
 }
 
-/// Its ranges of the index's text and occurrences.
+/// A token's ranges of the index's text and occurrences.
 struct IndexedToken {
     text: Range<u32>,
     occurrences: Range<u32>,
@@ -42,7 +42,7 @@ impl IndexedToken {
 #[derive(Default)]
 pub(crate) struct TokenIndexBuilder {
     index: TokenIndex,
-    /// Each occurrence, after the number of its token.
+    /// Each occurrence, after the id of its token.
     added: Vec<(u32, u32)>,
     bytes: usize,
     scratch: String,
@@ -58,19 +58,19 @@ impl TokenIndexBuilder {
         let TokenIndex { text, tokens: all, table, numbers, lengths, .. } = &mut self.index;
         lengths.resize(CHUNK_ROWS_MAX, 0);
         tokens(body, &mut self.scratch, |token, position| {
-            let (token, of) = (token.as_bytes(), |number: &u32| all[*number as usize].of(text));
-            let rehash = |number: &u32| FxBuildHasher.hash_one(of(number));
-            let entry = table.entry(FxBuildHasher.hash_one(token), |number| of(number) == token, rehash);
-            let number = *entry.or_insert(all.len() as u32).get();
-            if number as usize == all.len() {
+            let (token, of) = (token.as_bytes(), |id: &u32| all[*id as usize].of(text));
+            let rehash = |id: &u32| FxBuildHasher.hash_one(of(id));
+            let entry = table.entry(FxBuildHasher.hash_one(token), |id| of(id) == token, rehash);
+            let id = *entry.or_insert(all.len() as u32).get();
+            if id as usize == all.len() {
                 let start = text.len() as u32;
                 text.extend_from_slice(token);
                 all.push(IndexedToken { text: start..text.len() as u32, occurrences: 0..0 });
-                numbers.extend(is_number(token).then_some(number));
+                numbers.extend(is_number(token).then_some(id));
             }
-            all[number as usize].occurrences.end += 1;
+            all[id as usize].occurrences.end += 1;
             lengths[usize::from(offset)] += 1;
-            self.added.push((number, u32::from(offset) << POSITION_BITS | position));
+            self.added.push((id, u32::from(offset) << POSITION_BITS | position));
         });
         true
     }
@@ -81,12 +81,12 @@ impl TokenIndexBuilder {
             start += std::mem::replace(&mut token.occurrences, start..start).end;
         }
         index.occurrences = vec![0; self.added.len()];
-        for (number, occurrence) in self.added {
-            let end = &mut index.tokens[number as usize].occurrences.end;
+        for (id, occurrence) in self.added {
+            let end = &mut index.tokens[id as usize].occurrences.end;
             index.occurrences[*end as usize] = occurrence;
             *end += 1;
         }
-        index.numbers.sort_unstable_by_key(|number| index.tokens[*number as usize].of(&index.text));
+        index.numbers.sort_unstable_by_key(|id| index.tokens[*id as usize].of(&index.text));
         let common =
             index.numbers.iter().filter(|token| index.occurrences(**token).len() > RARE_OCCURRENCES_MAX);
         index.common = common.map(|token| (*token, index.count(*token))).collect();

@@ -7,13 +7,13 @@ use crate::common::{Formats, referee, words};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use siltstone_core::Severity;
+use siltstone_format::manifest::StorageVersion;
 use siltstone_query::{Expr, Text};
 use siltstone_segment::{
-    ChunkAccess, ChunkFetcher, Leaf, OutdatedSegment, PatternCount, Ranking, RowPosition, ScoredRow,
-    ScoringTerms, SegmentLeaf, SegmentReader, TextStatistics, TimeOrder,
+    Leaf, OutdatedSegment, PatternCount, Ranking, RowPosition, ScoredRow, ScoringTerms, SegmentLeaf,
+    SegmentReader, TextStatistics, TimeOrder,
 };
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// Returns different source layouts of the same rows.
 pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, Vec<Box<dyn Leaf>>)> {
@@ -48,12 +48,15 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
     let by_range = || -> Box<dyn Leaf> {
         Box::new(SegmentLeaf::new(ranges.open().unwrap(), fetcher.clone()).excluding(case.deleted.clone()))
     };
-    let hot = |step: usize| -> Box<dyn Leaf> {
-        let leaf = memory.source_by_range(memory.build(|_| true));
-        for chunk in memory.chunks.keys().step_by(step) {
-            memory.stored(*chunk, ChunkAccess::Columns).unwrap().scan_cost.store(1 << 30, Ordering::Relaxed);
+    let hot = || -> Box<dyn Leaf> {
+        let source = RangeSource::with_indexes(memory.build(|_| true), 2);
+        let leaf = SegmentLeaf::new(source.open().unwrap(), fetcher.clone());
+        if formats.segment >= StorageVersion::V3 {
+            for number in 9000..9048 {
+                leaf.count(&Expr::Text(Text::Term(number.to_string()))).unwrap();
+            }
+            assert_eq!(source.indexes(), memory.chunks.len().min(2));
         }
-        leaf.count(&Expr::Text(Text::Term("9876".to_owned()))).unwrap();
         Box::new(leaf.excluding(case.deleted.clone()))
     };
     let outdated: Box<dyn Leaf> = Box::new(
@@ -63,8 +66,7 @@ pub(crate) fn arrangements(case: &Case, formats: Formats) -> Vec<(&'static str, 
         ("one segment", vec![segment(&|_| true)]),
         ("one segment by range", vec![by_range()]),
         ("one segment from the cache of an earlier search", vec![by_range()]),
-        ("hot chunks", vec![hot(1)]),
-        ("hot and cold chunks", vec![hot(2)]),
+        ("two hot chunks", vec![hot()]),
         ("merged of two", vec![merged(2, false)]),
         ("merged of three by range", vec![merged(3, true)]),
         ("scan", vec![Box::new(case.scan(|_| true)) as Box<dyn Leaf>]),

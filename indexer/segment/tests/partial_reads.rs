@@ -10,7 +10,6 @@ use siltstone_segment::{
     ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, SegmentBytes, SegmentLeaf, SegmentReader, merge,
     required_id,
 };
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock, Mutex};
 
 const CHUNKS: u64 = 20;
@@ -76,8 +75,7 @@ impl ChunkFetcher for RecordingFetcher {
 
     fn stored(&self, chunk: ChunkId, access: ChunkAccess) -> Result<Arc<StoredChunk>, FetchError> {
         self.1.lock().unwrap().extend((access == ChunkAccess::Lines).then_some(chunk.0));
-        // Tests share the chunks, which must not become hot.
-        self.record(chunk).stored(chunk, access).inspect(|stored| stored.scan_cost.store(0, Relaxed))
+        self.record(chunk).stored(chunk, access)
     }
 }
 
@@ -196,18 +194,16 @@ fn a_scan_of_the_dictionary_reads_many_pages_per_request() {
 
 #[test]
 fn chunks_that_are_searched_often_are_indexed_gradually_and_then_not_fetched() {
-    let chunks =
-        LARGE.0.chunks.iter().map(|(id, chunk)| (id.0, (*chunk.rows).clone(), chunk.offsets.to_vec()));
-    let source = RangeSource::new(LARGE.1.clone());
-    let leaf = SegmentLeaf::new(source.open().unwrap(), Arc::new(Memory::new(chunks, Formats::V3)));
-    let fetched = Vec::from_iter((0..50).map(|number| {
-        assert_eq!(leaf.count(&term(number.to_string())).unwrap(), 0);
-        count(&source, &term((100 + number).to_string())).1.len()
-    }));
+    let source = RangeSource::with_indexes(LARGE.1.clone(), usize::MAX);
+    let fetches = |number: u32| count(&source, &term(number.to_string())).1.len();
+    let fetched = Vec::from_iter((0..50).map(fetches));
     assert_eq!((fetched[20], fetched[49]), (CHUNKS as usize, 0));
     assert!(fetched.windows(2).all(|pair| pair[0] - pair[1] <= 3), "{fetched:?}");
     let phrase = |words: [&str; 2]| Expr::Text(Text::Phrase(words.map(str::to_owned).into()));
     assert_eq!(count(&source, &phrase([&id(4000), "of"])), (1, vec![]));
     assert_eq!(count(&source, &phrase(["in", "0123abcd"])), (CHUNKS * CHUNK_ROWS, vec![]));
     assert_eq!(count(&source, &phrase(["0123abcd", "trace"])), (0, vec![]));
+    source.evict_indexes();
+    assert!((50..110).all(|number| fetches(number) == CHUNKS as usize));
+    assert_eq!((110..200).map(fetches).min(), Some(0));
 }

@@ -14,7 +14,7 @@ use siltstone_segment::{
 };
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const NAMESPACE: NamespaceId = NamespaceId(1);
@@ -47,6 +47,7 @@ impl Ours {
                 bytes: segment.bytes.into(),
                 values: Default::default(),
                 loaded_bytes: 0.into(),
+                accepts_indexes: false.into(),
             });
             segments.push((Arc::new(SegmentFooter::open(cache.bytes.slice(segment.footer_at..))?), cache));
         }
@@ -88,20 +89,19 @@ impl Ours {
         Ok(self.segments.iter().any(|(_, cache)| !lock(&cache.values[1]).is_empty()))
     }
 
-    /// Searches for a number until every chunk is hot, and returns the bytes that this adds to the caches.
+    /// Searches for numbers until every chunk is hot, and returns the bytes that this adds to the caches.
     pub(crate) fn heat(&self) -> anyhow::Result<usize> {
         let cached =
             || self.segments.iter().map(|(_, cache)| cache.loaded_bytes.load(Relaxed)).sum::<usize>();
         let before = cached();
+        self.segments.iter().for_each(|(_, cache)| cache.accepts_indexes.store(true, Relaxed));
         for number in 0..HEATING_QUERIES {
             self.count(&Expr::Text(siltstone_query::Text::Term(number.to_string())))?;
         }
         Ok(cached() - before)
     }
 
-    /// Also prevents chunks from becoming hot.
     pub(crate) fn forget_results(&self) {
-        self.chunks.0.iter().for_each(|chunk| chunk.stored.scan_cost.store(0, Relaxed));
         self.segments.iter().for_each(|(_, cache)| lock(&cache.values[1]).clear());
     }
 
@@ -150,11 +150,16 @@ struct CachedSegment {
     values: [Mutex<Values>; 2],
     /// The size of the decoded values.
     loaded_bytes: AtomicUsize,
+    accepts_indexes: AtomicBool,
 }
 
 impl SegmentSource for CachedSegment {
     fn read(&self, range: Range<u64>) -> Result<Bytes, FetchError> {
         SegmentSource::read(&self.bytes, range)
+    }
+
+    fn has_room_for_index(&self) -> bool {
+        self.accepts_indexes.load(Relaxed)
     }
 
     fn get(&self, key: &SegmentKey) -> Option<CachedValue> {

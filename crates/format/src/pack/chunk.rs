@@ -13,7 +13,6 @@ use crate::wire::{DecodeError, WireReader, check_range};
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
 use std::sync::OnceLock;
-use std::sync::atomic::AtomicU32;
 
 const META: &str = "a pack's meta block";
 const ATTRIBUTES: &str = "a pack's attribute block";
@@ -27,8 +26,6 @@ pub struct StoredChunk {
     bytes: Bytes,
     bodies: OnceLock<ChunkBodies>,
     columns: OnceLock<Rows>,
-    /// The work that searches have spent on this copy, in units of their choice.
-    pub scan_cost: AtomicU32,
 }
 
 impl StoredChunk {
@@ -42,7 +39,6 @@ impl StoredChunk {
             bytes,
             bodies: OnceLock::new(),
             columns: OnceLock::new(),
-            scan_cost: 0.into(),
         }
     }
 

@@ -186,6 +186,9 @@ impl RowsBuilder {
     #[must_use]
     pub fn finish(&mut self) -> Rows {
         let mut rows = std::mem::take(&mut self.rows);
+        // A prediction may have been far too large, and the rows stay in memory.
+        rows.variable_bytes.shrink_to(2 * rows.variable_bytes.len());
+        rows.variable_ends.shrink_to(2 * rows.variable_ends.len());
         self.columns.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         rows.attributes =
             self.columns.drain(..).flat_map(|columns| columns.by_type.into_iter().flatten()).collect();

@@ -78,6 +78,8 @@ pub(super) enum ChunkForm {
 #[derive(Clone, Copy)]
 pub(super) enum CacheKind {
     Segments,
+    /// Reported as a part of the segments.
+    TokenIndexes,
     Chunks,
     VectorSets,
     VectorIndexes,
@@ -97,6 +99,7 @@ impl CacheKey {
 
     const fn kind(&self) -> CacheKind {
         match self {
+            Self::OfSegment(_, key) if key.is_index() => CacheKind::TokenIndexes,
             Self::GivenUp | Self::Footer(_) | Self::OfSegment(..) | Self::PlanState(..) => {
                 CacheKind::Segments
             }
@@ -180,7 +183,7 @@ pub struct MemoryCache {
     /// The part of that which cannot be evicted.
     set_aside: AtomicU64,
     /// By [`CacheKind`].
-    usage: [Arc<CacheKindUsage>; 4],
+    usage: [Arc<CacheKindUsage>; 5],
 }
 
 impl MemoryCache {
@@ -252,6 +255,12 @@ impl MemoryCache {
 
     pub(crate) fn capacity(&self) -> u64 {
         self.bytes_max.saturating_sub(self.given_up().bytes)
+    }
+
+    /// Token indexes only save time, so they get a quarter of the cache, or more while half of it is free.
+    pub(super) fn has_room_for_token_index(&self) -> bool {
+        self.held(CacheKind::TokenIndexes).bytes < self.capacity() / 4
+            || self.items.weight() < self.bytes_max / 2
     }
 
     pub(super) fn contains(&self, key: &CacheKey) -> bool {

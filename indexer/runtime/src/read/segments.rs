@@ -62,7 +62,9 @@ impl SegmentCache {
 
     /// The current memory usage.
     pub fn held(&self) -> MemoryUsage {
-        self.memory.held(CacheKind::Segments)
+        let [own, indexes] =
+            [CacheKind::Segments, CacheKind::TokenIndexes].map(|kind| self.memory.held(kind));
+        MemoryUsage { bytes: own.bytes + indexes.bytes, ..own }
     }
 
     /// Opens a segment that the manifest records for a namespace. Searching it blocks, and must run on a
@@ -326,6 +328,10 @@ impl SegmentSource for StoredSegment {
         load: &mut dyn FnMut() -> Option<(CachedValue, usize)>,
     ) -> Option<CachedValue> {
         self.segments.memory.get_or_load(&CacheKey::OfSegment(self.place.id, key), load)
+    }
+
+    fn has_room_for_index(&self) -> bool {
+        self.segments.memory.has_room_for_token_index()
     }
 
     fn check_cancelled(&self) -> Result<(), FetchError> {

@@ -41,9 +41,9 @@ pub struct SegmentBuilder {
     patterns: BuiltPatterns,
     /// Keys of words and variable tokens, without the kind byte.
     tokens: Interner,
-    /// (token, row, slot), in row order.
-    /// Of the current chunk. One list for the segment would be copied whenever it grows.
+    /// (token, row, slot) of the current chunk, in row order.
     occurrences: Vec<Occurrence>,
+    /// One list for all earlier chunks would be copied whenever it grows.
     occurrences_by_chunk: Vec<Vec<Occurrence>>,
     fields: FieldRows,
     irregular: IrregularRows,

@@ -84,11 +84,11 @@ impl Evaluator<'_> {
             Ok((NumberPosting(posting), bytes + token.len()))
         };
         (self.reader.is_masked() && is_number(token.as_bytes()))
-            .then(|| segment.file.cached(Derived::Id(token.into()), find))
+            .then(|| segment.file.cached(Derived::Number(token.into()), find))
             .transpose()
     }
 
-    /// Returns the patterns and rows that have any other token, in all chunks.
+    /// Returns the patterns and rows that have a token which is not such a [number](Self::number).
     pub(super) fn token(&self, token: &str) -> Result<KeyEntry, SegmentError> {
         let segment = &self.reader.segment;
         if !segment.footer.is_in_columns(token) {
@@ -166,7 +166,7 @@ impl Evaluator<'_> {
         number: &str,
     ) -> Result<Block, SegmentError> {
         // A ranked query has counted its terms before.
-        Ok(match self.reader.segment.file.get::<NumberPosting>(Derived::Id(number.into())) {
+        Ok(match self.reader.segment.file.get::<NumberPosting>(Derived::Number(number.into())) {
             Some(posting) => posting.of_chunk(ordinal).map_or(Block::EMPTY, |found| found.rows),
             None => self.scan_number(ordinal, stored, number)?.rows,
         })

@@ -14,6 +14,9 @@ const WORDS_PER_ROW: usize = 2;
 /// Fewer bytes are searched about as fast as the filter.
 const FILTERED_BYTES_MIN: usize = 1024;
 
+/// More bytes of variables per row would saturate the filter.
+const ROW_BYTES_MAX: usize = 320;
+
 struct PieceFilter(Vec<u64>);
 
 impl PieceFilter {
@@ -43,7 +46,8 @@ impl PieceFilter {
 /// Whether the concatenated variables of rows contain a text, in any case.
 pub(super) fn is_in_variables(rows: &Rows, text: &[u8]) -> bool {
     // A shorter text may contain no whole piece.
-    if text.len() >= 2 * PIECE_BYTES - 1 && rows.variable_bytes.len() >= FILTERED_BYTES_MIN {
+    let is_id = text.len() >= 2 * PIECE_BYTES - 1 && text.iter().any(u8::is_ascii_digit);
+    if is_id && (FILTERED_BYTES_MIN..=ROW_BYTES_MAX * rows.len()).contains(&rows.variable_bytes.len()) {
         let build = || Ok::<_, Infallible>((PieceFilter::of(rows), 8 * WORDS_PER_ROW * rows.len()));
         let Ok(filter) = rows.cached("", build);
         if !filter.may_contain(fold_case(text, &mut Vec::new())) {

@@ -44,6 +44,10 @@ impl SegmentFile {
         self.source.check_cancelled().map_err(|source| SegmentError::Read { source })
     }
 
+    pub(crate) fn has_room_for_index(&self) -> bool {
+        self.source.has_room_for_index()
+    }
+
     /// Returns a value if it is cached.
     pub(crate) fn get<T: Send + Sync + 'static>(&self, key: Derived) -> Option<Arc<T>> {
         self.source.get(&SegmentKey(key))?.downcast().ok()

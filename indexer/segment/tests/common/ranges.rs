@@ -11,13 +11,28 @@ use std::sync::{Arc, Mutex};
 pub(crate) struct RangeSource {
     bytes: Bytes,
     footer_at: usize,
+    indexes_max: usize,
     cache: Mutex<HashMap<SegmentKey, CachedValue>>,
     reads: Mutex<Vec<Range<u64>>>,
 }
 
 impl RangeSource {
     pub(crate) fn new(segment: SegmentBytes) -> Arc<Self> {
+        Self::with_indexes(segment, 0)
+    }
+
+    pub(crate) fn indexes(&self) -> usize {
+        self.cache.lock().unwrap().keys().filter(|key| key.is_index()).count()
+    }
+
+    pub(crate) fn evict_indexes(&self) {
+        self.cache.lock().unwrap().retain(|key, _| !key.is_index());
+    }
+
+    /// Lets this many hot chunks have an index.
+    pub(crate) fn with_indexes(segment: SegmentBytes, indexes_max: usize) -> Arc<Self> {
         Arc::new(Self {
+            indexes_max,
             bytes: segment.bytes.into(),
             footer_at: segment.footer_at,
             cache: Mutex::default(),
@@ -41,6 +56,10 @@ impl SegmentSource for RangeSource {
     fn read(&self, range: Range<u64>) -> Result<Bytes, FetchError> {
         self.reads.lock().unwrap().push(range.clone());
         self.bytes.read(range)
+    }
+
+    fn has_room_for_index(&self) -> bool {
+        self.indexes() < self.indexes_max
     }
 
     fn get(&self, key: &SegmentKey) -> Option<CachedValue> {

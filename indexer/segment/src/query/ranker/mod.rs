@@ -15,6 +15,7 @@ mod terms;
 
 use super::Evaluator;
 use crate::error::SegmentError;
+use crate::ids::is_number;
 use crate::leaf::{BatchVisitor, Ranking, RowPosition, ScanRequest, ScoredRow, TimeOrder, first_by_time};
 use crate::rank::{Bm25, TopKHeap};
 use crate::scan::RowText;
@@ -27,6 +28,9 @@ use terms::{RankedFilter, VariableTerm, WordFrequencies};
 /// The tables of frequencies and bounds have four bytes for each term and pattern. If they could exceed 64
 /// MiB, the matches are scanned instead.
 const TABLE_ENTRIES_MAX: usize = 16 << 20;
+
+/// The same for the postings of numbers, which take about 400 bytes for each number and chunk.
+const NUMBER_CHUNKS_MAX: usize = 1 << 17;
 
 /// Rows that may be among the best. The greatest is visited first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +74,9 @@ impl Evaluator<'_> {
                 |batch| Ok(*batch.matches()),
             )?));
         }
+        if !self.can_hold_numbers(ranking.terms.terms()) {
+            return self.top_k_by_scan(expr, ranking);
+        }
         let filter = RankedFilter::new(*self, expr, ranking.terms.terms())?;
         if filter.entries.is_empty() || ranking.limit == 0 {
             return Ok(Vec::new());
@@ -93,6 +100,12 @@ impl Evaluator<'_> {
         };
         ranker.run()?;
         Ok(ranker.top.into_sorted())
+    }
+
+    /// Whether the postings of the numbers among some terms may be in memory together.
+    fn can_hold_numbers(&self, terms: &[impl AsRef<str>]) -> bool {
+        let numbers = terms.iter().filter(|term| is_number(term.as_ref().as_bytes())).count();
+        !self.reader.is_masked() || numbers * self.reader.chunks().len() <= NUMBER_CHUNKS_MAX
     }
 
     /// Reads and scores every match, one chunk at a time.

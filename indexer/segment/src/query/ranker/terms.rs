@@ -91,6 +91,9 @@ impl RankedFilter {
             .filter(|part| !is_indexed(part))
             .map(|part| TermFilter::of(part, &mut terms))
             .collect::<Option<Vec<_>>>();
+        if !evaluator.can_hold_numbers(&terms) {
+            by_terms = None;
+        }
         for term in &terms {
             // A term in an attribute or with escapes matches without being counted.
             if by_terms.is_some()
