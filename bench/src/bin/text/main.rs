@@ -7,7 +7,7 @@
 //! returns their newest matches, and tantivy its first. The run fails if the counts differ. Run with
 //! `--release`.
 //!
-//! Numbers and phrases scan columns. With `--hot`, earlier searches have given each chunk its in-memory index.
+//! Numbers and phrases scan columns. With `--hot`, earlier searches have indexed each chunk in memory.
 
 mod corpus;
 mod ours;
