@@ -1,6 +1,8 @@
 //! The single binary for all server roles and client commands. This file parses arguments, dispatches, prints
 //! failures and sets the exit code.
 
+#[cfg(feature = "jemalloc")]
+mod allocator;
 mod args;
 mod client;
 mod commands;
@@ -27,12 +29,6 @@ use siltstone_core::SystemClock;
 use std::io::IsTerminal;
 use std::process::ExitCode;
 use tracing_subscriber::EnvFilter;
-
-/// Queries run on many threads, which must be able to reuse each other's freed memory:
-/// `docs/internals/decisions/search.md`. The allocator options are in `.cargo/config.toml`.
-#[cfg(feature = "jemalloc")]
-#[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Runs the command given on the process's command line and returns its exit code.
 #[must_use]

@@ -26,6 +26,10 @@ pub(crate) async fn start(args: &DevArgs) -> Result<Process, Failure> {
 /// Starts the configured roles and listens on the given ports.
 async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Result<Process, Failure> {
     let node = ports.limits.applied_to(node);
+    #[cfg(feature = "jemalloc")]
+    if let Some(limit_bytes) = node.memory_bytes_max {
+        crate::allocator::retain_pages_within(limit_bytes);
+    }
     let access = match ports.access {
         Some(who) => Some(crate::oidc::authenticator(&ports.oidc, access(who).await?)?),
         None => None,

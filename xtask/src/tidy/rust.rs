@@ -21,7 +21,7 @@ const ASYNC_DIRECTORIES: [&str; 11] = [
 ];
 
 /// Where `unsafe` is allowed, and why.
-const UNSAFE_PATHS: [(&str, &str); 6] = [
+const UNSAFE_PATHS: [(&str, &str); 7] = [
     (
         "crates/core/src/bytes/kernel.rs",
         "SIMD, with a scalar equivalent and a property test that compares them",
@@ -33,6 +33,7 @@ const UNSAFE_PATHS: [(&str, &str); 6] = [
     ("indexer/vector/src/kernels/", "SIMD, with a scalar equivalent and a property test that compares them"),
     ("indexer/vector/src/gpu/cuda/", "calls of the CUDA driver, tested against the CPU backend"),
     ("embedder/src/transformer/matrix.rs", "a call of gemm, with a property test against scalar loops"),
+    ("cli/src/allocator.rs", "calls of jemalloc's control interface"),
     ("crates/import/tests/memory.rs", "a counting allocator"),
 ];
 
