@@ -120,10 +120,10 @@ impl Evaluator<'_> {
             }
             let access =
                 if matches!(word, SpanWord::Term(_)) { access_for(ordinals) } else { ChunkAccess::Columns };
-            let stored = self.stored(ordinal, access)?;
             if let (SpanWord::Term(token), true) = (word, self.reader.is_masked()) {
-                return self.rows_with_number(ordinal, &stored, token);
+                return self.rows_with_number(ordinal, || self.stored(ordinal, access), token);
             }
+            let stored = self.stored(ordinal, access)?;
             let rows = self.rows_with_variable(ordinal, &stored, word)?;
             let unsure = if self.reader.is_masked() {
                 self.record_scan(ordinal, &stored, NUMBER_COST * stored.entry().rows)?;
@@ -159,16 +159,16 @@ impl Evaluator<'_> {
     }
 
     /// Returns the offsets of a chunk's rows that have a number. Needs version 4.
-    pub(super) fn rows_with_number(
+    pub(super) fn rows_with_number<C: std::ops::Deref<Target = StoredChunk>>(
         &self,
         ordinal: u32,
-        stored: &StoredChunk,
+        stored: impl FnOnce() -> Result<C, SegmentError>,
         number: &str,
     ) -> Result<Block, SegmentError> {
         // A ranked query has counted its terms before.
         Ok(match self.reader.segment.file.get::<NumberPosting>(Derived::Number(number.into())) {
             Some(posting) => posting.of_chunk(ordinal).map_or(Block::EMPTY, |found| found.rows),
-            None => self.scan_number(ordinal, stored, number)?.rows,
+            None => self.scan_number(ordinal, &*stored()?, number)?.rows,
         })
     }
 

@@ -97,7 +97,7 @@ impl Evaluator<'_> {
             let mut open = self.block_of(&candidates.open, ordinal, &mut Vec::new())?.unwrap_or_default();
             for number in &numbers {
                 if open.count() > UNFILTERED_ROWS_MAX {
-                    open = intersection(&open, &self.rows_with_number(ordinal, &stored, number)?);
+                    open = intersection(&open, &self.rows_with_number(ordinal, || Ok(&*stored), number)?);
                 }
             }
             self.record_scan(ordinal, &stored, LINE_COST * open.count())?;
