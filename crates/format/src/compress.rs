@@ -108,7 +108,7 @@ fn stream(
 
 /// Returns the bounds of the planes that end at `end`, unless they are too short for tables of their own.
 pub(crate) fn plane_cuts(end: usize, values: usize, width: u8) -> impl Iterator<Item = usize> {
-    const VALUES_MIN: usize = 128;
+    const VALUES_MIN: usize = 64;
     (0..=usize::from(width))
         .rev()
         .filter(move |_| values >= VALUES_MIN)

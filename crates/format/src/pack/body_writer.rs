@@ -24,7 +24,7 @@ use std::ops::Range;
 /// tables.
 const OWN_BLOCK_BYTES_MIN: usize = 384;
 
-/// Patterns are the only piece in which a longer search finds more.
+/// A longer search finds more in patterns, but not in numbers or text.
 const PATTERNS_ZSTD_LEVEL: i32 = 5;
 
 /// Shorter matches cost more than they save. In numbers, they are accidental.
@@ -44,8 +44,8 @@ const COMPOUND_NAME: &[u8] = b"\xff";
 #[derive(Default)]
 pub(super) struct BodyWriter {
     has_typed_values: bool,
-    /// Since version 4: the compressors for patterns and for numbers.
-    by_kind: Option<[BlockCompressor; 2]>,
+    /// Since version 4: the compressors for patterns, numbers and text.
+    by_kind: Option<[BlockCompressor; 3]>,
     scanner: FieldScanner,
     /// The kind and the number of each column of compounds.
     compounds: Vec<(u64, u16)>,
@@ -131,6 +131,7 @@ impl BodyWriter {
             [
                 BlockCompressor::new(PATTERNS_ZSTD_LEVEL).bare(true).with_match_min(PATTERNS_MATCH_MIN),
                 BlockCompressor::new(1).bare(true).with_match_min(NUMBERS_MATCH_MIN),
+                BlockCompressor::new(1).bare(true),
             ]
         });
         Self { has_typed_values, by_kind, ..Self::default() }
@@ -316,13 +317,14 @@ enum PieceKind<'a> {
     Patterns,
     /// With the bounds of its planes.
     Numbers(&'a [usize]),
+    Text,
     Other,
 }
 
 /// The parts of a body block.
 struct Head<'a> {
     compressor: &'a mut BlockCompressor,
-    by_kind: Option<[BlockCompressor; 2]>,
+    by_kind: Option<[BlockCompressor; 3]>,
     /// Empty if the version has no clock layout.
     timestamps_ns: &'a [i64],
     has_typed_values: bool,
@@ -355,10 +357,11 @@ impl Head<'_> {
         }
         let start = self.blocks.len();
         match (kind, &mut self.by_kind) {
-            (PieceKind::Patterns, Some([patterns, _])) => patterns.block(bytes, &mut self.blocks),
-            (PieceKind::Numbers(cuts), Some([_, numbers])) => {
+            (PieceKind::Patterns, Some([patterns, ..])) => patterns.block(bytes, &mut self.blocks),
+            (PieceKind::Numbers(cuts), Some([_, numbers, _])) => {
                 numbers.block_in_parts(bytes, cuts, &mut self.blocks)
             }
+            (PieceKind::Text, Some([.., text])) => text.block(bytes, &mut self.blocks),
             _ => self.compressor.block(bytes, &mut self.blocks),
         }
         put_varint(&mut self.directory, ((self.blocks.len() - start) as u64) << 1 | 1);
@@ -414,7 +417,8 @@ impl ColumnEncoder {
         head.piece(heads, PieceKind::Other);
         head.piece(planes, PieceKind::Numbers(plane_cuts));
         head.piece(distinct, PieceKind::Other);
-        [hex, lengths, text].into_iter().for_each(|stream| head.piece(stream, PieceKind::Numbers(&[])));
+        [hex, lengths].into_iter().for_each(|stream| head.piece(stream, PieceKind::Numbers(&[])));
+        head.piece(text, PieceKind::Text);
     }
 }
 

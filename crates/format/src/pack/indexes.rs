@@ -19,7 +19,7 @@ pub(super) fn encode_indexes(mut indexes: Vec<u64>, has_typed_values: bool) -> (
     let mut cuts = Vec::new();
     if has_typed_values && bits > 0 {
         let nonzero = indexes.iter().filter(|index| **index != 0).count();
-        if bits < 16 && 8 * nonzero > indexes.len() {
+        if bits < 16 && 4 * nonzero > indexes.len() {
             indexes.push(0);
             out.push(NIBBLES);
             out.extend(indexes.as_chunks().0.iter().map(|[low, high]| (high << 4 | low) as u8));

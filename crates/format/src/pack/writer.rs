@@ -22,6 +22,9 @@ use std::sync::Arc;
 /// compresses to 5.9 % at 250 MB/s and level 3 to 6.3 % at 315 MB/s.
 const ZSTD_LEVEL: i32 = 3;
 
+/// Version 4 has other compressors for most of the bytes. The rest gains from longer searches.
+const VERSION_4_ZSTD_LEVEL: i32 = 5;
+
 /// The room reserved for the footer, so that appending it does not copy the pack.
 const FOOTER_BYTES_PER_CHUNK: usize = 96;
 
@@ -73,7 +76,11 @@ impl PackWriter {
     pub fn new(namespace: NamespaceId, version: StorageVersion) -> Self {
         Self {
             namespace,
-            compressor: BlockCompressor::new(ZSTD_LEVEL).bare(version >= StorageVersion::V3),
+            compressor: if version >= StorageVersion::V3 {
+                BlockCompressor::new(VERSION_4_ZSTD_LEVEL).bare(true)
+            } else {
+                BlockCompressor::new(ZSTD_LEVEL)
+            },
             has_field_columns: version >= StorageVersion::V2,
             is_version_4: version >= StorageVersion::V3,
             bodies: BodyWriter::new(version),
