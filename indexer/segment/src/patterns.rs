@@ -3,8 +3,8 @@
 use crate::error::SegmentError;
 use crate::source::Derived;
 use crate::wire::{
-    BlockKind, Cursor, PagedBlock, Pages, PagesWriter, SegmentFile, compress, decompress, put_varint,
-    unzigzag, zigzag,
+    BlockKind, Cursor, POSITIONS_VERSION, PagedBlock, Pages, PagesWriter, SegmentFile, WHOLE_VERSION,
+    compress_in_parts, decompress, get_transposed, put_transposed, put_varint, unzigzag, zigzag,
 };
 use siltstone_core::pattern::PatternHash;
 use std::collections::BTreeMap;
@@ -53,22 +53,23 @@ impl PatternTableWriter {
     }
 
     /// Returns the blocks of the patterns, their metadata and their sizes. The sizes are within the metadata
-    /// unless `has_sizes_block` is set.
-    pub(crate) fn finish(self, has_sizes_block: bool) -> [PagedBlock; 3] {
+    /// before version 3.
+    pub(crate) fn finish(self, version: u32) -> [PagedBlock; 3] {
+        let has_sizes_block = version > WHOLE_VERSION;
         let mut sizes = Vec::new();
         self.lengths.iter().for_each(|length| put_varint(&mut sizes, *length));
         self.metas.iter().for_each(|meta| put_varint(&mut sizes, u64::from(meta.tokens)));
-        let meta = encode_meta(if has_sizes_block { &[] } else { &sizes }, &self.metas);
-        let sizes = if has_sizes_block { pack(self.metas.len(), &sizes) } else { PagedBlock::default() };
-        [self.bytes.finish(), pack(self.metas.len(), &meta), sizes]
+        let meta = encode_meta(if has_sizes_block { &[] } else { &sizes }, &self.metas, version);
+        let sizes = if has_sizes_block { pack(self.metas.len(), &sizes, &[]) } else { PagedBlock::default() };
+        [self.bytes.finish(), meta, sizes]
     }
 }
 
-fn pack(count: usize, raw: &[u8]) -> PagedBlock {
+fn pack(count: usize, raw: &[u8], cuts: &[usize]) -> PagedBlock {
     let mut block = Vec::new();
     put_varint(&mut block, count as u64);
     put_varint(&mut block, raw.len() as u64);
-    block.extend_from_slice(&compress(raw));
+    block.extend_from_slice(&compress_in_parts(raw, cuts));
     PagedBlock::of(block)
 }
 
@@ -86,7 +87,7 @@ fn unpack(block: &[u8]) -> Result<(usize, Box<[u8]>), SegmentError> {
 
 /// Layout: the earliest time, the unit, the sizes, first timestamps (deltas, in units), durations (in units),
 /// foreign hashes.
-fn encode_meta(sizes: &[u8], metas: &[PatternMeta]) -> Vec<u8> {
+fn encode_meta(sizes: &[u8], metas: &[PatternMeta], version: u32) -> PagedBlock {
     // Sources often have millisecond or microsecond precision, so the unit is the GCD of all times. Offsets
     // from the earliest time are non-negative, so their common divisor also divides the difference between
     // any two.
@@ -98,15 +99,19 @@ fn encode_meta(sizes: &[u8], metas: &[PatternMeta]) -> Vec<u8> {
     put_varint(&mut out, zigzag(base));
     put_varint(&mut out, unit);
     out.extend_from_slice(sizes);
-    let mut before = 0;
-    for meta in metas {
+    let (mut before, mut cuts) = (0, Vec::new());
+    let firsts = metas.iter().map(|meta| {
         let first = distance(meta.first_ns) / unit;
-        put_varint(&mut out, zigzag(first.wrapping_sub(before) as i64));
-        before = first;
+        zigzag(first.wrapping_sub(std::mem::replace(&mut before, first)) as i64)
+    });
+    let durations = metas.iter().map(|meta| meta.last_ns.wrapping_sub(meta.first_ns) as u64 / unit);
+    for numbers in [Vec::from_iter(firsts), Vec::from_iter(durations)] {
+        if version > POSITIONS_VERSION {
+            put_transposed(numbers, &mut out, &mut cuts);
+        } else {
+            numbers.into_iter().for_each(|number| put_varint(&mut out, number));
+        }
     }
-    metas
-        .iter()
-        .for_each(|meta| put_varint(&mut out, meta.last_ns.wrapping_sub(meta.first_ns) as u64 / unit));
     let foreign: Vec<_> =
         metas.iter().enumerate().filter_map(|(index, meta)| Some((index, meta.foreign_hash?))).collect();
     put_varint(&mut out, foreign.len() as u64);
@@ -114,7 +119,7 @@ fn encode_meta(sizes: &[u8], metas: &[PatternMeta]) -> Vec<u8> {
         put_varint(&mut out, index as u64);
         out.extend_from_slice(&hash.0.to_le_bytes());
     }
-    out
+    pack(metas.len(), &out, &cuts)
 }
 
 const fn gcd(mut left: u64, mut right: u64) -> u64 {
@@ -189,23 +194,29 @@ struct PatternTimes {
 }
 
 impl PatternTimes {
-    fn decode(block: &[u8], patterns: usize, has_sizes: bool) -> Result<Self, SegmentError> {
+    fn decode(block: &[u8], patterns: usize, version: u32) -> Result<Self, SegmentError> {
         let (count, raw) = unpack(block)?;
         let mut cursor = Cursor::new(META, &raw);
         if count != patterns {
             return Err(cursor.corrupt("count does not match the pattern sizes"));
         }
         let (base, unit) = (unzigzag(cursor.varint()?), cursor.varint()?);
-        (0..if has_sizes { 2 * count } else { 0 }).try_for_each(|_| cursor.varint().map(drop))?;
-        let (mut times, mut first) =
-            (Self { bounds_ns: vec![(0, 0); count], foreign_hashes: BTreeMap::new() }, 0_u64);
-        for (first_ns, _) in &mut times.bounds_ns {
-            first = first.wrapping_add(unzigzag(cursor.varint()?) as u64);
-            *first_ns = base.wrapping_add(first.wrapping_mul(unit) as i64);
-        }
-        for (first_ns, last_ns) in &mut times.bounds_ns {
-            *last_ns = first_ns.wrapping_add(cursor.varint()?.wrapping_mul(unit) as i64);
-        }
+        (0..if version > WHOLE_VERSION { 0 } else { 2 * count })
+            .try_for_each(|_| cursor.varint().map(drop))?;
+        let mut numbers = || {
+            if version > POSITIONS_VERSION {
+                get_transposed(&mut cursor, count)
+            } else {
+                (0..count).map(|_| cursor.varint()).collect()
+            }
+        };
+        let mut first = 0_u64;
+        let bounds_ns = numbers()?.into_iter().zip(numbers()?).map(|(delta, duration)| {
+            first = first.wrapping_add(unzigzag(delta) as u64);
+            let first_ns = base.wrapping_add(first.wrapping_mul(unit) as i64);
+            (first_ns, first_ns.wrapping_add(duration.wrapping_mul(unit) as i64))
+        });
+        let mut times = Self { bounds_ns: bounds_ns.collect(), foreign_hashes: BTreeMap::new() };
         for _ in 0..cursor.count()? {
             let (index, mut hash) = (cursor.varint()?, [0; 16]);
             hash.copy_from_slice(cursor.take(16)?);
@@ -219,6 +230,7 @@ impl PatternTimes {
 #[derive(Debug)]
 pub(crate) struct PatternTable {
     file: Arc<SegmentFile>,
+    version: u32,
     encoded_sizes: Arc<EncodedSizes>,
     sizes: OnceLock<Arc<PatternSizes>>,
     times: OnceLock<Arc<PatternTimes>>,
@@ -226,9 +238,10 @@ pub(crate) struct PatternTable {
 }
 
 impl PatternTable {
-    pub(crate) fn open(file: &Arc<SegmentFile>, encoded_sizes: Arc<EncodedSizes>) -> Self {
+    pub(crate) fn open(file: &Arc<SegmentFile>, version: u32, encoded_sizes: Arc<EncodedSizes>) -> Self {
         Self {
             file: Arc::clone(file),
+            version,
             encoded_sizes,
             sizes: OnceLock::new(),
             times: OnceLock::new(),
@@ -254,10 +267,9 @@ impl PatternTable {
         if let Some(times) = self.times.get() {
             return Ok(times);
         }
-        let has_sizes = self.file.table(BlockKind::PatternSizes).len() == 0;
         let load = || {
             Ok((
-                PatternTimes::decode(&self.file.page(BlockKind::PatternMeta, 0)?, self.len(), has_sizes)?,
+                PatternTimes::decode(&self.file.page(BlockKind::PatternMeta, 0)?, self.len(), self.version)?,
                 16 * self.len(),
             ))
         };

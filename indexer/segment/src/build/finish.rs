@@ -41,6 +41,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
         ForwardColumn::encode(
             layout.cell_of_offset(chunk)?,
             layout.cells.patterns(chunk).len(),
+            builder.version,
             &mut forward,
         );
     }
@@ -139,19 +140,17 @@ where
         I: Iterator<Item = (u32, T)> + Clone,
     {
         let mut starts = vec![0_u32; tokens + 1];
-        for (token, _) in pairs.clone() {
-            starts[token as usize + 1] += 1;
-        }
+        pairs.clone().for_each(|(token, _)| starts[token as usize + 1] += 1);
         for token in 0..tokens {
             starts[token + 1] += starts[token];
         }
         let mut next = starts.clone();
         let mut items = vec![T::default(); starts[tokens] as usize];
-        for (token, item) in pairs {
+        pairs.for_each(|(token, item)| {
             let place = &mut next[token as usize];
             items[*place as usize] = item;
             *place += 1;
-        }
+        });
         Self { starts, items }
     }
 

@@ -8,7 +8,7 @@ use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::postings::{PostingEncoder, SlotsView};
-use crate::wire::{BLOCKS, BlockKind, POSITIONS_VERSION, PagedBlock, PagesWriter, WHOLE_VERSION};
+use crate::wire::{BLOCKS, BlockKind, POSITIONS_VERSION, PagedBlock, PagesWriter};
 use crate::{ids, key};
 use std::collections::BTreeSet;
 
@@ -121,7 +121,7 @@ impl SegmentWriter {
         let attribute_names =
             (self.attribute_names_bytes <= ATTRIBUTE_NAMES_BYTES_MAX).then_some(self.attribute_names);
         let summary = SegmentSummary { may_have_prose: self.has_prose, attribute_names, ..parts.summary };
-        let [patterns, pattern_meta, pattern_sizes] = parts.patterns.finish(summary.version > WHOLE_VERSION);
+        let [patterns, pattern_meta, pattern_sizes] = parts.patterns.finish(summary.version);
         let ((dictionary, page_keys), mut blocks) =
             (self.dictionary.finish(), <[PagedBlock; BLOCKS]>::default());
         for (kind, block) in [

@@ -2,7 +2,7 @@
 
 use super::{Cells, ChunkTable};
 use crate::error::SegmentError;
-use crate::wire::{BlockKind, Pages, PagesWriter, SegmentFile};
+use crate::wire::{BlockKind, POSITIONS_VERSION, Pages, PagesWriter, SegmentFile};
 use std::sync::{Arc, OnceLock};
 
 const BLOCK: &str = "forward";
@@ -14,6 +14,7 @@ pub(crate) const BURNED: u16 = u16::MAX;
 #[derive(Debug)]
 pub(crate) struct ForwardColumn {
     pages: Option<Pages>,
+    has_planes: bool,
     /// The start offset of each chunk in the stream.
     starts: Vec<u64>,
     chunks: Vec<OnceLock<Box<[u16]>>>,
@@ -27,10 +28,15 @@ const fn width(cells: usize) -> usize {
 impl ForwardColumn {
     /// Creates an in-memory column from the cell number of each offset in each chunk.
     pub(crate) fn from_columns(columns: Vec<Box<[u16]>>) -> Self {
-        Self { pages: None, starts: Vec::new(), chunks: columns.into_iter().map(OnceLock::from).collect() }
+        Self {
+            pages: None,
+            has_planes: false,
+            starts: Vec::new(),
+            chunks: columns.into_iter().map(OnceLock::from).collect(),
+        }
     }
 
-    pub(crate) fn open(file: &Arc<SegmentFile>, chunks: &ChunkTable, cells: &Cells) -> Self {
+    pub(crate) fn open(file: &Arc<SegmentFile>, version: u32, chunks: &ChunkTable, cells: &Cells) -> Self {
         let pages = Pages::open(BlockKind::Forward, file);
         let mut start = 0;
         let mut starts = Vec::with_capacity(chunks.len());
@@ -38,7 +44,12 @@ impl ForwardColumn {
             starts.push(start);
             start += Self::bytes(chunk, chunks, cells);
         }
-        Self { pages: Some(pages), starts, chunks: (0..chunks.len()).map(|_| OnceLock::new()).collect() }
+        Self {
+            pages: Some(pages),
+            has_planes: has_planes(version),
+            starts,
+            chunks: (0..chunks.len()).map(|_| OnceLock::new()).collect(),
+        }
     }
 
     fn bytes(chunk: u32, chunks: &ChunkTable, cells: &Cells) -> u64 {
@@ -61,6 +72,10 @@ impl ForwardColumn {
         let count = cells.patterns(chunk).len();
         let mut column: Vec<u16> = match width(count) {
             1 => bytes.iter().copied().map(u16::from).collect(),
+            _ if self.has_planes => {
+                let (low, high) = bytes.split_at(bytes.len() / 2);
+                low.iter().zip(high).map(|(low, high)| u16::from_le_bytes([*low, *high])).collect()
+            }
             _ => bytes.as_chunks().0.iter().copied().map(u16::from_le_bytes).collect(),
         };
         if column.iter().copied().max().is_some_and(|number| usize::from(number) >= count) {
@@ -77,12 +92,7 @@ impl ForwardColumn {
     }
 
     /// Returns a chunk's encoded bytes in the stream.
-    pub(crate) fn stored(
-        &self,
-        chunk: u32,
-        chunks: &ChunkTable,
-        cells: &Cells,
-    ) -> Result<&[u8], SegmentError> {
+    fn stored(&self, chunk: u32, chunks: &ChunkTable, cells: &Cells) -> Result<&[u8], SegmentError> {
         match (&self.pages, self.starts.get(chunk as usize)) {
             (Some(pages), Some(start)) => pages.entry(*start, Self::bytes(chunk, chunks, cells)),
             _ => Err(SegmentError::corrupt(BLOCK, "chunk out of range")),
@@ -90,12 +100,37 @@ impl ForwardColumn {
     }
 
     /// Appends a chunk's column to a stream.
-    pub(crate) fn encode(column: &[u16], cells: usize, out: &mut PagesWriter) {
+    pub(crate) fn encode(column: &[u16], cells: usize, version: u32, out: &mut PagesWriter) {
         let rows = column.iter().filter(|cell| **cell != BURNED);
         let bytes: Vec<u8> = match width(cells) {
             1 => rows.map(|cell| *cell as u8).collect(),
+            _ if has_planes(version) => {
+                rows.clone().map(|cell| *cell as u8).chain(rows.map(|cell| (cell >> 8) as u8)).collect()
+            }
             _ => rows.flat_map(|cell| cell.to_le_bytes()).collect(),
         };
-        out.append(&bytes);
+        append(&bytes, cells, has_planes(version), out);
     }
+
+    /// Appends a stored chunk's column to a stream of the same version.
+    pub(crate) fn copy(
+        &self,
+        chunk: u32,
+        chunks: &ChunkTable,
+        cells: &Cells,
+        out: &mut PagesWriter,
+    ) -> Result<(), SegmentError> {
+        append(self.stored(chunk, chunks, cells)?, cells.patterns(chunk).len(), self.has_planes, out);
+        Ok(())
+    }
+}
+
+/// Whether the low bytes of a chunk's two-byte numbers precede their high bytes.
+const fn has_planes(version: u32) -> bool {
+    version > POSITIONS_VERSION
+}
+
+fn append(bytes: &[u8], cells: usize, has_planes: bool, out: &mut PagesWriter) {
+    let planes = [0, bytes.len() / 2, bytes.len()];
+    out.append_in_parts(bytes, if has_planes && width(cells) > 1 { &planes } else { &[] });
 }

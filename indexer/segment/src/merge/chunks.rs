@@ -47,7 +47,7 @@ impl MergedChunks {
             merged
                 .cells
                 .push_chunk(cells.map(|(pattern, count)| (patterns.number(segment, *pattern), *count)));
-            merged.forward.append(layout.forward.stored(ordinal as u32, &layout.chunks, &layout.cells)?);
+            layout.forward.copy(ordinal as u32, &layout.chunks, &layout.cells, &mut merged.forward)?;
             merged.ordinals[segment][ordinal] = here;
         }
         merged.merge_irregular(segments)?;

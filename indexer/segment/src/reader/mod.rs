@@ -89,11 +89,11 @@ impl SegmentReader {
             by_hash: OnceLock::new(),
             cells_by_pattern: OnceLock::new(),
             layout: Layout {
-                forward: ForwardColumn::open(file, &footer.chunks, &cells),
+                forward: ForwardColumn::open(file, footer.summary.version, &footer.chunks, &cells),
                 chunks: Arc::clone(&footer.chunks),
                 cells,
             },
-            patterns: PatternTable::open(file, sizes),
+            patterns: PatternTable::open(file, footer.summary.version, sizes),
             pattern_rows,
             encoded_irregular: irregular,
             irregular: OnceLock::new(),

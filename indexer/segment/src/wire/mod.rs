@@ -6,6 +6,7 @@ mod cursor;
 mod envelope;
 mod file;
 mod pages;
+mod transposed;
 
 pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, compress_in_parts, decompress};
 pub(crate) use cursor::Cursor;
@@ -17,6 +18,7 @@ pub(crate) use envelope::{
 pub(crate) use file::SegmentFile;
 pub(crate) use pages::{PAGE_BYTES, Pages, PagesWriter};
 pub(crate) use siltstone_core::varint::{put as put_varint, unzigzag, zigzag};
+pub(crate) use transposed::{get_transposed, put_transposed};
 
 /// Appends length-prefixed bytes.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {

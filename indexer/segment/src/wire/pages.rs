@@ -1,7 +1,7 @@
 //! A stream of entries in compressed pages. An entry never spans pages. A reader holds the pages that it has
 //! used until it is dropped.
 
-use super::{BlockKind, PagedBlock, SegmentFile, compress};
+use super::{BlockKind, PagedBlock, SegmentFile, compress_in_parts};
 use crate::error::SegmentError;
 use crate::source::Derived;
 use std::sync::{Arc, OnceLock};
@@ -14,6 +14,8 @@ pub(crate) const PAGE_BYTES: usize = 32 << 10;
 pub(crate) struct PagesWriter {
     page_bytes: usize,
     page: Vec<u8>,
+    /// Where the statistics of the page change.
+    cuts: Vec<usize>,
     page_start: u64,
     block: PagedBlock,
 }
@@ -26,7 +28,7 @@ impl Default for PagesWriter {
 
 impl PagesWriter {
     pub(crate) fn new(page_bytes: usize) -> Self {
-        Self { page_bytes, page: Vec::new(), page_start: 0, block: PagedBlock::default() }
+        Self { page_bytes, page: Vec::new(), cuts: Vec::new(), page_start: 0, block: PagedBlock::default() }
     }
 
     /// Appends an entry and returns its offset in the uncompressed stream. Starts a new page if it does not
@@ -40,8 +42,15 @@ impl PagesWriter {
         at
     }
 
+    /// Like [`append`](Self::append), with new entropy tables from some ascending positions of the entry.
+    pub(crate) fn append_in_parts(&mut self, entry: &[u8], cuts: &[usize]) {
+        let start = (self.append(entry) - self.page_start) as usize;
+        self.cuts.extend(cuts.iter().map(|cut| start + cut));
+    }
+
     fn flush(&mut self) {
-        self.block.push(self.page.len(), &compress(&self.page));
+        self.block.push(self.page.len(), &compress_in_parts(&self.page, &self.cuts));
+        self.cuts.clear();
         self.page_start += self.page.len() as u64;
         self.page.clear();
     }
