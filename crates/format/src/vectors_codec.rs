@@ -1,10 +1,13 @@
 //! The stored forms of a set of pattern vectors. Version 1 has one dense row per pattern. Version 2 adds
-//! shared rows and token rows. Version 3 shortens the hashes.
+//! shared rows and token rows. Version 3 shortens the hashes and compresses the scales.
 
 use super::tokens::{ROW_TOKENS_MAX, TokenRows};
 use super::{PatternVectors, PatternVectorsError, check_dimension, inconsistent, is_scale};
+use crate::columns::{get_planes, put_planes};
+use crate::compress::{append_zstd_frame, plane_cuts};
 use crate::envelope::EnvelopeKind;
 use crate::manifest::StorageVersion;
+use crate::wire::WireReader;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use siltstone_core::ModelId;
@@ -16,9 +19,9 @@ const VERSION_3: EnvelopeKind = EnvelopeKind { version: 3, ..VERSION_1 };
 
 const ZSTD_LEVEL: i32 = 3;
 
-/// Limits the allocation for the uncompressed row table: a row has a count, two lengths, and tokens that may
-/// each be new to the vocabulary.
-const TABLE_ROW_BYTES_MAX: usize = 16 + 6 * ROW_TOKENS_MAX;
+/// Limits the allocation for the uncompressed row table: a row has a count, two lengths, a scale, and tokens
+/// that may each be new to the vocabulary.
+const TABLE_ROW_BYTES_MAX: usize = 20 + 6 * ROW_TOKENS_MAX;
 
 #[derive(Serialize, Deserialize)]
 struct StoredV1 {
@@ -34,6 +37,7 @@ struct StoredRows {
     model: ModelId,
     dimension: u16,
     hashes: ByteBuf,
+    /// Empty if they are at the end of the table, as byte planes.
     scales: Vec<f32>,
     numbers: Vec<i8>,
     table_len: u64,
@@ -113,20 +117,34 @@ impl PatternVectors {
         &self,
         kind: EnvelopeKind,
     ) -> Result<Vec<u8>, PatternVectorsError> {
-        let table = postcard::to_extend(&(&self.counts, &self.tokens), Vec::new())
+        let mut table = postcard::to_extend(&(&self.counts, &self.tokens), Vec::new())
             .map_err(|_| inconsistent("failed to encode the row table"))?;
+        let cuts = Vec::from_iter(
+            plane_cuts(table.len() + 4 * self.scales.len(), self.scales.len(), 4)
+                .filter(|_| kind.version >= VERSION_3.version),
+        );
+        let mut scales = self.scales.clone();
+        if !cuts.is_empty() {
+            put_planes(
+                &mut table,
+                &Vec::from_iter(scales.drain(..).map(|scale| u64::from(scale.to_bits()))),
+                4,
+            );
+        }
+        let mut zstd = zstd::bulk::Compressor::new(ZSTD_LEVEL)
+            .map_err(|_| inconsistent("failed to compress the row table"))?;
+        let mut frame = Vec::new();
+        append_zstd_frame(&mut zstd, &table, &cuts, &mut frame);
         let hashes =
             self.hashes.iter().flat_map(|hash| hash.0.to_le_bytes().into_iter().skip(16 - HASH_BYTES));
         Ok(kind.encode(&StoredRows {
             model: self.model.clone(),
             dimension: self.dimension,
             hashes: hashes.collect::<Vec<_>>().into(),
-            scales: self.scales.clone(),
+            scales,
             numbers: self.numbers.clone(),
             table_len: table.len() as u64,
-            table: zstd::bulk::compress(&table, ZSTD_LEVEL)
-                .map_err(|_| inconsistent("failed to compress the row table"))?
-                .into(),
+            table: frame.into(),
         })?)
     }
 
@@ -140,15 +158,21 @@ impl PatternVectors {
         let (hashes, []) = hashes.as_chunks::<HASH_BYTES>() else {
             return Err(inconsistent("a hash is truncated"));
         };
-        let len_max = (scales.len() + 1).saturating_mul(TABLE_ROW_BYTES_MAX);
+        let len_max = (hashes.len() + 1).saturating_mul(TABLE_ROW_BYTES_MAX);
         let len = usize::try_from(table_len).ok().filter(|len| *len <= len_max).ok_or_else(corrupt)?;
         let table = zstd::bulk::decompress(&table, len)
             .ok()
             .filter(|table| table.len() == len)
             .ok_or_else(corrupt)?;
-        let Ok(((counts, tokens), [])) = postcard::take_from_bytes::<(Vec<u32>, TokenRows)>(&table) else {
+        let Ok(((counts, tokens), rest)) = postcard::take_from_bytes::<(Vec<u32>, TokenRows)>(&table) else {
             return Err(corrupt());
         };
+        let mut rest = WireReader::new(kind.what, rest);
+        if scales.is_empty() && kind.version >= VERSION_3.version {
+            let bits = get_planes(&mut rest, counts.len(), 4).map_err(|_| corrupt())?;
+            scales.extend(bits.into_iter().map(|bits| f32::from_bits(bits as u32)));
+        }
+        rest.end().map_err(|_| corrupt())?;
         scales.shrink_to_fit();
         numbers.shrink_to_fit();
         let hashes = hashes

@@ -138,6 +138,26 @@ fn version_3_stores_the_high_six_bytes_of_a_hash() {
     assert_eq!(PatternVectors::decode(&bytes).unwrap().hashes(), [hash.shortened()]);
 }
 
+#[test]
+fn only_version_3_moves_many_scales_into_the_table() {
+    let scale = 0.123_f32;
+    for rows in [63, 64, 300] {
+        let tokens = Vec::from_iter(0..rows);
+        let rows_of_set =
+            tokens.chunks(1).map(|token| (u128::from(token[0]) << 96, token, scale + f32::from(token[0])));
+        let mut set = token_set(&Vec::from_iter(rows_of_set));
+        set.hashes.iter_mut().for_each(|hash| *hash = hash.shortened());
+        for version in [V2, V3] {
+            let bytes = set.encode(version).unwrap();
+            assert_eq!(
+                bytes.windows(4).any(|stored| stored == scale.to_le_bytes()),
+                version == V2 || rows < 64
+            );
+            assert_eq!(PatternVectors::decode(&bytes).unwrap(), set);
+        }
+    }
+}
+
 fn golden_set(version: crate::manifest::StorageVersion) -> PatternVectors {
     let path = &format!("{}/tests/golden/pattern-vectors-v{}.hex", env!("CARGO_MANIFEST_DIR"), version as u8);
     if std::env::var_os("SILTSTONE_BLESS").is_some() {
