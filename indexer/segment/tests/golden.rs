@@ -5,6 +5,7 @@ use crate::common::{Formats, Memory};
 use siltstone_core::Value;
 use siltstone_query::{Expr, Field, Literal, Needle, Number, Predicate, Text};
 use siltstone_segment::{Leaf, Ranking, ScoringTerms, SegmentBytes, SegmentLeaf};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::path::PathBuf;
 
@@ -36,12 +37,25 @@ fn chunks() -> Vec<ChunkOfEntries> {
     vec![ChunkOfEntries { id: 3, rows: (0..).zip(rows(1)).collect() }, ChunkOfEntries { id: 9, rows: gaps }]
 }
 
+fn case(chunks: Vec<ChunkOfEntries>) -> Case {
+    Case { chunks, expr: Expr::All, limit: 1, before: None, deleted: Default::default() }
+}
+
 fn memory(chunks: Vec<ChunkOfEntries>, formats: Formats) -> Memory {
-    Case { chunks, expr: Expr::All, limit: 1, before: None, deleted: Default::default() }.memory(formats)
+    case(chunks).memory(formats)
 }
 
 fn golden(version: u32) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(format!("segment-v{version}.bin"))
+}
+
+/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
+fn golden_bytes(name: &str, build: impl FnOnce() -> Vec<u8>) -> Vec<u8> {
+    let path = golden(1).with_file_name(name);
+    if !path.exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
+        std::fs::write(&path, build()).expect("write the golden file");
+    }
+    std::fs::read(path).unwrap()
 }
 
 fn source(version: u32, memory: &Memory) -> SegmentLeaf {
@@ -133,7 +147,6 @@ fn a_segment_of_version_4_is_read() {
     }
 }
 
-/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
 fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
     let mut chunks = chunks_with_prose();
     let bodies = [
@@ -147,10 +160,8 @@ fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
             .map(|(id, body)| ChunkOfEntries { id, rows: vec![(0, row(1, body))] }),
     );
     let memory = memory(chunks, formats);
-    if !golden(version).exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
-        std::fs::write(golden(version), memory.build(|_| true).bytes).expect("write the golden file");
-    }
-    let (whole, bytes) = (source(version, &memory), std::fs::read(golden(version)).unwrap());
+    let bytes = golden_bytes(&format!("segment-v{version}.bin"), || memory.build(|_| true).bytes);
+    let whole = source(version, &memory);
     // The footer's length precedes the final magic.
     let footer_at =
         bytes.len() - u32::from_le_bytes(*bytes[bytes.len() - 12..].first_chunk().unwrap()) as usize;
@@ -177,7 +188,6 @@ fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
     source(version, &memory)
 }
 
-/// `SILTSTONE_WRITE_GOLDEN=1` writes the file if it is missing.
 #[test]
 fn the_impacts_of_version_3_are_read() {
     let body = |number: i64| {
@@ -191,22 +201,47 @@ fn the_impacts_of_version_3_are_read() {
         id,
         rows: (0..).zip((0..150).map(|index| id as i64 * 150 + index).map(|at| row(at, body(at)))).collect(),
     };
-    let (memory, path) = (
-        memory((0..3).map(chunk).collect(), Formats::V2),
-        golden(3).with_file_name("segment-v3-impacts.bin"),
-    );
-    if !path.exists() && std::env::var_os("SILTSTONE_WRITE_GOLDEN").is_some() {
-        std::fs::write(&path, memory.build(|_| true).bytes).expect("write the golden file");
-    }
-    let (source, terms) = (
-        memory.source(SegmentBytes { bytes: std::fs::read(path).unwrap(), footer_at: 0 }),
-        ScoringTerms::of(&term("8")),
-    );
+    let memory = memory((0..3).map(chunk).collect(), Formats::V2);
+    let bytes = golden_bytes("segment-v3-impacts.bin", || memory.build(|_| true).bytes);
+    let (source, terms) = (memory.source(SegmentBytes { bytes, footer_at: 0 }), ScoringTerms::of(&term("8")));
     let ranking =
         Ranking { terms: &terms, statistics: &source.statistics(&terms).unwrap(), limit: 2, threshold: None };
     let best: Vec<u64> =
         source.top_k(&term("8"), &ranking).unwrap().iter().map(|row| row.position.address.as_u64()).collect();
     assert_eq!(best, [40, 2 << 11 | 149]);
+}
+
+#[test]
+fn merged_chunks_with_two_byte_cell_numbers_are_written_and_read() {
+    let word = |number: i64| {
+        String::from_iter([number / 20 % 15, number % 20].map(|at| char::from(b'g' + at as u8)))
+    };
+    let chunk = |id: u64| {
+        let rows = (0..600).map(|index| row(index * index + id as i64, &word(7 * index)));
+        ChunkOfEntries { id, rows: (0..).step_by(3).zip(rows).collect() }
+    };
+    for (version, formats) in [(3, Formats::V2), (4, Formats::V3)] {
+        let parts = [0, 1].map(|id| memory(vec![chunk(id)], formats));
+        let readers = parts.map(|part| part.reader(part.build(|_| true)));
+        let merged = siltstone_segment::merge(&readers.each_ref()).unwrap().bytes;
+        let golden = golden_bytes(&format!("segment-v{version}-wide.bin"), || merged.clone());
+        let case = case(vec![chunk(0), chunk(1)]);
+        let (memory, scan) = (case.memory(formats), case.scan(|_| true));
+        for bytes in [golden, merged] {
+            let source = memory.source(SegmentBytes { bytes, footer_at: 0 });
+            let [found, expected] = [&source as &dyn Leaf, &scan].map(|leaf| {
+                let rows = leaf.patterns(&Expr::All).unwrap().rows;
+                BTreeSet::from_iter(
+                    rows.iter().map(|pattern| (pattern.hash, pattern.rows, pattern.latest_ns)),
+                )
+            });
+            assert_eq!(found, expected);
+            for expr in [0, 255, 256, 299].map(|number| term(&word(number))) {
+                assert_eq!(source.count(&expr).unwrap(), 4);
+                assert!(source.rows(&expr).unwrap().iter().eq(scan.rows(&expr).unwrap().iter()), "{expr}");
+            }
+        }
+    }
 }
 
 /// Binaries that support only storage version 1 read these bytes during an upgrade.
