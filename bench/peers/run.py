@@ -59,7 +59,7 @@ MODES = {
     "indexers": "the throughput of one and three CPU-limited indexers; requires permission to create cgroups",
     "scale": "Siltstone's queries on one day and on many days; continues an interrupted run",
 }
-NAMED_CASES = {"compare": ["dashboard", "absent", "export"], "formats": ["dashboard"]}
+NAMED_CASES = {"compare": ["dashboard", "absent", "export", "stages"], "formats": ["dashboard", "stages"]}
 MEMORY_DEFAULTS = {"indexers": "384MiB", "scale": "2GiB"}
 
 
@@ -219,6 +219,7 @@ def measure_queries(servers: Sequence[Server], selected: Sequence[str], report: 
         ids = [TRACE, *reference.sample("trace_id")[:REPEATS_MAX]] if "absent" in selected else []
         lookups = [reference.case(trace(trace_id)) for trace_id in ids]
         export = reference.case(EXPORT) if "export" in selected else None
+        stages = reference.stages() if "stages" in selected else {}
     if cases and "new" in report.states:
         progress("new queries")
         report.queries = measure_variants(servers, cases)
@@ -235,6 +236,9 @@ def measure_queries(servers: Sequence[Server], selected: Sequence[str], report: 
     if export:
         progress("export")
         report.exports = measure_export(servers, export.expected)
+    if stages:
+        progress("stages")
+        report.stages = measure_variants(servers, stages)
 
 
 def compare_systems(

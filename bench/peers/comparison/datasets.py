@@ -7,6 +7,13 @@ cache.
 from collections.abc import Sequence
 
 from .queries import ALL, Dataset, Query, Selection, Template, Variant, per_step, stream
+from .stages import (
+    extracted_percentile,
+    failure_percentage,
+    newest_per_client,
+    top_error_pods,
+    with_value_from,
+)
 
 # The generator puts this id in 12 lines.
 TRACE = "7c1e9b52d04a4f6e8b3d5a97e2c60f18"
@@ -151,6 +158,26 @@ GENERATED = Dataset(
         SHOP.line_filter("request failed").newest("newest 100 failures"),
     ],
     recent=[2, 3, 6, 10, 14, 17, 21, 24, 25, 27],
+    stages=[
+        lambda v: extracted_percentile(
+            stream("shop", container="postgres").word("duration"), "duration: <ms> ms", v.pick(range(94, 100))
+        ),
+        lambda v: newest_per_client(
+            stream("shop", container="java").phrase(
+                v.text("to PACKED, from NEW, from PAID, from PACKED, to NEW, to PAID")
+            ),
+            r" by (?P<client>\w+)@",
+        ),
+        lambda v: failure_percentage(
+            SHOP_JSON, "status", v.pick([503, 500, 400, 404, 429, 502]), "deployment"
+        ),
+        lambda v: top_error_pods(SHOP, "severity"),
+        lambda v: with_value_from(
+            SHOP.phrase("order created"),
+            "user_id",
+            SHOP.above("status", 499).above("duration_ms", v.near(3000)),
+        ).newest("subquery, newest 100"),
+    ],
 )
 
 

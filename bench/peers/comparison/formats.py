@@ -17,6 +17,13 @@ from .queries import (
     sql_string,
     stream,
 )
+from .stages import (
+    extracted_percentile,
+    failure_percentage,
+    newest_per_client,
+    top_error_pods,
+    with_value_from,
+)
 
 APP, APPS = stream("apps-01", container="app"), stream("*", container="app")
 EDGE, AUDIT, JOBS = stream("edge-01"), stream("audit-01"), stream("jobs-01")
@@ -222,4 +229,20 @@ FORMATS = Dataset(
         errors(APP).logql_only().newest("newest 100 errors"),
     ],
     recent=[3, 5, 9, 10, 12, 16, 17, 21, 24, 27],
+    stages=[
+        lambda v: extracted_percentile(RAILS.word("Completed"), " in <ms>ms", v.pick(range(94, 100))),
+        lambda v: newest_per_client(
+            stream(f"web-{v.pick(range(6, 0, -1)):02}", container="rails").word("Started"),
+            r" for (?P<client>[0-9.]+) at ",
+        ),
+        lambda v: failure_percentage(
+            APP, "http.status", v.pick([503, 500, 400, 404, 429, 502]), "http.route"
+        ),
+        lambda v: top_error_pods(APPS, "level"),
+        lambda v: with_value_from(
+            APP.phrase("charge declined"),
+            "tenant",
+            APP.phrase("request failed").above("duration_ms", v.near(1000)),
+        ).count("subquery, count"),
+    ],
 )

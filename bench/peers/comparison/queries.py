@@ -90,6 +90,7 @@ class Dataset:
     dashboard: Sequence[Query] = ()
     # The queries that also run on the last 15 minutes.
     recent: Sequence[int] = ()
+    stages: Sequence[Template] = ()
     has_speed_targets: bool = True
     checks_victoria: bool = True
 

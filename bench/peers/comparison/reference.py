@@ -9,13 +9,15 @@ from dataclasses import dataclass, replace
 
 from .ingest import ingest
 from .protocol import Values, parse, request
-from .queries import END, START, STEP_S, VARIANTS, Dataset, Query, Variant, shifted, sql
+from .queries import END, START, STEP_S, VARIANTS, Dataset, Query, Template, Variant, shifted, sql
 from .servers import ClickHouse
 from .workspace import BenchError, Workspace, load, progress, save
 
 RANGE_HOURS_MIN, RANGE_HOURS_MAX = 1, 18
 DASHBOARD_START, DASHBOARD_HOURS = shifted(START, 12), 6
 RECENT_S = 15 * 60
+# Above the seed of any numbered query.
+STAGES_SEED = 1000
 
 
 @dataclass(frozen=True)
@@ -76,25 +78,33 @@ class Reference:
         # In a small data set, a short range may have none.
         return self.sample(expression, seed=seed)
 
-    def variants(self, index: int, ranges: Sequence[tuple[str, str]]) -> list[Case]:
+    def variants(self, template: Template, seed: int, ranges: Sequence[tuple[str, str]]) -> list[Case]:
         used: list[str] = []
 
         def build(number: int, since: str, until: str) -> Case:
             def sample(expression: str) -> str:
-                used.append(min(self.sample(expression, since, until, index), key=used.count))
+                used.append(min(self.sample(expression, since, until, seed), key=used.count))
                 return used[-1]
 
-            return self.case(self.dataset.queries[index](Variant(number, sample)).over(since, until))
+            return self.case(template(Variant(number, sample)).over(since, until))
 
         return [build(number, *bounds) for number, bounds in enumerate(ranges)]
 
     def new(self, index: int) -> list[Case]:
-        return self.variants(index, time_ranges(index, self.dataset.queries[index](Variant()).since != START))
+        template = self.dataset.queries[index]
+        return self.variants(template, index, time_ranges(index, template(Variant()).since != START))
+
+    def stages(self) -> dict[str, list[Case]]:
+        return {
+            template(Variant()).name: self.variants(template, seed, time_ranges(seed, False))
+            for seed, template in enumerate(self.dataset.stages, STAGES_SEED)
+        }
 
     def recent(self, index: int) -> list[Case]:
         """The window advances by a few seconds per variant, up to the end of the data."""
         ends = [shifted(END, seconds=7 * (number - VARIANTS)) for number in range(VARIANTS + 1)]
-        return self.variants(index, [(shifted(end, seconds=-RECENT_S), end) for end in ends])
+        ranges = [(shifted(end, seconds=-RECENT_S), end) for end in ends]
+        return self.variants(self.dataset.queries[index], index, ranges)
 
     def refreshes(self, panel: Query) -> list[Case]:
         """The window is aligned to the step, as in Grafana, and advances by one."""

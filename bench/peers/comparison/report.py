@@ -16,6 +16,7 @@ PEERS: list[Language] = ["victoria", "clickhouse"]
 MEANS_MAX = {"new": (0.4, 0.6), "first": (0.5, 0.8), "repeat": (0.2, None)}
 WORST_RATIO_MAX = 2.0
 DASHBOARD_RATIO_MAX = 0.5
+STAGES_RATIO_MAX = 0.5
 RECENT_RATIO_MAX = 0.8
 STORED_RATIO_MAX = 0.8
 INGEST_RATIO_MAX = 0.85
@@ -172,6 +173,7 @@ class Report:
     ingests: dict[str, Ingest]
     queries: dict[int, Results] = field(default_factory=dict)
     dashboard: dict[str, Results] = field(default_factory=dict)
+    stages: dict[str, Results] = field(default_factory=dict)
     recent: dict[int, Results] = field(default_factory=dict)
     lookups: dict[str, TraceLookups] = field(default_factory=dict)
     exports: dict[str, Export] = field(default_factory=dict)
@@ -202,7 +204,12 @@ class Report:
         }
 
     def measurements(self) -> Iterator[tuple[str, Measurement]]:
-        for kind, queries in (("query", self.queries), ("panel", self.dashboard), ("recent", self.recent)):
+        for kind, queries in (
+            ("query", self.queries),
+            ("panel", self.dashboard),
+            ("stages", self.stages),
+            ("recent", self.recent),
+        ):
             for key, results in queries.items():
                 for language, measurement in results.items():
                     yield f"{kind} {key}, {LANGUAGE_TITLES[language]}", measurement
@@ -327,6 +334,11 @@ class Report:
         if self.dataset.has_speed_targets:
             refresh = mean_against([whole_refresh(list(self.dashboard.values()))], "new", "victoria")
             yield summary_row("dashboard refresh against VictoriaLogs", refresh, DASHBOARD_RATIO_MAX)
+            stages = [mean_against([results], "new", "victoria") for results in self.stages.values()]
+            highest = None if None in stages else max(filter(None, stages), default=None)
+            yield summary_row("stages, worst query against VictoriaLogs", highest, STAGES_RATIO_MAX)
+            name = "stages, geometric mean against VictoriaLogs"
+            yield summary_row(name, mean_against(self.stages.values(), "new", "victoria"))
             name = "last 15 minutes, geometric mean against VictoriaLogs" + note
             yield summary_row(name, mean_against(self.recent.values(), "new", "victoria"), RECENT_RATIO_MAX)
         own, victoria = self.ingests["siltstone"], self.ingests.get("victoria")
@@ -349,12 +361,10 @@ class Report:
         )
 
     def targets(self) -> Iterator[str]:
-        succeeded = sum(
-            not any(measurement.failure for measurement in results.values())
-            for results in self.queries.values()
-        )
+        queries = [*self.queries.values(), *self.stages.values()]
+        succeeded = sum(not any(run.failure for run in results.values()) for results in queries)
         outcome = "**FAIL**" if self.failures() else "PASS"
-        yield f"- {outcome}: every answer agrees with ClickHouse ({succeeded} of {len(self.queries)} queries)"
+        yield f"- {outcome}: every answer agrees with ClickHouse ({succeeded} of {len(queries)} queries)"
         yield from (f"  - {name}: {' '.join(failure.split())}" for name, failure in self.failures().items())
         if not self.dataset.has_speed_targets:
             return
@@ -417,6 +427,7 @@ class Report:
         if self.dashboard:
             total = {"whole refresh": whole_refresh(list(self.dashboard.values()))}
             yield from query_table("Dashboard refresh (LogQL)", self.dashboard | total, "new")
+        yield from query_table("Stages, " + STATE_TITLES["new"], self.stages, "new")
         title = "Last 15 minutes, measured at ingest" + self.turns_note("siltstone", "victoria")
         yield from query_table(title, self.labelled(self.recent), "new")
         yield from self.logql_table()
