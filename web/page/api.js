@@ -15,16 +15,18 @@
  * @typedef {{namespace: string, deployment: string, at: string, query: string, evidence: Evidence[],
  *   fields: {field: string, value: string, share: number, other_share: number, query: string}[]}} Suspect
  * @typedef {{id: string, message: string, count: number, share: number, variants?: number, query?: string,
- *   example: Row}} Pattern
+ *   bytes?: number, example: Row}} Pattern
  * @typedef {{trace_id: string, duration_ms: number, longest_gap_row: number | null, truncated: boolean,
  *   info: Info, rows: (Row & {offset_ms: number, gap_ms: number})[]}} Trace
- * @typedef {{name: string, kind: "group" | "time" | "aggregate" | "field", approximate: boolean}} Column
+ * @typedef {{name: string, kind: "group" | "time" | "aggregate" | "field", approximate: boolean,
+ *   unit?: string}} Column
  * @typedef {string | number | boolean | null} Cell
  * @typedef {{columns: Column[], rows: Record<string, Cell>[], truncated: boolean, info: Info}} Table
  * @typedef {{count: number, start: string | null, step_s: number,
  *   series: Record<string, number[]>}} Histogram
+ * @typedef {{rows: Row[], next_page: string | null, truncated: boolean, info: Info}} Lines
  * @typedef {{
- *   search: {rows: Row[], next_page: string | null, info: Info} | Table,
+ *   search: (Lines | Table) & {language?: string},
  *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string,
  *     new_since: string, until: string, info: Info, suspects?: Suspect[], shifts?: Evidence[],
  *     summary?: string},
@@ -79,6 +81,14 @@ export async function fetchJson(endpoint, params, signal) {
   signal?.throwIfAborted();
   return body;
 }
+
+/** Runs a query that returns no table. @type {(params: Params, signal?: AbortSignal) => Promise<Lines>} */
+export const fetchLines = (params, signal) =>
+  /** @type {Promise<Lines>} */ (fetchJson("search", params, signal));
+
+/** A line's fields as text. As in queries, an attribute hides a field of the body. @param {Row} row */
+export const fieldsOf = (row) =>
+  new Map(Object.entries({ ...row.fields, ...row.attributes }).map(([name, value]) => [name, String(value)]));
 
 /**
  * Fetches an export. Fails if the response is incomplete.

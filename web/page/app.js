@@ -2,22 +2,38 @@
 
 import { ApiError, fetchJson } from "./api.js";
 import { attachCompletion } from "./complete.js";
+import { showLinkedLine } from "./detail.js";
 import { byId, dialog, html, input, visible } from "./dom.js";
+import { attachEditor, showQuery } from "./editor.js";
 import { attachExport, resetExport } from "./export.js";
 import { attachFields, loadFields, placeFields, resetFields } from "./fields.js";
-import { drawHistogram, markRollouts, shownRange, zoomOut } from "./histogram.js";
+import { countedQuery, isNear, isQuestion, terms, toggledMeaning } from "./filter.js";
+import { drawHistogram, markRollouts, zoomOut } from "./histogram.js";
+import { ROWS } from "./lists.js";
 import { attachRange, isRelative, showRange, typedRange } from "./range.js";
+import { attachSearches, noteSearch } from "./searches.js";
 import { noteAccepted, signInAgain, startSession } from "./session.js";
-import { current, filterOf, go, isNear, isQuestion, linkTo, terms, toggledMeaning } from "./state.js";
+import { copy, permanentLink } from "./share.js";
+import {
+  NO_REPEATS,
+  isAggregation,
+  isLogql,
+  isNarrowedByStages,
+  stagesOf,
+  toggledRepeats,
+} from "./stages.js";
+import { current, go, linkTo } from "./state.js";
 import { isoTime } from "./time.js";
-import { setStatus, viewOf } from "./views.js";
+import { addHint, setStatus, viewOf } from "./views.js";
 
 // With more namespaces than this, a first visit shows only the largest, to avoid scanning a whole cluster.
+// Changes still cover all of them, because the cause of an incident can be in any.
 const FIRST_NAMESPACES_MAX = 20;
 
 const HOUR_MS = 3_600_000;
 const THEME_KEY = "siltstone-theme";
 const SHORTCUTS_KEY = "siltstone-shortcuts";
+const WRAP_KEY = "siltstone-wrap";
 const FIELDS = /** @type {const} */ (["namespace", "index", "query"]);
 
 const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav [data-view]"))];
@@ -39,7 +55,8 @@ async function completeAddress(signal) {
       throw new Error(
         "There are no logs that you can read yet. To import some: siltstone import FILE --namespace NAME",
       );
-    state.namespace = namespaces.length > FIRST_NAMESPACES_MAX ? namespaces[0].name : "*";
+    state.namespace =
+      namespaces.length > FIRST_NAMESPACES_MAX && state.view !== "changes" ? namespaces[0].name : "*";
   }
   if (!new URLSearchParams(location.search).has("since")) {
     const { rows } = await fetchJson(
@@ -58,14 +75,15 @@ async function completeAddress(signal) {
 }
 
 /** @param {string} view */
-const hasHistogram = (view) => view !== "tail" && view !== "trace";
+const hasHistogram = (view) => view !== "tail" && view !== "trace" && !isLogql(current().query);
 
 function showControls() {
   const state = current();
   const indexes = [...new Set(["", ...(indexNames ?? []), state.index])].sort();
   byId("index").replaceChildren(...indexes.map((value) => html("option", { value }, value || "default")));
   byId("index-choice").hidden = indexes.length === 1;
-  for (const name of FIELDS) input(name).value = state[name];
+  [input("namespace").value, input("index").value] = [state.namespace, state.index];
+  showQuery(state.query);
   showRange();
   placeFields();
   for (const tab of tabs) tab.ariaCurrent = String(tab.dataset.view === state.view);
@@ -76,7 +94,14 @@ function showControls() {
     state.view !== "patterns",
     String(Boolean(state.by)),
   ];
-  byId("export").hidden = state.view !== "lines";
+  byId("rank").hidden = state.view !== "patterns" || Boolean(state.by);
+  byId("rank").ariaPressed = String(Boolean(state.rank));
+  byId("wrap").hidden = state.view !== "lines" && state.view !== "tail";
+  byId("export").hidden = state.view !== "lines" || isLogql(state.query);
+  byId("repeats").hidden =
+    byId("export").hidden || isAggregation(state.query) || terms(state.query).some(isNear);
+  byId("repeats").ariaPressed = String(stagesOf(state.query).includes(NO_REPEATS));
+  byId("language").hidden = true;
   resetExport();
   document.title = [state.trace || state.query, state.namespace, "Siltstone"].filter(Boolean).join(" · ");
 }
@@ -85,23 +110,37 @@ async function render() {
   loading.abort();
   const { signal } = (loading = new AbortController());
   [byId("error").textContent, byId("results").ariaBusy] = ["", "true"];
+  for (const id of ["hints", "linked"]) byId(id).replaceChildren();
   resetFields();
+  const focused = document.activeElement?.getAttribute("data-key");
   try {
     await completeAddress(signal).finally(showControls);
     noteAccepted();
     const { view, namespace, index, query, since, until } = current();
+    if (isLogql(query) && view !== "lines" && view !== "trace")
+      throw new Error("LogQL runs only in the Lines view. Switch to it, or use a native query.");
+    if (view !== "lines" && view !== "trace" && isNarrowedByStages(query))
+      addHint("This view ignores dedup, computed fields and the conditions after them.");
     const over = {
       namespace,
       index,
-      query: filterOf(query),
+      query: countedQuery(current()),
       since,
       until: until || (isRelative(since) ? "0s" : ""),
       by: "severity",
     };
     const histogram = hasHistogram(view) && fetchJson("histogram", over, signal).then(drawHistogram);
-    const [rollouts] = await Promise.all([viewOf(view)(current(), signal), histogram]);
+    const [rollouts] = await Promise.all([
+      viewOf(view)(current(), signal),
+      histogram,
+      showLinkedLine(signal),
+    ]);
     markRollouts(rollouts ?? []);
     loadFields(signal);
+    noteSearch();
+    // Sorting replaces the heading that has the focus.
+    if (focused && document.activeElement === document.body)
+      [...byId("results").querySelectorAll("button")].find(({ dataset }) => dataset.key === focused)?.focus();
   } catch (error) {
     if (signal.aborted) return;
     loading.abort();
@@ -113,7 +152,11 @@ async function render() {
 /** Shows an error and clears the previous results, which belong to another query. @param {Error} error */
 function showError(error) {
   byId("results").replaceChildren();
-  byId("overview").hidden = byId("export").hidden = byId("fields").hidden = true;
+  for (const id of ["overview", "export", "wrap", "repeats"]) byId(id).hidden = true;
+  // The names of the fields help to correct a query.
+  if (error instanceof ApiError && error.status === 400)
+    loadFields((loading = new AbortController()).signal, true);
+  else byId("fields").hidden = true;
   byId("error").textContent = visible(error.message);
   setStatus("");
   if (error instanceof ApiError && error.status === 401) signInAgain();
@@ -123,7 +166,7 @@ function showError(error) {
 const typed = () => ({
   ...Object.fromEntries(FIELDS.map((name) => [name, input(name).value.trim()])),
   ...typedRange(),
-  ...(current().view === "trace" && { view: "lines" }),
+  ...((current().view === "trace" || isLogql(input("query").value)) && { view: "lines" }),
 });
 
 function toggleMeaning() {
@@ -133,28 +176,21 @@ function toggleMeaning() {
   input("query").focus();
 }
 
-/** Copies a link with absolute times, so that it shows the same results later. */
 async function copyLink() {
-  const { view, since, until } = current();
-  const isAbsolute = (/** @type {string} */ time) => /^\d{4}-/.test(time);
-  const pinned = !hasHistogram(view)
-    ? {}
-    : { ...shownRange(), ...(isAbsolute(since) && { since }), ...(isAbsolute(until) && { until }) };
-  const { href } = new URL(linkTo(pinned), location.href);
-  // The clipboard API is unavailable on pages without TLS.
-  const isCopied = await navigator.clipboard?.writeText(href).then(
-    () => true,
-    () => false,
-  );
-  setStatus(isCopied ? "Link copied." : `Copy this link: ${href}`);
+  const href = permanentLink(document.querySelector("details[open]")?.getAttribute("data-line") ?? "");
+  setStatus((await copy(href)) ? "Link copied." : `Copy this link: ${href}`);
+}
+
+/** @param {boolean} isWrapped */
+function wrapLines(isWrapped) {
+  byId("wrap").ariaPressed = String(isWrapped);
+  byId("results").classList.toggle("wrapped", isWrapped);
 }
 
 /** @param {number} step */
 function moveFocus(step) {
   const rows = [
-    .../** @type {NodeListOf<HTMLElement>} */ (
-      document.querySelectorAll("summary, a.row, tbody tr, #results > button")
-    ),
+    .../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll(`${ROWS}, #results > button`)),
   ];
   rows[
     Math.max(0, rows.findIndex((row) => (row.closest("li") ?? row).contains(document.activeElement)) + step)
@@ -171,6 +207,8 @@ const KEYS = {
   j: () => moveFocus(1),
   k: () => moveFocus(-1),
   m: toggleMeaning,
+  s: () => byId("show-searches").click(),
+  w: () => byId("wrap").click(),
   t: () =>
     /** @type {HTMLElement | null | undefined} */ (
       document.activeElement?.closest("li")?.querySelector(":scope > .follow")
@@ -188,14 +226,11 @@ document.onkeydown = (event) => {
     document.querySelector("dialog[open]")
   )
     return;
-  if (
-    !(target instanceof HTMLInputElement || target instanceof HTMLSelectElement) &&
-    input("shortcuts").checked &&
-    key in KEYS
-  )
+  const isText = target instanceof HTMLInputElement || target instanceof HTMLTextAreaElement;
+  if (!(isText || target instanceof HTMLSelectElement) && input("shortcuts").checked && key in KEYS)
     KEYS[key]();
   else if (target === input("query") && key === "Enter" && event.shiftKey) toggleMeaning();
-  else if (target instanceof HTMLInputElement && key === "Escape") target.blur();
+  else if (isText && key === "Escape") target.blur();
   else return;
   event.preventDefault();
 };
@@ -215,6 +250,18 @@ input("shortcuts").onchange = () => localStorage.setItem(SHORTCUTS_KEY, String(i
 for (const tab of tabs) tab.onclick = () => go({ ...typed(), view: tab.dataset.view });
 byId("index").onchange = () => go(typed());
 byId("trends").onclick = () => go({ by: current().by ? "" : "deployment" });
+byId("rank").onclick = () => go({ rank: current().rank ? "" : "bytes" });
+byId("repeats").onclick = () => go({ query: toggledRepeats(current().query) });
+byId("wrap").onclick = () => {
+  wrapLines(byId("wrap").ariaPressed !== "true");
+  localStorage.setItem(WRAP_KEY, String(byId("wrap").ariaPressed));
+};
+for (const skip of document.querySelectorAll(".skip"))
+  skip.addEventListener("click", (event) => {
+    // Following the link would add a step to the history and run the query again.
+    event.preventDefault();
+    tabs.find((tab) => tab.ariaCurrent === "true")?.focus();
+  });
 byId("meaning").onclick = toggleMeaning;
 byId("copy").onclick = copyLink;
 byId("zoom-out").onclick = zoomOut;
@@ -223,7 +270,11 @@ addEventListener("popstate", render);
 
 style.colorScheme = localStorage.getItem(THEME_KEY) ?? "";
 input("shortcuts").checked = localStorage.getItem(SHORTCUTS_KEY) !== "false";
+wrapLines(localStorage.getItem(WRAP_KEY) === "true");
+// Completion must see Enter before the editor does.
 attachCompletion();
+attachEditor();
+attachSearches(typed);
 attachExport();
 attachFields();
 attachRange((range) => go({ ...typed(), ...range }));

@@ -11,6 +11,11 @@ const DECEPTIVE =
 // More than a table cell should show. A line can be a megabyte long.
 const CELL_LENGTH_MAX = 600;
 
+/** @type {Map<string, Record<string, number>>} */
+const MULTIPLES = new Map()
+  .set("s", { ns: 1e-9, µs: 1e-6, ms: 1e-3, s: 1, min: 60, h: 3600, d: 86_400 })
+  .set("bytes", { B: 1, kB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12 });
+
 /** @param {string} text */
 export const visible = (text) =>
   text.replace(DECEPTIVE, (letter) => `\\u{${letter.charCodeAt(0).toString(16)}}`);
@@ -76,15 +81,32 @@ export const counted = (count, one, many = `${one}s`) => `${grouped(count)} ${co
 export const numberText = (number) =>
   number.toLocaleString("en-US", Math.abs(number) < 1 ? { maximumSignificantDigits: 3 } : {});
 
+/** @type {(text: string, lengthMax: number) => string} */
+export const shortened = (text, lengthMax) =>
+  text.length > lengthMax ? `${text.slice(0, lengthMax)}…` : text;
+
 /**
- * Formats a table cell. Only aggregates are rounded, because a field may be an id.
+ * The multiple of a column's unit that suits a value, as its symbol and size.
+ * @type {(value: number, unit?: string) => [string, number]}
+ */
+export function multipleOf(value, unit = "") {
+  const multiples = Object.entries(MULTIPLES.get(unit) ?? { [unit]: 1 });
+  return multiples.findLast(([, size]) => size <= Math.abs(value || 1)) ?? multiples[0];
+}
+
+/** @param {number} value @param {string} [unit] */
+export function quantityText(value, unit, [symbol, size] = multipleOf(value, unit)) {
+  return `${numberText(value / size)} ${symbol}`.trim();
+}
+
+/**
+ * Formats a table cell. Only aggregates and quantities are rounded, because a field may be an id.
  * @type {(column: Column, value: Cell) => string}
  */
-export function cellText({ kind }, value) {
+export function cellText({ kind, unit }, value) {
   if (value === null) return "–";
-  if (kind === "aggregate" && typeof value === "number") return numberText(value);
-  const text = kind === "time" ? fullTime(String(value)) : String(value);
-  return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
+  if ((kind === "aggregate" || unit) && typeof value === "number") return quantityText(value, unit);
+  return shortened(kind === "time" ? fullTime(String(value)) : String(value), CELL_LENGTH_MAX);
 }
 
 /**

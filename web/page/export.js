@@ -3,12 +3,12 @@
 
 import { ApiError, download } from "./api.js";
 import { byId, html, visible } from "./dom.js";
-import { TAGS, chosenColumns, current, quoted, stageNames } from "./state.js";
+import { TAGS, orderOf, quoted } from "./filter.js";
+import { computedFields, hasStage } from "./stages.js";
+import { chosenColumns, current } from "./state.js";
 
 // The browser reads the blob after the click returns.
 const BLOB_KEPT_MS = 60_000;
-
-const CAPPED_STAGE = /\|\s*(sort|stats)\b/;
 
 const controls = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("#export button"))];
 
@@ -25,9 +25,8 @@ export function resetExport() {
 
 /** With chosen columns, a CSV file has the columns that the page shows. @param {string} query */
 function withColumns(query) {
-  if (!chosenColumns().length || stageNames(query).some((stage) => stage === "stats" || stage === "fields"))
-    return query;
-  const chosen = chosenColumns()
+  if (!chosenColumns().length || hasStage(query, "stats", "top", "fields")) return query;
+  const chosen = [...chosenColumns(), ...computedFields(query)]
     .filter((name) => name !== "timestamp" && name !== "body")
     .map((name) => (TAGS.includes(name) ? name : quoted(name)));
   return `${query} | fields ${[
@@ -47,20 +46,23 @@ async function run(control) {
   control.textContent = "Cancel export";
   report("Exporting…");
   try {
+    const exported = format === "csv" ? withColumns(query) : query;
     const params = {
       namespace,
       index,
-      query: format === "csv" ? withColumns(query) : query,
+      query: exported,
+      with_fields: !hasStage(exported, "stats", "top", "fields"),
       since,
       until,
       format,
+      order: orderOf(current()),
     };
     const href = URL.createObjectURL(await download(params, signal));
     html("a", { href, download: `siltstone.${format}` }).click();
     setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
     report(
-      CAPPED_STAGE.test(query)
-        ? "Export complete. With sort or stats, it has at most 10,000 rows."
+      hasStage(query, "sort", "stats", "dedup")
+        ? "Export complete. With sort, stats or dedup, it has at most 10,000 rows."
         : "Export complete.",
     );
   } catch (error) {

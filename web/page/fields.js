@@ -1,17 +1,10 @@
 // The sidebar: the fields of the selected namespaces, and their most frequent values among the matches.
 
 import { fetchJson } from "./api.js";
-import { button, byId, counted, grouped, html, input } from "./dom.js";
-import {
-  TAGS,
-  chosenColumns,
-  current,
-  fieldCondition,
-  filterOf,
-  go,
-  narrowed,
-  toggleColumn,
-} from "./state.js";
+import { button, byId, counted, grouped, html, input, shortened } from "./dom.js";
+import { TAGS, countedQuery, fieldCondition, narrowedByField } from "./filter.js";
+import { isLogql } from "./stages.js";
+import { chosenColumns, current, go, toggleColumn } from "./state.js";
 
 /** @import {Row} from "./api.js" */
 
@@ -44,6 +37,7 @@ const loaded = new Map();
  * @type {AbortSignal | undefined}
  */
 let signal;
+let hasFailed = false;
 
 /** @param {Row[]} rows */
 export function noteFields(rows) {
@@ -53,11 +47,8 @@ export function noteFields(rows) {
 
 /** @type {(name: string, value: {value: string, count: number}, total: number) => HTMLElement} */
 function valueItem(name, { value, count }, total) {
-  const [term, text] = [
-    fieldCondition(name, value),
-    value.length > VALUE_LENGTH_MAX ? `${value.slice(0, VALUE_LENGTH_MAX)}…` : value || '""',
-  ];
-  const only = button("", () => go({ query: narrowed(term) }), {
+  const [term, text] = [fieldCondition(name, value), shortened(value, VALUE_LENGTH_MAX) || '""'];
+  const only = button("", () => go({ query: narrowedByField(name, term) }), {
     class: "value",
     title: `${((100 * count) / total).toFixed(1)}% of the matches`,
   });
@@ -68,17 +59,18 @@ function valueItem(name, { value, count }, total) {
     "li",
     {},
     only,
-    button("−", () => go({ query: narrowed(`-${term}`) }), { class: "icon", ...labels }),
+    button("−", () => go({ query: narrowedByField(name, `-${term}`) }), { class: "icon", ...labels }),
   );
 }
 
 /** @type {(name: string, box: HTMLElement, limit: number) => Promise<void>} */
 async function loadValues(name, box, limit) {
-  const { namespace, index, query, since, until } = current();
+  const { namespace, index, since, until } = current();
+  if (hasFailed) return box.replaceChildren(html("small", {}, "Correct the query to see values."));
   try {
     const { values, values_total, count } = await fetchJson(
       "count",
-      { namespace, index, query: filterOf(query), since, until, by: name, limit },
+      { namespace, index, query: countedQuery(current()), since, until, by: name, limit },
       signal,
     );
     const rest = counted(values_total - values.length, "more value");
@@ -162,7 +154,7 @@ function drawFields() {
 
 /** Shows or hides the sidebar for the current view. */
 export function placeFields() {
-  const applies = !["tail", "trace"].includes(current().view);
+  const applies = !["tail", "trace"].includes(current().view) && !isLogql(current().query);
   [byId("show-fields").hidden, byId("fields").hidden, byId("show-fields").ariaExpanded] = [
     !applies,
     !applies || !isShown,
@@ -178,8 +170,8 @@ export function resetFields() {
 }
 
 /** @param {AbortSignal} until aborted when the query changes */
-export async function loadFields(until) {
-  signal = until;
+export async function loadFields(until, isAfterError = false) {
+  [signal, hasFailed] = [until, isAfterError];
   if (byId("fields").hidden) return;
   const { namespace, index } = current();
   // Without the list, the sidebar still has the fields of the displayed lines.
@@ -195,6 +187,6 @@ export function attachFields() {
     isShown = !isShown;
     if (!narrowScreen.matches) localStorage.setItem(SHOWN_KEY, String(isShown));
     placeFields();
-    if (signal) loadFields(signal);
+    if (signal) loadFields(signal, hasFailed);
   };
 }

@@ -1,22 +1,16 @@
 // The histogram of entries by level, and time range selection by pointer or keyboard.
 
+import { drawTimeAxis } from "./axis.js";
 import { barsPath, button, byId, counted, grouped, html, svg } from "./dom.js";
-import { go, narrowed } from "./state.js";
-import { durationText, isoTime, wallTime, zoneName, zoneOffsetMs } from "./time.js";
+import { narrowed } from "./filter.js";
+import { go } from "./state.js";
+import { durationText, isoTime, wallTime, zoneName } from "./time.js";
 
 // Stacking order from the bottom. Errors are on the axis, so that their heights can be compared.
 const LEVELS = ["fatal", "error", "warn", "info", "debug", "trace", "unspecified"];
 
 // In percent. Keeps a single error among a million lines visible.
 const BAR_HEIGHT_MIN = 1;
-
-const DAY_S = 86_400;
-const TICK_STEPS_S = [
-  ...[1, 60].flatMap((unit) => [1, 2, 5, 10, 15, 30].map((count) => count * unit)),
-  ...[1, 2, 3, 6, 12].map((hours) => hours * 3600),
-  ...[1, 2, 7, 14, 30].map((days) => days * DAY_S),
-];
-const TICK_WIDTH_MIN_PX = 72;
 
 const HINT = "Drag across the bars to select a time range.";
 
@@ -37,9 +31,17 @@ const timeOf = (bucket) => isoTime(Math.max(0, startMs + bucket * stepMs));
 const selected = () => [Math.min(anchor, cursor), Math.max(anchor, cursor) + 1];
 
 /** The displayed time range, if any. */
-export const shownRange = () => (buckets ? { since: timeOf(0), until: timeOf(buckets) } : undefined);
+export const shownRange = () =>
+  buckets && !byId("overview").hidden ? { since: timeOf(0), until: timeOf(buckets) } : undefined;
+
+/** The width of a bar, as written in a query. */
+export function bucketDuration() {
+  const seconds = Math.ceil(stepMs / 1000) || 60;
+  return seconds % 60 ? `${seconds}s` : seconds % 3600 ? `${seconds / 60}m` : `${seconds / 3600}h`;
+}
 
 export function zoomOut() {
+  if (byId("overview").hidden) return;
   const isPast = startMs + 2 * buckets * stepMs < Date.now();
   go(
     buckets
@@ -59,32 +61,7 @@ function roundedUp(count) {
   );
 }
 
-/** Labels round times of the display zone, as many as fit. */
-function drawAxis() {
-  const [spanMs, width] = [buckets * stepMs, chart.clientWidth];
-  const neededS = (spanMs / 1000) * (TICK_WIDTH_MIN_PX / width);
-  const tickMs =
-    1000 * (TICK_STEPS_S.find((step) => step >= neededS) ?? Math.ceil((1.3 * neededS) / DAY_S) * DAY_S);
-  const labels = [];
-  for (
-    let wallMs = Math.ceil((startMs + zoneOffsetMs(startMs)) / tickMs) * tickMs;
-    width && spanMs;
-    wallMs += tickMs
-  ) {
-    const timeMs = wallMs - zoneOffsetMs(wallMs - zoneOffsetMs(wallMs));
-    const [share, text] = [(timeMs - startMs) / spanMs, wallTime(timeMs)];
-    if (!((1 - share) * width > TICK_WIDTH_MIN_PX / 3)) break;
-    const date = text.slice(tickMs > 30_000 * DAY_S ? 0 : 5, 10);
-    const label = html(
-      "span",
-      {},
-      wallMs % (1000 * DAY_S) ? text.slice(11, tickMs < 60_000 ? 19 : 16) : date,
-    );
-    label.style.left = `${100 * share}%`;
-    labels.push(label);
-  }
-  byId("axis").replaceChildren(...labels);
-}
+const drawAxis = () => drawTimeAxis(byId("axis"), startMs, buckets * stepMs);
 
 /** @param {import("./api.js").Histogram} response */
 export function drawHistogram(response) {

@@ -1,31 +1,19 @@
-// List items: an entry that expands to show its fields and context, a pattern, a change, and a rollout.
+// List items: a line, a pattern, a change, and a rollout.
 
-import { fetchJson } from "./api.js";
-import { barsPath, button, grouped, html, marked, svg } from "./dom.js";
-import {
-  TAGS,
-  chosenColumns,
-  condition,
-  fieldCondition,
-  go,
-  linkTo,
-  narrowed,
-  quoted,
-  toggleColumn,
-  viewOfLines,
-} from "./state.js";
+import { barsPath, button, counted, grouped, html, marked, quantityText, svg, visible } from "./dom.js";
+import { PLACEHOLDER } from "./extract.js";
+import { condition, narrowed, patternFilter } from "./filter.js";
+import { go, linkTo } from "./state.js";
 import { shortTime } from "./time.js";
 
 /** @import {Change, Pattern, Rollout, Row} from "./api.js" */
 /** @import {State} from "./state.js" */
 
+/** Selects what the keyboard moves between. */
+export const ROWS = "summary, a.row, .pattern > a, tbody tr";
+
 // More than a collapsed row can show. A line can be a megabyte long.
 const MESSAGE_LENGTH_MAX = 600;
-const CELL_LENGTH_MAX = 80;
-const COLUMN_WIDTH_MAX = 32;
-
-// The start of a message carries its meaning, and the query must stay readable.
-const SIMILAR_LENGTH_MAX = 200;
 
 /** @param {string} severity */
 const level = (severity) => html("span", { class: "level" }, severity === "unspecified" ? "" : severity);
@@ -34,7 +22,8 @@ const level = (severity) => html("span", { class: "level" }, severity === "unspe
 export const sourceText = (of) => [of.namespace, of.deployment || of.pod].filter(Boolean).join("/");
 
 /** @param {{namespace: string, deployment?: string, pod?: string}} of */
-const source = (of) => html("span", { class: "source" }, sourceText(of));
+export const source = (of) =>
+  html("span", { class: "source", title: visible(sourceText(of)) }, sourceText(of));
 
 /** @param {string} at */
 const time = (at, end = 19) => html("time", { title: at }, shortTime(at, end));
@@ -58,66 +47,8 @@ export function link(target, attributes, ...children) {
 /** @type {(target: Partial<State>, ...columns: Node[]) => HTMLElement} */
 export const linkItem = (target, ...columns) => html("li", {}, link(target, { class: "row" }, ...columns));
 
-/** @param {Row} row */
-function followLink({ trace_id }) {
-  return trace_id
-    ? [link({ view: "trace", trace: trace_id }, { class: "follow", title: "Follow this request" }, "trace")]
-    : [];
-}
-
-/** @param {Row} row @param {string} name */
-function cellOf(row, name) {
-  const values = new Map(Object.entries(TAGS.includes(name) ? row : { ...row.fields, ...row.attributes }));
-  const text = String(values.get(name) ?? "");
-  return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX)}…` : text;
-}
-
-/** @type {(at: number, name: string, content: Node | string) => HTMLElement} */
-function cell(at, name, content) {
-  const element = html("span", { class: "cell", "data-name": name }, content);
-  element.style.setProperty("--letters", `var(--column-${at})`);
-  return element;
-}
-
-/** Widens the chosen columns of a list to fit more rows. @param {HTMLElement} list @param {Row[]} rows */
-export function fitColumns(list, rows) {
-  chosenColumns().forEach((name, at) => {
-    const needed = Math.max(
-      name.length + 3,
-      Number(list.style.getPropertyValue(`--column-${at}`)),
-      ...rows.map((row) => cellOf(row, name).length),
-    );
-    list.style.setProperty(`--column-${at}`, String(Math.min(COLUMN_WIDTH_MAX, needed)));
-  });
-}
-
-/** The headings of a list of lines, which remove the chosen columns. @param {boolean} hasCounts */
-export function headingItem(hasCounts) {
-  const fixed = Object.entries({
-    when: "Time",
-    level: "Level",
-    source: "Source",
-    ...(hasCounts && { count: "Lines" }),
-  });
-  const chosen = chosenColumns().map((name, at) => {
-    return cell(
-      at,
-      name,
-      button(`${name} ×`, () => toggleColumn(name), { "aria-label": `Remove column ${name}` }),
-    );
-  });
-  const labels = fixed.map(([kind, text]) => html("span", { class: kind }, text));
-  return html(
-    "li",
-    { class: "row heading" },
-    ...labels,
-    ...chosen,
-    html("span", { class: "message" }, "Message"),
-  );
-}
-
 /** @type {(tag: string, row: Row, lead?: Node[], ...columns: Node[]) => HTMLElement} */
-function line(tag, row, lead = [time(row.timestamp, 23)], ...columns) {
+export function line(tag, row, lead = [time(row.timestamp, 23)], ...columns) {
   const message = html(
     "span",
     { class: "message" },
@@ -133,89 +64,15 @@ function line(tag, row, lead = [time(row.timestamp, 23)], ...columns) {
   );
 }
 
-/** @param {Row} row @param {Node[]} [steps] in a timeline, the columns that replace the time */
-export function rowItem(row, steps) {
-  const alike = row.pattern_count
-    ? [html("span", { class: "count", title: "entries with this pattern" }, `×${grouped(row.pattern_count)}`)]
-    : [];
-  const cells = steps ? [] : chosenColumns().map((name, at) => cell(at, name, cellOf(row, name)));
-  const details = html("details", {}, line("summary", row, steps, source(row), ...alike, ...cells));
-  details.addEventListener("toggle", () => details.append(detail(row)), { once: true });
-  return html("li", {}, details, ...(steps ? [] : followLink(row)));
-}
-
-/** @param {Row} row */
-function contextLine(row) {
-  const item = line("div", row);
-  item.append(...followLink(row));
-  return item;
-}
-
-/** @param {Row} row */
-function detail(row) {
-  const { namespace, deployment, pod, container, address, timestamp } = row;
-  const tags = Object.entries({ namespace, deployment, pod, container }).filter(([, value]) => value);
-  const fields = [...tags, ...Object.entries({ ...row.fields, ...row.attributes })].flatMap(
-    ([name, value], at) => {
-      const term = fieldCondition(name, String(value), at < tags.length);
-      const filters = [
-        ["+", "", "Only"],
-        ["−", "-", "Exclude"],
-      ].map(([sign, prefix, verb]) => {
-        const title = `${verb} this ${name}`;
-        return button(sign, () => go({ query: narrowed(prefix + term), view: viewOfLines() }), {
-          class: "icon",
-          title,
-          "aria-label": title,
-        });
-      });
-      const labels = {
-        title: "Show as a column",
-        "aria-label": `Column ${name}`,
-        "aria-pressed": String(chosenColumns().includes(name)),
-      };
-      const column = button("", () => toggleColumn(name), { class: "icon column", ...labels });
-      return [html("dt", {}, name), html("dd", {}, ...filters, column, html("code", {}, String(value)))];
-    },
-  );
-  const context = html("div", { class: "context" }, "Loading…");
-  const own = contextLine(row);
-  own.classList.add("own");
-  own.ariaCurrent = "true";
-  fetchJson("context", { namespace, deployment, pod, container, address, timestamp }).then(
-    ({ before, after }) =>
-      context.replaceChildren(...before.map(contextLine), own, ...after.map(contextLine)),
-    (error) => context.replaceChildren(error.message),
-  );
-  const words = [...row.message.slice(0, MESSAGE_LENGTH_MAX)]
-    .slice(0, SIMILAR_LENGTH_MAX)
-    .join("")
-    .replace(/[\s\p{C}]+/gu, " ")
-    .trim();
-  const actions = [
-    ...(row.trace_id
-      ? [link({ view: "trace", trace: row.trace_id }, { class: "action" }, "Follow request")]
-      : []),
-    ...(/[\p{L}\p{N}]/u.test(words)
-      ? [link({ view: "lines", query: `near:${quoted(words)}` }, { class: "action" }, "More like this")]
-      : []),
-  ];
-  const body = html("pre", {}, ...marked(row.body, row.highlights?.body));
-  const parts = [
-    body,
-    html("dl", {}, ...fields),
-    html("h2", {}, "Surrounding lines from this container"),
-    context,
-  ];
-  return html("div", { class: "detail" }, html("div", { class: "chips" }, ...actions), ...parts);
-}
-
-/** @param {{message: string, variants?: number}} pattern */
-function patternText({ message, variants = 1 }) {
+/**
+ * @param {{message: string, variants?: number}} pattern
+ * @param {(at: number) => HTMLElement} placeholder
+ */
+function patternText({ message, variants = 1 }, placeholder = () => html("var", {}, PLACEHOLDER)) {
   const parts = message
     .slice(0, MESSAGE_LENGTH_MAX)
-    .split(/(<\*>)/)
-    .map((part, at) => (at % 2 ? html("var", {}, part) : part));
+    .split(PLACEHOLDER)
+    .flatMap((literal, at) => (at ? [placeholder(at - 1), literal] : [literal]));
   return html(
     "span",
     { class: "message" },
@@ -224,24 +81,50 @@ function patternText({ message, variants = 1 }) {
   );
 }
 
-/** @param {Pattern} pattern @param {number} countMax the count of the most frequent pattern */
-export function patternItem(pattern, countMax) {
+/** @type {(pattern: {message: string, example: Row | null}, text: HTMLElement) => HTMLElement} */
+function withExample({ message, example }, text) {
+  const body = (message.includes(PLACEHOLDER) && example?.body) || "";
+  // A prefix, or the keys before a JSON message, could fill the row.
+  const start = Math.max(0, body.indexOf(message.split(/<\*>|[:"]/)[0]));
+  const shown = (start ? "…" : "") + body.slice(start, start + MESSAGE_LENGTH_MAX);
+  return html("div", { class: "template" }, text, ...(shown ? [html("samp", {}, shown)] : []));
+}
+
+/**
+ * @param {Pattern} pattern
+ * @param {Pattern} largest the first pattern of the ranking
+ * @param {(pattern: Pattern, at: number) => void} choose called with the index of a clicked placeholder
+ */
+export function patternItem(pattern, largest, choose) {
+  const { bytes, count, example } = pattern;
+  const percent = pattern.share < 0.001 ? "<0.1%" : `${(100 * pattern.share).toFixed(1)}%`;
   const share = html(
     "span",
     { class: "share" },
-    pattern.share < 0.001 ? "<0.1%" : `${(100 * pattern.share).toFixed(1)}%`,
+    bytes === undefined ? percent : quantityText(Number(bytes.toPrecision(3)), "bytes"),
   );
-  share.style.setProperty("--share", `${(100 * pattern.count) / countMax}%`);
-  const item = linkItem(
-    { view: "lines", query: narrowed(pattern.query || `pattern:${pattern.id}`) },
-    html("span", { class: "count", title: "entries" }, grouped(pattern.count)),
+  share.style.setProperty("--share", `${(100 * (bytes ?? count)) / (largest.bytes ?? largest.count)}%`);
+  const text = patternText(pattern, (at) =>
+    button(PLACEHOLDER, () => choose(pattern, at), {
+      title: "Chart or group by this value",
+      "aria-label": `Placeholder ${at + 1}`,
+    }),
+  );
+  // A link cannot contain the buttons, so the style sheet stretches this one over the row.
+  const lines = link(
+    { view: "lines", query: narrowed(patternFilter(pattern)) },
+    { class: "count", "aria-label": `${counted(count, "line")}: ${text.textContent}` },
+    grouped(count),
+  );
+  return html(
+    "li",
+    { class: "row pattern", "data-level": example.severity },
+    lines,
     share,
-    level(pattern.example.severity),
-    source(pattern.example),
-    patternText(pattern),
+    level(example.severity),
+    source(example),
+    withExample(pattern, text),
   );
-  item.dataset.level = pattern.example.severity;
-  return item;
 }
 
 /** @param {Change} change */
@@ -275,7 +158,7 @@ export function changeItem(change, baseline, hasTime) {
     ...(hasTime ? [time(change.at)] : []),
     level(change.severity),
     source(change),
-    patternText(change),
+    withExample(change, patternText(change)),
   );
   item.dataset.level = change.severity;
   return item;

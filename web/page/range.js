@@ -19,7 +19,7 @@ const [toggle, menu] = [byId("range"), byId("range-menu")];
 export const isRelative = (time) => /^\d+[a-z]$/.test(time);
 
 /** @param {{since: string, until: string}} range */
-function rangeText({ since, until }) {
+export function rangeText({ since, until }) {
   const [count, unit] = [parseInt(since), UNITS.get(since.slice(-1))];
   if (!since && !until) return "All time";
   if (!until && isRelative(since) && unit) return count === 1 ? `Last ${unit}` : `Last ${count} ${unit}s`;

@@ -3,6 +3,7 @@
 
 import { TOKEN_KEY } from "./api.js";
 import { byId, dialog, input, visible } from "./dom.js";
+import { clearHistory } from "./searches.js";
 
 /** The secrets of a sign-in, while the browser is at the provider. */
 const ATTEMPT_KEY = "siltstone-sign-in";
@@ -89,6 +90,8 @@ async function returnFromProvider() {
 function signOut() {
   const session = stored(SESSION_KEY);
   forget();
+  // Queries can quote logs that the next user of this browser may not read.
+  clearHistory();
   if (session) localStorage.setItem(SIGNED_OUT_KEY, String(Date.now()));
   if (session?.sign_out_url) location.assign(session.sign_out_url);
   else location.reload();

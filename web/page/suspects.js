@@ -1,8 +1,10 @@
 // The suspects of the changes view: the deployments that most likely caused a change, each with its evidence.
 
-import { button, counted, html } from "./dom.js";
+import { button, counted, grouped, html } from "./dom.js";
+import { PLACEHOLDER } from "./extract.js";
+import { narrowed } from "./filter.js";
 import { link, linkItem, sourceText } from "./lists.js";
-import { narrowed } from "./state.js";
+import { go } from "./state.js";
 import { shortTime } from "./time.js";
 
 /** @import {Evidence, Suspect} from "./api.js" */
@@ -29,12 +31,11 @@ function evidenceItem(evidence, ...columns) {
     { class: `kind ${KINDS.has(evidence.kind) ? evidence.kind : ""}` },
     KINDS.get(evidence.kind) ?? evidence.kind,
   );
-  return linkItem(
-    linesOf(evidence),
-    kind,
-    ...columns,
-    html("span", { class: "message" }, evidence.message.slice(0, MESSAGE_LENGTH_MAX)),
-  );
+  // The server shortens the patterns that it quotes. Cutting the message could hide its numbers.
+  const parts = evidence.message
+    .split(/(<\*>|\b[\d.]+%)/)
+    .map((part, at) => (at % 2 ? html(part === PLACEHOLDER ? "var" : "strong", {}, part) : part));
+  return linkItem(linesOf(evidence), kind, ...columns, html("span", { class: "message evidence" }, ...parts));
 }
 
 /** @param {Evidence} shift */
@@ -107,4 +108,26 @@ export function suspectsSection(suspects, summary) {
   );
   if (cards.length > SUSPECTS_FIRST) section.append(more);
   return section;
+}
+
+/**
+ * Warns if the comparison omits readable namespaces, because the cause may be in one of them.
+ * @param {string} selection names and prefixes, separated by commas
+ * @param {{name: string}[]} namespaces
+ */
+export function scopeNotice(selection, namespaces) {
+  const parts = selection.split(",").map((part) => part.trim());
+  const { length } = namespaces.filter(({ name }) =>
+    parts.some((part) => (part.endsWith("*") ? name.startsWith(part.slice(0, -1)) : name === part)),
+  );
+  if (length === namespaces.length) return [];
+  const text = `${grouped(length)} of ${counted(namespaces.length, "namespace")} compared.`;
+  return [
+    html(
+      "p",
+      { class: "notice" },
+      `${text} The cause may be in another one.`,
+      button("Compare all namespaces", () => go({ namespace: "*" })),
+    ),
+  ];
 }

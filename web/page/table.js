@@ -1,7 +1,10 @@
-// The table that a query with a stats or fields stage returns.
+// The table that a query with a stats, top or fields stage returns.
 
+import { sortButton } from "./columns.js";
 import { button, cellText, html } from "./dom.js";
-import { condition, go, narrowed, splitStages } from "./state.js";
+import { condition, narrowedByField } from "./filter.js";
+import { aliasesOf, isAggregation, isLogql, isStage, stagesOf } from "./stages.js";
+import { go } from "./state.js";
 
 /** @import {Cell, Column} from "./api.js" */
 
@@ -12,12 +15,12 @@ import { condition, go, narrowed, splitStages } from "./state.js";
  * @param {string} query
  */
 function isFilterable({ name, kind }, query) {
-  const words = splitStages(query)[1].split(/[\s,|]+/);
-  const isRenamed = words.some(
-    (word, at) => word === `"${name}"` || (word === name && words[at - 1]?.toLowerCase() === "as"),
-  );
+  const stages = stagesOf(query);
+  const final = stages.slice(stages.findIndex(isStage("stats", "top")));
+  const isRenamed = aliasesOf(final).includes(name) || final.some((stage) => stage.includes(`"${name}"`));
   return (
     kind === "group" &&
+    !isLogql(query) &&
     /^[\w./@-]+$/.test(name) &&
     !["body", "message", "msg", "near"].includes(name) &&
     !isRenamed
@@ -28,10 +31,15 @@ function isFilterable({ name, kind }, query) {
 function cellContent(column, value, isFilter) {
   const text = cellText(column, value);
   if (value === null) return html("small", { title: "no value" }, text);
+  if (column.unit) return html("span", { title: `${value} ${column.unit}` }, text);
   if (!isFilter || value === "") return text;
-  return button(text, () => go({ query: narrowed(condition(column.name, String(value))) }), {
-    title: `Only this ${column.name}`,
-  });
+  return button(
+    text,
+    () => go({ query: narrowedByField(column.name, condition(column.name, String(value))) }),
+    {
+      title: `Only this ${column.name}`,
+    },
+  );
 }
 
 /**
@@ -50,12 +58,14 @@ export function emptyTable(columns, rows, query) {
         : "text";
   });
   const filters = columns.map((column) => isFilterable(column, query));
+  // Entries are sorted before a fields stage renames their columns.
+  const unsortable = isAggregation(query) ? [] : aliasesOf(stagesOf(query).filter(isStage("fields")));
   const heads = columns.map(({ name, approximate }, at) => {
     return html(
       "th",
       { scope: "col", class: classes[at] },
       ...(approximate ? [html("abbr", { title: "approximate" }, "≈"), " "] : []),
-      name,
+      isLogql(query) || unsortable.includes(name) ? name : sortButton(name),
     );
   });
   const body = html("tbody");

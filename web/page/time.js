@@ -64,6 +64,21 @@ export function typedTime(text) {
   return Number.isNaN(timeMs) ? text : new Date(timeMs).toISOString().replace(/(\.000)?Z$/, "");
 }
 
+/**
+ * Resolves a relative time such as `1h30m`, rounding up to a second. Other text stays.
+ * @param {string} text
+ */
+export function absoluteTime(text) {
+  /** @type {Record<string, number>} */
+  const unitsMs = { s: 1000, m: 60_000, h: 3_600_000, d: DAY_MS, w: 7 * DAY_MS };
+  if (!/^(now-)?(\d+[smhdw])+$/.test(text)) return text;
+  const agoMs = [...text.matchAll(/(\d+)(\w)/g)].reduce(
+    (sum, [, count, unit]) => sum + Number(count) * unitsMs[unit],
+    0,
+  );
+  return isoTime(Math.max(0, Date.now() + 999 - agoMs));
+}
+
 /** Formats a duration with three significant digits. @param {number} ms */
 export function durationText(ms) {
   const units = /** @type {const} */ ([

@@ -1,7 +1,8 @@
 // The timeline of one request. Each bar spans the time between a line and the one before it.
 
+import { rowItem } from "./detail.js";
 import { html } from "./dom.js";
-import { rowItem, sourceText } from "./lists.js";
+import { sourceText } from "./lists.js";
 import { durationText, shortTime } from "./time.js";
 
 /** @import {Trace} from "./api.js" */
@@ -12,11 +13,15 @@ export function timeline({ trace_id, duration_ms, longest_gap_row, rows }) {
     const bar = html("span");
     bar.style.left = `${(100 * (row.offset_ms - row.gap_ms)) / (duration_ms || 1)}%`;
     bar.style.width = `${(100 * row.gap_ms) / (duration_ms || 1)}%`;
-    const item = rowItem(row, [
-      html("time", { class: "offset", title: shortTime(row.timestamp, 23) }, durationText(row.offset_ms)),
-      html("span", { class: "gap" }, at ? `+${durationText(row.gap_ms)}` : ""),
-      html("span", { class: "track", "aria-hidden": "true" }, bar),
-    ]);
+    const item = rowItem(
+      row,
+      [],
+      [
+        html("time", { class: "offset", title: shortTime(row.timestamp, 23) }, durationText(row.offset_ms)),
+        html("span", { class: "gap" }, at ? `+${durationText(row.gap_ms)}` : ""),
+        html("span", { class: "track", "aria-hidden": "true" }, bar),
+      ],
+    );
     item.classList.toggle("longest", at === longest_gap_row);
     return item;
   });

@@ -1,12 +1,18 @@
 // The views below the histogram: lines or a table, patterns, changes, the live tail, or a request.
 
 import { ApiError, fetchJson, tail } from "./api.js";
+import { columnsFor, fitColumns, headingItem } from "./columns.js";
+import { rowItem } from "./detail.js";
 import { button, byId, counted, grouped, html, visible } from "./dom.js";
+import { PLACEHOLDER } from "./extract.js";
 import { noteFields } from "./fields.js";
-import { changeItem, fitColumns, headingItem, link, patternItem, rolloutItem, rowItem } from "./lists.js";
+import { filterOf, orderOf } from "./filter.js";
+import { ROWS, changeItem, link, patternItem, rolloutItem } from "./lists.js";
+import { showPlaceholder } from "./placeholder.js";
 import { plotOf } from "./plot.js";
-import { filterOf, go, stageNames } from "./state.js";
-import { shiftItem, suspectsSection } from "./suspects.js";
+import { hasStage, isLogql } from "./stages.js";
+import { chosenColumns, go } from "./state.js";
+import { scopeNotice, shiftItem, suspectsSection } from "./suspects.js";
 import { emptyTable } from "./table.js";
 import { shortTime } from "./time.js";
 import { timeline } from "./trace.js";
@@ -18,7 +24,9 @@ import { timeline } from "./trace.js";
 
 const PAGE_ROWS = 50;
 const TABLE_PAGE_ROWS = 100;
-const FIELDS_ROWS_MAX = 500;
+const UNPAGED_ROWS_MAX = 500;
+// Beyond this, each page takes a click, so that holding a key cannot fill the memory.
+const SCROLLED_ROWS_MAX = 5000;
 const PATTERNS_FIRST = 25;
 const PATTERNS_MAX = 1000;
 const SHIFTS_MAX = 10;
@@ -30,17 +38,27 @@ const OLD_VIEW_MS = 10_000;
 
 const results = byId("results");
 
+/** Loads the next lines when their button is about to scroll into view. */
+const scrolling = new IntersectionObserver(
+  (entries) =>
+    /** @type {HTMLElement | undefined} */ (entries.find((entry) => entry.isIntersecting)?.target)?.click(),
+  { rootMargin: "300px" },
+);
+
+/** Hints stay until the next query, because they apply to all of its pages. @param {string} hint */
+export function addHint(hint) {
+  if (!byId("hints").textContent.includes(visible(hint)))
+    byId("hints").append(html("p", { class: "notice" }, hint));
+}
+
 /** @param {string} text @param {import("./api.js").Info} [info] */
 export function setStatus(text, info) {
   const stale =
     info && info.view_age_ms >= OLD_VIEW_MS
       ? ["The metadata group is unreachable: the newest entries are missing."]
       : [];
-  const message = visible(
-    info
-      ? [`${text} · ${Math.ceil(info.elapsed_ms)} ms`, ...info.hints, ...info.degraded, ...stale].join("\n")
-      : text,
-  );
+  const message = visible(info ? `${text} · ${Math.ceil(info.elapsed_ms)} ms` : text);
+  if (info) [...info.hints, ...info.degraded, ...stale].forEach(addHint);
   // Avoid redundant updates, because a screen reader announces each one.
   if (byId("status").textContent !== message) byId("status").textContent = message;
 }
@@ -48,21 +66,24 @@ export function setStatus(text, info) {
 /** @param {HTMLElement[]} items */
 const list = (items) => html("ul", { class: "card" }, ...items);
 
-/** A button that loads more items and focuses the first new one. @param {() => Promise<unknown>} load */
+/**
+ * A button that loads more items. If it has the focus, the first new item gets it.
+ * @param {() => Promise<unknown>} load
+ */
 function moreButton(load) {
-  const rows = () =>
-    /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll("summary, a.row, tbody tr"));
-  const more = button("Show more", () => {
-    const shown = rows().length;
+  const rows = () => /** @type {NodeListOf<HTMLElement>} */ (results.querySelectorAll(ROWS));
+  const more = button("Show more", async () => {
+    const [shown, hadFocus] = [rows().length, document.activeElement === more];
+    scrolling.disconnect();
     more.remove();
-    load().then(
-      () => rows()[shown]?.focus(),
-      (error) => {
-        if (error.name === "AbortError") return;
-        setStatus(error.message);
-        results.append(more);
-      },
-    );
+    try {
+      await load();
+      if (hadFocus) rows()[shown]?.focus();
+    } catch (error) {
+      if (!(error instanceof Error) || error.name === "AbortError") return;
+      setStatus(error.message);
+      results.append(more);
+    }
   });
   return more;
 }
@@ -110,33 +131,40 @@ function showTable({ columns, rows, truncated, info }, state) {
 /** @type {View} */
 async function lines(state, signal) {
   const { namespace, index, query, since, until } = state;
-  const [shown, stages] = [list([]), stageNames(query)];
+  const [shown, order] = [html("ul", { class: "card entries" }), orderOf(state)];
   // Tables have no pages, and a limit parameter would cut the result of a limit stage.
+  const unpaged = hasStage(query, "fields", "dedup");
+  const isMetric = isLogql(query) && !/^[\s(]*\{/.test(query);
   const limit =
-    stages.includes("stats") || stages.includes("limit")
-      ? undefined
-      : stages.includes("fields")
-        ? FIELDS_ROWS_MAX
-        : PAGE_ROWS;
+    isMetric || hasStage(query, "stats", "top", "limit") ? undefined : unpaged ? UNPAGED_ROWS_MAX : PAGE_ROWS;
+  const language = isLogql(query) ? "auto" : undefined;
+  /** @type {string[] | undefined} */
+  let names;
   /** @param {string} [page] */
   async function load(page) {
     const response = await fetchJson(
       "search",
-      { namespace, index, query, since, until, page, limit, highlight: true, group: true },
+      { namespace, index, query, since, until, page, limit, order, language, highlight: true, group: true },
       signal,
     );
+    byId("language").hidden = response.language !== "logql";
+    byId("wrap").hidden = "columns" in response;
     if ("columns" in response) return showTable(response, state);
-    const { rows, next_page, info } = response;
+    const { rows, next_page, truncated, info } = response;
+    const [columns, isRanked] = [(names ??= columnsFor(rows)), Boolean(rows[0]?.pattern_count)];
     if (!page) results.replaceChildren(rows.length ? shown : emptyResult(state));
-    if (!page) shown.append(headingItem(Boolean(rows[0]?.pattern_count)));
-    shown.append(...rows.map((row) => rowItem(row)));
-    fitColumns(shown, rows);
+    if (!page) shown.append(headingItem(columns, isRanked));
+    shown.append(...rows.map((row) => rowItem(row, columns)));
+    fitColumns(shown, rows, columns);
     noteFields(rows);
-    if (next_page) results.append(moreButton(() => load(next_page)));
     const count = shown.children.length - 1;
-    const unsorted = rows[0]?.pattern_count ? "one per pattern, most similar first" : "newest first";
-    const order = stages.includes("sort") ? "in the order of the sort stage" : unsorted;
-    setStatus(count ? `${counted(count, "line")}, ${order}` : "No matching lines", info);
+    scrolling.disconnect();
+    const more = next_page && results.appendChild(moreButton(() => load(next_page)));
+    if (more && count < SCROLLED_ROWS_MAX) scrolling.observe(more);
+    const unsorted = isRanked ? "one per pattern, most similar first" : `${order ?? "newest"} first`;
+    const sorting = hasStage(query, "sort") ? "in the order of the sort stage" : unsorted;
+    const rest = truncated && !next_page ? " · more lines exist" : "";
+    setStatus(count ? `${counted(count, "line")}, ${sorting}${rest}` : "No matching lines", info);
   }
   await load();
 }
@@ -145,20 +173,20 @@ async function lines(state, signal) {
 const patterns =
   (limit = PATTERNS_FIRST) =>
   async (state, signal) => {
-    const { namespace, index, query, since, until, by } = state;
+    const { namespace, index, query, since, until, by, rank } = state;
     if (by) return changes(true)(state, signal);
     const response = await fetchJson(
       "patterns",
-      { namespace, index, query: filterOf(query), since, until, limit, group: true },
+      { namespace, index, query: filterOf(query), since, until, limit, rank: rank || undefined, group: true },
       signal,
     );
     const [found, total] = [response.patterns, response.patterns_total];
     const labels = Object.entries({
       count: "Lines",
-      share: "Share",
+      share: rank ? "Bytes" : "Share",
       level: "Level",
       source: "Example from",
-      message: "Pattern",
+      message: `Pattern · click ${PLACEHOLDER} to chart or group by it`,
     });
     const heading = html(
       "li",
@@ -167,13 +195,13 @@ const patterns =
     );
     results.replaceChildren(
       found.length
-        ? list([heading, ...found.map((pattern) => patternItem(pattern, found[0].count))])
+        ? list([heading, ...found.map((pattern) => patternItem(pattern, found[0], showPlaceholder))])
         : emptyResult(state),
     );
     if (limit < Math.min(total, PATTERNS_MAX))
       results.append(moreButton(() => patterns(Math.min(4 * limit, PATTERNS_MAX))(state, signal)));
     noteFields(found.map(({ example }) => example));
-    setStatus(`${counted(total, "pattern")}, most frequent first`, response.info);
+    setStatus(`${counted(total, "pattern")}, most ${rank ? "bytes" : "frequent"} first`, response.info);
   };
 
 /**
@@ -189,6 +217,8 @@ const changes =
       { namespace, index, query: filterOf(query), new_since: since || "1970-01-01", until, all, limit },
       signal,
     );
+    const { namespaces } =
+      all || namespace === "*" ? { namespaces: [] } : await fetchJson("namespaces", {}, signal);
     const { changes_total: total, rollouts, suspects = [], shifts = [], summary } = response;
     noteFields(response.changes.flatMap(({ example }) => example ?? []));
     const items = response.changes.map((change) => changeItem(change, response.since, !all));
@@ -196,6 +226,7 @@ const changes =
       ...(all
         ? [list(items)]
         : [
+            ...scopeNotice(namespace, namespaces),
             ...(summary ? [suspectsSection(suspects, summary)] : []),
             ...titled("Rollouts", rollouts.map(rolloutItem)),
             ...titled("Slowdowns and missing steps", shifts.slice(0, SHIFTS_MAX).map(shiftItem)),
@@ -228,19 +259,19 @@ async function request({ trace }, signal) {
 
 /** @type {View} */
 async function liveTail({ namespace, index, query }, signal) {
-  const shown = list([]);
+  const shown = html("ul", { class: "card entries" });
   /** @type {import("./api.js").Row[]} */
   let waiting = [];
   let skipped = 0;
   function show() {
     if (signal.aborted) return;
     if (shown.querySelector("[open]")) return setStatus("Paused while a line is open");
-    fitColumns(shown, waiting);
+    fitColumns(shown, waiting, chosenColumns());
     shown.prepend(
       ...waiting
         .splice(0)
         .reverse()
-        .map((row) => rowItem(row)),
+        .map((row) => rowItem(row, chosenColumns())),
     );
     while (shown.children.length > TAIL_ROWS_MAX) shown.lastChild?.remove();
     setStatus(`Live, newest first · open a line to pause${skipped ? ` · ${grouped(skipped)} skipped` : ""}`);

@@ -6,8 +6,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from harness import ADMIN, CHROMIUM, TEAM, Server, chromium, serving, write_demo
-from playwright.sync_api import Browser
+from browsing import sign_in
+from harness import ADMIN, CHROMIUM, TEAM, TIMEOUT_S, Server, chromium, serving, write_demo
+from playwright.sync_api import Browser, Page
 
 LINES = 60_000
 
@@ -43,3 +44,26 @@ def browser() -> Iterator[Browser]:
         pytest.skip("chromium not found")
     with chromium() as browser:
         yield browser
+
+
+@pytest.fixture
+def page(browser: Browser, server: Server) -> Iterator[Page]:
+    """A signed-in page.
+
+    Fails the test on any script error, content security policy violation or request to another host.
+    """
+    with browser.new_context(
+        base_url=server.url, permissions=["clipboard-read", "clipboard-write"], timezone_id="UTC"
+    ) as context:
+        page = context.new_page()
+        page.set_default_timeout(TIMEOUT_S * 1000)
+        wrong: list[object] = []
+        page.on("pageerror", lambda error: wrong.append(error))
+        page.on(
+            "request", lambda request: None if request.url.startswith(server.url) else wrong.append(request)
+        )
+        page.on("console", lambda message: wrong.append(message.text) if "Policy" in message.text else None)
+        page.goto("/?namespace=shop&since=1s")
+        sign_in(page, ADMIN)
+        yield page
+        assert not wrong

@@ -1,70 +1,13 @@
-"""Tests the web UI in Chromium. Screenshots are saved in target/screenshots."""
+"""Tests the web UI in Chromium."""
 
 import re
-import sys
-from collections.abc import Iterator
-from pathlib import Path
 from typing import Literal
-from urllib.parse import parse_qsl, urlencode, urlsplit
+from urllib.parse import urlencode
 
 import pytest
-from harness import ADMIN, HOUR, TEAM, TIMEOUT_S, Server
+from browsing import MISPLACED, check_appearance, settled, sign_in, visit
+from harness import ADMIN, HOUR, TEAM, Server
 from playwright.sync_api import Browser, Page, expect
-
-AXE = Path(sys.prefix) / "node_modules/axe-core/axe.min.js"
-SCREENSHOTS = Path(__file__).parents[2] / "target/screenshots"
-
-# Finds controls and columns that are off screen, clipped, or overlapping a sibling.
-MISPLACED = """\
-() => [...document.querySelectorAll("button, .field, .row > :not(svg), #axis > *, dt, dd")]\
-.filter((element) => {
-  const [box, next] = [element, element.nextElementSibling].map((one) => one?.getBoundingClientRect());
-  const overlaps = next?.width && box.right > next.left + 1 && box.left < next.right - 1 \
-&& box.bottom > next.top + 1;
-  return element.checkVisibility() && (box.left < 0 || box.right > innerWidth \
-|| element.scrollWidth > element.clientWidth + 1 || overlaps);
-}).map((element) => element.outerHTML)"""
-
-expect.set_options(timeout=TIMEOUT_S * 1000)
-
-
-@pytest.fixture
-def page(browser: Browser, server: Server) -> Iterator[Page]:
-    """A signed-in page.
-
-    Fails the test on any script error, content security policy violation or request to another host.
-    """
-    with browser.new_context(
-        base_url=server.url, permissions=["clipboard-read", "clipboard-write"], timezone_id="UTC"
-    ) as context:
-        page = context.new_page()
-        page.set_default_timeout(TIMEOUT_S * 1000)
-        wrong: list[object] = []
-        page.on("pageerror", lambda error: wrong.append(error))
-        page.on(
-            "request", lambda request: None if request.url.startswith(server.url) else wrong.append(request)
-        )
-        page.on("console", lambda message: wrong.append(message.text) if "Policy" in message.text else None)
-        page.goto("/?namespace=shop&since=1s")
-        sign_in(page, ADMIN)
-        yield page
-        assert not wrong
-
-
-def settled(page: Page) -> dict[str, str]:
-    expect(page.locator("#results")).to_have_attribute("aria-busy", "false")
-    return dict(parse_qsl(urlsplit(page.url).query))
-
-
-def sign_in(page: Page, token: str) -> None:
-    page.get_by_label("Token").fill(token)
-    page.keyboard.press("Enter")
-    settled(page)
-
-
-def visit(page: Page, **state: str) -> None:
-    page.goto(f"/?{urlencode(state)}")
-    settled(page)
 
 
 def expect_total(page: Page, server: Server) -> None:
@@ -105,6 +48,7 @@ def test_search_and_completion_work_with_keyboard_only(page: Page, server: Serve
     for key in ["Escape", "j", "j", "Enter"]:
         page.keyboard.press(key)
     second = server.get("search", namespace="shop", query=settled(page)["query"])["rows"][1]
+    page.get_by_role("button", name="Raw").click()
     expect(page.locator("[open] pre")).to_have_text(second["body"])
     expect(page.locator("[open] .context .row")).to_have_count(11)
     page.get_by_role("button", name="Only this pod").click()
@@ -132,16 +76,16 @@ def test_drag_selects_time_range_and_history_and_links_restore_view(page: Page, 
     assert [settled(page)[name][11:] for name in HOUR] == ["21:01:00", "21:03:00"]
     page.goto(page.evaluate("navigator.clipboard.readText()"))
     expect(page.locator("summary")).to_have_text(lines)
-    page.get_by_role("button", name="Show more").click()
+    page.locator("summary").last.scroll_into_view_if_needed()
     expect(page.locator("summary")).to_have_count(2 * len(lines))
 
 
 def test_new_patterns_are_marked_and_shortcut_runs_semantic_search(page: Page, server: Server) -> None:
     visit(page, namespace="shop", view="patterns", **HOUR)
     groups = server.get("patterns", namespace="shop", group="true", limit=25, **HOUR)["patterns"]
-    expect(page.locator("a.row .count")).to_have_text([f"{group['count']:,}" for group in groups])
+    expect(page.locator(".pattern .count")).to_have_text([f"{group['count']:,}" for group in groups])
     at = max(range(len(groups)), key=lambda at: groups[at]["variants"])
-    page.locator("a.row").nth(at).click()
+    page.locator(".pattern > a").nth(at).click()
     expect(page.locator("#total")).to_have_text(f"{groups[at]['count']:,} entries")
     page.go_back()
     page.get_by_role("button", name="Trends by deployment").click()
@@ -221,7 +165,7 @@ def test_invalid_token_prompts_again_and_valid_token_gets_its_permissions(page: 
     sign_in(page, TEAM)
     expect(page.locator("#error")).to_contain_text("permission denied: team cannot read")
     expect(page.locator("summary")).to_have_count(0)
-    page.get_by_label("Namespaces").fill("shop")
+    page.get_by_label("Namespaces", exact=True).fill("shop")
     page.keyboard.press("Enter")
     expect(page.locator("summary").first).to_contain_text("shop/")
     assert TEAM not in page.url
@@ -234,22 +178,12 @@ def test_views_have_no_overlaps_or_accessibility_violations(
     page.set_viewport_size({"width": width, "height": 900})
     page.emulate_media(color_scheme=scheme)
     visit(page, namespace="shop,p*", columns="status,pod", **HOUR)
-    if AXE.exists():
-        page.evaluate(AXE.read_text())
     for name, keys in {"changes": ["3"], "lines": ["1", "j", "j", "Enter"], "help": ["?"]}.items():
         for key in keys:
             page.keyboard.press(key)
             settled(page)
         expect(page.locator(".own")).to_have_count(int(name != "changes"))
-        page.screenshot(
-            path=SCREENSHOTS / f"{name}-{width}-{scheme}.png", animations="disabled", caret="initial"
-        )
-        assert not page.evaluate(MISPLACED)
-        if AXE.exists():
-            assert not [
-                (rule["id"], rule["nodes"][0])
-                for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")
-            ]
+        check_appearance(page, f"{name}-{width}-{scheme}")
 
 
 def test_stats_show_a_table_and_bars_and_a_group_narrows_the_filter(page: Page, server: Server) -> None:
@@ -274,7 +208,7 @@ def test_stats_show_a_table_and_bars_and_a_group_narrows_the_filter(page: Page, 
     page.get_by_role("button", name="Patterns").click()
     settled(page)
     expect(page.get_by_role("status")).to_contain_text("most frequent first")
-    expect(page.get_by_role("status")).not_to_contain_text("stage")
+    expect(page.locator("#hints")).to_be_empty()
 
 
 def test_a_filter_narrows_every_alternative(page: Page, server: Server) -> None:
@@ -361,16 +295,7 @@ def test_tables_and_charts_fit_and_are_accessible(
     for name, by in {"bars": "deployment", "series": "deployment, time(5m)"}.items():
         visit(page, namespace="shop", query=f"* | stats count() as n, p99(latency_ms) as p by {by}", **HOUR)
         expect(page.get_by_role("region", name="Result chart")).to_be_visible()
-        page.screenshot(
-            path=SCREENSHOTS / f"{name}-{width}-{scheme}.png", animations="disabled", caret="initial"
-        )
-        assert not page.evaluate(MISPLACED) and page.evaluate("document.documentElement.scrollWidth") <= width
-        if AXE.exists():
-            page.evaluate(AXE.read_text())
-            assert not [
-                (rule["id"], rule["nodes"][0])
-                for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")
-            ]
+        check_appearance(page, f"{name}-{width}-{scheme}")
 
 
 def test_one_click_follows_a_request_across_namespaces(page: Page, server: Server) -> None:
@@ -388,13 +313,8 @@ def test_one_click_follows_a_request_across_namespaces(page: Page, server: Serve
     expect(page.locator(".longest .source")).to_contain_text(
         trace["rows"][trace["longest_gap_row"]]["deployment"]
     )
-    assert settled(page)["trace"] == trace["trace_id"] and not page.evaluate(MISPLACED)
-    if AXE.exists():
-        page.evaluate(AXE.read_text())
-        assert not [
-            (rule["id"], rule["nodes"][0])
-            for rule in page.evaluate("axe.run({preload: false}).then((found) => found.violations)")
-        ]
+    assert settled(page)["trace"] == trace["trace_id"]
+    check_appearance(page, "request-360-light")
     page.get_by_role("button", name="Search", exact=True).click()
     assert "trace" not in settled(page)
     page.locator("summary").first.click()
