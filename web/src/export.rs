@@ -12,7 +12,7 @@ use std::num::NonZeroU64;
 use tonic::Status;
 
 pub(crate) async fn export(backend: &Backend, params: &Params) -> Result<Response, WebError> {
-    let spec = spec_of(params, &["format", "order", "limit"])?;
+    let spec = spec_of(params, &["format", "order", "limit", "with_fields"])?;
     let (format, content_type, extension) = match params.text("format") {
         None | Some("ndjson") => (ExportFormat::Ndjson, "application/x-ndjson", "ndjson"),
         Some("csv") => (ExportFormat::Csv, "text/csv; charset=utf-8", "csv"),
@@ -28,13 +28,15 @@ pub(crate) async fn export(backend: &Backend, params: &Params) -> Result<Respons
     let limit = params
         .parsed::<NonZeroU64>("limit")
         .map_err(|_| WebError::parameter("limit", "expected a positive number"))?;
+    let with_fields = params.parsed("with_fields")?.unwrap_or(false);
     let request = ExportRequest {
         spec,
         order: order.into(),
         format: format.into(),
         limit: limit.map_or(0, NonZeroU64::get),
+        with_fields,
     };
-    let body = body_of(backend.search().export(request).await?.into_inner()).await?;
+    let body = body_of(backend.search().export(request).await?.into_inner(), with_fields).await?;
     let disposition = format!("attachment; filename=\"siltstone.{extension}\"");
     Ok((
         [
@@ -51,10 +53,14 @@ pub(crate) async fn export(backend: &Backend, params: &Params) -> Result<Respons
 /// which makes the server abort the response without its final chunk.
 async fn body_of(
     messages: impl Stream<Item = Result<ExportResponse, Status>> + Send + 'static,
+    with_fields: bool,
 ) -> Result<Body, Status> {
     let chunks =
-        stream::try_unfold((messages.boxed(), false), |(mut messages, mut is_complete)| async move {
+        stream::try_unfold((messages.boxed(), false), move |(mut messages, mut is_complete)| async move {
             while let Some(message) = messages.try_next().await? {
+                if with_fields && !message.with_fields {
+                    return Err(Status::unimplemented("the server does not support with_fields; upgrade it"));
+                }
                 is_complete = message.info.is_some();
                 if !message.data.is_empty() {
                     return Ok(Some((Bytes::from(message.data), (messages, is_complete))));
@@ -77,14 +83,23 @@ mod tests {
     use siltstone_proto::v1::AnswerInfo;
 
     fn message(data: &str, is_last: bool) -> ExportResponse {
-        ExportResponse { data: data.as_bytes().to_vec(), rows: 0, info: is_last.then(AnswerInfo::default) }
+        ExportResponse {
+            data: data.as_bytes().to_vec(),
+            info: is_last.then(AnswerInfo::default),
+            ..ExportResponse::default()
+        }
     }
 
     /// The outer error is a status code, and the inner one an aborted body.
     async fn download(
         messages: Vec<Result<ExportResponse, Status>>,
     ) -> Result<Result<Bytes, axum::Error>, Status> {
-        Ok(axum::body::to_bytes(body_of(stream::iter(messages)).await?, usize::MAX).await)
+        Ok(axum::body::to_bytes(body_of(stream::iter(messages), false).await?, usize::MAX).await)
+    }
+
+    #[tokio::test]
+    async fn a_server_that_ignores_with_fields_is_an_error() {
+        body_of(stream::iter([Ok(message("a\n", true))]), true).await.unwrap_err();
     }
 
     #[tokio::test]

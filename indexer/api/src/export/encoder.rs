@@ -3,6 +3,7 @@
 
 use super::{csv, ndjson};
 use siltstone_query::NamedField;
+use siltstone_render::csv::ENTRY_COLUMNS;
 use siltstone_search::native::{Cell, cell_of};
 use siltstone_search::query::FoundRow;
 
@@ -11,6 +12,9 @@ use siltstone_search::query::FoundRow;
 pub(super) enum ExportEncoder {
     Ndjson,
     Csv,
+    /// Whole entries also have the fields parsed from their bodies.
+    NdjsonWithFields,
+    CsvWithFields,
     /// Only for whole entries.
     Raw,
 }
@@ -19,7 +23,7 @@ impl ExportEncoder {
     /// Returns the bytes that precede rows with these columns.
     pub(super) fn header<'n>(self, names: impl Iterator<Item = &'n str>) -> Vec<u8> {
         let mut out = Vec::new();
-        if self == Self::Csv {
+        if matches!(self, Self::Csv | Self::CsvWithFields) {
             csv::record(names.map(|name| Cell::Text(name.to_owned())), &mut out);
         }
         out
@@ -27,13 +31,21 @@ impl ExportEncoder {
 
     /// Returns the bytes that precede whole entries.
     pub(super) fn entry_header(self) -> Vec<u8> {
-        self.header(csv::ENTRY_COLUMNS.into_iter())
+        self.header(ENTRY_COLUMNS.into_iter().chain((self == Self::CsvWithFields).then_some("fields")))
     }
 
     pub(super) fn entry(self, row: &FoundRow, out: &mut Vec<u8>) {
         match self {
             Self::Ndjson => ndjson::entry(row, out),
             Self::Csv => csv::entry(&row.entry, out),
+            Self::NdjsonWithFields => {
+                ndjson::entry(row, out);
+                ndjson::add_fields(&siltstone_line::fields(&row.entry.body), out);
+            }
+            Self::CsvWithFields => {
+                csv::entry(&row.entry, out);
+                csv::add_fields(&siltstone_line::fields(&row.entry.body), out);
+            }
             Self::Raw => {
                 out.extend_from_slice(&row.entry.body);
                 out.push(b'\n');
@@ -49,8 +61,8 @@ impl ExportEncoder {
     /// Appends a table row, given as column names and cells.
     pub(super) fn cells<'n>(self, cells: impl Iterator<Item = (&'n str, Cell)>, out: &mut Vec<u8>) {
         match self {
-            Self::Ndjson => ndjson::object(cells, out),
-            Self::Csv | Self::Raw => csv::record(cells.map(|(_, cell)| cell), out),
+            Self::Ndjson | Self::NdjsonWithFields => ndjson::object(cells, out),
+            Self::Csv | Self::CsvWithFields | Self::Raw => csv::record(cells.map(|(_, cell)| cell), out),
         }
     }
 }

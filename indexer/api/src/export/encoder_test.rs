@@ -7,6 +7,7 @@ use crate::table::wire_table_row;
 use proptest::prelude::*;
 use siltstone_core::{Entry, EntryFlags, EntryVector, RowAddress, Severity, Value};
 use siltstone_proto::v1;
+use siltstone_render::csv::ENTRY_COLUMNS;
 use siltstone_search::native::{Cell, ExportPart};
 use siltstone_search::query::FoundRow;
 
@@ -110,8 +111,8 @@ proptest! {
     fn a_csv_entry_reads_back_and_has_no_formula(row in row()) {
         let cells = read_record(&encoded(|out| ExportEncoder::Csv.entry(&row, out)));
         let object = siltstone_render::row_json(&wire_row(row));
-        prop_assert_eq!(cells.len(), super::csv::ENTRY_COLUMNS.len());
-        for (name, cell) in super::csv::ENTRY_COLUMNS.into_iter().zip(&cells) {
+        prop_assert_eq!(cells.len(), ENTRY_COLUMNS.len());
+        for (name, cell) in ENTRY_COLUMNS.into_iter().zip(&cells) {
             let expected = object
                 .get(name)
                 .map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
@@ -153,7 +154,7 @@ fn a_single_missing_value_is_not_an_empty_line() {
 fn a_large_part_is_split_into_messages() {
     for (bytes, count) in [(0, 1), (DATA_BYTES_MAX, 1), (DATA_BYTES_MAX + 1, 2), (3 * DATA_BYTES_MAX, 3)] {
         let data: Vec<u8> = (0..=250).cycle().take(bytes).collect();
-        let messages: Vec<_> = messages_of(Ok(ExportPart { data: data.clone(), rows: 7, info: None }))
+        let messages: Vec<_> = messages_of(Ok(ExportPart { data: data.clone(), rows: 7, info: None }), false)
             .into_iter()
             .flatten()
             .collect();

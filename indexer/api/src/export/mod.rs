@@ -55,7 +55,7 @@ pub(super) async fn export(
     };
     // The engine reports a query that does not parse.
     let pipeline = engine.pipeline(&request).unwrap_or_else(|| Pipeline::Entries(EntryStages::default()));
-    let encoder = encoder_of(options.format, pipeline.returns_table())?;
+    let encoder = encoder_of(options, pipeline.returns_table())?;
     let limit = (options.limit > 0).then_some(options.limit);
     let limited = |request: QueryRequest| {
         let limit =
@@ -72,11 +72,24 @@ pub(super) async fn export(
         }
         _ => table(engine, scope, limited(request), encoder).await,
     };
-    Ok(parts.map_err(status_of_search)?.flat_map(|part| stream::iter(messages_of(part))).boxed())
+    let with_fields = options.with_fields;
+    Ok(parts
+        .map_err(status_of_search)?
+        .flat_map(move |part| stream::iter(messages_of(part, with_fields)))
+        .boxed())
 }
 
-fn encoder_of(format: i32, is_table: bool) -> Result<ExportEncoder, Status> {
-    match v1::ExportFormat::try_from(format) {
+fn encoder_of(options: &v1::ExportRequest, is_table: bool) -> Result<ExportEncoder, Status> {
+    match v1::ExportFormat::try_from(options.format) {
+        Ok(format) if options.with_fields && (is_table || format == v1::ExportFormat::Raw) => {
+            Err(invalid_argument(
+                "format",
+                "with_fields",
+                "`with_fields` applies only to whole entries as NDJSON or CSV, not to raw lines or tables",
+            ))
+        }
+        Ok(v1::ExportFormat::Csv) if options.with_fields => Ok(ExportEncoder::CsvWithFields),
+        Ok(_) if options.with_fields => Ok(ExportEncoder::NdjsonWithFields),
         Ok(v1::ExportFormat::Unspecified | v1::ExportFormat::Ndjson) => Ok(ExportEncoder::Ndjson),
         Ok(v1::ExportFormat::Csv) => Ok(ExportEncoder::Csv),
         Ok(v1::ExportFormat::Raw) if is_table => Err(invalid_argument(
@@ -96,11 +109,15 @@ async fn in_time_order(
     encoder: ExportEncoder,
     fields: Vec<NamedField>,
 ) -> Result<PartStream, SearchError> {
-    let (header, encode): (_, RowEncoder) = if fields.is_empty() {
-        (encoder.entry_header(), Arc::new(move |row: &FoundRow, out: &mut Vec<u8>| encoder.entry(row, out)))
-    } else {
-        let header = encoder.header(fields.iter().map(|field| field.name.as_str()));
-        (header, Arc::new(move |row: &FoundRow, out: &mut Vec<u8>| encoder.fields(&fields, row, out)))
+    let header = match fields.is_empty() {
+        true => encoder.entry_header(),
+        false => encoder.header(fields.iter().map(|field| field.name.as_str())),
+    };
+    let encode = |fields: Vec<NamedField>| -> RowEncoder {
+        match fields.is_empty() {
+            true => Arc::new(move |row: &FoundRow, out: &mut Vec<u8>| encoder.entry(row, out)),
+            false => Arc::new(move |row: &FoundRow, out: &mut Vec<u8>| encoder.fields(&fields, row, out)),
+        }
     };
     Ok(with_header(header, engine.export(scope, request, encode).await?.boxed()))
 }
@@ -164,16 +181,20 @@ fn with_header(mut header: Vec<u8>, parts: PartStream) -> PartStream {
     parts.map(prepend).boxed()
 }
 
-fn messages_of(part: Result<ExportPart, SearchError>) -> Vec<Result<ExportResponse, Status>> {
+fn messages_of(
+    part: Result<ExportPart, SearchError>,
+    with_fields: bool,
+) -> Vec<Result<ExportResponse, Status>> {
     let ExportPart { mut data, rows, info } = match part {
         Ok(part) => part,
         Err(error) => return vec![Err(status_of_search(error))],
     };
     let leading_bytes = data.len().saturating_sub(1) / DATA_BYTES_MAX * DATA_BYTES_MAX;
     let leading = data[..leading_bytes].chunks(DATA_BYTES_MAX);
-    let mut messages: Vec<_> =
-        leading.map(|chunk| Ok(ExportResponse { data: chunk.to_vec(), rows: 0, info: None })).collect();
+    let mut messages: Vec<_> = leading
+        .map(|chunk| Ok(ExportResponse { data: chunk.to_vec(), rows: 0, info: None, with_fields }))
+        .collect();
     data.drain(..leading_bytes);
-    messages.push(Ok(ExportResponse { data, rows, info: info.map(wire_info) }));
+    messages.push(Ok(ExportResponse { data, rows, info: info.map(wire_info), with_fields }));
     messages
 }

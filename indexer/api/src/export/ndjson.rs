@@ -68,6 +68,14 @@ pub(super) fn entry(row: &FoundRow, out: &mut Vec<u8>) {
     out.extend_from_slice(b"}\n");
 }
 
+/// Adds the member `fields` to the entry that ends `out`.
+pub(super) fn add_fields(fields: &[(String, Value)], out: &mut Vec<u8>) {
+    out.truncate(out.len() - "}\n".len());
+    out.extend_from_slice(b",\"fields\":");
+    attributes(fields, out);
+    out.extend_from_slice(b"}\n");
+}
+
 /// Appends a table row as an object with its keys in column order.
 pub(super) fn object<'n>(cells: impl Iterator<Item = (&'n str, Cell)>, out: &mut Vec<u8>) {
     out.push(b'{');
