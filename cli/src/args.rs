@@ -3,12 +3,14 @@
 mod access;
 mod dashes;
 mod export;
+mod help;
 mod limits;
 mod process;
 mod token;
 
 pub(crate) use access::{AuditArgs, OidcArgs};
 pub(crate) use export::{ExportArgs, ExportOrderArg, ExportOutput};
+pub(crate) use help::GroupedHelp;
 pub(crate) use limits::{LimitArgs, parse_duration};
 pub(crate) use process::{AccessArg, DemoArgs, DevArgs, IndexerArgs, PortArgs, TuningArgs};
 pub(crate) use token::TokenArgs;
@@ -17,6 +19,7 @@ use crate::failure::Failure;
 use crate::kubernetes::{KubectlArgs, OperatorArgs};
 use crate::metadata::MetadataCommand;
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use help::{CONNECTION, SEMANTIC, VECTOR};
 use siltstone_tls::ClientFiles;
 use std::path::PathBuf;
 
@@ -33,7 +36,8 @@ pub(crate) fn parse<P: Parser>() -> P {
     version,
     max_term_width = 110,
     subcommand_required = true,
-    arg_required_else_help = true
+    arg_required_else_help = true,
+    grouped_help()
 )]
 #[command(after_help = "Get started: siltstone demo      (imports sample logs, finds an incident's suspect \
                         and starts a server)\nExit codes:  0 success, 1 failure, 2 usage error.   \
@@ -58,14 +62,20 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Shard(crate::commands::shard::ShardCommand),
     /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
-    /// Aggregate them with | stats.
+    /// Aggregate them with | stats. The query can also be LogQL.
     Search(SearchArgs),
     /// Stream all matching entries to standard output as NDJSON, CSV or raw lines.
     Export(ExportArgs),
-    /// Count matching entries exactly, optionally grouped by a field.
+    /// Count matching entries exactly, optionally grouped by fields.
     Count(CountByArgs),
-    /// Group matching entries by log pattern. With --new-since, show what changed.
+    /// Group matching entries by log pattern.
     Patterns(PatternsArgs),
+    /// Show what changed, compared with the time before: suspects, slowdowns, changed patterns and rollouts.
+    Changes(crate::commands::changes::ChangesArgs),
+    /// List the fields that queries can use: tags, attributes and fields parsed from log lines.
+    Fields(crate::commands::fields::FieldsArgs),
+    /// List the namespaces that you have permission to read, with their number of entries.
+    Namespaces(StatusArgs),
     /// Count matching entries over time.
     Histogram(HistogramArgs),
     /// Stream matching entries as they arrive (live tail).
@@ -117,19 +127,22 @@ pub(crate) enum Command {
 /// Server connection options.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ServerArgs {
-    /// gRPC address of the server, as HOST:PORT. Prefix it with https:// to use TLS. With a comma-separated
-    /// list, or a name that resolves to several addresses, requests are load balanced and fail over.
+    /// gRPC address of the server, as HOST:PORT. Prefix it with https:// to use TLS.
+    ///
+    /// With a comma-separated list, or a name that resolves to several addresses, requests are load balanced
+    /// and fail over.
     #[arg(
         long,
         env = "SILTSTONE_SERVER",
         default_value = "127.0.0.1:7070",
         global = false,
-        value_name = "ADDR"
+        value_name = "ADDR",
+        help_heading = CONNECTION
     )]
     pub server: String,
     /// Use TLS and trust the CA certificates in this PEM file. Default: the system trust store, if --server
     /// starts with https://.
-    #[arg(long, env = "SILTSTONE_CA", value_name = "FILE")]
+    #[arg(long, env = "SILTSTONE_CA", value_name = "FILE", help_heading = CONNECTION, hide_short_help = true)]
     pub ca: Option<PathBuf>,
     #[command(flatten)]
     pub caller: TokenArgs,
@@ -147,6 +160,21 @@ pub(crate) enum Output {
     Json,
     /// Entry bodies only, byte for byte.
     Raw,
+    /// Comma-separated values with a header, without rounding.
+    Csv,
+}
+
+impl Output {
+    /// Whether results are grouped and ordered for reading by default. JSON and raw output keep the released
+    /// defaults.
+    pub(crate) const fn is_tabular(self) -> bool {
+        matches!(self, Self::Table | Self::Csv)
+    }
+
+    /// Whether the output consists of records with named values.
+    pub(crate) const fn has_records(self) -> bool {
+        matches!(self, Self::Json | Self::Csv)
+    }
 }
 
 /// Options that select the entries of a query or an export.
@@ -162,7 +190,7 @@ pub(crate) struct SelectionArgs {
     pub namespace: Vec<String>,
     /// Named index to search. The query then sees only the entries under its prefixes. Default: the built-in
     /// index.
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, hide_short_help = true)]
     pub index: String,
     /// Start of the time range, in UTC. Relative (15m, 2h, 7d) or absolute (21:10, 2026-01-31,
     /// 2026-01-31T08:00:00Z).
@@ -173,11 +201,11 @@ pub(crate) struct SelectionArgs {
     pub until: Option<String>,
     /// Fail unless the result includes all writes up to this commit token (read-your-writes). import prints a
     /// token.
-    #[arg(long, value_name = "TOKEN", default_value = "", hide_default_value = true)]
+    #[arg(long, value_name = "TOKEN", default_value = "", hide_default_value = true, hide_short_help = true)]
     pub min_commit: String,
     /// Reject the query if its estimated cost exceeds this amount in US dollars, such as 0.0001. explain
     /// shows the estimate.
-    #[arg(long, value_name = "DOLLARS")]
+    #[arg(long, value_name = "DOLLARS", hide_short_help = true)]
     pub max_cost: Option<siltstone_cost::Micros>,
 }
 
@@ -187,10 +215,11 @@ pub(crate) struct QueryArgs {
     #[command(flatten)]
     pub selection: SelectionArgs,
     /// For semantic search, wait up to 30 s until every matching pattern has an embedding vector.
-    #[arg(long)]
+    #[arg(long, help_heading = SEMANTIC, hide_short_help = true)]
     pub wait_vectors: bool,
     /// For semantic search, rank with this embedding model. Default: the serving model.
-    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true)]
+    #[arg(long, value_name = "ID", default_value = "", hide_default_value = true,
+        help_heading = SEMANTIC, hide_short_help = true)]
     pub model: String,
     /// Output format.
     #[arg(long, short, value_enum, default_value_t = Output::Table)]
@@ -224,8 +253,8 @@ impl RowArgs {
         match (self.raw, output) {
             (true, _) => Ok(Output::Raw),
             (false, Output::Json | Output::Raw) if !self.fields.is_empty() => Err(Failure::usage(
-                "--fields requires table output; --output json already includes every attribute, and the \
-                 whole line as body",
+                "--fields requires table or CSV output; --output json already includes every attribute, and \
+                 the whole line as body",
             )),
             (false, output) => Ok(output),
         }
@@ -233,6 +262,9 @@ impl RowArgs {
 }
 
 #[derive(Args, Debug)]
+#[command(after_help = "Examples:
+  siltstone search -n shop --since 1h 'severity>=error \"connection refused\"'
+  siltstone search -n shop 'status>=500 | stats count() by pod' -o csv")]
 pub(crate) struct SearchArgs {
     #[command(flatten)]
     pub query: QueryArgs,
@@ -247,16 +279,16 @@ pub(crate) struct SearchArgs {
     /// the query's | limit stage, otherwise 20, or 10,000 for | stats.
     #[arg(long, short, value_name = "K", value_parser = parse_search_limit)]
     pub limit: Option<u32>,
-    /// Sort order of a query without | sort: by relevance or newest first. Default: newest for table output,
-    /// best for JSON and raw output.
+    /// Sort order of a query without | sort: by relevance or newest first. Default: newest for tables and
+    /// CSV, best for JSON and raw output.
     #[arg(long, value_enum)]
     pub order: Option<OrderArg>,
-    /// For semantic search, return only one entry per pattern. Default: group for a table on a terminal,
+    /// For semantic search, return only one entry per pattern. Default: group for tables and CSV,
     /// otherwise none.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = SEMANTIC, hide_short_help = true)]
     pub collapse: Option<CollapseArg>,
     /// Include the values of each entry's vectors (with --output json).
-    #[arg(long)]
+    #[arg(long, help_heading = VECTOR, hide_short_help = true)]
     pub with_vectors: bool,
     #[command(flatten)]
     pub vectors: VectorArgs,
@@ -299,7 +331,8 @@ pub(crate) struct CountByArgs {
     #[command(flatten)]
     pub count: CountArgs,
     /// Group by this field and show its most frequent values: namespace, deployment, pod, container,
-    /// severity, an attribute, or a field of the log line.
+    /// severity, an attribute, or a field of the log line. Several comma-separated fields give a table of
+    /// their most frequent combinations.
     #[arg(long, value_name = "FIELD", conflicts_with_all = ["vector", "like"])]
     pub by: Option<String>,
     /// Maximum number of values to return.
@@ -313,31 +346,33 @@ pub(crate) struct CountByArgs {
 pub(crate) struct VectorArgs {
     /// Vector search: return the entries nearest to this query vector, given as an NPY file with one row or a
     /// JSON array of numbers.
-    #[arg(long, value_name = "FILE", conflicts_with = "like")]
+    #[arg(long, value_name = "FILE", conflicts_with = "like", help_heading = VECTOR, hide_short_help = true)]
     pub vector: Option<PathBuf>,
     /// Vector search: use the vector of the entry at this address as the query vector (search --output json
     /// prints addresses).
-    #[arg(long, value_name = "ADDRESS")]
+    #[arg(long, value_name = "ADDRESS", help_heading = VECTOR, hide_short_help = true)]
     pub like: Option<String>,
     /// Vector field to search, if there is more than one.
-    #[arg(long, value_name = "NAME")]
+    #[arg(long, value_name = "NAME", help_heading = VECTOR, hide_short_help = true)]
     pub vector_field: Option<String>,
     /// Match only entries whose distance is less than this.
-    #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true)]
+    #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true,
+        help_heading = VECTOR, hide_short_help = true)]
     pub within: Option<f32>,
     /// Match only entries whose distance is greater than this.
-    #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true)]
+    #[arg(long, value_name = "DISTANCE", allow_hyphen_values = true,
+        help_heading = VECTOR, hide_short_help = true)]
     pub beyond: Option<f32>,
     /// Fraction of the true nearest entries to aim for; 1 is exact. Default: 0.98 for cosine, exact for the
     /// other metrics.
-    #[arg(long, value_name = "FRACTION")]
+    #[arg(long, value_name = "FRACTION", help_heading = VECTOR, hide_short_help = true)]
     pub recall: Option<f32>,
     /// Distance metric for vector search. Default: the one that the index declares, or cosine.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = VECTOR, hide_short_help = true)]
     pub metric: Option<MetricArg>,
     /// Vector search method: exact scan or approximate graph search. Default: chosen by the query planner
     /// (explain shows the choice).
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, help_heading = VECTOR, hide_short_help = true)]
     pub vector_search: Option<VectorSearchArg>,
 }
 
@@ -389,29 +424,47 @@ pub(crate) struct PatternsArgs {
     /// in the query.
     #[arg(long, value_name = "TEXT")]
     pub near: Option<String>,
-    /// Show what changed since this time (same formats as --since): suspects, slowdowns, changed patterns and
-    /// rollouts. The baseline period starts at --since; by default it is six times as long as the period
-    /// examined.
+    /// Show what changed since this time. Same as `siltstone changes --new-since`.
     #[arg(long, value_name = "TIME", conflicts_with = "near")]
     pub new_since: Option<String>,
     /// Show the variants of a message as one pattern. JSON output then has a query for each. Default: true
-    /// for a table on a terminal.
+    /// for tables and CSV.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true",
         conflicts_with = "new_since")]
     pub group: Option<bool>,
+    /// What to rank the patterns by. Default: count.
+    #[arg(long, value_enum, conflicts_with_all = ["near", "new_since"])]
+    pub rank: Option<RankArg>,
     /// Maximum number of patterns to return.
     #[arg(long, short, default_value_t = 20, value_name = "K",
         value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
 }
 
+/// The order of patterns.
+#[derive(ValueEnum, Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RankArg {
+    /// The number of entries.
+    Count,
+    /// The uncompressed size of the entries' bodies.
+    Bytes,
+}
+
 #[derive(Args, Debug)]
 pub(crate) struct HistogramArgs {
     #[command(flatten)]
     pub query: QueryArgs,
-    /// Bucket width, such as 30s, 5m, 1h or 1d. Default: a width that gives about 40 buckets.
+    /// Bucket width, such as 30s, 5m, 1h or 1d. Default: a width that gives about 40 buckets, or up to 100
+    /// with --by.
     #[arg(long, value_name = "DURATION")]
     pub step: Option<String>,
+    /// Count separately for each of the most frequent values of this field.
+    #[arg(long, value_name = "FIELD")]
+    pub by: Option<String>,
+    /// Maximum number of values to return.
+    #[arg(long, short, default_value_t = 10, value_name = "K", requires = "by",
+        value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub limit: u32,
 }
 
 #[derive(Args, Debug)]

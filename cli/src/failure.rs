@@ -24,6 +24,11 @@ impl Failure {
         Self { message: message.into(), exit_code: 2 }
     }
 
+    /// The server predates a feature.
+    pub(crate) fn unsupported(feature: &str) -> Self {
+        Self::failed(format!("the server does not support {feature}; upgrade it"))
+    }
+
     /// Converts a gRPC status into a message for the CLI user.
     pub(crate) fn from_status(status: &Status) -> Self {
         let trailer = |name: &str| {

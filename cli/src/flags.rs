@@ -19,6 +19,8 @@ pub(crate) fn flags_of(fields: &str) -> Vec<(&str, &'static str)> {
         "order" => Some("--order"),
         "collapse_patterns" => Some("--collapse"),
         "with_vectors" => Some("--with-vectors"),
+        "with_fields" => Some("--with-fields"),
+        "rank_by_bytes" => Some("--rank"),
         "step_ns" => Some("--step"),
         "backlog" => Some("--backlog"),
         _ => None,

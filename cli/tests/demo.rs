@@ -18,7 +18,7 @@ fn demo_prints_incident_suspect_and_link_within_40_lines() {
     assert!(printed.contains(&link), "{printed}");
 
     let server = Server::start(data.path(), &[]);
-    let changes = server.ok(&["patterns", "-n", "*", "--new-since", since, "--until", until]);
+    let changes = server.ok(&["changes", "--since", since, "--until", until]);
     let (first_suspect, _) = changes.split_once("\n2. ").unwrap();
     assert!(first_suspect.starts_with("SUSPECTS\n1. platform/postgres "), "{changes}");
     assert!(printed.contains(first_suspect), "{printed}\n{changes}");

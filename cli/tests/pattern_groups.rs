@@ -99,6 +99,12 @@ fn variants_are_one_pattern_whose_query_finds_exactly_its_lines() {
     assert!(
         summary(&[]).contains("in 5 patterns") && summary(&["--group=false"]).contains("in 394 patterns")
     );
+    for output in ["table", "csv"] {
+        let piped = server.ok(&["patterns", "-n", "shop", "-l", "1", "-o", output]);
+        assert!(piped.contains("no seat left for user <*> on <*>") && piped.contains("150"), "{piped}");
+        let piped = server.ok(&["search", "-n", "shop", "near:\"no seat left\" -standby -ada", "-o", output]);
+        assert_eq!(piped.matches("no seat left").count(), 1, "{piped}");
+    }
     let response = get(server.http, "/api/v1/patterns?namespace=shop&group=true&limit=1");
     assert!(
         response.contains(r#"no seat left for user <*> on <*>""#)

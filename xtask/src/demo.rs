@@ -13,7 +13,7 @@ const DATA: &str = "target/demo-data";
 /// Queries of each kind, and text that their output must contain.
 const QUERIES: [(&[&str], &str); 12] = [
     (&["count", "-n", "shop", "severity>=error", "--by", "deployment"], "checkout"),
-    (&["patterns", "-n", "shop", "severity>=error", "--group=true"], "no free connection"),
+    (&["patterns", "-n", "shop", "severity>=error"], "no free connection"),
     (&["histogram", "-n", "shop", "severity>=error", "--step", "1h"], "█"),
     (&["search", "-n", "shop", "\"too many clients\""], "(SQLSTATE 53300)"),
     (&["search", "-n", "shop", "connection AND (timeout OR refused) -debug", "--order", "best"], "onnection"),

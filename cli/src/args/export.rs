@@ -13,6 +13,9 @@ pub(crate) struct ExportArgs {
     /// Print entry bodies only. Same as --output raw.
     #[arg(long, conflicts_with = "output")]
     pub raw: bool,
+    /// Include the fields parsed from each line (JSON, logfmt, access log), as an object named fields.
+    #[arg(long)]
+    pub with_fields: bool,
     /// Sort order, by timestamp.
     #[arg(long, value_enum, default_value_t = ExportOrderArg::Newest)]
     pub order: ExportOrderArg,

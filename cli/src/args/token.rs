@@ -1,5 +1,6 @@
 //! Client authentication flags.
 
+use super::help::CONNECTION;
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches, value_parser};
 use std::path::PathBuf;
 
@@ -15,12 +16,18 @@ pub(crate) struct TokenArgs {
 
 impl Args for TokenArgs {
     fn augment_args(command: Command) -> Command {
-        let token =
-            Arg::new("token").long("token").env("SILTSTONE_TOKEN").hide_env_values(true).value_name("TOKEN");
+        let token = Arg::new("token")
+            .long("token")
+            .env("SILTSTONE_TOKEN")
+            .hide_env_values(true)
+            .value_name("TOKEN")
+            .help_heading(CONNECTION);
         let file = Arg::new("token_file")
             .long("token-file")
             .env("SILTSTONE_TOKEN_FILE")
             .value_name("FILE")
+            .help_heading(CONNECTION)
+            .hide_short_help(true)
             .value_parser(value_parser!(PathBuf));
         command.arg(token.help("Authentication token")).arg(file.help(
             "File that contains the authentication token, used if --token is not given. Reloaded when it \

@@ -117,6 +117,13 @@ fn print(args: &ModelCompareArgs, compared: &[QueryComparison], screen: &mut Scr
     let judged: Vec<[f64; 2]> = compared.iter().filter_map(|query| query.quality).collect();
     let mean = |at: usize| judged.iter().map(|quality| quality[at]).sum::<f64>() / judged.len().max(1) as f64;
     let means = (!judged.is_empty()).then(|| [mean(0), mean(1)]);
+    if args.output == Output::Csv {
+        let records = compared.iter().map(|query| {
+            let [first, second] = [0, 1].map(|model| query.quality.map(|both| both[model]));
+            json!({"query": query.query, "overlap": query.overlap, "ndcg_1": first, "ndcg_2": second})
+        });
+        return screen.records(args.output, "query,overlap,ndcg_1,ndcg_2", records);
+    }
     if args.output == Output::Json {
         for query in compared {
             screen.json(&json!({"query": query.query, "overlap": query.overlap, "ndcg": query.quality}))?;

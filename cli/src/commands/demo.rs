@@ -122,10 +122,7 @@ async fn show(
     let request =
         ChangesRequest { spec: Some(spec), new_since_ns: Some(hour_ns[0]), ..ChangesRequest::default() };
     let changes = client.search().changes(request).await?.into_inner();
-    screen.line(&format!(
-        "$ {}",
-        shell.command(&format!("patterns -n '*' --new-since {since} --until {until}"))
-    ))?;
+    screen.line(&format!("$ {}", shell.command(&format!("changes --since {since} --until {until}"))))?;
     output::changes::suspects(screen, &changes, 1)?;
 
     if args.once {

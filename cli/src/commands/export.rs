@@ -13,6 +13,7 @@ use siltstone_proto::v1::{ExportFormat, ExportRequest, Order};
 use tonic::{Code, Status};
 
 pub(crate) async fn export(args: &ExportArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    super::hint_if_logql(&args.selection.query, screen);
     let format = match if args.raw { ExportOutput::Raw } else { args.output } {
         ExportOutput::Ndjson | ExportOutput::Json => ExportFormat::Ndjson,
         ExportOutput::Csv => ExportFormat::Csv,
@@ -23,8 +24,13 @@ pub(crate) async fn export(args: &ExportArgs, clock: &dyn Clock, screen: &mut Sc
         ExportOrderArg::Oldest => Order::Oldest,
     };
     let spec = Some(spec_of_selection(&args.selection, clock)?);
-    let request =
-        ExportRequest { spec, order: order.into(), format: format.into(), limit: args.limit.unwrap_or(0) };
+    let request = ExportRequest {
+        spec,
+        order: order.into(),
+        format: format.into(),
+        limit: args.limit.unwrap_or(0),
+        with_fields: args.with_fields,
+    };
     let client = connect(&args.server).await?;
     let mut stream = client.search().export(request).await.map_err(|status| rejected(&status))?.into_inner();
     // JSON has its own escapes.
@@ -38,6 +44,9 @@ pub(crate) async fn export(args: &ExportArgs, clock: &dyn Clock, screen: &mut Sc
             Err(status) if has_output => return Err(incomplete(rows, &Failure::from(status).message)),
             Err(status) => return Err(status.into()),
         };
+        if args.with_fields && !message.with_fields {
+            return Err(Failure::unsupported("--with-fields"));
+        }
         // A slow reader blocks this write, and flow control then pauses the server.
         match &mut escaper {
             Some(escaper) => screen.bytes(escaper.push(&message.data).as_bytes())?,
@@ -70,7 +79,7 @@ pub(crate) async fn export(args: &ExportArgs, clock: &dyn Clock, screen: &mut Sc
 fn rejected(status: &Status) -> Failure {
     // An unknown method has no message, unlike a missing role.
     if status.code() == Code::Unimplemented && status.message().is_empty() {
-        return Failure::failed("the server does not support export; upgrade it");
+        return Failure::unsupported("export");
     }
     Failure::from_status(status)
 }

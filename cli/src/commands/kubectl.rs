@@ -3,10 +3,10 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{cost, delete, export, index, mcp, query, tail, trace};
+use super::{changes, cost, delete, export, fields, index, mcp, namespaces, query, tail, trace};
 use crate::args::{
-    Cli, Command, CountByArgs, ExplainArgs, ExportArgs, HistogramArgs, PatternsArgs, QueryArgs, SearchArgs,
-    SelectionArgs, ServerArgs, TailArgs,
+    Cli, Command, CountByArgs, ExplainArgs, ExportArgs, GroupedHelp, HistogramArgs, PatternsArgs, QueryArgs,
+    SearchArgs, ServerArgs, StatusArgs, TailArgs,
 };
 use crate::client::connect;
 use crate::failure::Failure;
@@ -24,6 +24,7 @@ use tokio::net::TcpListener;
 const PLUGIN: &str = "kubectl-siltstone";
 
 #[derive(Args, Debug)]
+#[command(grouped_help())]
 pub(crate) struct KubectlArgs {
     #[command(flatten)]
     kubernetes: KubernetesArgs,
@@ -37,18 +38,27 @@ enum KubectlCommand {
     /// and backups.
     Status,
     /// Search log entries: full-text search, semantic search (near:"…" or a question) or vector search.
-    /// Aggregate them with | stats.
+    /// Aggregate them with | stats. The query can also be LogQL.
     #[command(mut_args(as_plugin))]
     Search(SearchArgs),
     /// Stream all matching entries to standard output as NDJSON, CSV or raw lines.
     #[command(mut_args(as_plugin))]
     Export(ExportArgs),
-    /// Count matching entries exactly, optionally grouped by a field.
+    /// Count matching entries exactly, optionally grouped by fields.
     #[command(mut_args(as_plugin))]
     Count(CountByArgs),
-    /// Group matching entries by log pattern. With --new-since, show what changed.
+    /// Group matching entries by log pattern.
     #[command(mut_args(as_plugin))]
     Patterns(PatternsArgs),
+    /// Show what changed, compared with the time before: suspects, slowdowns, changed patterns and rollouts.
+    #[command(mut_args(keep_namespace))]
+    Changes(changes::ChangesArgs),
+    /// List the fields that queries can use: tags, attributes and fields parsed from log lines.
+    #[command(mut_args(as_plugin))]
+    Fields(fields::FieldsArgs),
+    /// List the namespaces that you have permission to read, with their number of entries.
+    #[command(mut_args(as_plugin))]
+    Namespaces(StatusArgs),
     /// Count matching entries over time.
     #[command(mut_args(as_plugin))]
     Histogram(HistogramArgs),
@@ -66,11 +76,11 @@ enum KubectlCommand {
     #[command(mut_args(as_plugin))]
     Cost(cost::CostArgs),
     /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
-    #[command(mut_args(as_admin_plugin), mut_subcommands(|command| command.mut_args(as_admin_plugin)))]
+    #[command(mut_args(keep_namespace), mut_subcommands(|command| command.mut_args(keep_namespace)))]
     Delete(delete::DeleteArgs),
     /// Manage named indexes. To manage them as Kubernetes resources instead, use LogIndex and
     /// ClusterLogIndex.
-    #[command(subcommand, mut_subcommands(|command| command.mut_args(as_admin_plugin)))]
+    #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
     Index(index::IndexCommand),
     /// Serve the web UI on localhost with your permissions, until Ctrl-C.
     #[command(mut_args(as_plugin))]
@@ -110,8 +120,8 @@ fn as_plugin(arg: Arg) -> Arg {
     }
 }
 
-/// Commands that delete or change something have no default namespace.
-fn as_admin_plugin(arg: Arg) -> Arg {
+/// Like [`as_plugin`], for commands that must not default to the kubeconfig's namespace, such as deletes.
+fn keep_namespace(arg: Arg) -> Arg {
     if arg.get_id() == "namespace" { arg } else { as_plugin(arg) }
 }
 
@@ -146,7 +156,7 @@ pub(crate) async fn kubectl(
             query::search(&args, clock, screen).await
         }
         KubectlCommand::Export(mut args) => {
-            default_namespace(&kubernetes, &mut args.selection);
+            default_namespace(&kubernetes, &mut args.selection.namespace);
             let _open = forward_requests(&kubernetes, &mut args.server).await?;
             export::export(&args, clock, screen).await
         }
@@ -157,6 +167,19 @@ pub(crate) async fn kubectl(
         KubectlCommand::Patterns(mut args) => {
             let _open = lead(&kubernetes, &mut args.query).await?;
             query::patterns(&args, clock, screen).await
+        }
+        KubectlCommand::Changes(mut args) => {
+            let _open = forward_requests(&kubernetes, &mut args.query.server).await?;
+            changes::changes(&args, clock, screen).await
+        }
+        KubectlCommand::Fields(mut args) => {
+            default_namespace(&kubernetes, &mut args.namespace);
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
+            fields::fields(&args, screen).await
+        }
+        KubectlCommand::Namespaces(mut args) => {
+            let _open = forward_requests(&kubernetes, &mut args.server).await?;
+            namespaces::namespaces(&args, screen).await
         }
         KubectlCommand::Histogram(mut args) => {
             let _open = lead(&kubernetes, &mut args.query).await?;
@@ -213,13 +236,13 @@ async fn web(args: &WebArgs, screen: &mut Screen) -> Result<(), Failure> {
 
 /// Routes a query to the cluster for as long as the returned port forward is alive.
 async fn lead(kubernetes: &Kubernetes, query: &mut QueryArgs) -> Result<Forward, Failure> {
-    default_namespace(kubernetes, &mut query.selection);
+    default_namespace(kubernetes, &mut query.selection.namespace);
     forward_requests(kubernetes, &mut query.server).await
 }
 
-fn default_namespace(kubernetes: &Kubernetes, selection: &mut SelectionArgs) {
-    if selection.namespace.is_empty() {
-        selection.namespace.push(kubernetes.namespace().to_owned());
+fn default_namespace(kubernetes: &Kubernetes, namespaces: &mut Vec<String>) {
+    if namespaces.is_empty() {
+        namespaces.push(kubernetes.namespace().to_owned());
     }
 }
 
@@ -277,6 +300,22 @@ mod tests {
             panic!("it is a trace")
         };
         assert_eq!(args.server.server, "");
+    }
+
+    #[test]
+    fn changes_and_listings_need_no_namespace_and_connect_through_the_api_server() {
+        let commands = ["changes", "fields", "namespaces"]
+            .map(|name| Plugin::parse_from(["kubectl", name]).args.command);
+        let [
+            KubectlCommand::Changes(changes),
+            KubectlCommand::Fields(fields),
+            KubectlCommand::Namespaces(list),
+        ] = commands
+        else {
+            panic!("wrong commands")
+        };
+        assert!(changes.query.selection.namespace == ["*"] && fields.namespace.is_empty());
+        assert_eq!([changes.query.server, fields.server, list.server].map(|args| args.server), [""; 3]);
     }
 
     #[test]

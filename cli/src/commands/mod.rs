@@ -1,5 +1,6 @@
 //! One module per command. Each turns arguments into requests and responses into output.
 
+pub(crate) mod changes;
 mod compare;
 pub(crate) mod completions;
 mod context;
@@ -9,6 +10,7 @@ pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod export;
+pub(crate) mod fields;
 pub(crate) mod import;
 pub(crate) mod index;
 pub(crate) mod indexer;
@@ -18,6 +20,8 @@ pub(crate) mod load;
 mod location;
 pub(crate) mod mcp;
 pub(crate) mod model;
+pub(crate) mod namespaces;
+mod pattern_texts;
 pub(crate) mod query;
 pub(crate) mod retention;
 pub(crate) mod shard;
@@ -29,6 +33,7 @@ pub(crate) mod write_limit;
 
 use crate::args::{QueryArgs, SelectionArgs, VectorArgs};
 use crate::failure::Failure;
+use crate::output::Screen;
 use siltstone_core::Clock;
 use siltstone_proto::v1::QuerySpec;
 
@@ -40,6 +45,13 @@ const TIME_HELP: &str =
 fn time_of(flag: &str, text: Option<&str>, now_ns: i64) -> Result<Option<i64>, Failure> {
     let usage_error = |error| Failure::usage(format!("invalid {flag}: {error}\n  help: {TIME_HELP}"));
     text.map(|text| siltstone_query::parse_time(text, now_ns).map_err(usage_error)).transpose()
+}
+
+/// Commands other than `search` take LogQL as words, which would look like an empty result.
+fn hint_if_logql(query: &str, screen: &mut Screen) {
+    if siltstone_logql::is_logql(query) {
+        screen.note("hint: this query looks like LogQL, which only `siltstone search` runs; here it is text");
+    }
 }
 
 /// Builds the query specification from the arguments, with absolute times.

@@ -1,9 +1,10 @@
 //! search, count, patterns, histogram, explain.
 
+use super::changes::{ChangesArgs, changes};
 use super::context::MatchContext;
-use super::{spec_of, spec_with_vectors, time_of};
+use super::{pattern_texts, spec_of, spec_with_vectors};
 use crate::args::{
-    CollapseArg, CountArgs, CountByArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs,
+    CollapseArg, CountArgs, CountByArgs, ExplainArgs, HistogramArgs, OrderArg, Output, PatternsArgs, RankArg,
     SearchArgs,
 };
 use crate::client::{Client, connect};
@@ -14,10 +15,10 @@ use crate::similar::similar;
 use siltstone_core::Clock;
 use siltstone_cost::Micros;
 use siltstone_proto::v1::{
-    AnswerInfo, ChangesRequest, CostEstimate, CountByRequest, CountRequest, ExplainRequest, HistogramRequest,
-    Order, PatternsRequest, QuerySpec, SearchRequest, StatusRequest,
+    AnswerInfo, CostEstimate, CountByRequest, CountRequest, ExplainRequest, HistogramRequest, Order,
+    PatternsRequest, QuerySpec, SearchRequest, SearchResponse, StatusRequest,
 };
-use siltstone_query::{ParseOptions, Pipeline};
+use siltstone_query::{EntryField, ParseOptions, Pipeline};
 
 pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
     let output = args.rows.output(args.query.output)?;
@@ -40,15 +41,13 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         None if pipeline.as_ref().is_some_and(has_own_order) => Order::Unspecified,
         // Interactive users usually want the latest entries. The default order for scripts stays as it was
         // released.
-        None if output == Output::Table && is_keyword_query(&spec, clock) => Order::Newest,
+        None if output.is_tabular() && is_keyword_query(&spec, clock) => Order::Newest,
         None => Order::Unspecified,
         Some(OrderArg::Best) => Order::Best,
         Some(OrderArg::Newest) => Order::Newest,
     };
     let collapse = match args.collapse {
-        None if is_interactive(output, screen)
-            && siltstone_query::is_semantic_query(&spec.query, clock.now_ns()) =>
-        {
+        None if output.is_tabular() && siltstone_query::is_semantic_query(&spec.query, clock.now_ns()) => {
             if order == Order::Unspecified && pipeline.is_none() && spec.vector.is_none() {
                 CollapseArg::Group
             } else {
@@ -65,17 +64,17 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         collapse_patterns: !matches!(collapse, CollapseArg::None),
         group: matches!(collapse, CollapseArg::Group),
         with_vectors: args.with_vectors,
+        detect_logql: true,
         ..SearchRequest::default()
     };
     let client = connect(&args.query.server).await?;
     let mut response = client.search().search(request).await?.into_inner();
-    suggest_namespaces(&client, output, response.info.as_mut()).await;
-    if let Some(table) = &response.table {
-        return output::columns::print(screen, output, table, response.info.as_ref());
+    if !response.logql && siltstone_logql::is_logql(&spec.query) {
+        return Err(Failure::unsupported("LogQL in a search"));
     }
-    if returns_table {
-        // An older server searches for the stages as text.
-        return Err(Failure::failed("the server does not support | stats and | fields; upgrade it"));
+    suggest_namespaces(&client, output, response.info.as_mut()).await;
+    if returns_table || response.table.is_some() {
+        return print_table(&client, spec, response, output, screen).await;
     }
     let surrounded = match args.around {
         0 => None,
@@ -84,24 +83,51 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
     let items = surrounded
         .as_ref()
         .map_or_else(|| response.rows.iter().map(TableItem::Row).collect(), MatchContext::items);
-    let mut table = Table::new(screen.style, args.query.namespace_count(), args.rows.fields.clone());
+    let mut columns = args.rows.fields.clone();
+    if let (Some(Pipeline::Entries(stages)), true) = (pipeline, columns.is_empty()) {
+        columns.extend(
+            stages
+                .attributes
+                .into_iter()
+                .filter(|named| named.field != EntryField::null())
+                .map(|named| named.name),
+        );
+    }
+    let mut table = Table::new(screen.style, args.query.namespace_count(), columns);
     // Leave room for the summary and the next prompt.
     let height = screen.style.height.saturating_sub(2);
+    output::rows::print_header(screen, output, &table, &items)?;
     output::rows::print(screen, output, &mut table, &items, height)?;
     if output == Output::Table {
         let what = output::counted(response.rows.len() as u64, "entry", "entries");
         let first = if response.info.as_ref().is_some_and(|info| info.truncated) { "the first " } else { "" };
         output::summary(screen, &format!("{first}{what} shown"), response.info.as_ref())?;
-        output::unknown_fields(&args.rows.fields, &response.rows).iter().for_each(|note| screen.note(note));
+    } else if output == Output::Csv || response.logql {
+        output::remarks_for_scripts(screen, output, response.info.as_ref())?;
     } else if let Some(info) = &response.info {
         output::degraded(screen, info);
+    }
+    if !args.rows.fields.is_empty() {
+        output::unknown_fields(&args.rows.fields, &response.rows).iter().for_each(|note| screen.note(note));
     }
     output::truncated(screen, response.rows.len(), response.info.as_ref())
 }
 
-/// Whether a person reads the output. Scripts get stored patterns unless they request groups.
-fn is_interactive(output: Output, screen: &Screen) -> bool {
-    output == Output::Table && screen.style.width.is_some()
+async fn print_table(
+    client: &Client,
+    spec: QuerySpec,
+    response: SearchResponse,
+    output: Output,
+    screen: &mut Screen,
+) -> Result<(), Failure> {
+    // An older server searches for the stages as text.
+    let mut table = response.table.ok_or_else(|| Failure::unsupported("| stats and | fields"))?;
+    if output == Output::Table
+        && let Err(failure) = pattern_texts::add_to(&mut table, client, spec).await
+    {
+        screen.note(&format!("note: failed to look up the texts of the patterns: {}", failure.message));
+    }
+    output::columns::print(screen, output, &table, response.info.as_ref())
 }
 
 const fn has_own_order(pipeline: &Pipeline) -> bool {
@@ -129,35 +155,34 @@ pub(crate) async fn count_by(
     clock: &dyn Clock,
     screen: &mut Screen,
 ) -> Result<(), Failure> {
+    super::hint_if_logql(&args.count.query.selection.query, screen);
     let (Some(field), CountArgs { query, vectors }) = (&args.by, &args.count) else {
         return count(&args.count, clock, screen).await;
     };
-    let request = CountByRequest {
-        spec: Some(spec_with_vectors(query, vectors, clock)?),
-        field: field.clone(),
-        limit: args.limit,
-        step_ns: None,
-    };
+    let mut spec = spec_with_vectors(query, vectors, clock)?;
+    let request =
+        CountByRequest { spec: Some(spec.clone()), field: field.clone(), limit: args.limit, step_ns: None };
     let client = connect(&query.server).await?;
     let mut response = client.search().count_by(request).await?.into_inner();
+    // A field whose name contains a comma takes precedence over a list, as released.
+    if response.values_total == 0 && field.contains(',') && !field.starts_with('"') {
+        spec.query += &count_stages(field);
+        let request =
+            SearchRequest { spec: Some(spec.clone()), limit: args.limit, ..SearchRequest::default() };
+        let response = client.search().search(request).await?.into_inner();
+        return print_table(&client, spec, response, query.output, screen).await;
+    }
     suggest_namespaces(&client, query.output, response.info.as_mut()).await;
     output::count::print_values(screen, query.output, field, &response)?;
     output::remarks_for_scripts(screen, query.output, response.info.as_ref())
 }
 
-async fn changes(args: &PatternsArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
-    let new_since_ns = time_of("--new-since", args.new_since.as_deref(), clock.now_ns())?;
-    let request = ChangesRequest {
-        spec: Some(spec_of(&args.query, clock)?),
-        new_since_ns,
-        limit: args.limit,
-        all_patterns: false,
-    };
-    let client = connect(&args.query.server).await?;
-    let mut response = client.search().changes(request).await?.into_inner();
-    suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
-    output::changes::print(screen, args.query.output, &response)?;
-    output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())
+/// Returns the stages that count by comma-separated fields, most frequent first.
+fn count_stages(fields: &str) -> String {
+    let keys: Vec<String> =
+        fields.split(',').map(|name| EntryField::of_name(name.trim()).to_string()).collect();
+    let count = if keys.iter().any(|key| key == "count") { "entries" } else { "count" };
+    format!(" | stats count() as {count} by {} | sort {count} desc", keys.join(", "))
 }
 
 pub(crate) async fn patterns(
@@ -166,16 +191,23 @@ pub(crate) async fn patterns(
     screen: &mut Screen,
 ) -> Result<(), Failure> {
     if args.new_since.is_some() {
-        return changes(args, clock, screen).await;
+        let args =
+            ChangesArgs { query: args.query.clone(), new_since: args.new_since.clone(), limit: args.limit };
+        return changes(&args, clock, screen).await;
     }
+    super::hint_if_logql(&args.query.selection.query, screen);
     let mut spec = spec_of(&args.query, clock)?;
     if let Some(near) = &args.near {
         spec.query = format!("{} {}", siltstone_query::near_query(near, ""), spec.query);
     }
-    let group = args.group.unwrap_or_else(|| is_interactive(args.query.output, screen));
-    let request = PatternsRequest { spec: Some(spec), limit: args.limit, group };
+    let group = args.group.unwrap_or(args.query.output.is_tabular());
+    let rank_by_bytes = args.rank == Some(RankArg::Bytes);
+    let request = PatternsRequest { spec: Some(spec), limit: args.limit, group, rank_by_bytes };
     let client = connect(&args.query.server).await?;
     let mut response = client.search().patterns(request).await?.into_inner();
+    if rank_by_bytes && response.patterns.iter().any(|pattern| pattern.bytes.is_none()) {
+        return Err(Failure::unsupported("--rank bytes"));
+    }
     suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
     output::patterns::print(screen, args.query.output, &response)?;
     output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())
@@ -186,6 +218,7 @@ pub(crate) async fn histogram(
     clock: &dyn Clock,
     screen: &mut Screen,
 ) -> Result<(), Failure> {
+    super::hint_if_logql(&args.query.selection.query, screen);
     let step_ns = match &args.step {
         None => 0,
         Some(text) => {
@@ -201,9 +234,15 @@ pub(crate) async fn histogram(
             step_ns
         }
     };
-    let request = HistogramRequest { spec: Some(spec_of(&args.query, clock)?), step_ns };
+    let spec = Some(spec_of(&args.query, clock)?);
     let client = connect(&args.query.server).await?;
-    let mut response = client.search().histogram(request).await?.into_inner();
+    if let Some(field) = args.by.clone() {
+        let request = CountByRequest { spec, field, limit: args.limit, step_ns: Some(step_ns) };
+        let mut response = client.search().count_by(request).await?.into_inner();
+        suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
+        return output::series::print(screen, args.query.output, &response);
+    }
+    let mut response = client.search().histogram(HistogramRequest { spec, step_ns }).await?.into_inner();
     suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
     output::histogram::print(screen, args.query.output, &response)?;
     output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())
@@ -214,6 +253,7 @@ pub(crate) async fn explain(
     clock: &dyn Clock,
     screen: &mut Screen,
 ) -> Result<(), Failure> {
+    super::hint_if_logql(&args.query.selection.query, screen);
     let request = ExplainRequest {
         spec: Some(spec_with_vectors(&args.query, &args.vectors, clock)?),
         analyze: args.analyze,
@@ -224,8 +264,8 @@ pub(crate) async fn explain(
     if args.analyze && response.stages.is_empty() {
         screen.note("note: the server reported no execution stages; it may be too old for --analyze");
     }
-    if args.query.output == Output::Json {
-        return screen.json(&siltstone_render::explain_json(&response));
+    if args.query.output.has_records() {
+        return screen.record(args.query.output, &siltstone_render::explain_json(&response));
     }
     screen.line(&format!("parsed as  {}", output::printable(response.canonical.as_bytes())))?;
     screen.line("")?;

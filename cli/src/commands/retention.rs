@@ -46,7 +46,7 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
     let is_requested = |name: &str| args.namespace.as_ref().is_none_or(|requested| requested == name);
     let namespaces: Vec<_> =
         response.namespaces.iter().filter(|namespace| is_requested(&namespace.namespace)).collect();
-    if args.output == Output::Json {
+    if args.output.has_records() {
         let namespaces: Vec<_> = namespaces
             .iter()
             .map(|namespace| {
@@ -54,6 +54,14 @@ async fn show(args: &RetentionArgs, screen: &mut Screen) -> Result<(), Failure> 
                 "is_own": namespace.is_own })
             })
             .collect();
+        if args.output == Output::Csv {
+            let common = args.namespace.is_none().then(|| json!({"name": "*", "retention": response.common}));
+            return screen.records(
+                args.output,
+                "name,retention,is_own",
+                common.into_iter().chain(namespaces),
+            );
+        }
         return screen.json(&json!({ "common": response.common, "namespaces": namespaces }));
     }
     let width =
@@ -91,8 +99,9 @@ async fn set(args: &RetentionArgs, retention: &str, screen: &mut Screen) -> Resu
     } else {
         format!("namespace {namespace}")
     };
-    if args.output == Output::Json {
-        return screen.json(&json!({ "namespace": args.namespace, "retention": response.retention }));
+    if args.output.has_records() {
+        return screen
+            .record(args.output, &json!({ "namespace": args.namespace, "retention": response.retention }));
     }
     screen.note(&match response.retention.as_str() {
         "forever" => format!("entries in {of} are retained forever"),

@@ -10,9 +10,12 @@ use siltstone_proto::v1::{IndexerStatus, RefusedEntries, StatusRequest};
 /// Number of rejections shown in table output. `--output json` includes all of them.
 const REJECTIONS_SHOWN: usize = 5;
 
+const CSV_COLUMNS: &str = "name,rows,body_bytes,chunks_live,chunks_sealed,segments,fill_ratio,\
+                           vectors_indexed,vector_index_bytes,retention";
+
 pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(), Failure> {
     let response = connect(&args.server).await?.admin().status(StatusRequest {}).await?.into_inner();
-    if args.output == Output::Json {
+    if args.output.has_records() {
         let namespaces: Vec<_> = response
             .namespaces
             .iter()
@@ -32,6 +35,9 @@ pub(crate) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
                 shown
             })
             .collect();
+        if args.output == Output::Csv {
+            return screen.records(args.output, CSV_COLUMNS, namespaces);
+        }
         return screen.json(&json!({
             "version": response.version, "view": response.view, "namespaces": namespaces,
             "stored_bytes": response.stored_bytes,

@@ -24,13 +24,14 @@ const LIMIT_MAX: u32 = 10_000;
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen) -> Result<(), Failure> {
+    super::hint_if_logql(&args.query.selection.query, screen);
     let output = args.rows.output(args.query.output)?;
     let table = Table::new(screen.style, args.query.namespace_count(), args.rows.fields.clone());
     let spec = QuerySpec { highlight: screen.shows_highlights(output), ..spec_of(&args.query, clock)? };
     let client = connect(&args.query.server).await?;
     let request = TailRequest { spec: Some(spec.clone()), backlog: args.backlog };
     let mut stream = client.search().tail(request).await?.into_inner();
-    if output == Output::Table {
+    if output.is_tabular() {
         // Tail responses carry no hints about the query, so get them from an explain request.
         let mut explained = client
             .search()
@@ -40,6 +41,8 @@ pub(crate) async fn tail(args: &TailArgs, clock: &dyn Clock, screen: &mut Screen
         suggest_namespaces(&client, output, explained.info.as_mut()).await;
         explained.info.iter().for_each(|info| output::remarks(screen, info));
     }
+    output::rows::print_header(screen, output, &table, &[])?;
+    screen.flush()?;
     let mut shower = TailPrinter { screen, output, table, shown: ShownRows::new(clock.now_ns()) };
     let mut has_begun = args.backlog == 0;
     // Use one listener for the whole loop: a new one would miss a Ctrl-C that arrived while entries were

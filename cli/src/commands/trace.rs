@@ -64,6 +64,7 @@ pub(crate) async fn trace(args: &TraceArgs, clock: &dyn Clock, screen: &mut Scre
         end_ns: time_of("--until", args.until.as_deref(), clock.now_ns())?,
         ..QuerySpec::default()
     };
+    args.query.iter().for_each(|query| super::hint_if_logql(query, screen));
     let client = connect(&args.server).await?;
     let id = match given {
         Some(id) => id,

@@ -179,8 +179,8 @@ pub(crate) async fn write_limit(command: &WriteLimitCommand, screen: &mut Screen
             let response =
                 connect(&args.common.server).await?.admin().unset_write_limit(request).await?.into_inner();
             print_hints(&response.hints, screen);
-            if args.common.output == Output::Json {
-                return screen.json(&json!({ "was_set": response.was_set }));
+            if args.common.output.has_records() {
+                return screen.record(args.common.output, &json!({ "was_set": response.was_set }));
             }
             screen.note(if response.was_set { "removed the limit" } else { "no such limit was set" });
             Ok(())
@@ -195,6 +195,11 @@ fn print_hints(hints: &[String], screen: &mut Screen) {
 fn print_limits(limits: &[WriteLimit], output: Output, screen: &mut Screen) -> Result<(), Failure> {
     if output == Output::Json {
         return screen.json(&json!({ "limits": limits.iter().map(json_of).collect::<Vec<_>>() }));
+    }
+    if output == Output::Csv {
+        let columns =
+            "level,namespace,index,owner,entries_per_s,bytes_per_s,policy,storage_bytes,stored_bytes";
+        return screen.records(output, columns, limits.iter().map(json_of));
     }
     let head = ["LEVEL", "NAMESPACE", "INDEX", "OWNER", "ENTRIES/S", "BYTES/S", "POLICY", "QUOTA", "USED"]
         .map(str::to_owned);

@@ -20,11 +20,35 @@ const DETAILED_SUSPECTS: usize = 3;
 pub(crate) fn print(screen: &mut Screen, output: Output, response: &ChangesResponse) -> Result<(), Failure> {
     match output {
         Output::Json => screen.json(&changes_json(response)),
+        Output::Csv => csv(screen, response),
         Output::Raw => {
             response.changes.iter().try_for_each(|change| screen.line(&printable(change.text.as_bytes())))
         }
         Output::Table => table(screen, response),
     }
+}
+
+/// Prints the suspects, changes, shifts and rollouts as one table, in which `change` is the kind of a row.
+fn csv(screen: &mut Screen, response: &ChangesResponse) -> Result<(), Failure> {
+    const COLUMNS: &str = "change,at,namespace,deployment,severity,count,baseline_count,factor,message,query";
+    let json = changes_json(response);
+    let list = |name: &str| json[name].as_array().cloned().unwrap_or_default();
+    let [mut suspects, changes, mut shifts, mut rollouts] =
+        ["suspects", "changes", "shifts", "rollouts"].map(list);
+    for suspect in &mut suspects {
+        suspect["change"] = "suspect".into();
+        suspect["message"] = suspect["evidence"][0]["message"].clone();
+    }
+    shifts.iter_mut().for_each(|shift| shift["change"] = shift["kind"].clone());
+    rollouts.iter_mut().for_each(|rollout| rollout["change"] = "rollout".into());
+    screen.records(Output::Csv, COLUMNS, [suspects, changes, shifts, rollouts].concat())?;
+    if response.changes_total > response.changes.len() as u64 {
+        screen.note(&format!(
+            "truncated: there are {} changes; raise --limit",
+            grouped(response.changes_total)
+        ));
+    }
+    Ok(())
 }
 
 fn place(namespace: &str, workload: &str) -> String {

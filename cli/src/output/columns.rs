@@ -8,11 +8,15 @@ use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_proto::v1::{AnswerInfo, Cell, ColumnKind, Table, TableRow, cell::Kind};
 use siltstone_render::table::{cell_text, row_line};
+use std::ops::Range;
 
 const SEPARATOR: &str = "  ";
 
 /// Text columns are not cut below this width, even if the terminal then wraps the lines.
 const TEXT_WIDTH_MIN: usize = 12;
+
+/// The magnitudes that are printed without an exponent. Others would be hidden, or show meaningless digits.
+const FIXED_POINT: Range<f64> = 1e-7..1e15;
 
 pub(crate) fn print(
     screen: &mut Screen,
@@ -23,12 +27,19 @@ pub(crate) fn print(
     match output {
         Output::Json => table.rows.iter().try_for_each(|row| screen.line(&row_line(&table.columns, row)))?,
         Output::Raw => table.rows.iter().try_for_each(|row| screen.line(&tab_separated(row)))?,
+        Output::Csv => {
+            screen.csv(table.columns.iter().map(|column| &column.name))?;
+            table.rows.iter().try_for_each(|row| screen.csv(row.cells.iter().map(cell_text)))?;
+        }
         Output::Table => {
             aligned(table, screen.style).iter().try_for_each(|line| screen.line(line))?;
             summary(screen, &format!("{} shown", counted(table.rows.len() as u64, "row", "rows")), info)?;
         }
     }
     remarks_for_scripts(screen, output, info)?;
+    for column in table.columns.iter().filter(|column| output != Output::Table && !column.unit.is_empty()) {
+        screen.note(&harmless(&format!("note: the unit of {} is {}", column.name, column.unit)));
+    }
     let approximate: Vec<_> = table
         .columns
         .iter()
@@ -62,23 +73,23 @@ impl DisplayColumn {
         let column = &table.columns[index];
         let cells = || table.rows.iter().map(|row| row.cells.get(index));
         let values = || cells().filter_map(|cell| cell?.kind.as_ref());
-        let has_fraction =
-            values().any(|kind| matches!(kind, Kind::DoubleValue(number) if number.fract() != 0.0));
+        let decimals = values()
+            .map(|kind| if let Kind::DoubleValue(number) = kind { decimals_of(*number) } else { 0 })
+            .max()
+            .unwrap_or(0);
+        let zeros = if decimals > 0 { format!(".{}", "0".repeat(decimals)) } else { String::new() };
         let has_subseconds =
             values().any(|kind| matches!(kind, Kind::TimeNs(time_ns) if time_ns % 1_000_000_000 != 0));
         // Fields are not grouped or rounded, because they may be ids.
         let is_aggregate = column.kind() == ColumnKind::Aggregate;
         let text_of = |cell: &Cell| match cell.kind.as_ref()? {
-            Kind::IntValue(number) if is_aggregate => {
-                Some(with_separators(&number.to_string()) + if has_fraction { ".000" } else { "" })
-            }
-            Kind::DoubleValue(number) if is_aggregate => {
-                Some(rounded(*number, if has_fraction { 3 } else { 0 }))
-            }
+            Kind::IntValue(number) if is_aggregate => Some(with_separators(&number.to_string()) + &zeros),
+            Kind::DoubleValue(number) if is_aggregate => Some(rounded(*number, decimals)),
             Kind::TimeNs(time_ns) => Some(time_text(*time_ns, if has_subseconds { 3 } else { 0 })),
             _ => Some(harmless(&cell_text(cell)).into_owned()),
         };
-        let mut texts = vec![harmless(&column.name).into_owned()];
+        let unit = if column.unit.is_empty() { String::new() } else { format!(" ({})", column.unit) };
+        let mut texts = vec![harmless(&format!("{}{unit}", column.name)).into_owned()];
         texts.extend(cells().map(|cell| cell.and_then(text_of).unwrap_or_else(|| "-".to_owned())));
         Self {
             width: texts.iter().map(|text| width_of(text)).max().unwrap_or(0),
@@ -99,7 +110,7 @@ impl DisplayColumn {
 }
 
 /// Lays out the header and the rows. On a terminal, the widest text columns are cut until the table fits.
-fn aligned(table: &Table, style: TerminalStyle) -> Vec<String> {
+pub(super) fn aligned(table: &Table, style: TerminalStyle) -> Vec<String> {
     let mut columns: Vec<DisplayColumn> =
         (0..table.columns.len()).map(|index| DisplayColumn::of(table, index)).collect();
     if let Some(width) = style.width {
@@ -126,9 +137,17 @@ fn aligned(table: &Table, style: TerminalStyle) -> Vec<String> {
     std::iter::once(style.paint("1", &line(0))).chain((1..=table.rows.len()).map(line)).collect()
 }
 
-/// Uses scientific notation where fixed decimals would hide the value or show meaningless digits.
+/// Returns the decimals that a number needs: three for a fraction, or more to show two significant digits.
+fn decimals_of(number: f64) -> usize {
+    if number.fract() == 0.0 || !FIXED_POINT.contains(&number.abs()) {
+        return 0;
+    }
+    let exact = number.fract().abs().to_string().len() - "0.".len();
+    exact.min((1.0 - number.abs().log10().floor()) as usize).max(3)
+}
+
 fn rounded(number: f64, decimals: usize) -> String {
-    if number != 0.0 && !(1e-2..1e15).contains(&number.abs()) {
+    if number != 0.0 && !FIXED_POINT.contains(&number.abs()) {
         return format!("{number:.3e}");
     }
     with_separators(&format!("{number:.decimals$}"))
@@ -150,7 +169,7 @@ mod tests {
         let column = |name: &str, kind: ColumnKind| TableColumn {
             name: name.to_owned(),
             kind: kind.into(),
-            approximate: false,
+            ..TableColumn::default()
         };
         let row = |kinds: [Option<Kind>; 3]| TableRow { cells: kinds.map(|kind| Cell { kind }).into() };
         let text = |text: &str| Some(Kind::StringValue(text.to_owned()));
@@ -196,10 +215,16 @@ mod tests {
     }
 
     #[test]
-    fn rounding_does_not_hide_small_numbers() {
-        assert_eq!(
-            [0.0, 0.000_012_5, 999.999_9, 2e20].map(|number| rounded(number, 3)),
-            ["0.000", "1.250e-5", "1,000.000", "2.000e20"]
-        );
+    fn a_column_has_its_unit_and_enough_decimals_for_its_smallest_number() {
+        let texts = |numbers: &[f64]| {
+            let column = TableColumn { unit: "s".to_owned(), ..table().columns.remove(2) };
+            let row =
+                |number: &f64| TableRow { cells: vec![Cell { kind: Some(Kind::DoubleValue(*number)) }] };
+            DisplayColumn::of(&Table { columns: vec![column], rows: numbers.iter().map(row).collect() }, 0)
+                .texts
+        };
+        assert_eq!(texts(&[0.003, 0.24, 999.999_9]), ["p (s)", "0.003", "0.240", "1,000.000"]);
+        assert_eq!(texts(&[-0.000_741, 2.0]), ["p (s)", "-0.00074", "2.00000"]);
+        assert_eq!(texts(&[0.0, 1.25e-12, 2e20]), ["p (s)", "0", "1.250e-12", "2.000e20"]);
     }
 }

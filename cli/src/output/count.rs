@@ -11,7 +11,12 @@ pub(crate) fn print(screen: &mut Screen, output: Output, response: &CountRespons
         response.info.iter().for_each(|info| degraded(screen, info));
         return screen.json(&count_json(response));
     }
-    if output == Output::Raw || response.by_namespace.len() < 2 {
+    if output == Output::Csv {
+        screen.csv(["namespace", "count"])?;
+        for part in &response.by_namespace {
+            screen.csv([&part.namespace, &part.count.to_string()])?;
+        }
+    } else if output == Output::Raw || response.by_namespace.len() < 2 {
         let text = if output == Output::Raw { response.count.to_string() } else { grouped(response.count) };
         screen.line(&text)?;
     } else {
@@ -34,6 +39,20 @@ pub(crate) fn print(screen: &mut Screen, output: Output, response: &CountRespons
     Ok(())
 }
 
+/// Reports the entries that the returned values do not account for.
+pub(super) fn note_omitted(screen: &mut Screen, response: &CountByResponse) {
+    if response.missing > 0 {
+        let entries = counted(response.missing, "entry", "entries");
+        screen.note(&format!("note: omitted {entries} without the field"));
+    }
+    if response.values_total > response.values.len() as u64 {
+        screen.note(&format!(
+            "truncated: the field has {} values; raise --limit",
+            grouped(response.values_total)
+        ));
+    }
+}
+
 /// Prints the most frequent values of a field. A table adds up to the total: it has one line for all other
 /// values, and one for entries without a value.
 pub(crate) fn print_values(
@@ -45,6 +64,14 @@ pub(crate) fn print_values(
     let mut values = response.values.iter().map(|value| (value.count, printable(value.value.as_bytes())));
     match output {
         Output::Json => return screen.json(&values_json(response)),
+        Output::Csv => {
+            screen.csv([field, "count"])?;
+            for value in &response.values {
+                screen.csv([&value.value, &value.count.to_string()])?;
+            }
+            note_omitted(screen, response);
+            return Ok(());
+        }
         Output::Raw => {
             return values.try_for_each(|(count, value)| screen.line(&format!("{count}\t{value}")));
         }

@@ -17,7 +17,7 @@ pub(super) fn fields_of(row: &Row, names: &[String]) -> String {
     names.iter().map(shown).collect::<Vec<_>>().join(" ")
 }
 
-fn field(row: &Row, name: &str) -> Option<String> {
+pub(super) fn field(row: &Row, name: &str) -> Option<String> {
     let tag = match name {
         "namespace" => &row.namespace,
         "deployment" => &row.deployment,

@@ -18,10 +18,11 @@ pub(crate) fn print(
     response: &HistogramResponse,
 ) -> Result<(), Failure> {
     if output != Output::Table {
-        for bucket in &response.buckets {
-            screen.json(&json!({"start": time_text(bucket.start_ns, 9), "count": bucket.count}))?;
-        }
-        return Ok(());
+        let records = response
+            .buckets
+            .iter()
+            .map(|bucket| json!({"start": time_text(bucket.start_ns, 9), "count": bucket.count}));
+        return screen.records(output, "start,count", records);
     }
     let columns = screen
         .style

@@ -1,4 +1,4 @@
-//! Output formats: tables for terminals, JSON lines for scripts, and raw bodies for pipes.
+//! Output formats: tables for terminals, JSON lines and CSV for scripts, and raw bodies for pipes.
 
 pub(crate) mod changes;
 pub(crate) mod columns;
@@ -6,7 +6,9 @@ pub(crate) mod count;
 mod entry;
 pub(crate) mod histogram;
 pub(crate) mod patterns;
+mod records;
 pub(crate) mod rows;
+pub(crate) mod series;
 pub(crate) mod table;
 mod text;
 pub(crate) mod timeline;

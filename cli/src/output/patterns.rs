@@ -17,6 +17,15 @@ const LINES: (usize, usize) = (2, 6);
 pub(crate) fn print(screen: &mut Screen, output: Output, response: &PatternsResponse) -> Result<(), Failure> {
     match output {
         Output::Json => response.patterns.iter().try_for_each(|pattern| screen.json(&pattern_json(pattern))),
+        Output::Csv => {
+            const COLUMNS: &str = "pattern,count,share,bytes,similarity,first_seen,last_seen,id,query";
+            screen.records(output, COLUMNS, response.patterns.iter().map(pattern_json))?;
+            if response.patterns_total > response.patterns.len() as u64 {
+                let total = grouped(response.patterns_total);
+                screen.note(&format!("truncated: there are {total} patterns; raise --limit"));
+            }
+            Ok(())
+        }
         Output::Raw => {
             response.patterns.iter().try_for_each(|pattern| screen.line(&printable(pattern.text.as_bytes())))
         }
@@ -27,18 +36,24 @@ pub(crate) fn print(screen: &mut Screen, output: Output, response: &PatternsResp
 fn table(screen: &mut Screen, response: &PatternsResponse) -> Result<(), Failure> {
     let style = screen.style;
     let by_meaning = response.info.as_ref().is_some_and(|info| !info.model.is_empty());
+    let by_bytes = response.patterns.iter().any(|pattern| pattern.bytes.is_some());
     let is_narrow = style.width.is_some_and(|width| width < WIDE);
     let (count_width, time_width) = if is_narrow { (8, 12) } else { (12, 20) };
-    let head = |like: &str, count: &str, share: &str, first: &str, last: &str| {
-        let like = if by_meaning { format!("{like:<4}  ") } else { String::new() };
-        format!("{like}{count:>count_width$} {share:>7}  {first:<time_width$} {last:<time_width$}  ")
+    let head = |rank: &str, count: &str, share: &str, first: &str, last: &str| {
+        let rank = match (by_bytes, by_meaning) {
+            (true, _) => format!("{rank:>15}  "),
+            (_, true) => format!("{rank:<4}  "),
+            _ => String::new(),
+        };
+        format!("{rank}{count:>count_width$} {share:>7}  {first:<time_width$} {last:<time_width$}  ")
     };
     let seen = |time_ns| {
         let time = time_text(time_ns, 0);
         if is_narrow { short_time(&time, "21:00") } else { time }
     };
     if !response.patterns.is_empty() {
-        screen.line(&(head("LIKE", "COUNT", "SHARE", "FIRST SEEN", "LAST SEEN") + "PATTERN"))?;
+        let rank = if by_bytes { "BYTES" } else { "LIKE" };
+        screen.line(&(head(rank, "COUNT", "SHARE", "FIRST SEEN", "LAST SEEN") + "PATTERN"))?;
     }
     let next = format!("\n{:INDENT$}", "");
     let most = (style.height / response.patterns.len().max(1)).clamp(LINES.0, LINES.1);
@@ -47,7 +62,7 @@ fn table(screen: &mut Screen, response: &PatternsResponse) -> Result<(), Failure
             pattern.similarity.map_or_else(|| "   -".to_owned(), |similarity| format!("{similarity:.2}"));
         let share = format!("{:.1}%", pattern.share * 100.0);
         let head = head(
-            &like,
+            &pattern.bytes.map_or(like, grouped),
             &grouped(pattern.count),
             &share,
             &seen(pattern.first_seen_ns),
@@ -100,7 +115,7 @@ mod tests {
             (
                 trace,
                 &[
-                    "[exec-<*>] c.e.Orders - order <*> failed",
+                    "[<*>] c.e.Orders - order <*> failed",
                     "SQLException: closed",
                     "    at c.e.Orders.save(Orders.java:<*>)",
                 ],

@@ -50,7 +50,7 @@ impl<'r> TableItem<'r> {
 pub(crate) struct Table {
     style: TerminalStyle,
     has_namespaces: bool,
-    fields: Vec<String>,
+    pub(super) fields: Vec<String>,
     source_width: usize,
     /// The containers seen for each namespace and workload.
     containers: BTreeMap<(String, String), BTreeSet<String>>,

@@ -7,6 +7,7 @@ use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_core::Severity;
 use siltstone_proto::v1::Row;
+use siltstone_render::csv::ENTRY_COLUMNS;
 use siltstone_render::{Timeline, TraceId, message_of, row_json, severity_of, without_head};
 
 /// The width of the columns before the source.
@@ -25,13 +26,14 @@ pub(crate) fn print(
             .rows
             .iter()
             .try_for_each(|row| screen.bytes(&row.body).and_then(|()| screen.bytes(b"\n")))?,
-        Output::Json => {
-            for (row, step) in timeline.rows.iter().zip(timeline.steps()) {
+        Output::Json | Output::Csv => {
+            let records = timeline.rows.iter().zip(timeline.steps()).map(|(row, step)| {
                 let mut object = row_json(row);
                 object["trace_id"] = id.to_string().into();
                 step.add_to(&mut object);
-                screen.json(&object)?;
-            }
+                object
+            });
+            screen.records(output, &(ENTRY_COLUMNS.join(",") + ",trace_id,offset_ms,gap_ms"), records)?;
         }
     }
     remarks_for_scripts(screen, output, Some(&timeline.info))?;

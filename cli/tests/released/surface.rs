@@ -13,7 +13,7 @@ pub fn commands(binary: &Binary) -> BTreeSet<String> {
     while let Some(command) = waiting.pop() {
         let args: Vec<&str> = command.split_whitespace().chain(["--help"]).collect();
         let help = binary.ok(Path::new("."), "", &args);
-        let subcommands = section(&help, "Commands:")
+        let subcommands = sections(&help, "commands:")
             .filter(|line| indent(line) == 2)
             .filter_map(|line| line.split_whitespace().next());
         waiting.extend(subcommands.filter(|name| *name != "help").map(|name| format!("{command} {name}")));
@@ -27,11 +27,16 @@ fn indent(line: &str) -> usize {
     line.len() - line.trim_start().len()
 }
 
-fn section<'a>(help: &'a str, heading: &'a str) -> impl Iterator<Item = &'a str> {
-    help.lines()
-        .skip_while(move |line| *line != heading)
-        .skip(1)
-        .take_while(|line| line.is_empty() || line.starts_with(' '))
+/// The lines under all headings with this ending.
+fn sections<'a>(help: &'a str, ending: &'a str) -> impl Iterator<Item = &'a str> {
+    let mut is_inside = false;
+    help.lines().filter(move |line| {
+        let is_heading = !line.is_empty() && indent(line) == 0;
+        if is_heading {
+            is_inside = line.to_lowercase().ends_with(ending);
+        }
+        is_inside && !is_heading
+    })
 }
 
 /// The flags of one help text and their possible values. Only the layout matters, not the wording of
@@ -39,7 +44,7 @@ fn section<'a>(help: &'a str, heading: &'a str) -> impl Iterator<Item = &'a str>
 fn flags(help: &str) -> BTreeSet<String> {
     const FLAG_INDENT_MAX: usize = 6;
     let (mut found, mut descriptions) = (BTreeSet::new(), Vec::<(&str, String)>::new());
-    for line in section(help, "Options:") {
+    for line in sections(help, "options:") {
         let text = line.trim_start();
         if indent(line) <= FLAG_INDENT_MAX && text.starts_with('-') {
             // The description follows after two spaces, or on the next line. The long name comes last.

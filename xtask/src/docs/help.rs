@@ -43,9 +43,11 @@ impl CommandHelp {
         for block in lines.chunk_by(|_, next| next.is_empty() || next.starts_with(' ')) {
             let (text, body) = (block.join("\n") + "\n", &block[1..]);
             match block[0] {
-                "Commands:" => command.subcommands = subcommands(body),
+                line if line.to_lowercase().ends_with("commands:") => {
+                    command.subcommands.extend(subcommands(body))
+                }
                 "Arguments:" => command.arguments = parameters(body),
-                "Options:" => command.options = parameters(body),
+                line if line.to_lowercase().ends_with("options:") => command.options.extend(parameters(body)),
                 line if line.starts_with("Usage:") => {
                     command.usage =
                         text["Usage:".len()..].trim().lines().map(str::trim).collect::<Vec<_>>().join("\n")

@@ -66,7 +66,7 @@ async fn run(target: &DeleteTarget<'_>, options: &DeleteOptions, screen: &mut Sc
     if must_confirm || options.dry_run {
         let preview = target.send(&client, true).await?;
         print_hints(screen, &preview, &mut hints_shown);
-        if must_confirm || options.output != Output::Json {
+        if must_confirm || !options.output.has_records() {
             print_matches(screen, &preview);
         }
         if options.dry_run || (preview.count == 0 && matches!(target, DeleteTarget::Matches(_))) {
@@ -171,17 +171,20 @@ impl DeleteTarget<'_> {
 
     fn report(&self, screen: &mut Screen, output: Output, result: &DeleteResult) -> Result<(), Failure> {
         let deadline = result.deadline_ms.map(time_ms_text);
-        if output == Output::Json {
+        if output.has_records() {
             // An id can exceed the integers that JSON parsers read exactly.
             let id = result.id.map(|id| id.to_string());
-            return screen.json(&json!({
-                "namespace": self.namespace(),
-                "count": result.count,
-                "dry_run": id.is_none(),
-                "id": id,
-                "commit_token": result.commit_token,
-                "deadline": deadline,
-            }));
+            return screen.record(
+                output,
+                &json!({
+                    "namespace": self.namespace(),
+                    "count": result.count,
+                    "dry_run": id.is_none(),
+                    "id": id,
+                    "commit_token": result.commit_token,
+                    "deadline": deadline,
+                }),
+            );
         }
         screen.line(&format!(
             "{} {}",

@@ -2,7 +2,6 @@
 
 use super::args::StatusArgs;
 use super::time_ms_text;
-use crate::args::Output;
 use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, grouped, printable};
@@ -12,6 +11,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+const CSV_COLUMNS: &str =
+    "id,requested_at,namespace,whole_namespace,count,state,deadline,overdue,purged_at,remaining,backups";
 
 pub(super) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(), Failure> {
     let client = connect(&args.server).await?;
@@ -24,8 +26,8 @@ pub(super) async fn status(args: &StatusArgs, screen: &mut Screen) -> Result<(),
         tokio::time::sleep(POLL_INTERVAL).await;
         deletes = client.admin().get_delete_status(request.clone()).await?.into_inner().deletes;
     }
-    if args.output == Output::Json {
-        deletes.iter().try_for_each(|delete| screen.json(&json_of(delete)))?;
+    if args.output.has_records() {
+        screen.records(args.output, CSV_COLUMNS, deletes.iter().map(json_of))?;
     } else {
         print_table(screen, &deletes)?;
     }

@@ -45,14 +45,19 @@ pub(crate) async fn index(mut command: IndexCommand, screen: &mut Screen) -> Res
                 Output::Json => screen
                     .json(&json!({"indexes": list.indexes.iter().map(index_json).collect::<Value>(),
                         "build_queue_entries": list.build_queue_entries})),
+                Output::Csv => {
+                    let columns =
+                        "namespace,name,state,queued_entries,entries,fields_indexed,bytes,cpu_s,prefixes";
+                    screen.records(args.output, columns, list.indexes.iter().map(index_json))
+                }
                 _ => output::print_list(screen, &list),
             }
         }
         IndexCommand::Describe(args) => {
             let index = find(&client, &args.index).await?;
             let index = if args.wait { backfilled(&client, index, screen).await? } else { index };
-            if args.index.output == Output::Json {
-                screen.json(&index_json(&index))
+            if args.index.output.has_records() {
+                screen.record(args.index.output, &index_json(&index))
             } else {
                 output::print_index(screen, &index)
             }
@@ -61,10 +66,10 @@ pub(crate) async fn index(mut command: IndexCommand, screen: &mut Screen) -> Res
             let index = find(&client, args).await?;
             let request = DropIndexRequest { name: index.name.clone(), namespace: index.namespace.clone() };
             let response = client.admin().drop_index(request).await?.into_inner();
-            if args.output == Output::Json {
-                return screen
-                    .json(&json!({"name": index.name, "namespace": index_json(&index)["namespace"],
-                        "commit_token": response.commit_token}));
+            if args.output.has_records() {
+                let dropped = json!({"name": index.name, "namespace": index_json(&index)["namespace"],
+                    "commit_token": response.commit_token});
+                return screen.record(args.output, &dropped);
             }
             screen.line(&format!("dropped index {}; its entries are unchanged", full_name(&index)))
         }
@@ -94,10 +99,10 @@ async fn define(
     let response = client.admin().put_index(request).await.map_err(rejected)?.into_inner();
     let index = response.index.unwrap_or_default();
     let index = if args.wait { backfilled(client, index, screen).await? } else { index };
-    if args.index.output == Output::Json {
+    if args.index.output.has_records() {
         let mut object = index_json(&index);
         (object["changed"], object["commit_token"]) = (response.changed.into(), response.commit_token.into());
-        return screen.json(&object);
+        return screen.record(args.index.output, &object);
     }
     let outcome = match (response.changed, existing) {
         (false, _) => "unchanged",

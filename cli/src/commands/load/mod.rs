@@ -102,6 +102,8 @@ pub(crate) struct LoadArgs {
 enum LoadOutput {
     /// One line per step, with a latency chart.
     Table,
+    /// One row per step and kind of request, at the end.
+    Csv,
     /// One JSON object at the end.
     Json,
 }
@@ -203,6 +205,7 @@ pub(crate) async fn load(args: &LoadArgs, clock: &dyn Clock, screen: &mut Screen
         LoadOutput::Table => best
             .into_iter()
             .try_for_each(|best| report::print_best(screen, best, is_past_knee(&outcomes(&steps))))?,
+        LoadOutput::Csv => report::print_csv(screen, &steps)?,
         LoadOutput::Json => screen.json(&report::json(&steps, best, is_past_knee(&outcomes(&steps))))?,
     }
     screen.flush()?;

@@ -152,7 +152,11 @@ impl ReadLoad {
                     search.histogram(HistogramRequest { spec, step_ns: 0 }).await?.into_inner().info
                 }
                 Call::Patterns => {
-                    search.patterns(PatternsRequest { spec, limit, group: false }).await?.into_inner().info
+                    search
+                        .patterns(PatternsRequest { spec, limit, group: false, rank_by_bytes: false })
+                        .await?
+                        .into_inner()
+                        .info
                 }
             };
             // A query on a misspelled namespace costs nothing, and would inflate the result.

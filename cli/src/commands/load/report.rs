@@ -1,6 +1,7 @@
-//! Latency by request rate: printed one line per step during the run, or as JSON at the end.
+//! Latency by request rate: printed one line per step during the run, or as JSON or CSV at the end.
 
 use super::step::{LoadStep, StepMeasurement};
+use crate::args::Output;
 use crate::failure::Failure;
 use crate::output::Screen;
 use serde_json::{Value, json};
@@ -80,25 +81,40 @@ pub(super) fn print_best(screen: &mut Screen, best: &LoadStep, is_past_knee: boo
     ))
 }
 
-pub(super) fn json(steps: &[LoadStep], best: Option<&LoadStep>, is_past_knee: bool) -> Value {
-    let of_part = |part: &StepMeasurement| {
-        json!({
-            "requests": part.requests,
-            "failed": part.failed(),
-            "answered_per_s": part.succeeded_per_s(),
-            "p50_ms": ms(part.latency(0.5)),
-            "p90_ms": ms(part.latency(0.9)),
-            "p99_ms": ms(part.latency(0.99)),
-            "max_ms": ms(part.latency(1.0)),
-            "p99_bound_ms": ms(part.schedule.p99_max),
-            "send_lag_max_ms": ms(part.send_lag_max),
-            "first_error": part.first_error,
+fn measurement_json(part: &StepMeasurement) -> Value {
+    json!({
+        "requests": part.requests,
+        "failed": part.failed(),
+        "answered_per_s": part.succeeded_per_s(),
+        "p50_ms": ms(part.latency(0.5)),
+        "p90_ms": ms(part.latency(0.9)),
+        "p99_ms": ms(part.latency(0.99)),
+        "max_ms": ms(part.latency(1.0)),
+        "p99_bound_ms": ms(part.schedule.p99_max),
+        "send_lag_max_ms": ms(part.send_lag_max),
+        "first_error": part.first_error,
+    })
+}
+
+pub(super) fn print_csv(screen: &mut Screen, steps: &[LoadStep]) -> Result<(), Failure> {
+    let records = steps.iter().flat_map(|step| {
+        step.parts().map(move |(kind, part)| {
+            let mut record = measurement_json(part);
+            record["rate"] = json!(step.rate);
+            record["held"] = json!(step.holds());
+            record["kind"] = json!(kind);
+            record
         })
-    };
+    });
+    let columns = "rate,held,kind,requests,failed,answered_per_s,p50_ms,p90_ms,p99_ms,max_ms";
+    screen.records(Output::Csv, columns, records)
+}
+
+pub(super) fn json(steps: &[LoadStep], best: Option<&LoadStep>, is_past_knee: bool) -> Value {
     let of_step = |step: &LoadStep| {
         json!({
-            "rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(of_part),
-            "writes": step.writes.as_ref().map(of_part),
+            "rate": step.rate, "held": step.holds(), "reads": step.reads.as_ref().map(measurement_json),
+            "writes": step.writes.as_ref().map(measurement_json),
             "queue": step.queue.map(|queue| json!({"lows": queue.lows, "is_steady": queue.is_steady})),
         })
     };

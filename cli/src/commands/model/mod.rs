@@ -5,7 +5,7 @@ mod hub;
 mod name;
 
 use super::compare::compare;
-use crate::args::{ModelAddArgs, ModelCommand, ModelIdArgs, ModelListArgs, ModelUseArgs, Output};
+use crate::args::{ModelAddArgs, ModelCommand, ModelIdArgs, ModelListArgs, ModelUseArgs};
 use crate::client::connect;
 use crate::failure::Failure;
 use crate::output::{Screen, grouped};
@@ -32,15 +32,17 @@ pub(crate) async fn model(command: &ModelCommand, screen: &mut Screen) -> Result
 async fn list(args: &ModelListArgs, screen: &mut Screen) -> Result<(), Failure> {
     let models =
         connect(&args.server).await?.admin().list_models(ListModelsRequest {}).await?.into_inner().models;
-    if args.output == Output::Json {
-        return models.iter().try_for_each(|model| {
-            screen.json(&json!({
+    if args.output.has_records() {
+        let records = models.iter().map(|model| {
+            json!({
                 "id": model.id, "dimension": model.dimension, "source": model.source, "serves": model.serves,
                 "vectors": model.vectors,
                 "vector_bytes": model.vector_bytes, "patterns_waiting": model.patterns_waiting,
                 "is_complete": model.is_complete,
-            }))
+            })
         });
+        let columns = "id,serves,is_complete,dimension,vectors,patterns_waiting,vector_bytes,source";
+        return screen.records(args.output, columns, records);
     }
     let width = models.iter().map(|model| model.id.len()).chain([5]).max().unwrap_or(5);
     screen.line(&format!(

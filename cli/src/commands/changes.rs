@@ -1,0 +1,62 @@
+//! `siltstone changes`: compares a period with the time before it.
+
+use super::query::suggest_namespaces;
+use super::{spec_of, time_of};
+use crate::args::QueryArgs;
+use crate::client::connect;
+use crate::failure::Failure;
+use crate::output::{self, Screen};
+use clap::{Arg, Args};
+use siltstone_core::Clock;
+use siltstone_proto::v1::ChangesRequest;
+
+#[derive(Args, Debug)]
+#[command(mut_args(for_changes))]
+pub(crate) struct ChangesArgs {
+    #[command(flatten)]
+    pub query: QueryArgs,
+    /// Start the examined period at this time, and the baseline at --since. By default, the baseline is six
+    /// times as long as the period.
+    #[arg(long, value_name = "TIME")]
+    pub new_since: Option<String>,
+    /// Maximum number of changes to return.
+    #[arg(long, short, default_value_t = 20, value_name = "K",
+        value_parser = clap::value_parser!(u32).range(1..=10_000))]
+    pub limit: u32,
+}
+
+fn for_changes(arg: Arg) -> Arg {
+    match arg.get_id().as_str() {
+        // The cause of an incident is often in another namespace than its symptoms.
+        "namespace" => arg.required(false).default_value("*").hide_default_value(true).help(
+            "Namespaces to compare: shop, shop,bank or 'team-*'. Can be repeated. Default: all that you have \
+             permission to read",
+        ),
+        "since" => arg.help(
+            "Start of the examined period, in UTC. Relative (15m, 2h) or absolute (21:10, \
+             2026-01-31T08:00:00Z). Default: an hour before its end",
+        ),
+        _ => arg,
+    }
+}
+
+pub(crate) async fn changes(
+    args: &ChangesArgs,
+    clock: &dyn Clock,
+    screen: &mut Screen,
+) -> Result<(), Failure> {
+    super::hint_if_logql(&args.query.selection.query, screen);
+    let mut spec = spec_of(&args.query, clock)?;
+    // The server's error would name --new-since.
+    if args.new_since.is_none() && spec.start_ns.zip(spec.end_ns).is_some_and(|(start, end)| start >= end) {
+        return Err(Failure::usage("invalid time range: --since must be before --until"));
+    }
+    let new_since_ns =
+        time_of("--new-since", args.new_since.as_deref(), clock.now_ns())?.or_else(|| spec.start_ns.take());
+    let request = ChangesRequest { spec: Some(spec), new_since_ns, limit: args.limit, all_patterns: false };
+    let client = connect(&args.query.server).await?;
+    let mut response = client.search().changes(request).await?.into_inner();
+    suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
+    output::changes::print(screen, args.query.output, &response)?;
+    output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())
+}
