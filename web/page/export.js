@@ -61,8 +61,8 @@ async function run(control) {
     html("a", { href, download: `siltstone.${format}` }).click();
     setTimeout(() => URL.revokeObjectURL(href), BLOB_KEPT_MS);
     report(
-      hasStage(query, "sort", "stats", "dedup")
-        ? "Export complete. With sort, stats or dedup, it has at most 10,000 rows."
+      hasStage(query, "sort", "stats")
+        ? "Export complete. With sort or stats, it has at most 10,000 rows."
         : "Export complete.",
     );
   } catch (error) {

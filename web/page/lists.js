@@ -84,8 +84,12 @@ function patternText({ message, variants = 1 }, placeholder = () => html("var", 
 /** @type {(pattern: {message: string, example: Row | null}, text: HTMLElement) => HTMLElement} */
 function withExample({ message, example }, text) {
   const body = (message.includes(PLACEHOLDER) && example?.body) || "";
-  // A prefix, or the keys before a JSON message, could fill the row.
-  const start = Math.max(0, body.indexOf(message.split(/<\*>|[:"]/)[0]));
+  // A prefix, or the other members of a JSON object, could push the first value out of view.
+  const [before, after = ""] = message.split(PLACEHOLDER);
+  const neighbour = body.indexOf(before.split(": ").at(-1) || after);
+  const start = body.startsWith("{")
+    ? body.lastIndexOf('"', neighbour) + 1
+    : Math.max(0, body.indexOf(before));
   const shown = (start ? "…" : "") + body.slice(start, start + MESSAGE_LENGTH_MAX);
   return html("div", { class: "template" }, text, ...(shown ? [html("samp", {}, shown)] : []));
 }

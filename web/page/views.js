@@ -24,7 +24,7 @@ import { timeline } from "./trace.js";
 
 const PAGE_ROWS = 50;
 const TABLE_PAGE_ROWS = 100;
-const UNPAGED_ROWS_MAX = 500;
+const FIELDS_ROWS_MAX = 500;
 // Beyond this, each page takes a click, so that holding a key cannot fill the memory.
 const SCROLLED_ROWS_MAX = 5000;
 const PATTERNS_FIRST = 25;
@@ -133,10 +133,13 @@ async function lines(state, signal) {
   const { namespace, index, query, since, until } = state;
   const [shown, order] = [html("ul", { class: "card entries" }), orderOf(state)];
   // Tables have no pages, and a limit parameter would cut the result of a limit stage.
-  const unpaged = hasStage(query, "fields", "dedup");
   const isMetric = isLogql(query) && !/^[\s(]*\{/.test(query);
   const limit =
-    isMetric || hasStage(query, "stats", "top", "limit") ? undefined : unpaged ? UNPAGED_ROWS_MAX : PAGE_ROWS;
+    isMetric || hasStage(query, "stats", "top", "limit")
+      ? undefined
+      : hasStage(query, "fields")
+        ? FIELDS_ROWS_MAX
+        : PAGE_ROWS;
   const language = isLogql(query) ? "auto" : undefined;
   /** @type {string[] | undefined} */
   let names;
