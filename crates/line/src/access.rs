@@ -2,7 +2,7 @@
 //! `192.0.2.7 - alice [02/Mar/2026:04:02:21 +0000] "GET /cart?id=7 HTTP/1.1" 502 12 "https://shop.example/"
 //! "curl/8.0"`.
 //!
-//! The formats of proxies are in `proxy`.
+//! The formats of proxies are in `proxy`, and the fields after the user agent in `timings`.
 //!
 //! As in patterns, a number is any alphanumeric run that contains a digit, so a line and its pattern parse
 //! identically.
@@ -52,6 +52,12 @@ pub(crate) fn place(line: &[u8], name: &str) -> Option<Range<usize>> {
     } else {
         None
     }
+}
+
+/// Returns the end of the quoted user agent of a line in the combined format.
+pub(crate) fn combined_end(line: &[u8]) -> Option<usize> {
+    let [.., agent] = all_places(line)?;
+    (agent.end > 0).then_some(agent.end + 1)
 }
 
 fn all_places(line: &[u8]) -> Option<AccessPlaces> {

@@ -7,11 +7,13 @@
 //! These are the reference parsers, which work on one line at a time. Field boundaries are determined only by
 //! quotes, brackets, commas, colons, equals signs and spaces, never by letters or digits. All lines of a
 //! pattern therefore have their fields in the same positions, so [`FieldName`] can parse a pattern once for
-//! all of its lines. Tests compare it with [`field`].
+//! all of its lines. Tests compare it with [`field`]. The exceptions, `timings` and `colored`, are read from
+//! each line.
 //!
 //! Not handled here: the framing of lines in files, and mapping fields to entries (`siltstone-import`).
 
 mod access;
+mod colored;
 mod entry;
 mod json;
 mod keys;
@@ -26,10 +28,12 @@ mod reader;
 mod scanner;
 pub mod severity;
 pub mod timestamp;
+mod timings;
 mod trace;
 mod value_syntax;
 
 pub use access::is_access_field;
+pub use colored::may_have_colored_fields;
 pub use entry::{complete_entry, severity_of_fields};
 pub use json::{json_elements, json_fields, object_in};
 pub use keys::{ConventionalKeys, HeaderKey, HeaderKeys, KeyRole, RAW_LINE_KEYS, SEVERITY_KEYS, TIME_KEYS};
@@ -42,6 +46,7 @@ pub use pattern::{
 };
 pub use reader::{LineContext, LineFormat, LineHeader, LinePrefix, read_line, read_usual_line};
 pub use scanner::{FIELD_NAME_BYTES_MAX, FieldScanner, LineField};
+pub use timings::is_timing_field;
 pub use trace::{TraceKind, trace_at_start};
 pub use value_syntax::ValueSyntax;
 
@@ -50,17 +55,19 @@ use std::ops::Range;
 
 /// Returns the fields of a line in order: those of the JSON object that makes up or ends the line, otherwise
 /// its `key=value` pairs. Empty for other text. In a multi-line entry, the object may be on the first line.
-/// Access log fields come before all others.
+/// Access log fields come before all others. Color codes are ignored.
 ///
 /// Nested objects are flattened with dotted names. If a name occurs more than once, the last value wins.
 #[must_use]
 pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
+    let line = &*colored::uncolored(line);
     let mut name = String::new();
     let named = collect(line, |keys, value, form| {
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut name);
         if is_named { Some((name.clone(), form.value(&line[value])?)) } else { None }
     });
     access::places(line)
+        .chain(timings::places(line))
         .filter_map(|(name, place)| Some((name.to_owned(), ValueSyntax::Positional.value(&line[place])?)))
         .chain(named)
         .collect()
@@ -69,13 +76,20 @@ pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
 /// Returns the value of one field of a line, consistent with [`fields`].
 #[must_use]
 pub fn field(line: &[u8], name: &str) -> Option<Value> {
-    field_with_range(line, name).map(|(value, _)| value)
+    locate(&colored::uncolored(line), name).map(|(value, ..)| value)
 }
 
 /// Like [`field`], with the position of the value in the line, without quotes.
 #[must_use]
 pub fn field_with_range(line: &[u8], name: &str) -> Option<(Value, Range<usize>)> {
-    let decode = |form: ValueSyntax, range: Range<usize>| Some((form.value(&line[range.clone()])?, range));
+    let (value, _, range) = locate(&colored::uncolored(line), name)?;
+    Some((value, colored::range_in_line(line, range)))
+}
+
+/// Finds a field in a line without colors.
+fn locate(line: &[u8], name: &str) -> Option<(Value, ValueSyntax, Range<usize>)> {
+    let decode =
+        |form: ValueSyntax, range: Range<usize>| Some((form.value(&line[range.clone()])?, form, range));
     let mut found = String::new();
     let mut all = collect(line, |keys, value, form| {
         let key = &line[keys.last()?.clone()];
@@ -85,7 +99,9 @@ pub fn field_with_range(line: &[u8], name: &str) -> Option<(Value, Range<usize>)
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut found);
         if is_named && found == name { decode(form, value) } else { None }
     });
-    all.pop().or_else(|| decode(ValueSyntax::Positional, access::place(line, name)?))
+    all.pop().or_else(|| {
+        decode(ValueSyntax::Positional, access::place(line, name).or_else(|| timings::place(line, name))?)
+    })
 }
 
 /// Calls `each` with the key and value ranges of every field in order, and collects the results.

@@ -250,6 +250,81 @@ fn access_log_fields_are_positional() {
     assert_eq!(read(r#"one of them [main] "GET /" 200 12"#), "");
 }
 
+/// What follows [`ACCESS`], and its fields.
+const TIMINGS: [(&str, &str); 12] = [
+    (
+        "88 0.250 [tea-80] [] 10.0.0.5:80 12 0.249 502 7f3a",
+        "request_length=88 request_time=0.250 proxy_upstream_name=tea-80 upstream_addr=10.0.0.5:80 \
+         upstream_response_length=12 upstream_response_time=0.249 upstream_status=502 req_id=7f3a",
+    ),
+    (
+        "88 5.003 [tea] [new] a:1, b:1 : c:1 0, 0 : 12 5.000, - : 0.003 504, - : 502 7f3a zone=b",
+        "request_length=88 request_time=5.003 proxy_upstream_name=tea proxy_alternative_upstream_name=new \
+         upstream_addr=a:1, b:1 : c:1 upstream_response_length=0, 0 : 12 \
+         upstream_response_time=5.000, - : 0.003 upstream_status=504, - : 502 req_id=7f3a zone=b",
+    ),
+    ("0 0.000 [] [] - - - - 7f3a", "request_length=0 request_time=0.000 req_id=7f3a"),
+    ("0 0.000 [] - - - - zone=b", "request_length=0 request_time=0.000 zone=b"),
+    ("88 0.250 [] [] a:1 0.249 12 502", "request_length=88 request_time=0.250"),
+    ("12.250\n", "request_time=12.250"),
+    (r#""192.0.2.1, 192.0.2.2" 0.250"#, "request_time=0.250"),
+    ("0.250 0.249", ""),
+    ("TLSv1.3", ""),
+    ("2.75", ""),
+    ("1772424141.373", ""),
+    ("250", ""),
+];
+
+const COLORED: [&str; 4] = [
+    "\x1b[33mWARN\x1b[0m[0007] poured \x1b[33mcups\x1b[0m=2 \x1b[33mtea\x1b[0m=\"earl grey\"",
+    "poured \x1b[3mcups\x1b[0m\x1b[2m=\x1b[0m2 \x1b[36mtea=\x1b[m\x1b[1;31m\"earl grey\"\x1b[0m",
+    "\x1b[31mpoured cups=2\x1b[0m tea=\"earl grey\" in\x1b[1mword=1",
+    "\x1b[32m{\"cups\":\"2\",\"tea\":\"earl grey\"}\x1b[39m",
+];
+
+#[test]
+fn timings_follow_the_combined_format() {
+    for (end, wanted) in TIMINGS {
+        let found = fields(format!("{ACCESS} {end}").as_bytes()).split_off(access::NAMES.len());
+        let found = Vec::from_iter(found.iter().map(|(name, value)| format!("{name}={value}")));
+        assert_eq!(found.join(" "), wanted, "{end}");
+    }
+}
+
+#[test]
+fn color_codes_are_not_part_of_fields() {
+    let wanted = [("cups", "2"), ("tea", "earl grey")];
+    for line in COLORED {
+        assert_eq!(fields(line.as_bytes()), wanted.map(|(name, value)| (name.to_owned(), text(value))));
+        for (name, value) in wanted {
+            assert_eq!(&line[field_with_range(line.as_bytes(), name).unwrap().1], value, "{line:?}");
+        }
+    }
+}
+
+#[test]
+fn timings_do_not_change_pattern_ids() {
+    let (_, pattern) = pattern_of_line(format!("{ACCESS} {}", TIMINGS[0].0).as_bytes());
+    let pattern = String::from_utf8(pattern).unwrap().replace('\x11', "*");
+    assert!(pattern.ends_with("\" * *.* [tea-*] [] *.*.*.*:* * *.* * *\x10"), "{pattern}");
+}
+
+fn without_timings(line: &[u8]) -> Vec<(String, Value)> {
+    fields(line).into_iter().filter(|(name, _)| !is_timing_field(name)).collect()
+}
+
+/// Adds lines with the fields that the scanner omits, and near misses of them.
+fn any_line() -> impl Strategy<Value = Vec<u8>> {
+    let samples = TIMINGS.iter().map(|(end, _)| format!("{ACCESS} {end}")).chain(COLORED.map(str::to_owned));
+    let edit = (any::<prop::sample::Index>(), "(\x1b\\[[1;]{0,3}m|[ a1.,:=\"\x1b]){0,2}", 0..3_usize);
+    let edited =
+        (prop::sample::select(Vec::from_iter(samples)), edit).prop_map(|(line, (at, inside, cut))| {
+            let (before, after) = line.split_at(at.index(line.len() + 1));
+            [before, &inside, after.get(cut..).unwrap_or_default()].concat().into_bytes()
+        });
+    prop_oneof![2 => line(), 1 => edited]
+}
+
 /// Lines that resemble JSON, logfmt or an access log.
 fn line() -> impl Strategy<Value = Vec<u8>> {
     let piece = prop::sample::select(vec![
@@ -318,7 +393,7 @@ proptest! {
             let found = scanner.scan(&line).map(|field| {
                 (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
             });
-            prop_assert_eq!(found.collect::<Vec<_>>(), fields(&line), "{}", line.escape_ascii());
+            prop_assert_eq!(found.collect::<Vec<_>>(), without_timings(&line), "{}", line.escape_ascii());
         }
     }
 
@@ -338,7 +413,7 @@ proptest! {
                 let found = scanner.scan(line).map(|field| {
                     (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
                 });
-                prop_assert_eq!(found.collect::<Vec<_>>(), fields(line), "{}", line.escape_ascii());
+                prop_assert_eq!(found.collect::<Vec<_>>(), without_timings(line), "{}", line.escape_ascii());
             }
         }
     }
@@ -360,7 +435,7 @@ proptest! {
     }
 
     #[test]
-    fn arbitrary_bytes_never_panic(line in line()) {
+    fn arbitrary_bytes_never_panic(line in any_line()) {
         let found = fields(&line);
         let _ = (
             message(&line),
@@ -373,7 +448,7 @@ proptest! {
     }
 
     #[test]
-    fn a_pattern_has_the_fields_of_its_lines(line in line(), other in line()) {
+    fn a_pattern_has_the_fields_of_its_lines(line in any_line(), other in any_line()) {
         let mut parts = Split::default();
         split(&line, &mut parts);
         let variables = parts.variables(&line).collect::<Vec<_>>();
@@ -395,7 +470,7 @@ proptest! {
             if wanted.is_some() {
                 prop_assert!(names.has_more || names.known.contains(&name));
                 let has = |run: &str| {
-                    line.split(|byte| !byte.is_ascii_alphanumeric() && *byte < 0x80)
+                    colored::uncolored(&line).split(|byte| !byte.is_ascii_alphanumeric() && *byte < 0x80)
                         .any(|other| other == run.as_bytes())
                 };
                 let is_named = wanted_name.runs().into_iter().flatten().all(has);

@@ -4,8 +4,9 @@
 //! into its slots. A field's value is therefore either the same text in every line or in the same slots in
 //! every line.
 
+use crate::colored::{may_have_colored_fields, uncolored};
 use crate::value_syntax::{ValueSyntax, is_plain};
-use crate::{access, collect, proxy};
+use crate::{access, collect, is_access_field, is_timing_field, locate, proxy, timings};
 use siltstone_core::Value;
 use siltstone_core::entry::TENANT_ATTRIBUTE;
 use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
@@ -43,6 +44,8 @@ pub enum PatternField {
 pub struct FieldTemplate {
     /// Candidates in reverse line order; the first with a matching name wins.
     places: Box<[(Option<NameTemplate>, FieldPlace)]>,
+    /// Replaces the candidates if the location depends on the variables: the whole line and the name.
+    in_each_line: Option<(TextTemplate, Box<str>)>,
 }
 
 /// A field value in a pattern.
@@ -74,7 +77,7 @@ pub struct NameTemplate {
 /// The names of the fields of a pattern's lines.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PatternNames {
-    /// Names that every line has.
+    /// Names that the pattern shows. A line lacks one if its value is null or not a valid timing.
     pub known: Vec<String>,
     /// Whether some lines may have additional names, because part of a name is a variable.
     pub has_more: bool,
@@ -116,7 +119,7 @@ impl FieldName {
     /// Lines that have the field without naming it (access logs) contain one of these words in their pattern.
     #[must_use]
     pub fn words_of_unnamed(&self) -> &'static [&'static str] {
-        if access::NAMES.contains(&self.name.as_str()) { &access::WORDS } else { &[] }
+        if is_access_field(&self.name) || is_timing_field(&self.name) { &access::WORDS } else { &[] }
     }
 
     /// Resolves the field for the lines of a pattern.
@@ -126,7 +129,10 @@ impl FieldName {
             return PatternField::Absent;
         }
         let lacks = |text: &[u8]| memchr::memmem::find(pattern, text).is_none();
-        if self.word.as_ref().is_some_and(|word| lacks(word.as_bytes()))
+        // A color code and the name after it are one variable.
+        let is_colored = may_have_colored_fields(pattern);
+        if !is_colored
+            && self.word.as_ref().is_some_and(|word| lacks(word.as_bytes()))
             && (self.words_of_unnamed().is_empty() || lacks(access::AFTER_TIME) && lacks(proxy::PROTOCOL))
         {
             return PatternField::Absent;
@@ -134,6 +140,12 @@ impl FieldName {
         // Bytes that the splitter could not have produced have no fields.
         let Some(shape) = shape_of(pattern) else { return PatternField::Absent };
         let cutter = TemplateCutter { shape: &shape, last: Cell::default() };
+        if is_colored
+            || is_timing_field(&self.name) && timings::possible_names(&shape).any(|name| name == self.name)
+        {
+            let in_each_line = Some((cutter.template(0..shape.len()), self.name.as_str().into()));
+            return PatternField::Varying(FieldTemplate { places: Box::default(), in_each_line });
+        }
         let mut found = collect(&shape, |keys, value, form| {
             let name = match self.is_named(&shape, keys, form) {
                 NameMatch::No => return None,
@@ -160,7 +172,7 @@ impl FieldName {
             [(None, place), ..] if place.text.is_constant() => {
                 place.form.value(&place.text.shape).map_or(PatternField::Absent, PatternField::Constant)
             }
-            _ => PatternField::Varying(FieldTemplate { places }),
+            _ => PatternField::Varying(FieldTemplate { places, in_each_line: None }),
         }
     }
 
@@ -226,11 +238,20 @@ impl FieldTemplate {
     /// The slots that [`value_syntax`](Self::written) may read, possibly with repeats.
     pub fn slots(&self) -> impl Iterator<Item = u32> + '_ {
         let names = self.places.iter().filter_map(|(name, _)| name.as_ref()).flat_map(|name| &name.keys);
-        names.chain(self.places.iter().map(|(_, place)| &place.text)).flat_map(TextTemplate::slots)
+        let line = self.in_each_line.iter().map(|(line, _)| line);
+        names
+            .chain(self.places.iter().map(|(_, place)| &place.text))
+            .chain(line)
+            .flat_map(TextTemplate::slots)
     }
 
     /// Returns the syntax and raw text of the field in the line whose variables `slot` supplies.
     pub fn written<'v>(&self, slot: &dyn Fn(u32) -> &'v [u8]) -> Option<(ValueSyntax, Cow<'v, [u8]>)> {
+        if let Some((line, name)) = &self.in_each_line {
+            let line = line.in_line(slot);
+            let line = uncolored(&line);
+            return locate(&line, name).map(|(_, form, value)| (form, line[value].to_vec().into()));
+        }
         let (_, place) =
             self.places.iter().find(|(name, _)| name.as_ref().is_none_or(|name| name.is_in(slot)))?;
         Some((place.form, place.text.in_line(slot)))
@@ -327,6 +348,8 @@ pub fn names_of_pattern(pattern: &[u8]) -> PatternNames {
         form.name_of(texts(), &mut name).then(|| name.clone())
     });
     names.known.extend(access::places(&shape).map(|(name, _)| name.to_owned()));
+    names.known.extend(timings::possible_names(&shape).map(str::to_owned));
+    names.has_more |= may_have_colored_fields(pattern);
     names
 }
 

@@ -1,6 +1,6 @@
 //! Strips terminal color codes from the start of a line.
 
-const ESCAPE: u8 = 0x1b;
+pub(crate) const ESCAPE: u8 = 0x1b;
 
 /// Timestamps and levels appear near the start of a line.
 pub const START_BYTES_MAX: usize = 256;

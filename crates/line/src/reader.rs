@@ -316,6 +316,10 @@ impl LayerReader<'_> {
                     KeyRole::Severity => {}
                 }
             }
+            level = level.or_else(|| {
+                let has_key = |key: &str| fields.clone().any(|field| field.name == key);
+                severity::implied_by_keys(has_key).map(|severity| (0, severity))
+            });
             // Such a value may be an application's entire line.
             let is_raw_line = |field: &LineField<'_>| {
                 field.syntax == ValueSyntax::JsonText

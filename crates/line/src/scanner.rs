@@ -38,7 +38,9 @@ pub struct LineField<'a> {
     pub memo: &'a Cell<Option<u16>>,
 }
 
-/// Finds the same fields as [`fields`](crate::fields).
+/// Finds the fields that packs store in columns and that patterns mask. They are those of
+/// [`fields`](crate::fields), except for [timings](crate::is_timing_field) and in
+/// [colored lines](crate::may_have_colored_fields).
 #[derive(Default)]
 pub struct FieldScanner {
     nodes: Vec<TrieNode>,

@@ -23,13 +23,17 @@ pub(crate) enum FieldPlace<'a> {
 
 /// Builds the column of a field for all rows of a stored chunk.
 pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Column, DecodeError> {
+    let parsed = bodies.rows_to_parse(name)?;
     let (places, values) = match bodies.field(name) {
-        FieldStorage::Absent => return Ok(Column::constant(None)),
+        FieldStorage::Absent if parsed.is_empty() => return Ok(Column::constant(None)),
+        // There are no more layouts than rows.
+        FieldStorage::Absent => (vec![None; bodies.len()], None),
         FieldStorage::InLines => (Vec::new(), None),
         FieldStorage::Column(column) => (column.places(), Some(column.values()?)),
     };
     let mut syntaxes = places.iter().flatten().map(|place| place.is_in_column().then(|| syntax_of(*place).1));
     if let (Some(Some(syntax)), Some(values)) = (syntaxes.next(), &values)
+        && parsed.is_empty()
         && syntaxes.all(|other| other == Some(syntax))
     {
         return Ok(uniform_column(values, syntax, bodies.len()));
@@ -42,6 +46,10 @@ pub(crate) fn stored_field_column(bodies: &ChunkBodies, name: &str) -> Result<Co
     for (row, layout) in (0..).zip(bodies.layout_ids()) {
         let index = usize::from(row);
         let code = match (places.get(usize::from(*layout)), &values) {
+            _ if parsed.binary_search(&row).is_ok() => {
+                bodies.read(index, &mut text)?;
+                siltstone_line::field(&text, name).map_or(0, |value| builder.add_value(&value))
+            }
             (Some(None), _) => continue,
             (Some(Some(ValuePlace::Empty)), _) => builder.add_text(""),
             (Some(Some(place)), Some(values)) if place.is_in_column() => {

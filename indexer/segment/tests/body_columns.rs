@@ -36,6 +36,8 @@ pub(crate) fn line() -> impl Strategy<Value = Vec<u8>> {
     let json = members(|name, value| format!("\"{name}\":{value}"), ",")
         .prop_map(|members| format!("{{{members}}}"));
     let core = prop_oneof![4 => json, 3 => members(|name, value| format!("{name}={value}"), " "),
+        1 => members(|name, value| format!("\x1b[36m{name}\x1b[0m={value}"), " "),
+        1 => Just(ACCESS.replace("status=2", "7 0.250 [a] [] b 7 0.249 200 7f")),
         1 => Just(ACCESS.to_owned())];
     let prefix =
         select(vec!["", "", "", "", "I0101 7 ", "a=1 ", "\u{1b}[31m", "\\n", "C:\\", "#012", ACCESS]);
@@ -222,6 +224,33 @@ proptest! {
                 Ok(true)
             });
         scanned.expect("a scan");
+    }
+}
+
+#[test]
+fn timings_and_colored_fields_are_the_same_in_every_format() {
+    let access = ACCESS.trim_end_matches(" status=2");
+    let lines = [
+        format!("{access} 88 0.250 [tea-80] [] 10.0.0.5:80 7 0.249 200 4bf92f3577b34da6"),
+        format!("{access} 1.500"),
+        format!("\x12 {access} 2.500"),
+        format!("{access} TLSv1.3"),
+        format!("{access} 88 0.250 [] request_time=9"),
+        "request_time=3 cups=1 p99=4".to_owned(),
+        "poured \x1b[36mcups\x1b[0m=20 \x1b[1;36mp99=\x1b[m4bf92f3577b34da6 a=b c=d e=f".to_owned(),
+        "\x1b[31mpoured cups=300\x1b[0m".to_owned(),
+        "\x1b[31m{\"cups\":4000,\"p99\":\"tea\"}\x1b[0m".to_owned(),
+    ]
+    .map(String::into_bytes);
+    let case = case_of(lines.chunks(1).chain([&lines[..]]).map(<[_]>::to_vec).collect());
+    for formats in Formats::ALL {
+        let memory = case.memory(formats);
+        let source = memory.source(memory.build(|_| true));
+        assert!(source.field_names().unwrap().contains("upstream_response_time"));
+        for name in ["request_time", "req_id", "proxy_upstream_name", "cups", "p99"] {
+            check_field(&case, &source, name);
+            check_field(&case, &case.scan(|_| true), name);
+        }
     }
 }
 

@@ -6,8 +6,8 @@
 use super::error::{BLOCK, corrupt};
 use super::indexes::decode_indexes;
 use super::layout::{
-    COLUMNS_MAX, CodeKind, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, RowLayout,
-    VALUE_MARKER, ValuePlace, place_bits,
+    COLUMNS_MAX, CodeKind, HAS_COLORED_FIELDS, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES,
+    NumberBounds, RowLayout, VALUE_MARKER, ValuePlace, place_bits,
 };
 use super::meta::get_meta_timestamps;
 use super::pattern_list::PatternList;
@@ -213,7 +213,7 @@ impl ChunkBodies {
         })
     }
 
-    /// Looks up a field.
+    /// Looks up a field. The result does not apply to the [rows to parse](Self::rows_to_parse).
     #[must_use]
     pub fn field(&self, name: &str) -> FieldStorage<'_> {
         match self.columns.iter().position(|column| self.head[column.name.clone()] == *name.as_bytes()) {
@@ -224,6 +224,41 @@ impl ChunkBodies {
             None if self.flags & HAS_OTHER_FIELDS != 0 => FieldStorage::InLines,
             None => FieldStorage::Absent,
         }
+    }
+
+    /// Returns the rows in which a query may find another value for a field than the writer did, ascending.
+    /// Writers ignore the timings of access logs, and do not remove color codes.
+    pub fn rows_to_parse(&self, name: &str) -> Result<Vec<u16>, DecodeError> {
+        let mut rows = Vec::new();
+        if siltstone_line::is_timing_field(name) {
+            let is_named = |number: u16, name: &str| {
+                self.head[self.column(Some(number)).name.clone()] == *name.as_bytes()
+            };
+            let is_access = |(number, place): &(u16, ValuePlace)| {
+                *place == ValuePlace::Positional
+                    || *place == ValuePlace::Skeleton && is_named(*number, "status")
+            };
+            // A named field takes precedence over a positional one.
+            let of_layouts = Vec::from_iter(self.layouts.iter().map(|layout| {
+                (self.flags & HAS_OTHER_FIELDS != 0 || layout.iter().any(is_access))
+                    && !layout.iter().any(|(number, _)| is_named(*number, name))
+            }));
+            let all = (0_u16..).zip(&self.layout_ids);
+            rows.extend(all.filter(|(_, id)| of_layouts[usize::from(**id)]).map(|(row, _)| row));
+        }
+        if !self.has_typed_values() || self.flags & HAS_COLORED_FIELDS != 0 {
+            let list = self.patterns(None)?;
+            let is_colored = |id: usize| siltstone_line::may_have_colored_fields(list.get(id as u16));
+            let of_patterns = Vec::from_iter((0..list.len()).map(is_colored));
+            if of_patterns.contains(&true) {
+                let patterns = self.skeleton_patterns()?;
+                let all = 0..self.len() as u16;
+                rows.extend(all.filter(|row| of_patterns[usize::from(patterns.id(usize::from(*row)))]));
+                rows.sort_unstable();
+                rows.dedup();
+            }
+        }
+        Ok(rows)
     }
 
     /// Replaces the contents of `out` with the exact body of a row.

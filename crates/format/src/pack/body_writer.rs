@@ -4,8 +4,8 @@
 use super::compounds::next_compound;
 use super::indexes::encode_indexes;
 use super::layout::{
-    COLUMNS_MAX, CodeKind, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES, NumberBounds, VALUE_MARKER,
-    ValuePlace, place_bits,
+    COLUMNS_MAX, CodeKind, HAS_COLORED_FIELDS, HAS_OTHER_FIELDS, HAS_PROXY_FIELDS, HAS_TYPED_VALUES,
+    NumberBounds, VALUE_MARKER, ValuePlace, place_bits,
 };
 use super::pattern_list::put_front_coded;
 use super::streams::BodyStreams;
@@ -17,7 +17,7 @@ use crate::wire::{put_bytes, put_varint};
 use rustc_hash::FxHashMap;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::bytes::{Interner, LANES, append_range};
-use siltstone_line::{FIELD_NAME_BYTES_MAX, FieldScanner};
+use siltstone_line::{FIELD_NAME_BYTES_MAX, FieldScanner, may_have_colored_fields};
 use std::ops::Range;
 
 /// Smaller pieces are compressed together in the head, because each compressed block has its own entropy
@@ -282,7 +282,9 @@ impl BodyWriter {
 
     /// Writes everything that was collected, and resets the writer.
     fn put_directory(&mut self, head: &mut Head<'_>) {
+        let is_colored = self.has_typed_values && may_have_colored_fields(self.skeletons.values.bytes());
         let flags = HAS_PROXY_FIELDS
+            | if is_colored { HAS_COLORED_FIELDS } else { 0 }
             | if std::mem::take(&mut self.has_other_fields) { HAS_OTHER_FIELDS } else { 0 }
             | if self.has_typed_values { HAS_TYPED_VALUES } else { 0 };
         head.directory.push(flags);

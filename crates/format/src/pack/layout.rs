@@ -19,6 +19,9 @@ pub(super) const HAS_PROXY_FIELDS: u8 = 2;
 /// A flag of a body block: it may have the places and the clock layout of version 4.
 pub(super) const HAS_TYPED_VALUES: u8 = 4;
 
+/// A flag of a body block with typed values: a line may have color codes around its fields.
+pub(super) const HAS_COLORED_FIELDS: u8 = 8;
+
 /// With more brackets, an array could exceed the nesting limit of LogQL's parser.
 const BRACKETS_MAX: usize = 80;
 

@@ -22,6 +22,7 @@ use keys::FieldKeys;
 use parsed_entry::{vector_in, vector_of};
 use shard::ShardFields;
 use siltstone_core::{Entry, EntryVector, Severity, Value};
+use siltstone_line::severity::implied_by_keys;
 use siltstone_line::timestamp::ParsedTimestamp;
 use siltstone_line::{HeaderKeys, LineContext};
 use std::collections::HashMap;
@@ -375,6 +376,11 @@ impl<'a> RecordBuilder<'a> {
             let entry = Entry { severity: maker.fallback.severity, vectors: self.vectors, ..entry };
             return shard.into_entry(entry, self.attributes, notes).and_then(within_limit);
         }
+        let has_key = |key: &str| {
+            found.iter().any(|found| maker.keys.get(found.at).key.path == key)
+                || self.attributes.iter().any(|(name, _)| name == key)
+        };
+        let severity = severity.or_else(|| implied_by_keys(has_key));
         // An unparsable timestamp or severity is harmless if another one parsed: it became an attribute.
         notes.timestamp_unreadable &= entry.timestamp_ns.is_none();
         notes.zone_unknown &= notes.timestamp_unreadable;

@@ -42,14 +42,33 @@ pub(crate) fn lowercase_at_start(behind_time: &[u8]) -> Option<Severity> {
         behind_time.strip_prefix(b" ").filter(|text| text.first().is_some_and(u8::is_ascii_lowercase))?;
     let mut words = text.split(|byte| *byte == b' ');
     let severity = match words.next()? {
-        b"trace" => Severity::TRACE,
-        b"notice" => Severity::INFO,
+        name @ b"trace" => level_after_logger(&text[name.len()..]).unwrap_or(Severity::TRACE),
+        name @ b"notice" => level_after_logger(&text[name.len()..]).unwrap_or(Severity::INFO),
         b"warning" => Severity::WARN,
         b"err" => Severity::ERROR,
         b"fatal" | b"crit" | b"critical" => Severity::FATAL,
         word => usual(word)?,
     };
     (!SENTENCE.contains(&words.next()?)).then_some(severity)
+}
+
+/// Returns the level after a word that is either a level or a logger's name, as in `[system] ERROR`. It must
+/// be in uppercase or in brackets, and only names in brackets may precede it.
+fn level_after_logger(behind: &[u8]) -> Option<Severity> {
+    let words = behind[..behind.len().min(START_BYTES_MAX)].split(|byte| b" \t])>|".contains(byte));
+    for word in words.filter(|word| !matches!(word, [] | [b'-' | b':' | b'['])) {
+        let is_bracketed = word.starts_with(b"[");
+        let name = &word[usize::from(is_bracketed)..];
+        let name = str::from_utf8(name.strip_suffix(b":").unwrap_or(name)).ok()?;
+        let is_marked = is_bracketed || name.bytes().all(|letter| letter.is_ascii_uppercase());
+        let severity = (is_marked && name.len() > 2 && is_only_a_level(name))
+            .then(|| Severity::of_word(name).filter(|severity| *severity != Severity::UNSPECIFIED))
+            .flatten();
+        if severity.is_some() || !is_bracketed {
+            return severity;
+        }
+    }
+    None
 }
 
 /// Parses the kind of error after `PHP `. Source: PHP manual, "Predefined Constants" of error handling.
@@ -157,12 +176,14 @@ struct PrecedingWords {
     plain_words: usize,
     is_in_brackets: bool,
     is_number: bool,
+    ends_in_bracket: bool,
 }
 
 impl PrecedingWords {
     /// Adds a word and returns whether the message has started.
     fn add(&mut self, word: &[u8]) -> bool {
         self.is_number = word.iter().all(u8::is_ascii_digit);
+        self.ends_in_bracket = word.ends_with(b"[");
         if self.is_in_brackets || matches!(word, [b'[' | b'(' | b'<' | b'{', ..]) {
             // A thread name may have several words.
             self.is_in_brackets = !word.iter().any(|byte| matches!(byte, b']' | b')' | b'>' | b'}'));
@@ -250,7 +271,8 @@ impl Piece<'_> {
             return Severity::range_of_name(level).map(|(first, _)| first);
         }
         let severity = Severity::of_word(name).filter(|severity| *severity != Severity::UNSPECIFIED)?;
-        // A level may be padded within its brackets: "[INFO ]".
+        // A level may be padded within its brackets: "[INFO ]", "[ info]".
+        let is_padded = self.opening.is_none() && before.ends_in_bracket;
         let closing =
             self.behind.trim_ascii_start().first().filter(|byte| **byte == b']').or(self.behind.first());
         let is_enclosed = matches!(self.opening, Some(b'[' | b'(' | b'<' | b'|' | b':' | b'/'))
@@ -260,14 +282,26 @@ impl Piece<'_> {
         let is_level = match name.len() {
             1 => {
                 is_upper
+                    && !self.is_in_randomart()
                     && (is_enclosed && self.opening != Some(b'(')
                         || is_first && self.is_letter_of_a_level(before))
             }
             _ if is_enclosed => true,
+            _ if is_padded && closing == Some(&b']') && is_only_a_level(name) => true,
             _ if is_upper => is_first || is_only_a_level(name) && self.opening != Some(b'/'),
             _ => is_first && is_only_a_level(name) && self.is_before_a_message(),
         };
-        is_level.then_some(severity)
+        is_level.then(|| {
+            let may_be_logger = matches!(name, "trace" | "Trace" | "notice" | "Notice")
+                || is_enclosed && !is_only_a_level(name);
+            may_be_logger.then(|| level_after_logger(self.behind)).flatten().unwrap_or(severity)
+        })
+    }
+
+    /// Returns whether this is the `E` in the picture of a key that `ssh-keygen` prints: `|  .E o+ |`.
+    fn is_in_randomart(&self) -> bool {
+        let row = self.behind.iter().take_while(|byte| b" .o+=*BOX@%&#/^S".contains(byte)).count();
+        matches!(self.behind[row..], [b'|'] | [b'|', b'\r' | b'\n', ..])
     }
 
     /// Returns whether the text after a single letter suggests a level, unlike "I am", "I/O" or "C/C++".

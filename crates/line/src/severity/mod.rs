@@ -26,6 +26,12 @@ pub fn of_text(text: &str) -> Option<Severity> {
     Severity::of_word(last).or_else(|| of_step(last))
 }
 
+/// Returns the severity that a record states by having none: Serilog's compact format omits `@l` for
+/// information. Source: the Compact Log Event Format, "Reified properties".
+pub fn implied_by_keys(has_key: impl Fn(&str) -> bool) -> Option<Severity> {
+    (has_key("@t") && (has_key("@mt") || has_key("@m")) && !has_key("@l")).then_some(Severity::INFO)
+}
+
 /// Fast path for the level names that nearly all loggers use. They need no case folding, trimming or lookup.
 const fn usual(word: &[u8]) -> Option<Severity> {
     match word {

@@ -339,12 +339,14 @@ impl Evaluator<'_> {
         }
         let load_bounds = || {
             let chunk = stored()?;
-            let bounds =
-                match chunk.bodies().map_err(SegmentError::of_chunk(chunk.entry().chunk))?.field(name) {
-                    FieldStorage::Absent => NumberBounds::NONE,
-                    FieldStorage::InLines => NumberBounds::ANY,
-                    FieldStorage::Column(column) => column.bounds(),
-                };
+            let bodies = chunk.bodies().map_err(SegmentError::of_chunk(chunk.entry().chunk))?;
+            let parsed = bodies.rows_to_parse(name).map_err(SegmentError::of_chunk(chunk.entry().chunk))?;
+            let bounds = match bodies.field(name) {
+                _ if !parsed.is_empty() => NumberBounds::ANY,
+                FieldStorage::Absent => NumberBounds::NONE,
+                FieldStorage::InLines => NumberBounds::ANY,
+                FieldStorage::Column(column) => column.bounds(),
+            };
             Ok((bounds, size_of::<NumberBounds>()))
         };
         match wanted {
