@@ -58,6 +58,28 @@ async fn lines_and_fields_are_searchable_before_and_after_sealing() {
     check();
 }
 
+#[tokio::test]
+async fn a_trace_is_found_in_any_case_and_padding() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(&folder.path().join("data"), &[]);
+    let ids = ["0b51d3e07a9c44f2", "0B51D3E07A9C44F2", "b51d3e07a9c44f2", "00000000000000000b51d3e07a9c44f2"];
+    let formats = [
+        r#"{"@t":"2026-03-02T04:02:21Z","@mt":"Poured {Cups}","@tr":"%"}"#,
+        r#"{"msg":"poured","uber-trace-id":"%:7a:0:1"}"#,
+        "poured for trace %",
+    ];
+    let all = ids.into_iter().chain(["10000000000000000b51d3e07a9c44f2"]);
+    let log = folder.path().join("traces.log");
+    fs::write(&log, Vec::from_iter(all.flat_map(|id| formats.map(|line| line.replace('%', id)))).join("\n"))
+        .unwrap();
+    server.ok(&["import", "-n", "shop", log.to_str().unwrap()]);
+    assert_eq!(server.ok(&["count", "-n", "shop", "-o", "raw", "severity:info"]).trim(), "5", "Serilog");
+    let counts = || ids.map(|id| server.ok(&["trace", "-n", "shop", "-o", "raw", id]).lines().count());
+    assert_eq!(counts(), [12; 4]);
+    settle(&server).await;
+    assert_eq!(counts(), [12; 4]);
+}
+
 #[test]
 fn inferred_year_after_file_mtime_is_reported() {
     let folder = tempfile::tempdir().unwrap();

@@ -10,6 +10,12 @@ const ID_BYTES_MAX: usize = 128;
 /// is searched only in fields.
 const DISTINCTIVE_BYTES: usize = 16;
 
+/// The digits of a 64-bit and a 128-bit trace id.
+const PADDED_DIGITS: [usize; 2] = [16, 32];
+
+/// Some tracers omit leading zeros. A random 64-bit id almost never loses more than four.
+const UNPADDED_DIGITS_MIN: usize = 12;
+
 /// Searched even if the server does not list them, because its list of fields may be incomplete.
 const USUAL_FIELDS: [&str; 4] = ["trace_id", "traceId", "trace.id", "request_id"];
 
@@ -40,7 +46,7 @@ impl IdField {
         let ends_in = |endings: &[&str]| endings.iter().any(|ending| letters.ends_with(ending));
         if ends_in(&["traceparent", "ubertraceid", "amzntraceid", "googleapiscomtrace"]) {
             Some(Self::Header)
-        } else if ends_in(&["traceid"]) || letters == "trace" {
+        } else if ends_in(&["traceid"]) || letters == "trace" || name == "@tr" {
             Some(Self::Trace)
         } else {
             ends_in(&["requestid", "reqid", "correlationid"]).then_some(Self::Request)
@@ -118,21 +124,35 @@ impl TraceId {
     /// the namespaces.
     #[must_use]
     pub fn query(&self, fields: &[String]) -> String {
-        let (id, is_distinctive) = (&self.0, self.0.len() >= DISTINCTIVE_BYTES);
-        // Only an unquoted value also matches a number.
-        let value =
-            if id.bytes().all(|byte| byte.is_ascii_digit()) { id.clone() } else { format!("\"{id}\"") };
+        let paddings = self.paddings();
+        let is_distinctive = paddings.iter().any(|id| id.len() >= DISTINCTIVE_BYTES);
+        // Words match in any case. Whole values do not, but only they use a segment's id filter in a field.
+        let words = Vec::from_iter(paddings.iter().filter(|_| is_distinctive).map(|id| format!("\"{id}\"")));
+        let cases = paddings.iter().filter(|id| id.split('-').all(is_hex));
+        let cases = cases.flat_map(|id| [id.to_ascii_lowercase(), id.to_ascii_uppercase()]);
+        let values = Vec::from_iter(cases.chain([self.0.clone()]).map(|id| {
+            // Only an unquoted value also matches a number.
+            if id == self.0 && is_decimal(&id) { id } else { format!("\"{id}\"") }
+        }));
         let names = USUAL_FIELDS
             .into_iter()
             .chain(fields.iter().map(String::as_str))
             .filter(|name| !name.contains(['"', '\\']));
-        let terms = names.filter_map(|name| match IdField::of(name)? {
-            IdField::Header => is_distinctive.then(|| format!("\"{name}\":\"{id}\"~0")),
-            IdField::Trace | IdField::Request => Some(format!("\"{name}\":{value}")),
-        });
-        let terms: BTreeSet<String> =
-            terms.take(FIELDS_MAX).chain(is_distinctive.then(|| format!("\"{id}\""))).collect();
+        let mut terms = BTreeSet::from_iter(words.iter().cloned());
+        for (name, field) in names.filter_map(|name| Some((name, IdField::of(name)?))).take(FIELDS_MAX) {
+            let (texts, slop) = if field == IdField::Header { (&words, "~0") } else { (&values, "") };
+            terms.extend(texts.iter().map(|text| format!("\"{name}\":{text}{slop}")));
+        }
         terms.into_iter().collect::<Vec<_>>().join(" OR ")
+    }
+
+    /// Returns the id and, if it is a hexadecimal trace id, its forms with more and fewer leading zeros.
+    fn paddings(&self) -> BTreeSet<String> {
+        let (id, digits) = (&self.0, self.0.trim_start_matches('0'));
+        let is_trace = is_hex(id)
+            && (PADDED_DIGITS.contains(&id.len()) || id.len() >= UNPADDED_DIGITS_MIN && !is_decimal(id));
+        let widths = PADDED_DIGITS.into_iter().chain([UNPADDED_DIGITS_MIN]).filter(|_| is_trace);
+        widths.map(|width| format!("{digits:0>width$}")).chain([id.clone()]).collect()
     }
 }
 
@@ -140,6 +160,10 @@ impl fmt::Display for TraceId {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.0)
     }
+}
+
+fn is_decimal(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn is_hex(text: &str) -> bool {
@@ -152,7 +176,7 @@ fn without_header(value: &str) -> &str {
     let parts = |separator| value.splitn(5, separator).collect::<Vec<_>>();
     match (parts('-').as_slice(), parts(':').as_slice()) {
         ([version, id, span, _], _) if (version.len(), id.len(), span.len()) == (2, 32, 16) => id,
-        (_, [id, span, _, _]) if id.len() >= DISTINCTIVE_BYTES && is_hex(id) && is_hex(span) => id,
+        (_, [id, span, _, _]) if id.len() >= UNPADDED_DIGITS_MIN && is_hex(id) && is_hex(span) => id,
         _ => {
             let root = value.splitn(8, ';').find_map(|part| part.strip_prefix("Root="));
             root.or_else(|| Some(value.split_once("/traces/")?.1)).unwrap_or(value)
@@ -194,6 +218,7 @@ mod tests {
         }
         for attribute in [
             ("trace_id", "{ID}"),
+            ("@tr", "{ID}"),
             ("X-B3-TraceId", "{ID}"),
             ("http.request.header.traceparent", "00-{ID}-00aa11bb22cc33dd-01"),
             ("uber-trace-id", "{ID}:00aa11bb22cc33dd:0:1"),

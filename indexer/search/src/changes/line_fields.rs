@@ -35,8 +35,21 @@ const TAG_FIELDS: [&str; 12] = [
 const DURATION_WORDS: [&str; 4] = ["duration", "latency", "elapsed", "took"];
 
 /// The last words of fields whose numbers identify something, or count time since some event.
-const NO_MEASUREMENTS: [&str; 12] =
-    ["id", "pid", "port", "line", "lineno", "code", "level", "offset", "ts", "timestamp", "uptime", "thread"];
+const NO_MEASUREMENTS: [&str; 13] = [
+    "id",
+    "pid",
+    "port",
+    "line",
+    "lineno",
+    "code",
+    "status",
+    "level",
+    "offset",
+    "ts",
+    "timestamp",
+    "uptime",
+    "thread",
+];
 
 /// What a field is used for.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -63,11 +76,11 @@ impl FieldRole {
         let kind =
             QuantityRange::parse(name, Bound::Included("1ms"), Bound::Unbounded).map(|range| range.kind);
         match kind {
-            _ if letters.ends_with("traceid") => Self::TraceId,
+            _ if letters.ends_with("traceid") || name == "@tr" => Self::TraceId,
             _ if ["requestid", "reqid", "correlationid"].iter().any(|ending| letters.ends_with(ending)) => {
                 Self::RequestId
             }
-            _ if letters.ends_with("spanid") && !letters.contains("parent") => Self::SpanId,
+            _ if letters.ends_with("spanid") && !letters.contains("parent") || name == "@sp" => Self::SpanId,
             _ if STATUS_FIELDS.contains(&name) => Self::Status,
             _ if TAG_FIELDS.contains(&name) || VERSION_ATTRIBUTES.contains(&name) => Self::Tag,
             _ if NO_MEASUREMENTS.contains(&last_word.as_str())
@@ -126,6 +139,8 @@ mod tests {
     #[test]
     fn fields_are_recognized_by_their_names() {
         for (name, role) in [
+            ("upstream_status", FieldRole::Ignored),
+            ("@tr", FieldRole::TraceId),
             ("mdc.traceId", FieldRole::TraceId),
             ("x-request-id", FieldRole::RequestId),
             ("span_id", FieldRole::SpanId),
