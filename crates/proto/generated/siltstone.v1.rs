@@ -1075,6 +1075,9 @@ pub struct SearchRequest {
     /// With `collapse_patterns`: returns one row per group of patterns (see PatternsRequest.group) instead of one per stored pattern.
     #[prost(bool, tag = "9")]
     pub group: bool,
+    /// Runs the query as LogQL if it has the form of LogQL. A log query returns rows in time order, and a metric query returns a table.
+    #[prost(bool, tag = "10")]
+    pub detect_logql: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Row {
@@ -1148,6 +1151,9 @@ pub struct SearchResponse {
     /// Set instead of `rows` if the query has a `stats` or `fields` stage. In a stream, every message has the columns and the next rows.
     #[prost(message, optional, tag = "4")]
     pub table: ::core::option::Option<Table>,
+    /// With `detect_logql`: whether the query ran as LogQL.
+    #[prost(bool, tag = "5")]
+    pub logql: bool,
 }
 /// The result of a query with a `stats` or `fields` stage.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1166,6 +1172,9 @@ pub struct TableColumn {
     /// Whether some values are estimates from a sketch.
     #[prost(bool, tag = "3")]
     pub approximate: bool,
+    /// The unit of its numbers: "s", "bytes" or empty.
+    #[prost(string, tag = "4")]
+    pub unit: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TableRow {
@@ -1211,6 +1220,9 @@ pub struct ExportRequest {
     /// Maximum number of rows. Default: unlimited.
     #[prost(uint64, tag = "4")]
     pub limit: u64,
+    /// Adds `fields` to each entry: an object with the fields parsed from its body. Not available for raw lines and tables.
+    #[prost(bool, tag = "5")]
+    pub with_fields: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ExportResponse {
@@ -1223,6 +1235,9 @@ pub struct ExportResponse {
     /// Set only in the last message. An export that ends without it is incomplete.
     #[prost(message, optional, tag = "3")]
     pub info: ::core::option::Option<AnswerInfo>,
+    /// The request's `with_fields`. False if the server predates that option, and ignored it.
+    #[prost(bool, tag = "4")]
+    pub with_fields: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Parameter {
@@ -1366,6 +1381,9 @@ pub struct PatternsRequest {
     /// Groups the stored patterns that are variants of one message, and returns one pattern per group. Groups depend on the query's matches.
     #[prost(bool, tag = "3")]
     pub group: bool,
+    /// Ranks by `bytes` instead of by count. This reads the matching entries, and is not available for semantic search.
+    #[prost(bool, tag = "4")]
+    pub rank_by_bytes: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Pattern {
@@ -1395,6 +1413,9 @@ pub struct Pattern {
     /// With `group`: a query that finds the group's entries among the request's matches.
     #[prost(string, tag = "10")]
     pub query: ::prost::alloc::string::String,
+    /// With `rank_by_bytes`: the sum of the lengths of its entries' bodies. Unset if the server predates that option.
+    #[prost(uint64, optional, tag = "11")]
+    pub bytes: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PatternsResponse {

@@ -64,5 +64,9 @@ fn column_json(column: &TableColumn) -> Value {
         ColumnKind::Aggregate => "aggregate",
         ColumnKind::Field | ColumnKind::Unspecified => "field",
     };
-    json!({"name": column.name, "kind": kind, "approximate": column.approximate})
+    let mut object = json!({"name": column.name, "kind": kind, "approximate": column.approximate});
+    if !column.unit.is_empty() {
+        object["unit"] = json!(column.unit);
+    }
+    object
 }
