@@ -7,8 +7,9 @@ use siltstone_core::ErrorKind;
 pub enum EvalError {
     /// A line could not be parsed. Skipping it would silently give wrong numbers.
     #[error(
-        "pipeline error: '{error}' for a line of {labels} ({details}): exclude such lines with | \
-         __error__=\"\", or count them with | drop __error__"
+        "pipeline error: '{error}' for a line of {labels} ({details}): {}exclude such lines with | \
+         __error__=\"\", or count them with | drop __error__",
+        advice_for_parsed_line(.stored_keys)
     )]
     Line {
         /// The value of `__error__`.
@@ -17,6 +18,8 @@ pub enum EvalError {
         details: String,
         /// The labels of its stream.
         labels: String,
+        /// If `| json` failed on plain text: some of its structured metadata, which may have been its keys.
+        stored_keys: Vec<String>,
     },
     /// The result has too many series.
     #[error(
@@ -67,6 +70,16 @@ pub enum EvalError {
         /// The labels.
         labels: String,
     },
+}
+
+fn advice_for_parsed_line(keys: &[String]) -> String {
+    if keys.is_empty() {
+        return String::new();
+    }
+    let keys = keys.join(", ");
+    format!(
+        "if it was parsed on ingest, remove | json, because its keys are labels already ({keys}); otherwise "
+    )
 }
 
 impl EvalError {

@@ -140,7 +140,9 @@ fn binary_operations_match_series_of_both_sides() {
 fn unparsable_line_fails_query_unless_filtered_out() {
     let error = at_ten(r#"sum by (parity) (count_over_time({app="a"} | json [5s]))"#);
     assert!(
-        error.starts_with("pipeline error: 'JSONParserErr'") && error.contains("drop __error__"),
+        error.starts_with("pipeline error: 'JSONParserErr'")
+            && error.contains("drop __error__")
+            && !error.contains("ingest"),
         "{error}"
     );
     assert_eq!(at_ten(r#"sum by (parity) (count_over_time({app="a"} | json | drop __error__ [5s]))"#), "{}5");

@@ -169,6 +169,16 @@ impl RangeState {
     }
 }
 
+/// Returns the first names of an entry's structured metadata, or none if the server added all of them.
+fn stored_keys(entry: &Entry) -> Vec<String> {
+    const KEYS_MAX: usize = 10;
+    let names = || entry.metadata.iter().map(|(name, _)| name);
+    if names().all(|name| name == "detected_level") {
+        return Vec::new();
+    }
+    names().take(KEYS_MAX).map(str::to_owned).collect()
+}
+
 /// A queue has room for at least four buckets.
 fn series_bytes(labels: &Labels) -> usize {
     labels.memory_bytes() + 4 * size_of::<Bucket>()
@@ -184,10 +194,12 @@ impl RangeAggregation {
         let Some(value) = value(self, &mut line) else { return Ok(None) };
         if let Some(error) = line.get(ERROR_LABEL).filter(|error| !self.tolerates(error, &line)) {
             let details = line.get(ERROR_DETAILS_LABEL).unwrap_or_default().to_owned();
+            let is_plain_text = error == LineError::Json.name() && !entry.line.trim_start().starts_with('{');
             return Err(EvalError::Line {
                 error: error.to_owned(),
                 details,
                 labels: entry.labels.to_string(),
+                stored_keys: if is_plain_text { stored_keys(entry) } else { Vec::new() },
             });
         }
         Ok(Some((series_labels(self, &line), value)))
