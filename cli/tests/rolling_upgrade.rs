@@ -168,7 +168,12 @@ impl Cluster {
             };
             let values = search.count_by(by_status).await.expect(&context).into_inner();
             let patterns = search
-                .patterns(PatternsRequest { spec: spec.clone(), limit: 0, group: false })
+                .patterns(PatternsRequest {
+                    spec: spec.clone(),
+                    limit: 0,
+                    group: false,
+                    rank_by_bytes: false,
+                })
                 .await
                 .expect(&context)
                 .into_inner();

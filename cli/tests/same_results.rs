@@ -295,11 +295,21 @@ async fn same_numbers(fixture: &Fixture) {
             .collect();
         assert_eq!(printed, histogram.buckets.iter().map(|(_, count)| *count).collect::<Vec<_>>(), "{query}");
 
-        let params = PatternsParams { request: request(&namespaces, query), limit: 0, group: false };
+        let params = PatternsParams {
+            request: request(&namespaces, query),
+            limit: 0,
+            group: false,
+            rank_by_bytes: false,
+        };
         let patterns = fixture.engine.patterns(&scope, params).await.unwrap().found.patterns;
         let here: Vec<_> =
             patterns.iter().map(|found| (found.pattern.hash.to_string(), found.pattern.count)).collect();
-        let message = PatternsRequest { spec: Some(spec(&namespaces, query)), limit: 0, group: false };
+        let message = PatternsRequest {
+            spec: Some(spec(&namespaces, query)),
+            limit: 0,
+            group: false,
+            rank_by_bytes: false,
+        };
         let remote =
             fixture.client().patterns(authorized(WRITER, message)).await.unwrap().into_inner().patterns;
         assert_eq!(

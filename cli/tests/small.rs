@@ -135,7 +135,15 @@ async fn run_queries(server: Arc<Server>, until: Instant, seen: Arc<Seen>) {
             let responses = [
                 search.count(CountRequest { spec: spec("severity>=error") }).await.err(),
                 search.search(newest).await.err(),
-                search.patterns(PatternsRequest { spec: spec("*"), limit: 10, group: false }).await.err(),
+                search
+                    .patterns(PatternsRequest {
+                        spec: spec("*"),
+                        limit: 10,
+                        group: false,
+                        rank_by_bytes: false,
+                    })
+                    .await
+                    .err(),
             ];
             for response in responses {
                 match response {

@@ -8,7 +8,8 @@ use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 use siltstone_query::{ParseOptions, TimeRange, parse};
 use siltstone_search::gpu::GpuPool;
 use siltstone_search::query::{
-    EntryVectorQuery, Order, RowFilter, VectorSource, count, patterns, search, search_entry_vectors,
+    EntryVectorQuery, Order, PatternRank, RowFilter, VectorSource, count, patterns, search,
+    search_entry_vectors,
 };
 use siltstone_store::list_all;
 use siltstone_store::paths::{PathKind, kind_prefix};
@@ -79,7 +80,7 @@ async fn counts(indexer: &TestIndexer, namespace: &str) -> [u64; 4] {
         let by_vector =
             search_entry_vectors(&view.namespaces, &all, &near, 1_000, &GpuPool::default()).unwrap();
         assert_eq!(by_vector.degraded, Vec::<String>::new());
-        let patterns = patterns(&view.namespaces, &all, None, 1_000, false).unwrap();
+        let patterns = patterns(&view.namespaces, &all, PatternRank::Count, 1_000, false).unwrap();
         [
             count(&view.namespaces, &words).unwrap().total(),
             found.len() as u64,

@@ -94,7 +94,10 @@ async fn all_results(engine: SearchEngine) -> Vec<String> {
             all.push(format!(
                 "{:?}",
                 engine
-                    .patterns(&scope, PatternsParams { request, limit: 5, group: true })
+                    .patterns(
+                        &scope,
+                        PatternsParams { request, limit: 5, group: true, rank_by_bytes: start_ns.is_some() }
+                    )
                     .await
                     .unwrap()
                     .found

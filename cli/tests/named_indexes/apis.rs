@@ -80,7 +80,7 @@ async fn every_query_api_searches_the_named_index() {
             .len() as u64,
         search.histogram(v1::HistogramRequest { spec: spec(), step_ns: 0 }).await.unwrap().into_inner().count,
         search
-            .patterns(v1::PatternsRequest { spec: spec(), limit: 0, group: true })
+            .patterns(v1::PatternsRequest { spec: spec(), limit: 0, group: true, rank_by_bytes: false })
             .await
             .unwrap()
             .into_inner()

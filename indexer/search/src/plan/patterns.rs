@@ -8,7 +8,8 @@ use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
 use siltstone_core::{NamespaceId, RowAddress};
 use siltstone_embedder::pattern_text;
 use siltstone_line::LineMessage;
-use siltstone_segment::{LeafPatterns, PatternCount, SegmentError};
+use siltstone_query::Expr;
+use siltstone_segment::{LeafPatterns, PatternCount, SegmentError, StoredColumn};
 use siltstone_vector::fusion::TextOutcome;
 use std::collections::hash_map::Entry;
 
@@ -77,6 +78,52 @@ impl Collector for PatternTotals {
         for (hash, more) in other {
             state.entry(hash).and_modify(|known| known.add(more.rows, more.latest_ns)).or_insert(more);
         }
+    }
+}
+
+/// Sums the lengths of the bodies of each pattern's matches. No index has them, so it reads the lines.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct PatternSizes;
+
+impl PatternSizes {
+    fn add(state: &mut <Self as Collector>::State, hash: PatternHash, bytes: u64) {
+        let sum = state.entry(hash).or_default();
+        *sum = sum.saturating_add(bytes);
+    }
+}
+
+impl Collector for PatternSizes {
+    const NAME: &'static str = "pattern sizes";
+    type State = FxHashMap<PatternHash, u64>;
+
+    fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        input.scan(|batch| {
+            let patterns = batch.column(&StoredColumn::Pattern)?;
+            let mut sums = vec![0_u64; patterns.code_count()];
+            for (row, body) in batch.matches().iter().zip(batch.bodies(batch.matches())?) {
+                sums[usize::from(patterns.code(row))] += body.len() as u64;
+            }
+            for (code, bytes) in sums.into_iter().enumerate().filter(|(_, bytes)| *bytes > 0) {
+                if let Some(hash) =
+                    patterns.text(code as u16).and_then(|id| u128::from_str_radix(id, 16).ok())
+                {
+                    Self::add(state, PatternHash(hash), bytes);
+                }
+            }
+            Ok(true)
+        })
+    }
+
+    fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {
+        other.into_iter().for_each(|(hash, bytes)| Self::add(state, hash, bytes));
+    }
+
+    fn is_cached(&self) -> bool {
+        true
+    }
+
+    fn is_divisible(&self, _: &Expr) -> bool {
+        true
     }
 }
 

@@ -11,7 +11,7 @@ use super::similarity::PatternScorer;
 use super::{FoundRow, QueryError, RowFilter};
 use crate::executor::{execute, namespace_places};
 use crate::plan::Plan;
-use crate::plan::patterns::{PatternDetails, PatternTexts, PatternTotals};
+use crate::plan::patterns::{PatternDetails, PatternSizes, PatternTexts, PatternTotals};
 use crate::view::NamespaceView;
 use rustc_hash::FxHashMap;
 use siltstone_core::pattern::PatternHash;
@@ -31,12 +31,25 @@ pub struct FoundPattern {
     /// Set if patterns were grouped. `pattern` then has the count and times of the whole group, the hash of
     /// the example, and no bytes.
     pub group: Option<PatternGroup>,
+    /// If patterns were ranked by bytes: the sum of the lengths of the matching bodies.
+    pub body_bytes: Option<u64>,
+}
+
+/// The order of a pattern listing.
+#[derive(Clone, Copy)]
+pub enum PatternRank<'a> {
+    /// By the number of matches.
+    Count,
+    /// By the bytes of their bodies.
+    Bytes,
+    /// By similarity to a query, and then by count.
+    Similarity(&'a SemanticQuery),
 }
 
 /// The top patterns of the matching rows.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Patterns {
-    /// Sorted by descending count and then by hash. A semantic search sorts by similarity first.
+    /// Sorted by rank and then by hash.
     pub patterns: Vec<FoundPattern>,
     /// The number of distinct matching patterns or groups, including those beyond the limit.
     pub patterns_total: u64,
@@ -48,7 +61,7 @@ pub struct Patterns {
     pub patterns_ungrouped: u64,
 }
 
-/// A score, a number of rows and a pattern.
+/// A score, a number of rows or bytes, and a pattern.
 type Ranked = (f32, u64, PatternHash);
 
 fn best_first(left: &Ranked, right: &Ranked) -> std::cmp::Ordering {
@@ -63,16 +76,22 @@ fn keep_best(ranked: &mut Vec<Ranked>, count: usize) {
     ranked.sort_unstable_by(best_first);
 }
 
-/// Finds the `limit` most frequent patterns or groups of the matching rows, or those most similar to `near`.
+/// Finds the top `limit` patterns or groups of the matching rows.
 pub fn patterns(
     views: &[NamespaceView],
     filter: &RowFilter,
-    near: Option<&SemanticQuery>,
+    order: PatternRank<'_>,
     limit: usize,
     is_grouped: bool,
 ) -> Result<Patterns, QueryError> {
+    let near = if let PatternRank::Similarity(near) = order { Some(near) } else { None };
     let collector = near.map_or(PatternTotals { with_outcomes: false }, SemanticQuery::totals);
     let totals = execute(views, Plan { filter: filter.clone(), collector })?;
+    let sizes = matches!(order, PatternRank::Bytes)
+        .then(|| execute(views, Plan { filter: filter.clone(), collector: PatternSizes }))
+        .transpose()?;
+    let size = |hash: &PatternHash| sizes.as_ref().map(|sizes| sizes.get(hash).copied().unwrap_or(0));
+    let weight = |hash: &PatternHash| size(hash).unwrap_or_else(|| totals[hash].rows);
     let similarities =
         near.map(|near| PatternScorer::new(near).similarities(near.sets.iter().flatten(), &totals));
     let mut similarities = similarities.transpose()?.unwrap_or_default();
@@ -85,7 +104,7 @@ pub fn patterns(
                 .get(&hash)
                 .map_or(f32::MIN, |similarity| fusion.score_with(*similarity, 0.0, total.outcome()))
         };
-        (fusion.map_or(0.0, score), total.rows, hash)
+        (fusion.map_or(0.0, score), size(&hash).unwrap_or(total.rows), hash)
     };
     let mut found = Patterns {
         patterns_total: totals.len() as u64,
@@ -105,7 +124,8 @@ pub fn patterns(
         Messages::default()
     };
     let mut groups = if is_grouped {
-        pattern_groups::group(&hashes, &messages)
+        // The routes of one access log would take all the places in a semantic search.
+        pattern_groups::group(&hashes, &messages, near.is_none())
     } else {
         hashes.iter().map(|hash| vec![*hash]).collect()
     };
@@ -123,12 +143,7 @@ pub fn patterns(
     }
     let mut groups: Vec<(Ranked, Vec<PatternHash>)> = groups
         .into_iter()
-        .map(|group| {
-            (
-                (rank(&similarities, group[0]).0, group.iter().map(|hash| totals[hash].rows).sum(), group[0]),
-                group,
-            )
-        })
+        .map(|group| ((rank(&similarities, group[0]).0, group.iter().map(weight).sum(), group[0]), group))
         .collect();
     groups.sort_unstable_by(|(left, _), (right, _)| best_first(left, right));
     groups.truncate(limit);
@@ -152,6 +167,7 @@ pub fn patterns(
             similarity: similarities.get(&pattern.hash).copied(),
             pattern,
             group,
+            body_bytes: members.iter().map(size).sum(),
         });
     }
     Ok(found)
