@@ -113,7 +113,13 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
     };
     let mut params = params.clone();
     params.now_ns = now_ns;
-    let spec = spec_of(&params, &["near", "order", "collapse", "group", "limit", "page", "highlight"])?;
+    let spec =
+        spec_of(&params, &["near", "order", "collapse", "group", "limit", "page", "highlight", "language"])?;
+    let detect_logql = match params.text("language") {
+        None | Some("native") => false,
+        Some("auto") => true,
+        Some(_) => return Err(WebError::parameter("language", "expected native or auto")),
+    };
     let order = match params.text("order") {
         None if spec.as_ref().is_some_and(|spec| is_semantic_query(&spec.query, now_ns)) => {
             Order::Unspecified
@@ -134,11 +140,15 @@ async fn search(backend: &Backend, params: &Params) -> ApiResult {
         page: page.to_owned(),
         limit_per_page: true,
         group: params.parsed("group")?.unwrap_or(false),
+        detect_logql,
     };
     let response = backend.search().search(request).await?.into_inner();
     let next_page = (!response.next_page.is_empty()).then(|| format!("{now_ns}_{}", response.next_page));
     let mut result =
         response.table.as_ref().map_or_else(|| json!({"rows": rows_json(&response.rows)}), table_json);
+    if response.logql {
+        result["language"] = "logql".into();
+    }
     result["next_page"] = next_page.into();
     result["truncated"] = response.info.as_ref().is_some_and(|info| info.truncated).into();
     Ok(with_info(result, response.info))
@@ -194,9 +204,18 @@ async fn histogram(backend: &Backend, params: &Params) -> ApiResult {
 
 async fn patterns(backend: &Backend, params: &Params) -> ApiResult {
     let (spec, limit) =
-        (spec_of(params, &["near", "group", "limit"])?, params.limit(LIMIT_DEFAULT, LIMIT_MAX)?);
-    let request = v1::PatternsRequest { spec, limit, group: params.parsed("group")?.unwrap_or(false) };
+        (spec_of(params, &["near", "group", "limit", "rank"])?, params.limit(LIMIT_DEFAULT, LIMIT_MAX)?);
+    let rank_by_bytes = match params.text("rank") {
+        None | Some("count") => false,
+        Some("bytes") => true,
+        Some(_) => return Err(WebError::parameter("rank", "expected count or bytes")),
+    };
+    let request =
+        v1::PatternsRequest { spec, limit, group: params.parsed("group")?.unwrap_or(false), rank_by_bytes };
     let response = backend.search().patterns(request).await?.into_inner();
+    if rank_by_bytes && response.patterns.iter().any(|pattern| pattern.bytes.is_none()) {
+        return Err(WebError::parameter("rank", "the server is too old to rank by bytes; upgrade it"));
+    }
     let patterns = response.patterns.iter().map(|pattern| {
         let mut object = pattern_json(pattern);
         object["message"] = displayed_pattern(pattern).into();

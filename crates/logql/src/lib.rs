@@ -38,7 +38,7 @@ pub use metric::{
     EvalError, MetricEvaluator, MetricLimits, MetricResult, Sample, Series, SeriesReduction, Steps, evaluate,
     write_number,
 };
-pub use parse::{ParseError, TEXT_BYTES_MAX, parse, parse_at, parse_selector};
+pub use parse::{ParseError, TEXT_BYTES_MAX, is_logql, parse, parse_at, parse_selector};
 pub use query::{
     Binary, BinaryOp, Comparison, Conversion, Grouping, LabelFilter, LabelFormat, LabelPick, LabelReplace,
     LabelSource, LabelTest, LineFilter, LineTest, LogQuery, LogfmtOptions, Matcher, Matching, Metric, Parser,

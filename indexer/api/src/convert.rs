@@ -6,7 +6,7 @@ use siltstone_proto::v1;
 use siltstone_runtime::costs::CostEstimate;
 use siltstone_runtime::usage::StageProfile;
 use siltstone_search::changes::{BASELINE_PARTS, ChangeKind, Revision};
-use siltstone_search::native::{Comparison, Explanation, QueryResponse, ResponseInfo, TailFrame};
+use siltstone_search::native::{Comparison, Explanation, Page, QueryResponse, ResponseInfo, TailFrame};
 use siltstone_search::query::{
     FoundChange, FoundPattern, FoundRollout, FoundRow, Ranks, ValueCount, ValueCounts,
 };
@@ -86,6 +86,15 @@ pub(super) fn wire_row(found: FoundRow) -> v1::Row {
     }
 }
 
+pub(super) fn wire_page(response: QueryResponse<Page>) -> v1::SearchResponse {
+    v1::SearchResponse {
+        rows: response.found.rows.into_iter().map(wire_row).collect(),
+        info: Some(wire_info(response.info)),
+        next_page: response.found.next.map_or_else(String::new, |next| next.to_string()),
+        ..v1::SearchResponse::default()
+    }
+}
+
 /// An upper bound on the encoded size of a row.
 pub(super) fn row_bytes(found: &FoundRow) -> usize {
     // The maximum size of the numbers, field tags and lengths.
@@ -111,7 +120,7 @@ fn wire_ranks(ranks: Ranks) -> v1::Ranks {
 
 /// Converts a pattern of a result with `total` rows.
 pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
-    let FoundPattern { pattern, example, similarity, group } = found;
+    let FoundPattern { pattern, example, similarity, group, body_bytes } = found;
     let example = wire_row(example);
     v1::Pattern {
         id: pattern.hash.to_string(),
@@ -127,6 +136,7 @@ pub(super) fn wire_pattern(found: FoundPattern, total: u64) -> v1::Pattern {
         similarity: similarity.map(f64::from),
         variants: group.as_ref().map_or(0, |group| group.variants),
         query: group.map(|group| group.query).unwrap_or_default(),
+        bytes: body_bytes,
     }
 }
 

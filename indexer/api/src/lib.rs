@@ -23,6 +23,7 @@ mod health;
 mod http1;
 mod indexes;
 mod ingest;
+mod logql_search;
 mod loki;
 mod meter;
 mod missing_role;

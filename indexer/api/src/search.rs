@@ -4,9 +4,10 @@
 use super::audit;
 use super::caller::{identify, status_of_auth};
 use super::convert::{
-    wire_changes, wire_explanation, wire_frame, wire_info, wire_pattern, wire_row, wire_values,
+    wire_changes, wire_explanation, wire_frame, wire_info, wire_page, wire_pattern, wire_row, wire_values,
 };
 use super::export::export;
+use super::logql_search;
 use super::prepared::{bound_spec, prepare};
 use super::request::{STREAM_PART, page_params_of, rows_request_of, search_request_of};
 use super::revoked::while_allowed;
@@ -93,9 +94,12 @@ impl SearchService {
         request: QueryRequest,
         message: &SearchRequest,
     ) -> Result<SearchResponse, Status> {
+        if logql_search::applies(&request, message) {
+            return logql_search::response(&self.engine, scope, request, message).await;
+        }
         let is_table = self.engine.returns_table(&request);
         let request = rows_request_of(request, message);
-        let QueryResponse { found, info } = match page_params_of(message).map_err(status_of_search)? {
+        match page_params_of(message).map_err(status_of_search)? {
             Some(page) if is_table && page.after.is_some() => Err(SearchError::Page),
             page if is_table => {
                 return table_response(
@@ -108,14 +112,8 @@ impl SearchService {
                 QueryResponse { found: Page { rows: found, next: None }, info }
             }),
         }
-        .map_err(status_of_search)?;
-        let next_page = found.next.map_or_else(String::new, |next| next.to_string());
-        Ok(SearchResponse {
-            rows: found.rows.into_iter().map(wire_row).collect(),
-            info: Some(wire_info(info)),
-            next_page,
-            table: None,
-        })
+        .map(wire_page)
+        .map_err(status_of_search)
     }
 
     /// Returns a check that the caller may still read the requested namespaces, for long-running streams.
@@ -193,6 +191,11 @@ impl search_server::Search for SearchService {
         let metadata = request.metadata().clone();
         let (scope, request, message) = self.open(request, |message| message.spec.take()).await?;
         let check = self.check_of(metadata, &request);
+        if logql_search::applies(&request, &message) {
+            let parts = logql_search::stream(&self.engine, &scope, request, &message).await?;
+            let parts = futures::stream::iter(parts.into_iter().map(Ok));
+            return Ok(Response::new(Box::pin(while_allowed(parts, check))));
+        }
         if self.engine.returns_table(&request) {
             let table = self
                 .engine
@@ -255,7 +258,8 @@ impl search_server::Search for SearchService {
         request: Request<PatternsRequest>,
     ) -> Result<Response<PatternsResponse>, Status> {
         let (scope, request, message) = self.open(request, |message| message.spec.take()).await?;
-        let request = PatternsParams { request, limit: message.limit, group: message.group };
+        let PatternsRequest { limit, group, rank_by_bytes, .. } = message;
+        let request = PatternsParams { request, limit, group, rank_by_bytes };
         let QueryResponse { found, info } =
             self.engine.patterns(&scope, request).await.map_err(status_of_search)?;
         let count = found.rows_total;

@@ -1,6 +1,7 @@
 //! The LogQL parser.
 
 mod cursor;
+mod detect;
 mod error;
 mod filter;
 mod lexer;
@@ -8,6 +9,7 @@ mod metric;
 mod range;
 mod stage;
 
+pub use detect::is_logql;
 pub use error::ParseError;
 
 use crate::query::{LogQuery, Query, Selector};

@@ -7,7 +7,7 @@ use crate::native::{AuthorizedView, SearchError};
 use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::plan::logql::{LineProgram, StageOptions};
 use crate::plan::rank::ByTime;
-use crate::query::RowFilter;
+use crate::query::{FoundRow, RowFilter};
 use siltstone_core::pattern::PatternHash;
 use siltstone_logql::{ColumnPlan, Entry, LogQuery, Selector};
 use siltstone_query::{Expr, Literal, Predicate, TimeRange};
@@ -91,18 +91,28 @@ impl LogQlContext {
     where
         F: FnMut(Entry) -> Result<bool, LogQlError>,
     {
-        let (mut streams, mut limit, mut after) =
-            (StreamInterner::new(self.aliases), expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX), None);
+        let mut streams = StreamInterner::new(self.aliases);
+        self.for_each_row(filter, stages, order, None, expected, |row| each(streams.entry_of(row.entry)))
+    }
+
+    /// Like [`for_each_entry`](Self::for_each_entry), for the stored rows after a position.
+    pub(super) fn for_each_row(
+        &self,
+        filter: &RowFilter,
+        stages: Option<&LineProgram>,
+        order: TimeOrder,
+        mut after: Option<RowPosition>,
+        expected: usize,
+        mut each: impl FnMut(FoundRow) -> Result<bool, LogQlError>,
+    ) -> Result<(), LogQlError> {
+        let mut limit = expected.clamp(PAGE_ROWS_MIN, PAGE_ROWS_MAX);
         loop {
             let hits = self.view.find(filter, ByTime { order, limit, after, stages: stages.cloned() })?;
             for hit in &hits {
                 self.view.begin_part();
                 let row = self.view.read(hit)?;
-                after = Some(RowPosition {
-                    timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(),
-                    address: row.address,
-                });
-                if !each(streams.entry_of(row.entry))? {
+                after = Some(position_of(&row));
+                if !each(row)? {
                     return Ok(());
                 }
             }
@@ -112,6 +122,10 @@ impl LogQlContext {
             limit = (limit * 2).min(PAGE_ROWS_MAX);
         }
     }
+}
+
+pub(super) fn position_of(row: &FoundRow) -> RowPosition {
+    RowPosition { timestamp_ns: row.entry.timestamp_ns.unwrap_or_default(), address: row.address }
 }
 
 /// Whether a selector can match entries of a namespace.

@@ -3,7 +3,7 @@
 use crate::native::SearchError;
 use crate::query::QueryError;
 use siltstone_core::ErrorKind;
-use siltstone_logql::EvalError;
+use siltstone_logql::{EvalError, ParseError};
 use siltstone_runtime::usage::LimitError;
 
 /// A failed LogQL query.
@@ -15,6 +15,18 @@ pub enum LogQlError {
     /// Evaluation failed on these entries or exceeded a limit.
     #[error(transparent)]
     Evaluate(#[from] EvalError),
+    /// The query of a native search has the form of LogQL, but does not parse.
+    #[error("invalid LogQL: {0}")]
+    Parse(#[from] ParseError),
+    /// A native search has an option that LogQL does not support.
+    #[error("cannot use {what} with LogQL: remove the option, or write a native query")]
+    NativeOnly {
+        /// The option.
+        what: &'static str,
+    },
+    /// A native search has a shard filter, whose result is not limited to the time range.
+    #[error("log shard filters are supported only by the Loki API: send the query to query_range")]
+    ShardFilterInSearch,
     /// A log query was sent as an instant query.
     #[error("a log query cannot run as an instant query: it needs a time range (query_range)")]
     LinesAtOneTime,
@@ -31,7 +43,9 @@ pub enum LogQlError {
     )]
     DeleteIndex,
     /// The selectors of a query name different indexes.
-    #[error("all selectors of a query must have the same __index__")]
+    #[error(
+        "all selectors of a query must have the same __index__, which must be the requested index, if any"
+    )]
     MixedIndexes,
     /// The result has more streams than the limit.
     #[error("too many streams: there are more than {max}; narrow the selector or the time range")]
@@ -85,6 +99,9 @@ impl LogQlError {
             Self::Search(error) => error.kind(),
             Self::Evaluate(error) => error.kind(),
             Self::LinesAtOneTime
+            | Self::Parse(_)
+            | Self::NativeOnly { .. }
+            | Self::ShardFilterInSearch
             | Self::DeleteStage
             | Self::DeleteIndex
             | Self::MixedIndexes

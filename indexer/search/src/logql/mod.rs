@@ -15,6 +15,9 @@ mod lines;
 mod metric;
 mod narrow;
 mod options;
+mod search;
+mod search_rows;
+mod search_table;
 mod series;
 mod shard_filters;
 mod shards;
@@ -27,9 +30,10 @@ pub use crate::plan::logql::otlp::OtlpAliases;
 pub use error::LogQlError;
 pub use explain::LogQlPlan;
 pub use options::{LogQlOptions, LogQlReport};
+pub use search::LogQlSearchResult;
 pub use tenants::is_of_tenants;
 
-use crate::native::{SearchEngine, SearchError};
+use crate::native::{AuthorizedView, SearchEngine, SearchError};
 use crate::plan::logql::labels::{NAMESPACE, StreamInterner};
 use crate::plan::logql::otlp::is_resource_label;
 use crate::query;
@@ -38,7 +42,7 @@ use parking_lot::Mutex;
 use shard_filters::with_shard_lookback;
 use siltstone_core::ReadScope;
 use siltstone_logql::{Direction, Labels, LogLine, LogQuery, Metric, Query, Selector, Stage, Steps};
-use siltstone_query::TimeRange;
+use siltstone_query::{Expr, TimeRange};
 use siltstone_runtime::usage::{self, Resource, WorkContext};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -169,14 +173,10 @@ impl LogQlEngine {
                 let session =
                     self.open(scope, tenants, &query.selectors(), near_of(&log)).await?.seeing(&log);
                 session.1.describe(&log.to_string());
-                // Without tests of labels, only the segments that have the first rows need to be opened.
-                let tests_labels = log.selector.matchers.iter().any(|matcher| matcher.name != NAMESPACE)
-                    || log.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Labels(_)));
                 session
-                    .work(
-                        if tests_labels { range } else { TimeRange { end_ns: range.start_ns, ..range } },
-                        move |session| Ok(LogQlResult::Lines(session.lines(&log, range, limit, direction)?)),
-                    )
+                    .work(label_range(&log, range), move |session| {
+                        Ok(LogQlResult::Lines(session.lines(&log, range, limit, direction)?))
+                    })
                     .await
             }
         }
@@ -229,12 +229,7 @@ impl LogQlEngine {
         tenants: Option<Vec<String>>,
         query: &Query,
     ) -> Result<Vec<LogQlPlan>, LogQlError> {
-        let near = match query {
-            Query::Log(log) => near_of(log),
-            Query::Metric(metric) => {
-                metric.ranges().into_iter().flat_map(|range| near_of(&range.log)).collect()
-            }
-        };
+        let near = log_queries(query).into_iter().flat_map(near_of).collect();
         let (session, query) =
             (self.open(scope, tenants, &query.selectors(), near).await?.seeing(query), query.clone());
         session.work(TimeRange::ALL, move |session| session.explain(&query)).await
@@ -361,7 +356,7 @@ impl LogQlEngine {
         session.work(range, move |session| session.fields(&query, range, lines_max)).await
     }
 
-    /// Opens the namespaces that the selectors can match, and resolves the patterns of each `near` stage.
+    /// Opens the namespaces that the selectors can match.
     async fn open(
         &self,
         scope: &ReadScope,
@@ -369,10 +364,7 @@ impl LogQlEngine {
         selectors: &[&Selector],
         near: Vec<String>,
     ) -> Result<OpenedLogQlQuery, LogQlError> {
-        let index = selectors.first().and_then(|selector| selector.index.as_deref());
-        if selectors.iter().any(|selector| selector.index.as_deref() != index) {
-            return Err(LogQlError::MixedIndexes);
-        }
+        let index = shared_index(selectors)?;
         let mut names = self.engine.readable_namespaces(scope);
         names.retain(|name| selectors.iter().any(|selector| may_mean(selector, name)));
         if let Some(tenants) = &tenants {
@@ -381,12 +373,23 @@ impl LogQlEngine {
         let tenants = tenants::tenant_filter(tenants.as_deref());
         let context = self.engine.usage().query();
         let view = Arc::new(context.run(self.engine.open(scope, names, index.unwrap_or_default())).await??);
+        let selectors: String = selectors.iter().map(ToString::to_string).collect();
+        Ok(self.prepare(view, context, tenants, near).await?.seeing(&selectors))
+    }
+
+    /// Resolves the patterns of each `near` stage on an opened view.
+    async fn prepare(
+        &self,
+        view: Arc<AuthorizedView>,
+        context: WorkContext,
+        tenants: Expr,
+        near: Vec<String>,
+    ) -> Result<OpenedLogQlQuery, LogQlError> {
         let mut patterns = BTreeMap::new();
         for text in near {
             let hashes = context.run(self.engine.nearest_patterns(&view, &text, NEAR_PATTERNS)).await??;
             patterns.insert(text, hashes);
         }
-        let aliases = OtlpAliases::used_in(&selectors.iter().map(ToString::to_string).collect::<String>());
         // Attribute names are loaded later, on the query thread.
         Ok(OpenedLogQlQuery(
             LogQlContext {
@@ -397,7 +400,7 @@ impl LogQlEngine {
                 attributes: None,
                 is_approximate: false.into(),
                 is_truncated: false.into(),
-                aliases,
+                aliases: OtlpAliases::default(),
                 options: self.options,
             },
             context,
@@ -410,7 +413,7 @@ impl LogQlEngine {
 struct OpenedLogQlQuery(LogQlContext, WorkContext, Arc<Mutex<LogQlReport>>);
 
 impl OpenedLogQlQuery {
-    /// Enables the aliases that the whole query uses, rather than only its selectors.
+    /// Enables the aliases that a query, or a part of one, uses.
     fn seeing(mut self, query: &impl ToString) -> Self {
         self.0.aliases = OtlpAliases::used_in(query);
         self
@@ -443,6 +446,30 @@ impl OpenedLogQlQuery {
         context.end_turn();
         worked.map_err(|_| SearchError::Thread { what: "run the LogQL query" })?
     }
+}
+
+fn log_queries(query: &Query) -> Vec<&LogQuery> {
+    match query {
+        Query::Log(log) => vec![log],
+        Query::Metric(metric) => metric.ranges().into_iter().map(|range| &range.log).collect(),
+    }
+}
+
+/// Returns the index that all selectors name.
+fn shared_index<'q>(selectors: &[&'q Selector]) -> Result<Option<&'q str>, LogQlError> {
+    let index = selectors.first().and_then(|selector| selector.index.as_deref());
+    if selectors.iter().any(|selector| selector.index.as_deref() != index) {
+        return Err(LogQlError::MixedIndexes);
+    }
+    Ok(index)
+}
+
+/// Returns the range in which a log query looks up labels by name.
+fn label_range(log: &LogQuery, range: TimeRange) -> TimeRange {
+    // Without tests of labels, only the segments that have the first rows need to be opened.
+    let tests_labels = log.selector.matchers.iter().any(|matcher| matcher.name != NAMESPACE)
+        || log.pipeline.stages.iter().any(|stage| matches!(stage, Stage::Labels(_)));
+    if tests_labels { range } else { TimeRange { end_ns: range.start_ns, ..range } }
 }
 
 /// Returns the texts of a query's `near` stages.

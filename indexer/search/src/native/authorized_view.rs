@@ -4,13 +4,14 @@
 
 use super::semantic::SemanticTarget;
 use super::service::on_query_thread;
-use super::validated::authorize_row;
-use super::{SearchEngine, SearchError};
+use super::validated::{ValidatedRequest, authorize_row};
+use super::{PageToken, QueryRequest, ResponseInfo, SearchEngine, SearchError};
 use crate::plan::rank::ByTime;
-use crate::query::{self, FoundRow, Hit, QueryError, RowFilter};
+use crate::query::{self, FoundRow, Hit, QueryError, ResumePoint, RowFilter};
 use crate::view::{NamespaceView, StateReservation, View};
 use siltstone_core::ReadScope;
 use siltstone_core::pattern::PatternHash;
+use siltstone_query::TimeRange;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -21,7 +22,67 @@ pub(crate) struct AuthorizedView {
     view: View,
 }
 
+/// The validated namespaces, time range and page of a native request whose query is LogQL.
+pub(crate) struct RequestBounds(ValidatedRequest);
+
+impl RequestBounds {
+    pub(crate) const fn range(&self) -> TimeRange {
+        self.0.parsed.range
+    }
+
+    /// The time of the first page.
+    pub(crate) const fn now_ns(&self) -> i64 {
+        self.0.parsed.now_ns
+    }
+
+    pub(crate) fn info(&self, opened: &AuthorizedView, hints: Vec<String>) -> ResponseInfo {
+        self.0.info(&opened.view, hints)
+    }
+}
+
 impl SearchEngine {
+    /// Validates a request, ignoring its query and its index.
+    pub(crate) fn request_bounds(
+        &self,
+        scope: &ReadScope,
+        request: QueryRequest,
+        page: Option<PageToken>,
+    ) -> Result<RequestBounds, SearchError> {
+        let request = QueryRequest { query: String::new(), index: String::new(), ..request };
+        let mut validated = self.validated(scope, request, false)?;
+        if let Some(page) = page {
+            (validated.at_view, validated.parsed.now_ns) = (Some(page.view), page.now_ns);
+        }
+        Ok(RequestBounds(validated))
+    }
+
+    /// Like [`open`](Self::open), for the view that a native search would use.
+    pub(crate) async fn open_bounded(
+        &self,
+        scope: &ReadScope,
+        bounds: &RequestBounds,
+        index: &str,
+    ) -> Result<Arc<AuthorizedView>, SearchError> {
+        let mut view = self.view(&bounds.0).await?;
+        view.select_index_entries(index)?;
+        Ok(Arc::new(AuthorizedView {
+            scope: scope.clone(),
+            names: bounds.0.names.iter().cloned().collect(),
+            view,
+        }))
+    }
+
+    /// Retains a view for the next page, and returns that page's token.
+    pub(crate) fn page_token(
+        &self,
+        bounds: &RequestBounds,
+        opened: &AuthorizedView,
+        given: ResumePoint,
+    ) -> PageToken {
+        self.pages.keep(&opened.view.manifest, &self.clock, self.views.metadata().watch());
+        PageToken { view: opened.view.token, now_ns: bounds.now_ns(), given }
+    }
+
     /// Returns the existing namespaces that a caller may read.
     pub(crate) fn readable_namespaces(&self, scope: &ReadScope) -> Vec<String> {
         let manifest = self.views.metadata().manifest();
@@ -85,6 +146,11 @@ impl AuthorizedView {
     /// Resets the memory reservation for a caller that reads rows in parts.
     pub(crate) fn begin_part(&self) {
         self.view.begin_part();
+    }
+
+    /// Adds computed values to the current part. All namespaces share one reservation.
+    pub(crate) fn add_bytes(&self, bytes: usize) -> Result<(), SearchError> {
+        Ok(self.view.namespaces.first().map_or(Ok(()), |view| view.add_bytes(bytes))?)
     }
 
     /// Counts the rows that were read since `begin_part` as retained.

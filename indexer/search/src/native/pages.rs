@@ -62,7 +62,7 @@ pub struct Page {
 pub struct PageToken {
     pub(super) view: CommitToken,
     pub(super) now_ns: i64,
-    pub(super) given: ResumePoint,
+    pub(crate) given: ResumePoint,
 }
 
 impl fmt::Display for PageToken {

@@ -7,7 +7,7 @@ use siltstone_cost::Micros;
 
 /// The default and the maximum number of rows or patterns in a result.
 pub(super) const LIMIT_DEFAULT: u32 = 20;
-pub(super) const LIMIT_MAX: u32 = 10_000;
+pub(crate) const LIMIT_MAX: u32 = 10_000;
 
 /// The fields of every request: the namespaces, the query, and the required freshness.
 #[derive(Clone, PartialEq, Debug, Default)]
@@ -64,6 +64,8 @@ pub struct PatternsParams {
     pub limit: u32,
     /// Whether the variants of a message count as one pattern.
     pub group: bool,
+    /// Whether to rank by the bytes of the bodies instead of by count.
+    pub rank_by_bytes: bool,
 }
 
 /// How many rows there are in each step of time.
@@ -121,7 +123,7 @@ pub fn like_of(values: Vec<f32>, address: Option<u64>) -> Result<VectorSource, S
     }
 }
 
-pub(super) fn limit_of(limit: u32) -> Result<usize, SearchError> {
+pub(crate) fn limit_of(limit: u32) -> Result<usize, SearchError> {
     match limit {
         0 => Ok(LIMIT_DEFAULT as usize),
         limit if limit <= LIMIT_MAX => Ok(limit as usize),
