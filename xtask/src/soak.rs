@@ -59,6 +59,14 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_PLAN_SEEDS", "500"),
     },
     Soak {
+        name: "duckdb",
+        about: "compares every stage and function with DuckDB, on the real lines in ../shared or \
+                SILTSTONE_SHARED",
+        kind: SoakKind::Script,
+        arguments: &["xtask/scripts/duckdb.sh"],
+        variable: ("SILTSTONE_DUCKDB_ROUNDS", "3"),
+    },
+    Soak {
         name: "isolation",
         about: "checks that random queries through every API reveal nothing outside the caller's scope",
         kind: SoakKind::Test,
