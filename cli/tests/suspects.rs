@@ -90,7 +90,7 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
     import(&server);
     for (fault, deployment, kind, message, lines) in [
         ("network", "stock", Slowdown, "the call from orders to stock slowed from 3 ms to 501 ms", 18..22),
-        ("pod", "stock", Slowdown, "the step after \"item lookup took <*>\" slowed", 18..22),
+        ("pod", "stock", Slowdown, "% of requests, after \"item lookup took <*>\"", 18..22),
         ("skip", "stock", MissingStep, "\"item reserved\" follows \"item lookup took <*>\"", 15..19),
         ("crash", "stock", NewErrors, "60 new errors, such as \"the shelf table is locked\"", 60..61),
         ("cache", "orders-cache", NewErrors, "60 new warnings", 60..61),
@@ -99,7 +99,7 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
             "text",
             "stock",
             Slowdown,
-            "the duration in \"item lookup took <*>\" rose from 23 ms to 703 ms",
+            "a duration rose from 23 ms to 703 ms in 100% of lines like \"item lookup took <*>\"",
             90..91,
         ),
     ] {
@@ -112,7 +112,7 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
         let evidence = suspects[0]
             .evidence
             .iter()
-            .find(|evidence| evidence.message.starts_with(message))
+            .find(|evidence| evidence.message.contains(message))
             .unwrap_or_else(|| panic!("{fault}: {suspects:#?}"));
         assert!(
             evidence.kind() == kind && (kind == NewErrors || shifts.contains(evidence)),
@@ -144,6 +144,11 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
         server.ok(&["patterns", "-n", "network", "--new-since", "2026-01-01T00:03:00Z", "-o", output])
     };
     assert!(printed("table").starts_with("SUSPECTS\n1. network/stock since "), "{}", printed("table"));
+    let csv = server.ok(&["changes", "-n", "network", "--since", "2026-01-01T00:03:00Z", "-o", "csv"]);
+    assert_eq!(csv, printed("csv"));
+    let first = csv.lines().nth(1).unwrap();
+    assert!(first.starts_with("suspect,") && first.contains(",network,stock,"), "{csv}");
+    assert!(csv.contains("\nslowdown,"), "{csv}");
     let json: serde_json::Value = serde_json::from_str(&printed("json")).unwrap();
     let evidence = &json["suspects"][0]["evidence"][0];
     assert_eq!(json["summary"], "network/stock is the most likely cause");

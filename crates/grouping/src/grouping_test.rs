@@ -8,7 +8,10 @@ fn templates(line: &str, values: &str) -> Vec<String> {
         let example = &lines[group[0]];
         VaryingWords::new(example, group.iter().map(|at| lines[*at].as_str())).template(example)
     };
-    group(lines.iter().map(String::as_str)).into_iter().map(template).collect()
+    split_by_route(group(lines.iter().map(String::as_str)), |at| lines[at].as_str())
+        .into_iter()
+        .map(template)
+        .collect()
 }
 
 #[test]
@@ -85,6 +88,19 @@ fn unrelated_messages_are_not_grouped() {
 }
 
 #[test]
+fn access_logs_keep_their_routes_but_not_the_names_in_them() {
+    let routes = |paths: &str| {
+        let found = templates(r#"0 - - [0/Mar/0:0:0:0 +0] "GET % HTTP/0.0" 0 0"#, paths);
+        Vec::from_iter(found.iter().map(|template| template.split(' ').nth(5).unwrap())).join(" ")
+    };
+    assert_eq!(routes("/tea/0/cups,/pots?0,/tea/t-0/cups,/"), "/tea/<*>/cups /pots?<*> /");
+    let names = Vec::from_iter((1..60).map(|length| format!("/api/users/{}", "x".repeat(length)))).join(",");
+    assert_eq!(routes(&format!("{names},/api/pots")), "/api/users/<*> /api/pots");
+    assert_eq!(routes(&names.replace("/api/users", "")), "/<*>");
+    assert_eq!(templates(r#"upstream timed out, request: "GET % HTTP/0.0""#, "/tea,/pots").len(), 1);
+}
+
+#[test]
 fn a_run_of_slashes_is_one_token() {
     let texts: Vec<&str> =
         tokens::tokens("a ////-/. / b", usize::MAX).iter().map(|token| token.text).collect();
@@ -99,7 +115,7 @@ fn phrases_are_the_plain_words_between_placeholders() {
 proptest! {
     #[test]
     fn any_text_is_in_exactly_one_group(
-        lines in prop::collection::vec("(user|://|\"a/0|Mar|[a-cA-Bé0 .:=@/'?\"\\[\\]\\\\\n]){0,14}", 0..30),
+        lines in prop::collection::vec("(user|\"GET /| HTTP/|://|\"a/0|Mar|[a-cA-Bé0 .:=@/'?\"\\[\\]\\\\\n]){0,14}", 0..30),
     ) {
         let groups = group(lines.iter().map(String::as_str));
         let mut all = groups.concat();

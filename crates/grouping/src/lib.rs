@@ -8,11 +8,13 @@
 //! handled here: extracting the message from a line, and counting.
 
 mod group;
+mod route;
 mod template;
 mod tokens;
 mod vocabulary;
 
 pub use group::group;
+pub use route::split_by_route;
 pub use template::{PLACEHOLDER, VaryingWords, phrases};
 
 #[cfg(test)]

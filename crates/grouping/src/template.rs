@@ -1,16 +1,21 @@
 //! Formats the message of a group from one of its lines.
 
 use crate::group::TOKENS_MAX;
+use crate::route::{common_route, target};
 use crate::tokens::{Token, TokenKind, has_digit, is_letter_or_digit, is_path, tokens};
 use std::collections::BTreeMap;
 
 /// The text that stands for a variable.
 pub const PLACEHOLDER: &str = "<*>";
 
-/// The tokens of an example that some other message of its group lacks. For each, the number of occurrences
-/// that all messages have.
+/// The tokens of an example that some other message of its group lacks.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct VaryingWords(BTreeMap<String, usize>);
+pub struct VaryingWords {
+    /// The number of occurrences of each that all messages have.
+    shared: BTreeMap<String, usize>,
+    /// Replaces the target of an access log line.
+    route: Option<String>,
+}
 
 /// Replaces each run of letters and digits that contains a digit, as stored patterns do.
 fn masked(text: &str, mask: &str) -> String {
@@ -35,31 +40,39 @@ impl VaryingWords {
     pub fn new<'m>(example: &str, others: impl IntoIterator<Item = &'m str>) -> Self {
         let all = counts(example);
         let mut shared = all.clone();
-        for other in others.into_iter().map(counts) {
+        let others = Vec::from_iter(others);
+        for other in others.iter().copied().map(counts) {
             shared
                 .iter_mut()
                 .for_each(|(token, count)| *count = other.get(token).map_or(0, |other| *other.min(count)));
         }
-        Self(
-            shared
+        Self {
+            route: common_route([example].into_iter().chain(others)),
+            shared: shared
                 .into_iter()
                 .filter(|(token, count)| *count < all[token])
                 .map(|(token, count)| (token.to_owned(), count))
                 .collect(),
-        )
+        }
     }
 
     /// Returns the example's message with one placeholder for each variable or varying word.
     #[must_use]
     pub fn template(&self, message: &str) -> String {
         let message = masked(message, "0");
-        let (mut shared, mut text) = (self.0.clone(), String::new());
+        let (mut shared, mut text) = (self.shared.clone(), String::new());
         let (mut end, mut previous) = (0, None::<Token<'_>>);
+        let route = self.route.as_ref().and_then(|route| Some((target(&message)?.place, route)));
         for token in tokens(&message, usize::MAX) {
             let varies = shared
                 .get_mut(token.text)
                 .is_some_and(|count| std::mem::replace(count, count.saturating_sub(1)) == 0);
             end = token.place.end;
+            if let Some((_, route)) = route.as_ref().filter(|(place, _)| *place == token.place) {
+                text.extend([token.before, route.as_str()]);
+                previous = None;
+                continue;
+            }
             if !varies
                 && token.kind != TokenKind::Variable
                 && (token.kind != TokenKind::Name || is_path(token.text) || !has_digit(token.text))
@@ -93,15 +106,15 @@ fn is_one_value(first: &Token<'_>, second: &Token<'_>) -> bool {
 }
 
 /// Keeps the constant segments of a path, because a route is often the point of a message.
-fn with_placeholders(token: &str) -> String {
+pub(crate) fn with_placeholders(token: &str) -> String {
     if !is_path(token) {
         return masked(token, PLACEHOLDER);
     }
-    token
-        .split('/')
-        .map(|segment| if has_digit(segment) { PLACEHOLDER } else { segment })
-        .collect::<Vec<_>>()
-        .join("/")
+    let (path, query) = token.split_once('?').filter(|(_, query)| has_digit(query)).unzip();
+    let segments = path.unwrap_or(token).split('/');
+    let path = Vec::from_iter(segments.map(|segment| if has_digit(segment) { PLACEHOLDER } else { segment }))
+        .join("/");
+    if query.is_some() { format!("{path}?{PLACEHOLDER}") } else { path }
 }
 
 /// Returns the runs of plain words in a template, longest first. They contain only ASCII letters and spaces.

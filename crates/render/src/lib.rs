@@ -3,6 +3,8 @@
 //!
 //! Not handled here: terminal layout, colours and RPCs.
 
+pub mod csv;
+mod head;
 mod highlight;
 mod message;
 mod pattern;
@@ -13,8 +15,9 @@ pub mod table;
 mod timeline;
 mod trace_id;
 
+pub use head::without_head;
 pub use highlight::RowHighlights;
-pub use message::{message_of, quoted, without_colours, without_head};
+pub use message::{message_of, quoted, without_colours};
 pub use pattern::{VARIABLE, change_message, displayed_pattern, group_message, pattern_message};
 pub use response::{
     changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json,

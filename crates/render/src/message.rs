@@ -1,8 +1,5 @@
 //! Extracts the message of an entry, without the parts that are displayed in their own columns.
 
-use crate::severity_of;
-use siltstone_core::Severity;
-use siltstone_line::timestamp::{ParsedTimestamp, timestamp_at_start};
 use siltstone_line::{ERROR_KEYS, LineMessage};
 use siltstone_proto::v1::{Row, value::Kind};
 use std::borrow::Cow;
@@ -10,8 +7,6 @@ use std::borrow::Cow;
 /// JSON keys for the timestamp and severity, which are displayed in their own columns.
 const COLUMN_KEYS: [&str; 8] =
     ["time", "ts", "timestamp", "@timestamp", "level", "severity", "lvl", "loglevel"];
-
-const NS_OF_SECOND: u64 = 1_000_000_000;
 
 /// Returns the message of an entry followed by its error. The error may be in the body, or in an attribute if
 /// the sender parsed the line.
@@ -39,39 +34,6 @@ fn with_error(text: String, error: Option<String>) -> String {
         Some(error) if !text.contains(&error) => format!("{}: {error}", text.trim_end()),
         _ => text,
     }
-}
-
-/// Strips the leading timestamp and level from a text line if they match those of the entry, because they
-/// have their own columns.
-#[must_use]
-pub fn without_head<'t>(text: &'t str, row: &Row) -> &'t str {
-    let Some((ParsedTimestamp::At(time_ns), length)) =
-        timestamp_at_start(text.as_bytes(), Some(row.timestamp_ns))
-    else {
-        return text;
-    };
-    let Some((head, rest)) = text.split_at_checked(length) else { return text };
-    // Keep any other prefix before the timestamp, such as a process or an access log's client. klog's level
-    // is one letter: `E0302`.
-    let is_time_alone = !head.trim_start().chars().skip(1).any(|letter| letter == '[')
-        && head
-            .trim_start_matches([' ', '[', '(', '"'])
-            .chars()
-            .take(2)
-            .any(|letter| letter.is_ascii_digit());
-    if !is_time_alone || time_ns.abs_diff(row.timestamp_ns) >= NS_OF_SECOND {
-        return text;
-    }
-    let rest = rest
-        .trim_start_matches(|letter: char| letter.is_whitespace() || matches!(letter, ']' | ')' | '"' | '|'));
-    let (word, behind) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-    let level = Severity::range_of_name(word.trim_matches(|letter: char| !letter.is_ascii_alphanumeric()));
-    let rest = if level.is_some_and(|(first, last)| (first..=last).contains(&severity_of(row))) {
-        behind.trim_start()
-    } else {
-        rest
-    };
-    if rest.is_empty() { text } else { rest }
 }
 
 /// Formats a JSON object as `key=value` pairs.

@@ -1,7 +1,8 @@
 //! Formats a pattern for display: the message of an example entry, with a placeholder for each variable.
 
-use crate::message::{line_message, without_head};
-use siltstone_core::pattern::{PatternPiece, Split, pieces, split};
+use crate::message::line_message;
+use crate::without_head;
+use siltstone_core::pattern::{PatternPiece, pieces};
 use siltstone_grouping::VaryingWords;
 use siltstone_proto::v1::{Change, Pattern, Row};
 use std::collections::BTreeSet;
@@ -12,7 +13,18 @@ pub const VARIABLE: &str = siltstone_grouping::PLACEHOLDER;
 /// Returns the message that a group of patterns shares, given one of its entries.
 #[must_use]
 pub fn group_message(example: &Row, varying: &VaryingWords) -> String {
-    varying.template(without_head(&line_message(&example.body), example))
+    let message = line_message(&example.body);
+    let message = without_head(&message, example);
+    if siltstone_line::message(&example.body).is_some() {
+        return varying.template(message);
+    }
+    // Masked values, such as a user agent, belong to the example alone. Its stack frames are worth showing.
+    let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
+    let (_, pattern) = siltstone_line::pattern_of_line(first.as_bytes());
+    let parts: Vec<&[u8]> = pieces(&pattern)
+        .map(|piece| if let PatternPiece::Literal(text) = piece { text } else { b"0" })
+        .collect();
+    varying.template(&format!("{}{rest}", String::from_utf8_lossy(&parts.concat())))
 }
 
 /// Returns the text to display for a stored pattern or a group.
@@ -28,16 +40,7 @@ pub fn displayed_pattern(pattern: &Pattern) -> String {
 /// Returns the pattern of an entry's message.
 #[must_use]
 pub fn pattern_message(row: &Row) -> String {
-    let mut parts = Split::default();
-    split(without_head(&line_message(&row.body), row).as_bytes(), &mut parts);
-    let mut marked = Vec::new();
-    for piece in pieces(parts.pattern()) {
-        marked.extend_from_slice(match piece {
-            PatternPiece::Slot => VARIABLE.as_bytes(),
-            PatternPiece::Literal(text) => text,
-        });
-    }
-    joined(String::from_utf8_lossy(&marked).into_owned(), ".:-/")
+    group_message(row, &VaryingWords::default())
 }
 
 /// Returns the pattern of a change. Words of the example that its variants do not share also become
@@ -61,12 +64,12 @@ pub fn change_message(change: &Change) -> String {
         let (word, sign) = part.split_at(part.trim_end_matches(is_sign).len());
         [if shared.contains(word) { word } else { VARIABLE }, sign]
     });
-    joined(parts.collect(), "_'.@-:/")
+    joined(parts.collect())
 }
 
-/// Merges the placeholders of a multi-part variable, such as an IP address, into one.
-fn joined(mut text: String, signs: &str) -> String {
-    for sign in signs.chars() {
+/// Merges the placeholders of a multi-part variable, such as an email address, into one.
+fn joined(mut text: String) -> String {
+    for sign in "_'.@-:/".chars() {
         let pair = format!("{VARIABLE}{sign}{VARIABLE}");
         while text.contains(&pair) {
             text = text.replace(&pair, VARIABLE);
@@ -78,6 +81,16 @@ fn joined(mut text: String, signs: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn masked_values_and_a_timestamp_are_one_placeholder_each() {
+        let body =
+            br#"::1 - ada [02/Mar/2026:04:02:21 +0000] "GET /tea?cups=two HTTP/1.1" 200 7 "-" "kettle""#;
+        assert_eq!(
+            pattern_message(&Row { body: body.to_vec(), ..Row::default() }),
+            r#"<*> - <*> [<*>] "GET /tea?<*> <*>" <*> <*> "-" "<*>""#
+        );
+    }
 
     #[test]
     fn the_name_in_an_example_is_not_shown_as_part_of_the_pattern() {

@@ -4,6 +4,7 @@ use super::periods::{BASELINE_PARTS, ComparisonPeriods};
 use super::shares::Rise;
 use super::variants::GroupTemplate;
 use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
+use siltstone_grouping::{PLACEHOLDER, VaryingWords};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 use std::fmt;
 
@@ -80,8 +81,9 @@ pub(super) fn excerpt(template: &GroupTemplate) -> String {
         first[longest.and_then(|piece| first.find(piece)).unwrap_or(0)..].to_owned()
     });
     let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let text = VaryingWords::default().template(&text).replace(PLACEHOLDER, "0");
     let ellipsis = if text.len() > EXCERPT_BYTES_MAX { "…" } else { "" };
-    format!("\"{}{ellipsis}\"", text[..text.floor_char_boundary(EXCERPT_BYTES_MAX)].replace('0', "<*>"))
+    format!("\"{}{ellipsis}\"", text[..text.floor_char_boundary(EXCERPT_BYTES_MAX)].replace('0', PLACEHOLDER))
 }
 
 /// Formats a number with about three significant digits.
@@ -221,6 +223,7 @@ mod tests {
     fn an_excerpt_is_the_message_without_its_header() {
         let of = |pattern: &str| excerpt(&GroupTemplate(pattern.replace('#', "\x11").into()));
         assert_eq!(of(r##"{"ts":#,"msg":"stored # items"}"##), "\"stored <*> items\"");
+        assert_eq!(of("job #-#-face-#-# ran at #-#-# #:#:#.#"), "\"job <*> ran at <*>\"");
         let header = "#-#-# #:#:# INFO thread-# trace=# span=# node # rack # zone # shard #";
         assert_eq!(
             of(&format!("{header} the order was stored after # tries\n\tat Main")),

@@ -169,7 +169,7 @@ fn slow_gap(
     let (name, [from, to]) =
         (|workload: usize| &sample.workloads[workload], [from, to].map(|step| &sample.steps[step]));
     let (workload, partner, what) = match owner {
-        GapOwner::Within(workload) => (workload, None, format!("the step after {}", excerpt(&from.template))),
+        GapOwner::Within(workload) => (workload, None, "a step".to_owned()),
         GapOwner::Call { caller, callee } => {
             (callee, Some(caller), format!("the call from {} to {}", name(caller), name(callee)))
         }
@@ -179,12 +179,15 @@ fn slow_gap(
             format!("the time between its calls to {} and {}", name(returned), name(to.workload)),
         ),
     };
+    // Excerpts come last, so that a truncated message keeps its numbers.
+    let place =
+        if partner.is_none() { format!(", after {}", excerpt(&from.template)) } else { String::new() };
     let percent = (rise.during.value() * 100.0).ceil();
     let evidence = Evidence {
         kind: EvidenceKind::Slowdown,
         workload: name(workload).clone(),
         message: format!(
-            "{what} slowed from {} to {} in {percent}% of requests",
+            "{what} slowed from {} to {} in {percent}% of requests{place}",
             duration_text(before),
             duration_text(after)
         ),
@@ -243,7 +246,7 @@ fn changed_step(
         kind,
         workload: workload.clone(),
         message: format!(
-            "{step} follows {previous}{place} in {after}% of requests, {direction} from {before}%"
+            "in {after}% of requests, {direction} from {before}%, {step} follows {previous}{place}"
         ),
         query: examples_query(sample, &lines),
         at_ns: first_ns(sample, &lines),

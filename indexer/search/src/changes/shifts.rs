@@ -121,13 +121,15 @@ pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
         let fall = || (unit == NumberUnit::None).then(|| Shift::find(sample, &values, unit, true)).flatten();
         let Shift { rise, strength, threshold, medians: (before, after), lines } =
             Shift::find(sample, &values, unit, false).or_else(fall)?;
-        let (name, condition) = match (source, step.map(|step| &sample.steps[step])) {
+        let (name, example, condition) = match (source, step.map(|step| &sample.steps[step])) {
             (NumberSource::Field(name), _) => (
-                sample.sample.text(name).to_owned(),
+                sample.sample.text(name),
+                String::new(),
                 beyond(sample.sample.text(name), threshold, unit, after),
             ),
             (NumberSource::Slot(_), step) => (
-                format!("the duration in {}", excerpt(&step?.template)),
+                "a duration",
+                format!(" like {}", excerpt(&step?.template)),
                 variants_query(&step?.patterns, &step?.template),
             ),
         };
@@ -138,7 +140,11 @@ pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
         let workload = sample.workloads[workload].clone();
         let evidence = Evidence {
             kind: if unit == NumberUnit::None { EvidenceKind::NumberShift } else { EvidenceKind::Slowdown },
-            message: format!("{name} {verb} from {} to {} in {percent}% of lines", text(before), text(after)),
+            message: format!(
+                "{name} {verb} from {} to {} in {percent}% of lines{example}",
+                text(before),
+                text(after)
+            ),
             query: format!("{} {condition}", workload.query()),
             workload,
             at_ns: first_ns(sample, &lines),

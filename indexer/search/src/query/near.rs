@@ -212,7 +212,8 @@ impl<'a> NamespaceRanker<'a> {
             hashes.dedup();
             let unread = hashes.iter().copied().filter(|hash| !messages.contains_key(hash));
             messages.extend(read_messages(views, &filter, unread)?);
-            let groups = if is_grouped { pattern_groups::group(&hashes, &messages) } else { Vec::new() };
+            let groups =
+                if is_grouped { pattern_groups::group(&hashes, &messages, false) } else { Vec::new() };
             // The variants of a few messages can take all the places.
             if !is_grouped
                 || groups.len() >= limit.max(PATTERNS_MIN)

@@ -63,8 +63,10 @@ fn message_of<'m>(messages: &'m Messages, hash: &PatternHash) -> &'m str {
 }
 
 /// Groups patterns. Each group keeps their order, and the groups are ordered by their first pattern.
-pub(super) fn group(hashes: &[PatternHash], messages: &Messages) -> Vec<Vec<PatternHash>> {
-    let groups = siltstone_grouping::group(hashes.iter().map(|hash| message_of(messages, hash)));
+pub(super) fn group(hashes: &[PatternHash], messages: &Messages, by_route: bool) -> Vec<Vec<PatternHash>> {
+    let message = |at: usize| message_of(messages, &hashes[at]);
+    let groups = siltstone_grouping::group((0..hashes.len()).map(message));
+    let groups = if by_route { siltstone_grouping::split_by_route(groups, message) } else { groups };
     groups.into_iter().map(|group| group.into_iter().map(|at| hashes[at]).collect()).collect()
 }
 
