@@ -234,6 +234,7 @@ fn timings_and_colored_fields_are_the_same_in_every_format() {
         format!("{access} 88 0.250 [tea-80] [] 10.0.0.5:80 7 0.249 200 4bf92f3577b34da6"),
         format!("{access} 1.500"),
         format!("\x12 {access} 2.500"),
+        format!("status=ok {access} 3.500"),
         format!("{access} TLSv1.3"),
         format!("{access} 88 0.250 [] request_time=9"),
         "request_time=3 cups=1 p99=4".to_owned(),

@@ -231,17 +231,17 @@ impl ChunkBodies {
     pub fn rows_to_parse(&self, name: &str) -> Result<Vec<u16>, DecodeError> {
         let mut rows = Vec::new();
         if siltstone_line::is_timing_field(name) {
-            let is_named = |number: u16, name: &str| {
-                self.head[self.column(Some(number)).name.clone()] == *name.as_bytes()
-            };
-            let is_access = |(number, place): &(u16, ValuePlace)| {
-                *place == ValuePlace::Positional
-                    || *place == ValuePlace::Skeleton && is_named(*number, "status")
+            let name_of = |number: u16| &self.head[self.column(Some(number)).name.clone()];
+            let is_access = |(number, place): &(u16, ValuePlace)| match place {
+                ValuePlace::Skeleton => {
+                    str::from_utf8(name_of(*number)).is_ok_and(siltstone_line::is_access_field)
+                }
+                _ => *place == ValuePlace::Positional,
             };
             // A named field takes precedence over a positional one.
             let of_layouts = Vec::from_iter(self.layouts.iter().map(|layout| {
                 (self.flags & HAS_OTHER_FIELDS != 0 || layout.iter().any(is_access))
-                    && !layout.iter().any(|(number, _)| is_named(*number, name))
+                    && !layout.iter().any(|(number, _)| name_of(*number) == name.as_bytes())
             }));
             let all = (0_u16..).zip(&self.layout_ids);
             rows.extend(all.filter(|(_, id)| of_layouts[usize::from(**id)]).map(|(row, _)| row));
