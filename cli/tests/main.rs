@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod aggregations;
+mod analysis;
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
 mod authority;
@@ -33,6 +34,7 @@ mod limits;
 mod load;
 mod log_shards;
 mod logql;
+mod logql_search;
 mod memory;
 mod metadata;
 mod migration;
@@ -42,6 +44,7 @@ mod named_indexes;
 mod ordinary_logs;
 #[cfg(target_os = "linux")]
 mod overload;
+mod pattern_bytes;
 mod pattern_groups;
 mod pods;
 mod queries;
@@ -63,6 +66,7 @@ mod support;
 mod suspects;
 mod suspects_soak;
 mod syntax;
+mod tables;
 mod tls;
 mod updates;
 mod vector_queries;

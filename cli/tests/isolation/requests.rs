@@ -29,6 +29,12 @@ const TERMS: &[&str] = &[
     "MARK_size>50",
     "MARK_json:1",
     "MARK_pair=yes",
+    "namespace IN (SPACE, MARK)",
+    // All namespaces share these values, so a subquery that read too much would change the matches.
+    "status:in(region:MARK* | fields status)",
+    "-deployment:in(namespace:SPACE | fields deployment)",
+    "status:in(* | top 1 status | fields status)",
+    "user:in(MARK_size>50 | fields FIELD)",
 ];
 
 const FIELDS: &[&str] = &[
@@ -56,6 +62,16 @@ const STAGES: &[&str] = &[
     "fields FIELD, body",
     "limit 3",
     "stats unknown(FIELD)",
+    r#"extract "in <who> after <ms> ms" | stats p95(ms), first(body) by who"#,
+    r#"regexp "^(?<who>[a-z]+)" from pod | dedup who | rename who as name"#,
+    "eval total = took + coalesce(MARK_size, 0) | where total > 300",
+    "dedup FIELD",
+    "dedup status",
+    "top 3 FIELD",
+    "stats count() as n, count_if(region:MARK*) as own, sum(user) by FIELD | eval pct = 100 * own / n",
+    "stats rate(), count_if(status:in(pod:MARK-1 | fields status)) by each(region), time(20m)",
+    r#"stats last(user) by time(10m, "Asia/Tokyo", fill), FIELD"#,
+    "where status:in(MARK | fields status)",
 ];
 
 const SELECTORS: &[&str] = &[
@@ -118,6 +134,7 @@ pub(super) enum Request {
 pub(super) const ENDPOINTS: &[&str] = &[
     "grpc search",
     "grpc search_stream",
+    "grpc logql",
     "grpc count",
     "grpc histogram",
     "grpc patterns",
@@ -128,6 +145,7 @@ pub(super) const ENDPOINTS: &[&str] = &[
     "grpc export",
     "grpc execute",
     "json search",
+    "json logql",
     "json count",
     "json histogram",
     "json patterns",
@@ -204,13 +222,23 @@ impl RequestGenerator {
 
     fn query(&mut self, endpoint: &str) -> String {
         let takes_stages = ["search", "search_stream", "explain", "export"].contains(&endpoint);
-        let has_stages = if takes_stages { !self.random.once_in(3) } else { self.random.once_in(10) };
+        let has_stages = if takes_stages { !self.random.once_in(3) } else { self.random.once_in(5) };
         if has_stages { format!("{} | {}", self.filter(), self.fill(STAGES)) } else { self.filter() }
+    }
+
+    fn logql(&mut self) -> String {
+        let lines = format!("{} {}", self.fill(SELECTORS), self.fill(LOGQL_STAGES));
+        if self.random.once_in(2) { lines } else { self.fill(LOGQL_METRICS).replace("LINES", &lines) }
     }
 
     pub(super) fn request(&mut self, endpoint: &str) -> Request {
         match endpoint.split_once(' ').unwrap() {
             ("grpc", method) => self.grpc(method),
+            ("json", "logql") => {
+                let body = json!({"namespace": self.namespaces(), "query": self.logql(), "language": "auto",
+                    "since": "2026-03-02T00:00:00Z", "until": "2026-03-02T01:00:00Z"});
+                Request::Post { path: "/api/v1/search".to_owned(), body }
+            }
             ("json", name) => {
                 Request::Post { path: format!("/api/v1/{name}"), body: self.arguments(name, false) }
             }
@@ -227,10 +255,11 @@ impl RequestGenerator {
 
     fn grpc(&mut self, method: &str) -> Request {
         let start_ns = self.random.once_in(4).then_some((START_S + 1_000) * SECOND_NS);
-        let end_ns = (method == "changes" || self.random.once_in(4)).then_some((START_S + 3_300) * SECOND_NS);
+        let end_ns = (matches!(method, "changes" | "logql") || self.random.once_in(4))
+            .then_some((START_S + 3_300) * SECOND_NS);
         let spec = Some(QuerySpec {
             namespaces: self.namespaces(),
-            query: self.query(method),
+            query: if method == "logql" { self.logql() } else { self.query(method) },
             start_ns,
             end_ns,
             ..QuerySpec::default()
@@ -244,7 +273,8 @@ impl RequestGenerator {
                 let order = if self.random.once_in(4) { Order::Best.into() } else { order };
                 Request::Search(v1::SearchRequest { spec, limit, order, ..v1::SearchRequest::default() })
             }
-            "search_stream" => Request::SearchStream(v1::SearchRequest {
+            "search_stream" | "logql" => Request::SearchStream(v1::SearchRequest {
+                detect_logql: true,
                 spec,
                 limit,
                 order,
@@ -255,7 +285,12 @@ impl RequestGenerator {
                 spec,
                 step_ns: *self.random.choose(&[0, 600 * SECOND_NS]),
             }),
-            "patterns" => Request::Patterns(v1::PatternsRequest { spec, limit, group: false }),
+            "patterns" => Request::Patterns(v1::PatternsRequest {
+                spec,
+                limit,
+                group: false,
+                rank_by_bytes: self.random.once_in(2),
+            }),
             "count_by" => Request::CountBy(v1::CountByRequest {
                 spec,
                 field: self.fill(FIELDS),
@@ -279,7 +314,13 @@ impl RequestGenerator {
                     ExportFormat::Csv,
                     ExportFormat::Raw,
                 ]));
-                Request::Export(v1::ExportRequest { spec, order, format, limit: limit.into() })
+                Request::Export(v1::ExportRequest {
+                    spec,
+                    order,
+                    format,
+                    limit: limit.into(),
+                    with_fields: false,
+                })
             }
             _ => {
                 let parameter = |name: &str, kind: ParameterType| v1::Parameter {

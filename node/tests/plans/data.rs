@@ -1,9 +1,11 @@
 //! Random entries. Each one records the fields in its body, so that the oracle does not depend on the line
 //! parser.
 
+use super::oracle::{QUANTITIES, number_of, text_of};
 use siltstone_core::{Entry, Severity, Value};
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::{MONDAY_NS, SECOND_NS};
+use std::collections::BTreeMap;
 
 pub(super) const NAMESPACES: [&str; 3] = ["shop", "bank", "shop-test"];
 pub(super) const PODS: [&str; 4] = ["web-1", "web-2", "pay-1", ""];
@@ -12,6 +14,7 @@ pub(super) const MESSAGES: [&str; 5] =
 
 /// The time span of the entries. It is short, so that many entries share a timestamp.
 pub(super) const SPAN_S: i64 = 400;
+pub(super) const NOW_NS: i64 = MONDAY_NS + 2 * SPAN_S * SECOND_NS;
 
 /// Random choices of this test.
 pub(super) trait Choices {
@@ -45,6 +48,8 @@ impl Choices for Rng {
 pub(super) struct Record {
     pub(super) entry: Entry,
     body_fields: Vec<(&'static str, Value)>,
+    /// Set by stages. These hide the stored fields.
+    pub(super) computed: BTreeMap<&'static str, Option<Value>>,
     /// Set after the entry is written.
     pub(super) address: u64,
 }
@@ -53,10 +58,22 @@ impl Record {
     /// With `is_skewed`, most entries belong to the first namespace.
     pub(super) fn random(random: &mut Rng, id: usize, is_skewed: bool) -> Self {
         let (mut attributes, mut body_fields) = (vec![("id", Value::Int(id as i64))], Vec::new());
-        // Filters use these two, so an entry has each in at most one place.
+        // Filters use these, so an entry has each in at most one place.
         for (name, value) in [
             ("status", Value::Int(random.pick(&[200, 200, 404, 500, 503]))),
             ("user", Value::Str(format!("u{}", random.index(12)))),
+            (
+                "wait",
+                if random.once_in(3) {
+                    mixed_value(random)
+                } else {
+                    Value::Str(random.pick(QUANTITIES).0.to_owned())
+                },
+            ),
+            (
+                "tags",
+                Value::Str(random.pick(&["[]", r#"["a","b"]"#, r#"["b","c","b"]"#, "[7]", "a"]).to_owned()),
+            ),
         ] {
             match random.index(5) {
                 0 => {}
@@ -104,7 +121,7 @@ impl Record {
             attributes: attributes.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             ..Entry::default()
         };
-        Self { entry, body_fields, address: 0 }
+        Self { entry, body_fields, computed: BTreeMap::new(), address: 0 }
     }
 
     pub(super) fn time_ns(&self) -> i64 {
@@ -120,10 +137,22 @@ impl Record {
         str::from_utf8(&self.entry.body).unwrap()
     }
 
+    pub(super) fn text(&self, field: &str) -> Option<String> {
+        self.value(field).as_ref().map(text_of)
+    }
+
+    pub(super) fn number(&self, field: &str) -> Option<f64> {
+        number_of(&self.value(field)?)
+    }
+
     pub(super) fn value(&self, field: &str) -> Option<Value> {
+        if let Some(value) = self.computed.get(field) {
+            return value.clone();
+        }
         let entry = &self.entry;
         let text = match field {
             "timestamp" => return Some(Value::Int(self.time_ns())),
+            "len(body)" => return Some(Value::Int(self.body().len() as i64)),
             "namespace" => entry.namespace.as_str(),
             "deployment" => &entry.deployment,
             "pod" => &entry.pod,
@@ -169,6 +198,7 @@ fn body(random: &mut Rng, fields: &mut Vec<(&'static str, Value)>) -> String {
             format!("{message} on try {}", random.index(30))
         }
         1..4 => {
+            fields.retain(|(name, _)| *name != "tags");
             let pairs = fields.iter_mut().map(|(name, value)| {
                 *value = Value::Str(value.to_string());
                 format!(" {name}={value}")
@@ -177,7 +207,7 @@ fn body(random: &mut Rng, fields: &mut Vec<(&'static str, Value)>) -> String {
         }
         _ => {
             let members = fields.iter_mut().map(|(name, value)| match value {
-                Value::Str(text) => format!(",\"{name}\":\"{text}\""),
+                Value::Str(text) if !text.starts_with('[') => format!(",\"{name}\":\"{text}\""),
                 // A whole number is printed without a fraction, so it is read as an integer.
                 Value::Float(number) if number.fract() == 0.0 => {
                     *value = Value::Int(*number as i64);

@@ -1,9 +1,9 @@
 //! Random searches, exports, counts and histograms.
 
 use super::data::{Choices, Record};
-use super::filter::random_filter;
-use super::oracle::{compare, text_of};
+use super::oracle::compare;
 use super::scenario::Scenario;
+use super::stages::random_entries;
 use futures::StreamExt;
 use siltstone_core::Value;
 use siltstone_search::native::{
@@ -29,6 +29,8 @@ const FIELDS: &[&str] = &[
     "size",
     "rare",
     "nowhere",
+    "wait",
+    "x",
 ];
 
 fn sort_value(record: &Record, field: &str) -> Option<Value> {
@@ -50,9 +52,13 @@ fn cell(record: &Record, field: &str) -> Cell {
     }
 }
 
+fn computed(row: &FoundRow) -> Option<Value> {
+    row.entry.attributes.iter().find(|(name, _)| name == "x").map(|(_, value)| value.clone())
+}
+
 /// Checks a search with optional `sort`, `limit` and `fields` stages.
 pub(super) async fn check_search(scenario: &Scenario, random: &mut Rng) {
-    let (mut request, mut matches) = random_filter(random, &scenario.records);
+    let (mut request, mut matches) = random_entries(random, &scenario.records);
     let keys = if random.once_in(4) { Vec::new() } else { random.several(FIELDS, 3) };
     let keys: Vec<_> = keys.into_iter().map(|field| (field, random.once_in(2))).collect();
     let order = if keys.is_empty() && random.once_in(2) { Order::Oldest } else { Order::Newest };
@@ -62,8 +68,8 @@ pub(super) async fn check_search(scenario: &Scenario, random: &mut Rng) {
     }
     if !keys.is_empty() {
         let mut keyed: Vec<(Vec<_>, _)> = matches
-            .iter()
-            .map(|record| (keys.iter().map(|key| sort_value(record, key.0)).collect(), *record))
+            .into_iter()
+            .map(|record| (keys.iter().map(|key| sort_value(&record, key.0)).collect(), record))
             .collect();
         keyed.sort_by(|(left, _), (right, _)| {
             let mut orders = keys
@@ -110,7 +116,9 @@ pub(super) async fn check_search(scenario: &Scenario, random: &mut Rng) {
             assert_eq!(response.found.len(), matches.len(), "{context}");
             for (found, record) in response.found.iter().zip(&matches) {
                 assert!(
-                    found.address.as_u64() == record.address && found.entry.body == record.entry.body,
+                    found.address.as_u64() == record.address
+                        && found.entry.body == record.entry.body
+                        && computed(found) == record.value("x"),
                     "{context}: {found:?}, expected {record:?}"
                 );
             }
@@ -121,7 +129,7 @@ pub(super) async fn check_search(scenario: &Scenario, random: &mut Rng) {
 }
 
 pub(super) async fn check_export(scenario: &Scenario, random: &mut Rng) {
-    let (request, mut matches) = random_filter(random, &scenario.records);
+    let (request, mut matches) = random_entries(random, &scenario.records);
     let (is_oldest_first, limit) = (random.once_in(2), random.pick(&[None, None, Some(1), Some(90)]));
     if !is_oldest_first {
         matches.reverse();
@@ -130,14 +138,20 @@ pub(super) async fn check_export(scenario: &Scenario, random: &mut Rng) {
     matches.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
     let encode: RowEncoder = Arc::new(|row: &FoundRow, data: &mut Vec<u8>| {
         data.extend(
-            format!("{} {}\n", row.address.as_u64(), String::from_utf8_lossy(&row.entry.body)).bytes(),
+            format!(
+                "{} {:?} {}\n",
+                row.address.as_u64(),
+                computed(row),
+                String::from_utf8_lossy(&row.entry.body)
+            )
+            .bytes(),
         );
     });
     for target in &scenario.targets {
         let context =
             format!("{}, oldest first: {is_oldest_first}, limit {limit:?}", target.describe(&request));
         let export = ExportRequest { request: request.clone(), is_oldest_first, limit };
-        let mut parts = target.engine.export(&admin(), export, encode.clone()).await.expect(&context);
+        let mut parts = target.engine.export(&admin(), export, |_| encode.clone()).await.expect(&context);
         let (mut data, mut rows, mut info) = (Vec::new(), 0, None);
         while let Some(part) = parts.next().await {
             let part = part.expect(&context);
@@ -147,7 +161,11 @@ pub(super) async fn check_export(scenario: &Scenario, random: &mut Rng) {
         let lines: Vec<_> = str::from_utf8(&data).unwrap().lines().collect();
         assert_eq!((lines.len(), rows), (matches.len(), matches.len() as u64), "{context}");
         for (line, record) in lines.into_iter().zip(&matches) {
-            assert_eq!(line, format!("{} {}", record.address, record.body()), "{context}");
+            assert_eq!(
+                line,
+                format!("{} {:?} {}", record.address, record.value("x"), record.body()),
+                "{context}"
+            );
         }
         assert_eq!(info.map(|info| info.is_truncated), Some(is_truncated), "{context}");
     }
@@ -161,13 +179,23 @@ fn tally<K: Ord>(keys: impl Iterator<Item = K>) -> Vec<(K, u64)> {
 
 /// Checks a count, a histogram and the top values of a field.
 pub(super) async fn check_counts(scenario: &Scenario, random: &mut Rng) {
-    let (request, matches): (QueryRequest, _) = random_filter(random, &scenario.records);
+    let (request, matches): (QueryRequest, _) = random_entries(random, &scenario.records);
     let (step_ns, limit) = (random.pick(&[1, 7, 60]) * SECOND_NS, random.pick(&[1, 5, 1_000]));
-    let field =
-        random.pick(&["namespace", "pod", "severity", "status", "user", "amount", "rare", "nowhere", "took"]);
+    let field = random.pick(&[
+        "namespace",
+        "pod",
+        "severity",
+        "status",
+        "user",
+        "amount",
+        "rare",
+        "nowhere",
+        "took",
+        "x",
+    ]);
     let by_namespace = tally(matches.iter().map(|record| record.entry.namespace.clone()));
     let buckets = tally(matches.iter().map(|record| record.time_ns() - record.time_ns() % step_ns));
-    let mut values = tally(matches.iter().filter_map(|record| record.value(field).as_ref().map(text_of)));
+    let mut values = tally(matches.iter().filter_map(|record| record.text(field)));
     let totals = (
         matches.len() as u64,
         values.len() as u64,

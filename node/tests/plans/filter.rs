@@ -1,12 +1,12 @@
 //! Random filters, and their brute-force evaluation.
 
 use super::data::{Choices, NAMESPACES, Record};
-use super::oracle::number_of;
 use siltstone_search::native::QueryRequest;
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::SECOND_NS;
+use std::collections::BTreeSet;
 
-type Test = fn(&Record) -> bool;
+pub(super) type Test = fn(&Record) -> bool;
 
 fn has_phrase(record: &Record, phrase: &[&str]) -> bool {
     let words: Vec<_> = record
@@ -17,12 +17,8 @@ fn has_phrase(record: &Record, phrase: &[&str]) -> bool {
     words.windows(phrase.len()).any(|window| window == phrase)
 }
 
-fn status(record: &Record) -> Option<f64> {
-    number_of(&record.value("status")?)
-}
-
 /// Terms and their meanings.
-const TERMS: &[(&str, Test)] = &[
+pub(super) const TERMS: &[(&str, Test)] = &[
     ("timeout", |record| has_phrase(record, &["timeout"])),
     ("refused", |record| has_phrase(record, &["refused"])),
     ("order", |record| has_phrase(record, &["order"])),
@@ -35,13 +31,14 @@ const TERMS: &[(&str, Test)] = &[
     ("pod:*", |record| !record.entry.pod.is_empty()),
     ("container:proxy", |record| record.entry.container == "proxy"),
     ("severity>=warn", |record| record.entry.severity.number() >= 13),
-    ("status:200", |record| status(record) == Some(200.0)),
-    ("status>=500", |record| status(record).is_some_and(|status| status >= 500.0)),
-    ("status:*", |record| status(record).is_some()),
+    ("status:200", |record| record.number("status") == Some(200.0)),
+    ("status>=500", |record| record.number("status").is_some_and(|status| status >= 500.0)),
+    ("status:*", |record| record.number("status").is_some()),
     ("user:u3", |record| record.value("user").is_some_and(|user| user.to_string() == "u3")),
-    ("size<300000", |record| {
-        record.value("size").and_then(|size| number_of(&size)).is_some_and(|size| size < 300_000.0)
-    }),
+    ("user:in(u1, u2)", |record| matches!(record.text("user").as_deref(), Some("u1" | "u2"))),
+    ("status IN (404, 503)", |record| matches!(record.number("status"), Some(404.0 | 503.0))),
+    ("pod NOT IN (web-1, pay-1)", |record| !["web-1", "pay-1"].contains(&record.entry.pod.as_str())),
+    ("size<300000", |record| record.number("size").is_some_and(|size| size < 300_000.0)),
 ];
 
 /// A boolean expression.
@@ -103,15 +100,30 @@ pub(super) fn random_filter<'a>(random: &mut Rng, records: &'a [Record]) -> (Que
     let start_ns = random.once_in(3).then_some(one_ns.min(other_ns));
     let end_ns = random.once_in(3).then_some(one_ns.max(other_ns) + SECOND_NS);
 
-    let is_match = |record: &&Record| {
+    let is_in_scope = |record: &&Record| {
         namespaces.contains(&record.entry.namespace.as_str())
             && (start_ns.unwrap_or(i64::MIN)..end_ns.unwrap_or(i64::MAX)).contains(&record.time_ns())
-            && formula.as_ref().is_none_or(|formula| formula.holds(&|(_, test)| test(record)))
     };
-    let mut matches: Vec<_> = records.iter().filter(is_match).collect();
+    let mut matches: Vec<_> = records.iter().filter(is_in_scope).collect();
+    matches.retain(|record| formula.as_ref().is_none_or(|formula| formula.holds(&|(_, test)| test(record))));
     matches.sort_by_key(|record| record.position());
-    let query =
+    let mut query =
         formula.map_or_else(|| "*".to_owned(), |formula| formula.text(&|(text, _)| (*text).to_owned()));
+    if random.once_in(6) {
+        // `ms` has hundreds of values. `rare:*` leaves only some values of the other fields.
+        let field = random.pick(&["user", "status", "pod", "ms", "ms"]);
+        let (term, test) = random.pick(TERMS);
+        let is_negated = random.once_in(3);
+        let inner = records
+            .iter()
+            .filter(is_in_scope)
+            .filter(|record| test(record) && (field == "ms" || record.value("rare").is_some()));
+        let values: BTreeSet<_> = inner.filter_map(|record| record.text(field)).collect();
+        matches.retain(|record| record.text(field).is_some_and(|text| values.contains(&text)) != is_negated);
+        let sign = if is_negated { "-" } else { "" };
+        let rare = if field == "ms" { "" } else { " rare:*" };
+        query += &format!(" {sign}{field}:in({term}{rare} | fields {field})");
+    }
     (
         QueryRequest {
             namespaces: namespaces.into_iter().map(str::to_owned).collect(),

@@ -4,6 +4,7 @@
 //! `SILTSTONE_PLAN_SEEDS` sets the number of seeds. To repeat a failure, set it to 1 and
 //! `SILTSTONE_PLAN_SEED` to the reported seed.
 
+mod buckets;
 mod changes;
 mod data;
 mod entries;
@@ -11,6 +12,7 @@ mod filter;
 mod metrics;
 mod oracle;
 mod scenario;
+mod stages;
 mod stats;
 
 use data::Choices;

@@ -1,6 +1,7 @@
 //! The reference semantics of values and aggregation functions. It shares no code with the engine.
 
 use super::data::Record;
+use super::filter::TERMS;
 use siltstone_core::{Severity, Value};
 use siltstone_search::native::Cell;
 use std::cmp::Ordering;
@@ -25,13 +26,47 @@ pub(super) fn text_of(value: &Value) -> String {
     if *value == Value::Float(0.0) { "0".to_owned() } else { value.to_string() }
 }
 
-/// In both directions, numbers come first, then other text and missing values. No generated value is a
-/// duration or a size.
+/// The kinds of values that have a magnitude, in their sort order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Kind {
+    Number,
+    Duration,
+    Size,
+}
+
+/// In seconds or bytes.
+pub(super) const QUANTITIES: &[(&str, Kind, f64)] = &[
+    ("250ms", Kind::Duration, 0.25),
+    ("1.5s", Kind::Duration, 1.5),
+    ("12s", Kind::Duration, 12.0),
+    ("1m30s", Kind::Duration, 90.0),
+    ("900B", Kind::Size, 900.0),
+    ("1KiB", Kind::Size, 1_024.0),
+    ("12kB", Kind::Size, 12e3),
+    ("1.5MB", Kind::Size, 1.5e6),
+];
+
+pub(super) fn quantity_of(value: &Value) -> Option<(Kind, f64)> {
+    let known = QUANTITIES.iter().find(|known| matches!(value, Value::Str(text) if text == known.0));
+    known.map(|(_, kind, number)| (*kind, *number)).or_else(|| Some((Kind::Number, number_of(value)?)))
+}
+
+/// Returns `None` for a tie, whose outcome is not specified.
+pub(super) fn most_frequent_kind(entries: &[Record], field: &str) -> Option<Kind> {
+    let values: Vec<_> = entries.iter().filter_map(|record| quantity_of(&record.value(field)?)).collect();
+    let mut counts = [Kind::Number, Kind::Duration, Kind::Size]
+        .map(|kind| (values.iter().filter(|value| value.0 == kind).count(), kind));
+    counts.sort();
+    (values.is_empty() || counts[2].0 > counts[1].0).then_some(counts[2].1)
+}
+
+/// In both directions, the kinds come first, then other text and missing values.
 pub(super) fn compare(left: Option<&Value>, right: Option<&Value>, is_descending: bool) -> Ordering {
     let (Some(left), Some(right)) = (left, right) else { return left.is_none().cmp(&right.is_none()) };
-    let order = match (left, right, number_of(left), number_of(right)) {
+    let order = match (left, right, quantity_of(left), quantity_of(right)) {
         // Different timestamps can convert to the same float.
         (Value::Int(left), Value::Int(right), ..) => left.cmp(right),
+        (.., Some((left, _)), Some((right, _))) if left != right => return left.cmp(&right),
         (.., Some(left), Some(right)) => left.partial_cmp(&right).unwrap(),
         (.., None, None) => text_of(left).cmp(&text_of(right)),
         (.., left, right) => return left.is_none().cmp(&right.is_none()),
@@ -85,6 +120,7 @@ impl Expected {
         let found = match (self, cell) {
             (Self::Null, Cell::Null) => return true,
             (Self::Text(text), Cell::Text(found)) => return text == found,
+            (Self::Text(text), Cell::Bool(found)) => return *text == found.to_string(),
             (Self::Time(time_ns), Cell::Time(found_ns)) => return time_ns == found_ns,
             (Self::Severity(severity), Cell::Text(found)) => return severity.name() == found,
             (_, Cell::Int(found)) => *found as f64,
@@ -105,7 +141,7 @@ impl Expected {
     }
 }
 
-/// A call of an aggregation function. The field is empty in `count()`.
+/// A call of an aggregation function. The field is empty in `count()`, and a term in `count_if`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Call {
     pub(super) function: &'static str,
@@ -130,10 +166,18 @@ impl Call {
         self.function == "count_distinct" || self.quantile().is_some()
     }
 
-    /// Aggregates a group, whose entries are ordered oldest first.
-    pub(super) fn evaluate(self, group: &[&Record]) -> Expected {
+    /// Aggregates a group, whose entries are ordered oldest first and span `seconds`. Numeric functions use
+    /// the values of `kind`. A number is also a size, and zero a duration.
+    pub(super) fn evaluate(self, group: &[&Record], kind: Kind, seconds: f64) -> Expected {
         let values: Vec<_> = group.iter().filter_map(|record| record.value(self.field)).collect();
-        let mut numbers: Vec<_> = values.iter().filter_map(number_of).collect();
+        let mut numbers: Vec<_> = values
+            .iter()
+            .filter_map(quantity_of)
+            .filter(|&(own, number)| {
+                own == kind || (own == Kind::Number && (kind == Kind::Size || number == 0.0))
+            })
+            .map(|value| value.1)
+            .collect();
         let count = numbers.len() as f64;
         let variance = || {
             let mean = exact_sum(&numbers) / count;
@@ -146,7 +190,21 @@ impl Call {
             ("count_distinct", _) => {
                 Expected::Exact(values.iter().map(text_of).collect::<BTreeSet<_>>().len() as f64)
             }
+            ("count_if", term) => {
+                let (_, test) = TERMS.iter().find(|(text, _)| *text == term).unwrap();
+                Expected::Exact(group.iter().filter(|record| test(record)).count() as f64)
+            }
+            ("rate", "") => rounded(group.len() as f64 / seconds),
+            ("first" | "last", _) => {
+                let value = if self.function == "first" { values.first() } else { values.last() };
+                value.map_or(Expected::Null, |value| {
+                    number_of(value).map_or_else(|| Expected::Text(text_of(value)), Expected::Exact)
+                })
+            }
             _ if numbers.is_empty() => Expected::Null,
+            ("range", "timestamp") => {
+                rounded((group[group.len() - 1].time_ns() - group[0].time_ns()) as f64 / 1e9)
+            }
             ("min", "timestamp") => Expected::Time(group[0].time_ns()),
             ("max", "timestamp") => Expected::Time(group[group.len() - 1].time_ns()),
             ("min", _) => Expected::Exact(numbers.iter().copied().fold(f64::MAX, f64::min)),
@@ -155,8 +213,7 @@ impl Call {
                 numbers.iter().copied().fold(f64::MIN, f64::max)
                     - numbers.iter().copied().fold(f64::MAX, f64::min),
             ),
-            ("first", _) => Expected::Exact(numbers[0]),
-            ("last", _) => Expected::Exact(numbers[numbers.len() - 1]),
+            ("rate", _) => rounded(exact_sum(&numbers) / seconds),
             ("sum", _) => Expected::Exact(exact_sum(&numbers)),
             ("avg", _) => rounded(exact_sum(&numbers) / count),
             ("variance", _) => rounded(variance()),

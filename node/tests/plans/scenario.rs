@@ -1,14 +1,14 @@
 //! Random entries in a random layout of segments and live rows, and indexers with random configurations that
 //! query them.
 
-use super::data::{Choices, NAMESPACES, Record, SPAN_S};
+use super::data::{Choices, NAMESPACES, NOW_NS, Record};
 use siltstone_core::Value;
 use siltstone_node::Role;
 use siltstone_search::native::{QueryRequest, RowsRequest, SearchEngine};
 use siltstone_search::query::Order;
 use siltstone_search::view::ViewConfig;
 use siltstone_testkit::Rng;
-use siltstone_testkit_system::{MONDAY_NS, SECOND_NS, TestCluster, TestIndexer, query_in, until};
+use siltstone_testkit_system::{SECOND_NS, TestCluster, TestIndexer, query_in, until};
 
 /// The first segment of a large scenario has over 5,000 rows, which is three chunks.
 const LARGE_BATCH_ROWS: usize = 6_300;
@@ -67,7 +67,7 @@ pub(super) fn random_view(random: &mut Rng, has_small_state: bool) -> ViewConfig
 impl Scenario {
     /// Starts the standalone indexer and writes the entries.
     pub(super) async fn start(seed: u64, random: &mut Rng, view: ViewConfig, is_large: bool) -> Self {
-        let mut cluster = TestCluster::at(MONDAY_NS + 2 * SPAN_S * SECOND_NS);
+        let mut cluster = TestCluster::at(NOW_NS);
         cluster.config.view = view;
         if is_large || !random.once_in(4) {
             // Prevents merges.

@@ -1,15 +1,17 @@
 //! Random `stats` pipelines.
 
+use super::buckets::{BUCKETS, Buckets, period};
 use super::data::{Choices, Record};
-use super::filter::{Formula, random_filter};
-use super::oracle::{Call, Expected, compare, number_of, text_of};
+use super::filter::{Formula, TERMS};
+use super::oracle::{Call, Expected, compare, most_frequent_kind, number_of, text_of};
 use super::scenario::{Scenario, Target};
+use super::stages::random_entries;
 use siltstone_core::{Severity, Value};
 use siltstone_search::native::{QueryRequest, RowsRequest, Table};
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::{SECOND_NS, admin};
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const NUMERIC_FUNCTIONS: &[&str] = &[
     "sum",
@@ -18,6 +20,7 @@ const NUMERIC_FUNCTIONS: &[&str] = &[
     "min",
     "max",
     "range",
+    "rate",
     "first",
     "last",
     "stddev",
@@ -40,12 +43,17 @@ const KEYS: &[&str] = &[
     "rare",
     "nowhere",
     "amount",
+    "x",
+    "x",
+    "tags",
+    "time",
     "time",
     "time",
     "took",
     "size",
 ];
 
+type Key = Vec<Option<String>>;
 type Row = Vec<Expected>;
 
 /// A column, an operator and a literal.
@@ -59,10 +67,15 @@ enum Stage {
 }
 
 struct StatsQuery {
-    /// `time` is the time bucket.
+    /// `time` is the time bucket, and `tags` stands for its elements.
     keys: Vec<&'static str>,
-    step_s: i64,
+    buckets: Buckets,
+    fills: bool,
     calls: Vec<Call>,
+    /// Whether `eval` adds a column with the first call as a percentage of the second.
+    has_percentage: bool,
+    /// If set, the query is written as `top` with this limit.
+    top: Option<usize>,
     stages: Vec<Stage>,
     /// The columns of a final `fields` stage.
     output: Option<Vec<usize>>,
@@ -71,14 +84,17 @@ struct StatsQuery {
 }
 
 fn random_call(random: &mut Rng) -> Call {
-    let (function, field) = match random.index(10) {
+    let (function, field) = match random.index(13) {
         0 | 1 => ("count", ""),
         2 => ("count", random.pick(&["took", "pod", "rare", "nowhere"])),
         3 | 4 => (
             "count_distinct",
             random.pick(&["took", "user", "size", "id", "pod", "severity", "namespace", "rare", "body"]),
         ),
-        5 if random.once_in(2) => (random.pick(&["min", "max"]), "timestamp"),
+        5 if random.once_in(2) => (random.pick(&["min", "max", "range"]), "timestamp"),
+        6 => ("count_if", random.pick(TERMS).0),
+        7 if random.once_in(2) => ("rate", ""),
+        8 | 9 => (random.pick(NUMERIC_FUNCTIONS), random.pick(&["wait", "wait", "x", "x", "len(body)"])),
         _ => (
             random.pick(NUMERIC_FUNCTIONS),
             random.pick(&["took", "took", "amount", "amount", "size", "ms", "status", "rare", "user"]),
@@ -118,7 +134,17 @@ fn sort(rows: &mut [Row], keys: &[(usize, bool)]) {
 
 impl StatsQuery {
     fn new(keys: Vec<&'static str>, calls: Vec<Call>) -> Self {
-        Self { keys, step_s: 60, calls, stages: Vec::new(), output: None, depends_on_sketch: false }
+        Self {
+            keys,
+            buckets: BUCKETS[0],
+            fills: false,
+            calls,
+            has_percentage: false,
+            top: None,
+            stages: Vec::new(),
+            output: None,
+            depends_on_sketch: false,
+        }
     }
 
     fn random(random: &mut Rng, is_large: bool) -> Self {
@@ -129,12 +155,21 @@ impl StatsQuery {
             keys.extend((!keys.contains(&key)).then_some(key));
         }
         if random.once_in(5) {
-            let stages = vec![Stage::Sort(vec![(keys.len(), true)]), Stage::Limit(random.pick(&[1, 3]))];
-            return Self { stages, ..Self::new(keys, vec![Call { function: "count", field: "" }]) };
+            let limit = random.pick(&[1, 3]);
+            let stages = vec![Stage::Sort(vec![(keys.len(), true)]), Stage::Limit(limit)];
+            let has_only_fields = !keys.is_empty() && !keys.contains(&"time") && !keys.contains(&"tags");
+            let top = (has_only_fields && random.once_in(2)).then_some(limit);
+            return Self { stages, top, ..Self::new(keys, vec![Call { function: "count", field: "" }]) };
         }
         let mut query = Self::new(keys, (0..=random.index(4)).map(|_| random_call(random)).collect());
-        query.step_s = random.pick(&[7, 60, 3_600]);
-        let columns: Vec<_> = (0..query.keys.len() + query.calls.len()).collect();
+        query.buckets = random.pick(BUCKETS);
+        query.fills = query.keys.len() <= 2 && random.once_in(2);
+        query.has_percentage = random.once_in(5);
+        if query.has_percentage {
+            query.calls.insert(0, Call { function: "count_if", field: random.pick(TERMS).0 });
+            query.calls.insert(1, Call { function: "count", field: "status" });
+        }
+        let columns = query.columns();
         for _ in 0..random.index(4) {
             let used = random.several(&columns, 2);
             let comparisons: Vec<_> = used
@@ -145,7 +180,9 @@ impl StatsQuery {
             let (kind, depth) = (random.index(3), random.index(3));
             let stage = match kind {
                 0 => Stage::Limit(random.pick(&[1, 3, 10, 100])),
-                1 => Stage::Where(Formula::random(random, &comparisons, depth)),
+                1 if !used.iter().any(|column| query.has_unit(*column)) => {
+                    Stage::Where(Formula::random(random, &comparisons, depth))
+                }
                 _ => Stage::Sort(used.iter().map(|column| (*column, random.once_in(2))).collect()),
             };
             query.depends_on_sketch |=
@@ -158,6 +195,7 @@ impl StatsQuery {
 
     fn random_comparison(&self, random: &mut Rng, column: usize) -> Comparison {
         let literal = match self.call(column) {
+            None if column >= self.keys.len() => Value::Int(random.pick(&[0, 25, 100])),
             Some(Call { field: "timestamp", .. }) => Value::Int(random.time_ns() / SECOND_NS),
             None if self.keys[column] == "time" => Value::Int(random.time_ns() / SECOND_NS),
             None if self.keys[column] == "severity" => {
@@ -178,7 +216,18 @@ impl StatsQuery {
     }
 
     fn call(&self, column: usize) -> Option<Call> {
-        Some(self.calls[column.checked_sub(self.keys.len())?])
+        self.calls.get(column.checked_sub(self.keys.len())?).copied()
+    }
+
+    fn columns(&self) -> Vec<usize> {
+        (0..self.keys.len() + self.calls.len() + usize::from(self.has_percentage)).collect()
+    }
+
+    fn has_unit(&self, column: usize) -> bool {
+        matches!(
+            self.call(column),
+            Some(Call { field: "wait", .. } | Call { function: "range", field: "timestamp" })
+        )
     }
 
     fn name(&self, column: usize) -> String {
@@ -186,14 +235,22 @@ impl StatsQuery {
     }
 
     fn text(&self) -> String {
-        let calls: Vec<_> = (self.keys.len()..)
+        let first = self.keys.len();
+        if let Some(limit) = self.top {
+            return format!("top {limit} {} | rename count as a{first}", self.keys.join(", "));
+        }
+        let calls: Vec<_> = (first..)
             .zip(&self.calls)
             .map(|(column, call)| format!("{} as {}", call.text(), self.name(column)))
             .collect();
         let keys: Vec<_> = self
             .keys
             .iter()
-            .map(|key| if *key == "time" { format!("time({}s)", self.step_s) } else { (*key).to_owned() })
+            .map(|key| match *key {
+                "time" => format!("time({}{})", self.buckets.text, if self.fills { ", fill" } else { "" }),
+                "tags" => "each(tags)".to_owned(),
+                key => key.to_owned(),
+            })
             .collect();
         let mut stages = vec![format!(
             "stats {}{}{}",
@@ -201,6 +258,9 @@ impl StatsQuery {
             if keys.is_empty() { "" } else { " by " },
             keys.join(", ")
         )];
+        if self.has_percentage {
+            stages.push(format!("eval a{} = 100 * a{first} / a{}", first + self.calls.len(), first + 1));
+        }
         stages.extend(self.stages.iter().map(|stage| match stage {
             Stage::Where(formula) => {
                 format!(
@@ -226,26 +286,90 @@ impl StatsQuery {
         stages.join(" | ")
     }
 
-    /// Returns all columns of the result, or `None` if the order of its rows depends on rounding.
-    fn evaluate(&self, matches: &[&Record]) -> Option<Vec<Row>> {
-        let mut groups: BTreeMap<Vec<Option<String>>, Vec<&Record>> = BTreeMap::new();
+    /// The values of `key` under which an entry is counted.
+    fn key_values(&self, record: &Record, key: &str) -> BTreeSet<Option<String>> {
+        match (key, record.text(key)) {
+            ("time", _) => [Some(self.buckets.containing(record.time_ns()).start.to_string())].into(),
+            ("tags", Some(array)) => array
+                .replace(['[', ']', '"'], "")
+                .split(',')
+                .map(|element| (!element.is_empty()).then(|| element.to_owned()))
+                .collect(),
+            (_, text) => [text].into(),
+        }
+    }
+
+    fn time_column(&self) -> Option<usize> {
+        self.keys.iter().position(|key| *key == "time")
+    }
+
+    fn groups<'a>(&self, request: &QueryRequest, entries: &'a [Record]) -> BTreeMap<Key, Vec<&'a Record>> {
+        let mut groups: BTreeMap<Key, Vec<&Record>> = BTreeMap::new();
         if self.keys.is_empty() {
             groups.insert(Vec::new(), Vec::new());
         }
-        for record in matches {
-            let bucket = Value::Int(record.time_ns() - record.time_ns() % (self.step_s * SECOND_NS));
-            let key = self.keys.iter().map(|key| {
-                if *key == "time" { Some(text_of(&bucket)) } else { record.value(key).as_ref().map(text_of) }
-            });
-            groups.entry(key.collect()).or_default().push(record);
+        for record in entries {
+            let mut keys = vec![Key::new()];
+            for name in &self.keys {
+                keys = self
+                    .key_values(record, name)
+                    .into_iter()
+                    .flat_map(|value| keys.iter().map(move |key| [key.clone(), vec![value.clone()]].concat()))
+                    .collect();
+            }
+            keys.into_iter().for_each(|key| groups.entry(key).or_default().push(record));
         }
-        let row = |(key, group): (Vec<Option<String>>, Vec<&Record>)| {
+        if self.top.is_some() {
+            groups.remove(&vec![None; self.keys.len()]);
+        }
+        if let (true, Some(column), Some(period)) = (self.fills, self.time_column(), period(request, entries))
+        {
+            let series =
+                if self.keys.len() == 1 { vec![vec![None]] } else { groups.keys().cloned().collect() };
+            for mut key in series {
+                for start_ns in self.buckets.starts_ns(&period) {
+                    key[column] = Some(start_ns.to_string());
+                    groups.entry(key.clone()).or_default();
+                }
+            }
+        }
+        groups
+    }
+
+    /// Returns all columns of the result, or `None` if it is too large, depends on rounding or is not
+    /// specified.
+    fn evaluate(&self, request: &QueryRequest, entries: &[Record]) -> Option<Vec<Row>> {
+        let groups = self.groups(request, entries);
+        let period = period(request, entries).unwrap_or_default();
+        let has_rate = self.calls.iter().any(|call| call.function == "rate");
+        if groups.len() > 10_000 || (has_rate && period.end - period.start < 2 * SECOND_NS) {
+            return None;
+        }
+        let kinds: Vec<_> =
+            self.calls.iter().map(|call| most_frequent_kind(entries, call.field)).collect::<Option<_>>()?;
+        let row = |(key, group): (Key, Vec<&Record>)| {
+            let span = self.time_column().map_or(period.clone(), |column| {
+                self.buckets.containing(key[column].as_ref().unwrap().parse().unwrap())
+            });
+            let span_ns = span.end.min(request.end_ns.unwrap_or(i64::MAX))
+                - span.start.max(request.start_ns.unwrap_or(0));
+            let mut cells: Row = self
+                .calls
+                .iter()
+                .zip(&kinds)
+                .map(|(call, kind)| call.evaluate(&group, *kind, span_ns as f64 / 1e9))
+                .collect();
+            if let (true, &[Expected::Exact(part), Expected::Exact(whole), ..]) =
+                (self.has_percentage, &cells[..])
+            {
+                cells.push(if whole == 0.0 { Expected::Null } else { Expected::Exact(100.0 * part / whole) });
+            }
             let key = key.into_iter().zip(&self.keys).map(|(text, name)| match text {
                 Some(text) if *name == "time" => Expected::Time(text.parse().unwrap()),
                 Some(text) if *name == "severity" => Expected::Severity(Severity::from_name(&text)),
                 text => text.map_or(Expected::Null, Expected::Text),
             });
-            key.chain(self.calls.iter().map(|call| call.evaluate(&group))).collect()
+            key.chain(cells).collect()
         };
         let mut rows: Vec<Row> = groups.into_iter().map(row).collect();
         sort(&mut rows, &(0..self.keys.len()).map(|column| (column, false)).collect::<Vec<_>>());
@@ -277,7 +401,7 @@ impl StatsQuery {
         let (table, rows) = (response.found, if is_truncated { &rows[..limit as usize] } else { rows });
         assert_eq!((table.rows.len(), response.info.is_truncated), (rows.len(), is_truncated), "{context}");
 
-        let output = self.output.clone().unwrap_or_else(|| (0..self.keys.len() + self.calls.len()).collect());
+        let output = self.output.clone().unwrap_or_else(|| self.columns());
         assert_eq!(table.columns.len(), output.len(), "{context}");
         for (index, (found, column)) in table.columns.iter().zip(output).enumerate() {
             assert_eq!(found.name, self.name(column), "{context}");
@@ -297,9 +421,9 @@ impl StatsQuery {
 
 /// Checks one random query on every target.
 pub(super) async fn check_random(scenario: &Scenario, random: &mut Rng) {
-    let (filter, matches) = random_filter(random, &scenario.records);
+    let (filter, matches) = random_entries(random, &scenario.records);
     let (query, limit) = (StatsQuery::random(random, scenario.is_large), random.pick(&[0, 0, 0, 5]));
-    let Some(rows) = query.evaluate(&matches) else { return };
+    let Some(rows) = query.evaluate(&filter, &matches) else { return };
     for target in
         scenario.targets.iter().filter(|target| !(target.has_small_state && query.depends_on_sketch))
     {
@@ -311,9 +435,10 @@ pub(super) async fn check_random(scenario: &Scenario, random: &mut Rng) {
 pub(super) async fn check_sketches(scenario: &Scenario) {
     let calls = [("p99", "size"), ("count_distinct", "id"), ("median", "took"), ("sum", "amount")];
     let query = StatsQuery::new(Vec::new(), calls.map(|(function, field)| Call { function, field }).into());
-    let rows = query.evaluate(&scenario.records.iter().collect::<Vec<_>>()).unwrap();
+    let all = super::scenario::request("*");
+    let rows = query.evaluate(&all, &scenario.records).unwrap();
     for target in &scenario.targets {
-        let table = query.check(target, &super::scenario::request("*"), 0, &rows).await;
+        let table = query.check(target, &all, 0, &rows).await;
         assert_eq!(
             table.columns.iter().any(|column| column.is_approximate),
             target.has_small_state,
