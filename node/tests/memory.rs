@@ -76,7 +76,7 @@ async fn unread_export_ends_with_an_error() {
     indexer.write((0..100).map(|second| entry(second, "paid"))).await;
     let encode = Arc::new(|_: &FoundRow, out: &mut Vec<u8>| out.extend_from_slice(&[b'x'; 100_000]));
     let export = ExportRequest { request: query_in(&["shop"], "*"), is_oldest_first: true, limit: None };
-    let parts = indexer.engine.export(&admin(), export, encode).await.unwrap();
+    let parts = indexer.engine.export(&admin(), export, |_| encode).await.unwrap();
     tokio::time::sleep(Duration::from_secs(310)).await;
     let end = parts.collect::<Vec<_>>().await.pop().unwrap().map(drop);
     assert!(matches!(end, Err(SearchError::Stalled(_))), "{end:?}");

@@ -310,7 +310,7 @@ async fn a_delete_stops_a_running_export() {
         out.resize(out.len() + 100_000, b'x')
     });
     let export = ExportRequest { request: query_in(&["shop"], "*"), is_oldest_first: true, limit: None };
-    let mut parts = engine.export(&admin(), export, encode).await.unwrap().into_inner();
+    let mut parts = engine.export(&admin(), export, |_| encode).await.unwrap().into_inner();
     assert!(parts.recv().await.unwrap().is_ok());
     assert_eq!(delete(&engine, SECRET).await, 30);
     let buffered = parts.recv().await.unwrap();

@@ -91,6 +91,7 @@ impl fmt::Display for Expr {
             Self::Severity(first, last) => severity(f, *first, *last),
             Self::Time(range) => range.fmt(f),
             Self::Patterns(hashes) | Self::MaskedPatterns(hashes) => patterns(f, hashes),
+            Self::Staged(_) => f.write_str("(the condition of a stage)"),
             Self::Namespace(predicate) => predicate_of(f, "namespace", predicate),
         }
     }
@@ -291,6 +292,7 @@ fn predicate_of(f: &mut fmt::Formatter<'_>, name: &str, predicate: &Predicate) -
             f.write_str("*")
         }
         Predicate::Exists => f.write_str(":*"),
+        Predicate::OneOf(values) => write!(f, ":in({})", values.query),
         Predicate::Matches(matcher) => {
             f.write_str(":")?;
             value_matcher(f, matcher)

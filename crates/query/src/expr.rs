@@ -4,10 +4,13 @@
 use crate::matcher::{LineRegex, Matcher};
 use crate::needle::Needle;
 use crate::quantity::QuantityRange;
+use crate::scalar::Scalar;
 use crate::span::SpanQuery;
+use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::PatternHash;
-use siltstone_core::{IpRange, Severity};
+use siltstone_core::{IpRange, RowAddress, Severity};
+use std::hash::{Hash, Hasher};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -48,6 +51,18 @@ pub enum Expr {
     /// Like [`Patterns`](Self::Patterns), for ids that a query has just found. Unmasked patterns are not
     /// searched.
     MaskedPatterns(Arc<[PatternHash]>),
+    /// A condition that stages add. It is only an operand of the outermost AND, and plans apply it to the
+    /// matches of the other operands, so no leaf sees it.
+    Staged(StagedCondition),
+}
+
+/// A condition that no index can evaluate.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum StagedCondition {
+    /// An expression is true.
+    Computed(#[serde(deserialize_with = "crate::serial::nested")] Arc<Scalar>),
+    /// The entry is one of those that `dedup` kept, which are sorted.
+    Rows(Arc<[RowAddress]>),
 }
 
 /// A factor of 0 or more, in thousandths.
@@ -135,6 +150,25 @@ pub enum Predicate {
     /// A text value is within the bounds, in byte order. The parser produces this only for tags and the
     /// namespace.
     TextRange(Bound<String>, Bound<String>),
+    /// The value equals one of a subquery's results, taken as bare literals.
+    OneOf(Arc<ValueSet>),
+}
+
+/// The results of a subquery. There are none until [`Query::bind`](crate::Query::bind) adds them.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct ValueSet {
+    /// The text of the subquery.
+    pub query: String,
+    /// All values.
+    pub texts: FxHashSet<String>,
+    /// The numeric ones, ascending.
+    pub numbers: Vec<Number>,
+}
+
+impl Hash for ValueSet {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.query.hash(state);
+    }
 }
 
 /// A value as it was written in the query.

@@ -4,7 +4,7 @@
 use crate::pipeline::{EntryField, Function};
 
 /// The functions that have a fixed name and no argument other than a field.
-const SIMPLE: [Function; 11] = [
+const SIMPLE: [Function; 12] = [
     Function::Count,
     Function::CountDistinct,
     Function::Sum,
@@ -14,19 +14,23 @@ const SIMPLE: [Function; 11] = [
     Function::Range,
     Function::Stddev,
     Function::Variance,
-    Function::First,
-    Function::Last,
+    Function::FirstValue,
+    Function::LastValue,
+    Function::Rate,
 ];
 
 /// The function whose second argument is a percentage.
 pub(crate) const PERCENTILE: &str = "percentile";
+
+/// The function whose argument is a condition.
+pub(crate) const COUNT_IF: &str = "count_if";
 
 impl Function {
     /// Returns the canonical name, such as `sum` or `p99.9`.
     #[must_use]
     pub fn name(&self) -> String {
         let name = match self {
-            Self::Count => "count",
+            Self::Count | Self::Kinds => "count",
             Self::CountDistinct => "count_distinct",
             Self::Sum => "sum",
             Self::Avg => "avg",
@@ -36,8 +40,9 @@ impl Function {
             Self::Percentile(fraction) => return format!("p{}", percentage(*fraction)),
             Self::Stddev => "stddev",
             Self::Variance => "variance",
-            Self::First => "first",
-            Self::Last => "last",
+            Self::First | Self::FirstValue => "first",
+            Self::Last | Self::LastValue | Self::NewestRow => "last",
+            Self::Rate => "rate",
         };
         name.to_owned()
     }
@@ -74,17 +79,28 @@ impl Function {
 
     /// Returns the names to suggest for an unknown function.
     pub(crate) fn names() -> Vec<String> {
-        SIMPLE.iter().map(Self::name).chain(["median", "p99", PERCENTILE].map(str::to_owned)).collect()
+        SIMPLE
+            .iter()
+            .map(Self::name)
+            .chain(["median", "p99", PERCENTILE, COUNT_IF].map(str::to_owned))
+            .collect()
     }
 
     /// Whether the function can be called without a field.
     pub(crate) const fn is_field_optional(self) -> bool {
-        matches!(self, Self::Count)
+        matches!(self, Self::Count | Self::Rate)
     }
 
-    /// Whether the function can be applied to the timestamp.
-    pub(crate) const fn accepts_timestamp(self) -> bool {
-        matches!(self, Self::Min | Self::Max)
+    /// Whether the function can be applied to times.
+    #[must_use]
+    pub const fn accepts_timestamp(self) -> bool {
+        matches!(self, Self::Min | Self::Max | Self::Range | Self::FirstValue | Self::LastValue)
+    }
+
+    /// Whether the function skips values that are not numbers or quantities.
+    #[must_use]
+    pub const fn is_numeric(self) -> bool {
+        !matches!(self, Self::Count | Self::CountDistinct | Self::FirstValue | Self::LastValue)
     }
 
     /// Returns the canonical text of a call, which is also the default name of its column.

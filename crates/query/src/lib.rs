@@ -10,6 +10,7 @@
 //!
 //! Not handled here: evaluation, which belongs to the indexer.
 
+mod bind;
 mod display;
 pub mod expr;
 mod fingerprint;
@@ -27,29 +28,37 @@ mod quantity;
 mod question;
 mod repeated;
 mod reserved;
+mod scalar;
 mod semantic;
 mod serial;
 mod simplify;
 mod span;
 pub mod template;
 pub mod time;
+mod time_bucket;
+mod value;
 mod words;
 
-pub use expr::{Boost, Expr, Field, Literal, Number, Predicate, Text, TimeRange};
+pub use expr::{Boost, Expr, Field, Literal, Number, Predicate, StagedCondition, Text, TimeRange};
 pub use highlight::{HIGHLIGHTS_MAX, ValueTest, highlight};
 pub use matcher::{CharacterSet, EDITS_MAX, LineRegex, Matcher, MatcherError, MatcherSource, MatcherState};
 pub use names::{MissingFields, NameSyntax, NameUse, similar_name, unknown_namespace_hint};
 pub use needle::Needle;
 pub use parse::{
     Hint, ParseError, ParseOptions, ParseProblem, Query, Span, StageProblem, has_stages, parse,
-    parse_vector_query,
+    parse_vector_query, split_stages,
 };
 pub use pipeline::{
-    Aggregation, Comparison, Condition, DistanceRange, EntryField, EntryStages, Function, GroupKey,
+    Aggregation, ComputedColumn, Dedup, DistanceRange, EntryField, EntryStages, Function, GroupKey,
     LIMIT_MAX, NamedField, Pipeline, SortKey, Stats, TableStage,
 };
 pub use quantity::{Quantity, QuantityKind, QuantityRange};
 pub use question::question_words;
+pub use scalar::{
+    Comparison, Delimiter, Extractor, LiteralTest, Operation, Operator, Scalar, ScalarFunction,
+};
 pub use semantic::{is_semantic_query, near_query};
 pub use span::{SLOP_MAX, SpanQuery, SpanWord, UNORDERED_PARTS_MAX};
 pub use time::{TimeError, parse_time, parse_time_span};
+pub use time_bucket::{BucketStep, NamedZone, TimeBuckets};
+pub use value::{Datum, Measure, MeasureKind};

@@ -6,7 +6,8 @@
 
 use crate::expr::{Expr, Field, Predicate, Text};
 use crate::matcher::MatcherSource;
-use crate::parse::{Query, Span, StageKind, split};
+use crate::parse::{Query, Span, SplitQuery, StageKind, split};
+use crate::pipeline::EntryField;
 use crate::reserved::ReservedField;
 use crate::span::{SpanQuery, SpanWord};
 use crate::words::{text_of, tokens_of};
@@ -28,6 +29,25 @@ impl NameUse {
     #[must_use]
     pub fn is_read(&self) -> bool {
         read_into(&self.name).is_some()
+    }
+}
+
+/// The name of an attribute or body field that a stage reads.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct StageName {
+    /// The name.
+    pub name: String,
+    /// A quoted name is never an alias.
+    pub is_quoted: bool,
+    /// Whether it only fills a result column, so that a mistake shows as an empty one.
+    pub is_column: bool,
+}
+
+impl StageName {
+    /// Whether it stands for a built-in field unless an entry has it, as `msg` does.
+    #[must_use]
+    pub fn is_alias(&self) -> bool {
+        !self.is_quoted && built_in_field(&self.name).is_some()
     }
 }
 
@@ -107,7 +127,7 @@ impl Query {
     /// Returns the original query word for an analyzed text. Field values keep their case and punctuation.
     #[must_use]
     pub fn written(&self, text: &Text) -> Option<&str> {
-        let (filter, stages) = split(&self.text);
+        let SplitQuery { filter, stages, .. } = split(&self.text);
         let conditions = stages
             .iter()
             .filter(|stage| stage.kind == StageKind::Where)
@@ -138,6 +158,12 @@ impl Query {
             .iter()
             .filter(|used| used.written != NameSyntax::AsText && missing.contains(&used.name));
         for used in unknown.filter(|used| seen.insert(&used.name)).take(EXPLAINED_MAX) {
+            if used.name == "_exists_" {
+                hints.push(
+                    "_exists_ is read as text: FIELD:* matches the entries that have a field".to_owned(),
+                );
+                continue;
+            }
             let meant = meant_name(&used.name, known);
             let is_text = !quoted.contains(used.name.as_str())
                 && (used.written == NameSyntax::Spaced || self.is_equality(used));
@@ -241,6 +267,20 @@ fn own_name(name: &str) -> Option<&'static str> {
 pub(crate) fn read_into(name: &str) -> Option<ReservedField> {
     ReservedField::from_name(own_name(name)?)
         .filter(|field| matches!(field, ReservedField::Severity | ReservedField::Body))
+}
+
+/// Returns the built-in field into which a sender that parses lines moves a logger's key.
+#[must_use]
+pub fn built_in_field(name: &str) -> Option<EntryField> {
+    Some(EntryField::of_name(own_name(name)?))
+        .filter(|field| matches!(field, EntryField::Severity | EntryField::Body | EntryField::Timestamp))
+}
+
+/// Returns the hint for a name in a stage that no entry has.
+#[must_use]
+pub fn unknown_field_hint(name: &str, known: &BTreeSet<String>) -> String {
+    let meant = meant_name(name, known).map(|meant| format!(": did you mean {meant}?"));
+    format!("no entry has a field {name}{}", meant.unwrap_or_default())
 }
 
 /// Suggests the field that an unknown name was probably meant to be.

@@ -37,6 +37,16 @@ impl Number {
         text.parse().ok().filter(|number: &f64| number.is_finite()).map(Self::Float)
     }
 
+    /// Returns the nearest float.
+    #[inline]
+    #[must_use]
+    pub const fn to_float(self) -> f64 {
+        match self {
+            Self::Int(int) => int as f64,
+            Self::Float(float) => float,
+        }
+    }
+
     /// Compares exactly, without rounding: 2^53 + 1 is greater than the float 2^53. `other` must not be NaN.
     #[inline]
     #[must_use]

@@ -1,9 +1,10 @@
 //! The stages that follow a query's filter, with their names resolved. `parse/stages` builds them; the
 //! indexer executes them.
 
-use crate::expr::Literal;
+use crate::expr::Expr;
+use crate::scalar::Scalar;
+use crate::time_bucket::TimeBuckets;
 use serde::{Deserialize, Serialize};
-use std::ops::RangeInclusive;
 
 /// The maximum number of result rows, and so the largest `limit`.
 pub const LIMIT_MAX: u32 = 10_000;
@@ -37,15 +38,37 @@ pub struct EntryStages {
     pub limit: Option<u32>,
     /// The result columns. If empty, whole entries are returned.
     pub fields: Vec<NamedField>,
+    /// The computed fields, which replace the attributes of these names in whole entries.
+    pub attributes: Vec<NamedField>,
 }
 
-/// `| stats … by …` and the stages after it. The table has the columns of `by`, then those of `aggregates`.
+/// `| dedup …`: keeps the newest match for each combination of values.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Dedup {
+    /// Never empty.
+    pub keys: Vec<EntryField>,
+    /// The `where` stages that follow.
+    pub later_filter: Expr,
+}
+
+/// A column that a stage after `stats` adds.
+#[derive(Clone, PartialEq, Debug)]
+pub struct ComputedColumn {
+    /// The column name.
+    pub name: String,
+    /// It reads only earlier columns.
+    pub value: Scalar,
+}
+
+/// `| stats … by …` and the stages after it. The table has the columns of `by`, `aggregates` and `computed`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Stats {
     /// At most one is a time bucket.
     pub by: Vec<GroupKey>,
-    /// Never empty.
+    /// The functions.
     pub aggregates: Vec<Aggregation>,
+    /// They do not depend on the stages, which only select and order rows.
+    pub computed: Vec<ComputedColumn>,
     /// Applied in order. They refer to columns by their index in the table of `stats`, even after a `fields`
     /// stage.
     pub stages: Vec<TableStage>,
@@ -79,6 +102,8 @@ pub enum EntryField {
     Distance,
     /// `address`, in a vector search only.
     Address,
+    /// The result of an expression. Earlier computed fields are substituted into it.
+    Computed(#[serde(deserialize_with = "crate::serial::nested")] Box<Scalar>),
 }
 
 /// The distances that a vector search may return. Both bounds are exclusive.
@@ -127,12 +152,14 @@ pub struct NamedField {
 pub enum GroupKey {
     /// A field other than the timestamp.
     Field(NamedField),
-    /// `time(5m)`: buckets that start at multiples of the step.
+    /// `each(tags)`: the elements of an array. At most one key is of this kind.
+    Elements(NamedField),
+    /// `time(5m)`
     Time {
         /// The column name.
         name: String,
-        /// Positive.
-        step_ns: i64,
+        /// How time is divided.
+        buckets: TimeBuckets,
     },
 }
 
@@ -143,11 +170,12 @@ pub struct Aggregation {
     pub name: String,
     /// The function.
     pub function: Function,
-    /// `None` only for `count()`. The timestamp is allowed only in `min` and `max`.
+    /// `None` only for `count()` and `rate()`. `count_if` counts a field that is null unless its condition
+    /// holds.
     pub field: Option<EntryField>,
 }
 
-/// An aggregation function. Numeric functions skip values that are not numbers or numeric text.
+/// An aggregation function. Peers identify it by its position.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub enum Function {
     /// `count()` counts entries, and `count(field)` those that have the field.
@@ -169,16 +197,25 @@ pub enum Function {
     Stddev,
     /// `variance`: the population variance.
     Variance,
-    /// `first`: the number in the oldest entry that has one.
+    /// For LogQL: the number in the oldest entry that has one.
     First,
-    /// `last`: the number in the newest entry that has one.
+    /// For LogQL: the number in the newest entry that has one.
     Last,
     /// `range`: the largest number minus the smallest.
     Range,
+    /// `first`: the value in the oldest entry that has one.
+    FirstValue,
+    /// `last`: the value in the newest entry that has one.
+    LastValue,
+    /// `rate`: the count or the sum, which is then divided by the time.
+    Rate,
+    /// For `dedup`: the address of the newest entry.
+    NewestRow,
+    /// For hints and units: how many values of each kind all groups have together.
+    Kinds,
 }
 
-/// One item of `sort`. Numbers and numeric text come before other text, and missing values come last in both
-/// directions.
+/// One item of `sort`. [`Datum::order`](crate::Datum::order) defines the order.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct SortKey<T> {
     /// The field or column.
@@ -191,45 +228,9 @@ pub struct SortKey<T> {
 #[derive(Clone, PartialEq, Debug)]
 pub enum TableStage {
     /// Keeps the rows that satisfy a condition.
-    Where(Condition),
+    Where(Scalar),
     /// A stable sort. Before the first one, rows are ordered by their group keys.
     Sort(Vec<SortKey<usize>>),
     /// Keeps the first rows: from 1 to [`LIMIT_MAX`].
     Limit(u32),
-}
-
-/// A condition on a table row.
-#[derive(Clone, PartialEq, Debug)]
-pub enum Condition {
-    /// Compares a column with a literal: as numbers if both are numeric, and otherwise as text. A missing
-    /// value satisfies only `!=`, and so does non-numeric text that is compared with a number.
-    Compare(usize, Comparison, Literal),
-    /// Compares a column of times or severities with a literal. `=` and the ordering operators hold for the
-    /// nanoseconds or severity numbers in the range, and `!=` for everything else.
-    Within(usize, Comparison, Literal, RangeInclusive<i64>),
-    /// A column is text that starts with this.
-    Prefix(usize, String),
-    /// Every part holds.
-    And(Vec<Condition>),
-    /// At least one part holds.
-    Or(Vec<Condition>),
-    /// The part does not hold.
-    Not(Box<Condition>),
-}
-
-/// A comparison operator.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Comparison {
-    /// `=`, `==` or `:`
-    Equal,
-    /// `!=`
-    NotEqual,
-    /// `<`
-    Less,
-    /// `<=`
-    LessOrEqual,
-    /// `>`
-    Greater,
-    /// `>=`
-    GreaterOrEqual,
 }

@@ -3,10 +3,10 @@
 
 use crate::display::quoted;
 use crate::parse::unquote;
-use crate::pipeline::{
-    Comparison, Condition, EntryField, EntryStages, GroupKey, Pipeline, SortKey, Stats, TableStage,
-};
+use crate::pipeline::{EntryField, EntryStages, GroupKey, NamedField, Pipeline, SortKey, Stats, TableStage};
+use crate::quantity::named_unit_ns;
 use crate::reserved::{is_name_part, is_name_start};
+use crate::scalar::{Operation, Scalar};
 use std::fmt::{self, Display, Formatter};
 
 /// The built-in fields. The first name of each is canonical.
@@ -51,6 +51,23 @@ impl EntryField {
             .map_or_else(|| Self::of_name(name), |(_, field)| field)
     }
 
+    /// Returns the unit of time that the name ends in, in nanoseconds.
+    #[must_use]
+    pub fn unit_ns(&self) -> Option<i64> {
+        match self {
+            Self::Computed(scalar) => match &scalar.operation {
+                Operation::Capture(extractor, index) => named_unit_ns(extractor.names().get(*index)?),
+                _ => None,
+            },
+            _ => named_unit_ns(self.name()),
+        }
+    }
+
+    /// Returns its text in a query, unless it is computed.
+    fn written(&self) -> Option<String> {
+        (!matches!(self, Self::Computed(_))).then(|| self.to_string())
+    }
+
     /// Returns the name without quotes.
     fn name(&self) -> &str {
         match self {
@@ -79,10 +96,11 @@ impl Stats {
     /// Returns the names of all columns, in the order that column indexes refer to.
     pub fn column_names(&self) -> impl Iterator<Item = &str> {
         let keys = self.by.iter().map(|key| match key {
-            GroupKey::Field(field) => field.name.as_str(),
+            GroupKey::Field(field) | GroupKey::Elements(field) => field.name.as_str(),
             GroupKey::Time { name, .. } => name.as_str(),
         });
         keys.chain(self.aggregates.iter().map(|aggregate| aggregate.name.as_str()))
+            .chain(self.computed.iter().map(|column| column.name.as_str()))
     }
 }
 
@@ -100,101 +118,95 @@ impl Display for ColumnName<'_> {
     }
 }
 
-impl Display for Pipeline {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+impl Pipeline {
+    /// Returns the canonical text. There is none with computed fields, whose names are not retained, or with
+    /// other keys than fields and plain time buckets.
+    #[must_use]
+    pub fn canonical_text(&self) -> Option<String> {
         let stages = match self {
-            Self::Entries(stages) => entry_stages(stages),
-            Self::Stats(stats) => stats_stages(stats),
+            Self::Entries(stages) if stages.attributes.is_empty() => entry_stages(stages)?,
+            Self::Stats(stats) if stats.computed.is_empty() => stats_stages(stats)?,
+            _ => return None,
         };
-        write!(f, "| {}", stages.join(" | "))
+        Some(format!("| {}", stages.join(" | ")))
     }
 }
 
-fn entry_stages(stages: &EntryStages) -> Vec<String> {
-    let fields =
-        stages.fields.iter().map(|named| aliased(&named.field.to_string(), named.field.name(), &named.name));
+fn entry_stages(stages: &EntryStages) -> Option<Vec<String>> {
     let texts = [
-        (!stages.sort.is_empty()).then(|| sort(&stages.sort, EntryField::to_string)),
+        (!stages.sort.is_empty()).then_some(sort(&stages.sort, EntryField::written)?),
         stages.limit.map(|limit| format!("limit {limit}")),
-        (!stages.fields.is_empty()).then(|| format!("fields {}", list(fields))),
+        (!stages.fields.is_empty())
+            .then_some(format!("fields {}", list(stages.fields.iter().map(named_field))?)),
     ];
-    texts.into_iter().flatten().collect()
+    Some(texts.into_iter().flatten().collect())
 }
 
-fn stats_stages(stats: &Stats) -> Vec<String> {
+fn stats_stages(stats: &Stats) -> Option<Vec<String>> {
     let names: Vec<&str> = stats.column_names().collect();
-    let column = |index: &usize| ColumnName(names.get(*index).copied().unwrap_or_default()).to_string();
+    let column = |index: &usize| Some(ColumnName(names.get(*index)?).to_string());
     let aggregates = list(stats.aggregates.iter().map(|aggregate| {
         let call = aggregate.function.call(aggregate.field.as_ref());
-        aliased(&call, &call, &aggregate.name)
-    }));
+        (!matches!(aggregate.field, Some(EntryField::Computed(_))))
+            .then(|| aliased(&call, &call, &aggregate.name))
+    }))?;
     let keys = list(stats.by.iter().map(|key| match key {
-        GroupKey::Field(named) => aliased(&named.field.to_string(), named.field.name(), &named.name),
-        GroupKey::Time { name, step_ns } => {
-            aliased(&format!("time({})", duration(*step_ns)), TIME_COLUMN, name)
+        GroupKey::Field(named) => named_field(named),
+        GroupKey::Elements(_) => None,
+        GroupKey::Time { name, buckets } => {
+            Some(aliased(&format!("time({})", duration(buckets.plain_step_ns()?)), TIME_COLUMN, name))
         }
-    }));
+    }))?;
     let mut texts = vec![if keys.is_empty() {
         format!("stats {aggregates}")
     } else {
         format!("stats {aggregates} by {keys}")
     }];
-    texts.extend(stats.stages.iter().map(|stage| match stage {
-        TableStage::Where(part) => format!("where {}", condition(part, &column)),
-        TableStage::Sort(keys) => sort(keys, column),
-        TableStage::Limit(limit) => format!("limit {limit}"),
-    }));
-    if !stats.output.iter().copied().eq(0..names.len()) {
-        texts.push(format!("fields {}", list(stats.output.iter().map(column))));
+    for stage in &stats.stages {
+        texts.push(match stage {
+            TableStage::Where(part) => format!("where {}", condition(part, &column)?),
+            TableStage::Sort(keys) => sort(keys, column)?,
+            TableStage::Limit(limit) => format!("limit {limit}"),
+        });
     }
-    texts
+    if !stats.output.iter().copied().eq(0..names.len()) {
+        texts.push(format!("fields {}", list(stats.output.iter().map(column))?));
+    }
+    Some(texts)
 }
 
-fn list(items: impl Iterator<Item = String>) -> String {
-    items.collect::<Vec<_>>().join(", ")
+fn list(items: impl Iterator<Item = Option<String>>) -> Option<String> {
+    Some(items.collect::<Option<Vec<_>>>()?.join(", "))
+}
+
+fn named_field(named: &NamedField) -> Option<String> {
+    Some(aliased(&named.field.written()?, named.field.name(), &named.name))
 }
 
 fn aliased(text: &str, default_name: &str, name: &str) -> String {
     if name == default_name { text.to_owned() } else { format!("{text} as {}", ColumnName(name)) }
 }
 
-fn sort<T>(keys: &[SortKey<T>], name: impl Fn(&T) -> String) -> String {
-    format!(
-        "sort {}",
-        list(keys.iter().map(|key| name(&key.by) + if key.is_descending { " desc" } else { "" }))
-    )
+fn sort<T>(keys: &[SortKey<T>], name: impl Fn(&T) -> Option<String>) -> Option<String> {
+    let keys = keys.iter().map(|key| Some(name(&key.by)? + if key.is_descending { " desc" } else { "" }));
+    Some(format!("sort {}", list(keys)?))
 }
 
 /// Uses only the necessary parentheses, so that the text is never nested more deeply than the original.
-fn condition(whole: &Condition, column: &impl Fn(&usize) -> String) -> String {
-    let operand = |part: &Condition| match (whole, part) {
-        (Condition::Or(_), Condition::And(_))
-        | (_, Condition::Compare(..) | Condition::Within(..) | Condition::Prefix(..) | Condition::Not(_)) => {
-            condition(part, column)
-        }
-        _ => format!("({})", condition(part, column)),
+fn condition(whole: &Scalar, column: &impl Fn(&usize) -> Option<String>) -> Option<String> {
+    let operand = |part: &Scalar| match (&whole.operation, &part.operation) {
+        (Operation::Test(_), Operation::Column(index)) => column(index),
+        (Operation::Test(_), _) => None,
+        (Operation::Or, Operation::And) | (_, Operation::Test(_) | Operation::Not) => condition(part, column),
+        _ => Some(format!("({})", condition(part, column)?)),
     };
-    match whole {
-        Condition::Compare(index, comparison, literal) | Condition::Within(index, comparison, literal, _) => {
-            format!("{} {comparison} {literal}", column(index))
-        }
-        Condition::Prefix(index, prefix) => format!("{} = {prefix}*", column(index)),
-        Condition::And(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" and "),
-        Condition::Or(parts) => parts.iter().map(operand).collect::<Vec<_>>().join(" or "),
-        Condition::Not(part) => format!("not {}", operand(part)),
-    }
-}
-
-impl Display for Comparison {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Equal => "=",
-            Self::NotEqual => "!=",
-            Self::Less => "<",
-            Self::LessOrEqual => "<=",
-            Self::Greater => ">",
-            Self::GreaterOrEqual => ">=",
-        })
+    let operands = whole.operands.iter().map(operand).collect::<Option<Vec<_>>>()?;
+    match &whole.operation {
+        Operation::Test(test) => Some(format!("{} {test}", operands.first()?)),
+        Operation::And => Some(operands.join(" and ")),
+        Operation::Or => Some(operands.join(" or ")),
+        Operation::Not => Some(format!("not {}", operands.first()?)),
+        _ => None,
     }
 }
 

@@ -17,7 +17,12 @@ impl Predicate {
                 _ => None,
             },
             Self::Matches(matcher) => Some(Text::Matching(matcher.clone())),
-            Self::Exists | Self::Range(..) | Self::Span(_) | Self::Quantity(_) | Self::TextRange(..) => None,
+            Self::Exists
+            | Self::Range(..)
+            | Self::Span(_)
+            | Self::Quantity(_)
+            | Self::TextRange(..)
+            | Self::OneOf(_) => None,
         }
     }
 
@@ -27,6 +32,7 @@ impl Predicate {
         match self {
             Self::Exists => true,
             Self::Equals(literal) => literal.text == text,
+            Self::OneOf(values) => values.texts.contains(text),
             Self::Prefix(prefix) => text.starts_with(prefix),
             Self::Matches(matcher) => matcher.is_match(text),
             Self::Span(query) => query.may_be_in(text) && !query.find(&tokens_of(text)).is_empty(),

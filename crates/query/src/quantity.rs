@@ -1,8 +1,9 @@
 //! Ranges of durations and sizes: `took>1s`, `size:[1MB TO 2GiB]`.
 
 use crate::expr::Number;
+use crate::value::{Measure, MeasureKind};
 use serde::{Deserialize, Serialize};
-use siltstone_core::units::{parse_bytes, parse_duration_ns};
+use siltstone_core::units::parse_duration_ns;
 use std::ops::{Bound, RangeBounds};
 
 /// The last words of field names that specify a unit of time, with its nanoseconds.
@@ -88,17 +89,13 @@ impl QuantityRange {
     /// Whether a number without a unit is in the range.
     #[must_use]
     pub fn contains_number(&self, number: Number) -> bool {
-        let number = match number {
-            Number::Int(int) => int as f64,
-            Number::Float(float) => float,
+        let (kind, unit_ns) = match self.kind {
+            QuantityKind::Size => (MeasureKind::Size, None),
+            QuantityKind::Duration { named_unit_ns } => (MeasureKind::Duration, named_unit_ns),
         };
-        let unit = match self.kind {
-            QuantityKind::Size => Some(1),
-            // Zero is the same in every unit.
-            QuantityKind::Duration { named_unit_ns } => named_unit_ns.or((number == 0.0).then_some(1)),
-        };
-        number.is_finite()
-            && unit.is_some_and(|unit| self.amounts().contains(&((number * unit as f64).round() as i64)))
+        let amount = Measure(MeasureKind::Number, number).amount_as(kind, unit_ns);
+        number.to_float().is_finite()
+            && amount.is_some_and(|amount| self.amounts().contains(&(amount.to_float().round() as i64)))
     }
 
     pub(crate) fn amounts(&self) -> (Bound<i64>, Bound<i64>) {
@@ -108,17 +105,12 @@ impl QuantityRange {
 
 impl QuantityKind {
     fn amount_with_unit(self, text: &str) -> Option<i64> {
-        match self {
-            _ if !matches!(text.as_bytes().first()?, b'0'..=b'9' | b'+' | b'-' | b'.') => None,
-            Self::Duration { .. } if text.contains(' ') => parse_duration_ns(&text.replace(' ', "")),
-            Self::Duration { .. } => parse_duration_ns(text),
-            Self::Size => parse_bytes(text)?.try_into().ok(),
-        }
+        if self == Self::Size { MeasureKind::Size } else { MeasureKind::Duration }.parse(text)
     }
 }
 
 /// Returns the unit in `latency_ms`, `duration.seconds` or `elapsedMs`.
-fn named_unit_ns(field: &str) -> Option<i64> {
+pub(crate) fn named_unit_ns(field: &str) -> Option<i64> {
     let start = field.rfind(['_', '.', '-']).map(|at| at + 1);
     let words = [start, field.rfind(|letter: char| letter.is_ascii_uppercase()), Some(0)]
         .into_iter()

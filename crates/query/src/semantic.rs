@@ -1,13 +1,13 @@
 //! Semantic search helpers for callers that build a query or choose its sort order.
 
-use crate::parse::{quote, split};
+use crate::parse::{quote, split_stages};
 use crate::{ParseOptions, parse, question_words};
 
 /// Builds a query that ranks the matches of `filter` by similarity to a text. Stages in `filter` stay at the
 /// end.
 #[must_use]
 pub fn near_query(text: &str, filter: &str) -> String {
-    let (filter, stages) = filter.split_at(split(filter).0.len());
+    let (filter, stages) = split_stages(filter);
     let near = format!("near:{}", quote(text));
     let query = if filter.trim().is_empty() { near } else { format!("{near} ({filter})") };
     if stages.is_empty() { query } else { format!("{query} {stages}") }

@@ -1,6 +1,6 @@
 //! Expression simplification.
 
-use crate::expr::{Boost, Expr, TimeRange};
+use crate::expr::{Boost, Expr, StagedCondition, TimeRange};
 use siltstone_core::Severity;
 
 impl Expr {
@@ -78,6 +78,26 @@ impl Expr {
             [] => vec![self],
             parts => parts.iter().flat_map(Self::clauses).collect(),
         }
+    }
+
+    /// Returns the conditions that stages have added.
+    pub fn staged(&self) -> impl Iterator<Item = &StagedCondition> {
+        let parts = if let Self::And(parts) = self { parts.as_slice() } else { std::slice::from_ref(self) };
+        parts
+            .iter()
+            .filter_map(|part| if let Self::Staged(condition) = part { Some(condition) } else { None })
+    }
+
+    /// Whether stages have added a condition.
+    #[must_use]
+    pub fn is_staged(&self) -> bool {
+        self.staged().next().is_some()
+    }
+
+    /// Returns the part that a leaf can evaluate.
+    #[must_use]
+    pub fn without_staged(&self) -> Self {
+        self.map_clauses(&|clause| if clause.is_staged() { Self::All } else { clause.clone() }).simplify()
     }
 
     /// Separates the time ranges that the whole expression requires from its other conditions.

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod docs;
+mod expressions;
 mod properties;
 mod stages;
 mod syntax;

@@ -2,9 +2,9 @@
 
 use proptest::prelude::*;
 use siltstone_query::{
-    Aggregation, Comparison, Condition, EntryField, Function, GroupKey, Literal, MissingFields, NamedField,
-    ParseOptions, ParseProblem, Pipeline, Query, SortKey, Stats, TableStage, has_stages, is_semantic_query,
-    near_query, parse, question_words,
+    Aggregation, BucketStep, Comparison, EntryField, Function, GroupKey, Literal, LiteralTest, MissingFields,
+    NamedField, Operation, ParseOptions, ParseProblem, Pipeline, Query, SortKey, Stats, TableStage,
+    TimeBuckets, has_stages, is_semantic_query, near_query, parse, question_words,
 };
 use std::collections::BTreeSet;
 
@@ -23,7 +23,14 @@ fn columns_are_group_keys_and_then_aggregates() {
     let stats = Stats {
         by: vec![
             GroupKey::Field(NamedField { name: "p".to_owned(), field: EntryField::Pod }),
-            GroupKey::Time { name: "time".to_owned(), step_ns: 300_000_000_000 },
+            GroupKey::Time {
+                name: "time".to_owned(),
+                buckets: TimeBuckets {
+                    step: BucketStep::Nanoseconds(300_000_000_000),
+                    zone: None,
+                    fill: false,
+                },
+            },
         ],
         aggregates: vec![
             Aggregation { name: "n".to_owned(), function: Function::Count, field: None },
@@ -34,10 +41,14 @@ fn columns_are_group_keys_and_then_aggregates() {
             },
         ],
         stages: vec![
-            TableStage::Where(Condition::Compare(2, Comparison::Greater, Literal::bare("10"))),
+            TableStage::Where(
+                Operation::Test(LiteralTest::Compare(Comparison::Greater, Literal::bare("10"), None).into())
+                    .of([Operation::Column(2).of([])]),
+            ),
             TableStage::Sort(vec![SortKey { by: 2, is_descending: true }]),
             TableStage::Limit(3),
         ],
+        computed: Vec::new(),
         output: vec![2, 1],
     };
     assert_eq!((parsed.expr, parsed.pipeline), (query("status>=500").expr, Some(Pipeline::Stats(stats))));
@@ -76,7 +87,7 @@ fn spellings_have_one_canonical_text() {
         ("web-1 | limit 5", "| limit 5"),
     ] {
         let pipeline = query(text).pipeline.unwrap();
-        assert_eq!(pipeline.to_string(), canonical);
+        assert_eq!(pipeline.canonical_text().unwrap(), canonical);
         assert_eq!(query(canonical).pipeline, Some(pipeline));
     }
     assert_eq!(
@@ -137,7 +148,8 @@ fn errors_mark_the_argument_and_suggest_a_fix() {
         ("| stats count() by timestamp", "timestamp", "time(5m)"),
         ("| stats count() as n by a | fields n as a", "n as a", "rename"),
         ("| fields a, b as a", "b as a", "rename"),
-        ("| fields a as b | where b > 1", "b > 1", "original name"),
+        ("| limit 5 | head 2", "head", "| limit 10"),
+        ("| where lenn(a) > 1", "lenn", "did you mean len?"),
         ("| limit 10001", "10001", "export"),
         ("web-1 | limit exceeded", "exceeded", "double quotes"),
         ("| limit 5 | where a", "where", "move where before limit"),
@@ -211,8 +223,10 @@ fn check(text: &str) -> Result<(), TestCaseError> {
             let hints =
                 parsed.hints_of_missing(&parsed.fields().map(str::to_owned).collect(), &BTreeSet::new());
             prop_assert!(hints.len() <= parsed.names.len());
-            if let Some(pipeline) = parsed.pipeline {
-                prop_assert_eq!(query(&pipeline.to_string()).pipeline, Some(pipeline));
+            if let Some(pipeline) = parsed.pipeline
+                && let Some(canonical) = pipeline.canonical_text()
+            {
+                prop_assert_eq!(query(&canonical).pipeline, Some(pipeline));
             }
         }
         Err(error) => prop_assert!(
@@ -229,6 +243,14 @@ proptest! {
     fn no_stage_panics(
         head in "\\| (stats|where|sort|limit|fields|stats count\\(\\) as n by a \\| (where|sort|fields)) ",
         rest in pieces(" ; ;|;| sort ;| where ;(;);,;\";\\;{;};a;n;é;count;p9;percentile;time; by ; as ;not ; or ;-;*;5;5m;>;=;!=;:", 10),
+    ) {
+        check(&(head + &rest))?;
+    }
+
+    #[test]
+    fn no_expression_panics(
+        head in "(\\| limit 1 |\\| top a |\\| eval n = a )?\\| (eval é =|where|top|dedup|rename|extract|regexp) ",
+        rest in pieces(" ; ;(;);,;\"<é>\";\";\\;a;n;é;len(;if(;field(; in ;:in(;| fields a;not ; and ; from ; as ;-;*;/;1e;5m;>;=;:", 10),
     ) {
         check(&(head + &rest))?;
     }

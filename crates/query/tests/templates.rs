@@ -4,8 +4,8 @@ use proptest::prelude::*;
 use siltstone_core::analyze;
 use siltstone_query::template::{ParameterType, ParameterValue, Template, TemplateError};
 use siltstone_query::{
-    Condition, Expr, Literal, Number, ParseOptions, Pipeline, Predicate, Query, TableStage, Text, TimeRange,
-    parse,
+    Expr, Literal, LiteralTest, Number, Operation, ParseOptions, Pipeline, Predicate, Query, Scalar,
+    TableStage, Text, TimeRange, parse,
 };
 
 const OPTIONS: ParseOptions = ParseOptions { now_ns: 1_767_355_200_000_000_000 };
@@ -36,6 +36,21 @@ fn window(start_ns: i64, end_ns: i64) -> (String, ParameterValue) {
 
 fn bound(query: &str, values: &[(String, ParameterValue)]) -> Query {
     parse(&template(query).unwrap().bind(values).unwrap().text, &OPTIONS).unwrap()
+}
+
+#[test]
+fn parameters_stay_whole_values_in_lists_subqueries_and_expressions() {
+    for query in ["| dedup $t", "$t IN (a)", "a:in(b | fields $t)", "| where len(field($t)) > 1"] {
+        assert!(matches!(template(query), Err(TemplateError::Misplaced { .. })), "{query}");
+    }
+    for (query, literal) in [
+        ("a:in(b:$n | fields a)", "[5]"),
+        ("| dedup a | where b:$n", "[5]"),
+        ("| where b:$n or len(a) > 1", "[5]"),
+        ("a:in($n, 7) | where len(a) > $n", "5"),
+    ] {
+        assert_eq!(bound(query, &[number(Number::Int(5))]).text, query.replace("$n", literal));
+    }
 }
 
 #[test]
@@ -190,7 +205,8 @@ proptest! {
             (parse(&actual.text, &OPTIONS).unwrap(), bound(query, &[text("harmless")]));
         replace(&mut expected.expr, &value, &tokens);
         if let Some(Pipeline::Stats(stats)) = &mut expected.pipeline
-            && let TableStage::Where(Condition::Compare(_, _, literal)) = &mut stats.stages[0]
+            && let TableStage::Where(Scalar { operation: Operation::Test(test), .. }) = &mut stats.stages[0]
+ && let LiteralTest::Compare(_, literal, _) = &mut **test
         {
             *literal = Literal::quoted(&value);
         }

@@ -44,6 +44,9 @@ pub fn pattern_json(pattern: &Pattern) -> Value {
         "last_seen": time_text(pattern.last_seen_ns, 9),
         "example": pattern.example.as_ref().map(row_json),
     });
+    if let Some(bytes) = pattern.bytes {
+        object["bytes"] = bytes.into();
+    }
     if pattern.variants > 0 {
         (object["variants"], object["query"]) = (json!(pattern.variants), json!(pattern.query));
     }

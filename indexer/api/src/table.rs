@@ -76,7 +76,12 @@ fn wire_column(column: TableColumn) -> v1::TableColumn {
         ColumnKind::Aggregate => v1::ColumnKind::Aggregate,
         ColumnKind::Field => v1::ColumnKind::Field,
     };
-    v1::TableColumn { name: column.name, kind: kind.into(), approximate: column.is_approximate }
+    v1::TableColumn {
+        name: column.name,
+        kind: kind.into(),
+        approximate: column.is_approximate,
+        unit: column.unit.unwrap_or_default().to_owned(),
+    }
 }
 
 pub(super) fn wire_table_row(cells: Vec<Cell>) -> v1::TableRow {

@@ -8,7 +8,7 @@ use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use siltstone_core::Value;
 use siltstone_core::bitmap::{Block, Run};
-use siltstone_query::{Number, Predicate};
+use siltstone_query::{Datum, Number, Predicate};
 use std::hash::BuildHasher;
 
 /// 2^53. Floats below it represent every integer exactly.
@@ -34,6 +34,7 @@ pub struct Column {
     /// NaN for a value that is not a finite number.
     numbers: Vec<f64>,
     is_numeric: bool,
+    has_labels: bool,
     /// The end of each value in `text`.
     ends: Vec<u32>,
     text: String,
@@ -94,6 +95,12 @@ impl Column {
         self.is_numeric
     }
 
+    /// Whether it has a [labeled number](ColumnBuilder::add_labeled_number).
+    #[must_use]
+    pub const fn has_labels(&self) -> bool {
+        self.has_labels
+    }
+
     /// Returns the nearest float for each code, or NaN if its value is neither a finite number nor numeric
     /// text.
     #[must_use]
@@ -132,6 +139,18 @@ impl Column {
         }
     }
 
+    /// Like [`value`](Self::value), without copying its text.
+    #[inline]
+    #[must_use]
+    pub fn datum(&self, code: u16) -> Datum<'_> {
+        let text = || self.text(code).map_or(Datum::Null, |text| Datum::Text(text.into()));
+        match self.kinds[usize::from(code)] {
+            ValueKind::Text => text(),
+            ValueKind::Int | ValueKind::Float => self.number(code).map_or_else(text, Datum::number),
+            ValueKind::Bool => Datum::Bool(self.text(code) == Some("true")),
+        }
+    }
+
     /// Returns the rows of `among` whose code is selected. `is_selected` has one item per code.
     #[must_use]
     pub fn select(&self, among: &Block, is_selected: &[bool]) -> Block {
@@ -155,9 +174,11 @@ impl Column {
     }
 
     /// Returns the rows whose value matches a predicate.
-    pub(crate) fn matching(&self, predicate: &Predicate) -> Block {
+    #[must_use]
+    pub fn matching(&self, predicate: &Predicate) -> Block {
         let is_match = |code: u16| match (self.kinds[usize::from(code)], predicate) {
-            (_, Predicate::Range(..)) | (ValueKind::Int | ValueKind::Float, Predicate::Equals(_)) => {
+            (_, Predicate::Range(..))
+            | (ValueKind::Int | ValueKind::Float, Predicate::Equals(_) | Predicate::OneOf(_)) => {
                 match self.number(code) {
                     Some(number) => is_number_matching(number, predicate),
                     None => self.text(code).is_some_and(|text| has_matching_element(text, "", predicate)),
@@ -223,6 +244,7 @@ impl ColumnBuilder {
                 kinds,
                 numbers,
                 is_numeric: true,
+                has_labels: false,
                 ends: vec![0],
                 text: String::new(),
             },
@@ -257,7 +279,13 @@ impl ColumnBuilder {
 
     /// Adds a number without its text, for a column that is only used in arithmetic.
     pub fn add_number(&mut self, number: f64) -> u16 {
-        self.push(ValueKind::Float, "", number)
+        self.add_labeled_number("", number)
+    }
+
+    /// Like [`add_number`](Self::add_number), with a label in place of its text.
+    pub fn add_labeled_number(&mut self, label: &str, number: f64) -> u16 {
+        self.column.has_labels |= !label.is_empty();
+        self.push(ValueKind::Float, label, number)
     }
 
     /// `text` must be the canonical form of a value of this kind.

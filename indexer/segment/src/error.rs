@@ -60,6 +60,9 @@ pub enum SegmentError {
         /// The node.
         part: &'static str,
     },
+    /// The values that a query computes for one chunk would take too much memory.
+    #[error("the computed fields are too large; compute fewer or shorter ones")]
+    ComputedTooLarge,
     /// The operation is not implemented.
     #[error("not implemented: {what}")]
     Unsupported {
@@ -95,6 +98,7 @@ impl SegmentError {
             Self::Version { .. } | Self::Unsupported { .. } => ErrorKind::Unsupported,
             Self::Fetch { source, .. } | Self::Read { source, .. } => source.kind,
             Self::Input { .. } | Self::Unfolded { .. } => ErrorKind::Internal,
+            Self::ComputedTooLarge => ErrorKind::InvalidInput,
             Self::TooLarge { .. } => ErrorKind::Exhausted,
         }
     }

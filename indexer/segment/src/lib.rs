@@ -48,7 +48,7 @@ pub use leaf::{
 };
 pub use merge::merge;
 pub use named::{BuiltIndexSegment, IndexLeaf, IndexMapping, IndexSegmentBuilder, WordSearch};
-pub use predicate::is_matching as is_value_matching;
+pub use predicate::{is_matching as is_value_matching, parents as array_parents};
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};
 pub use scan::scan_matches;

@@ -20,7 +20,7 @@ const PARENTS_MAX: usize = 16;
 
 /// Returns the fields whose arrays may have objects with a field, each with the rest of its name: `items` and
 /// `sku` for `items.sku`.
-pub(crate) fn parents(name: &str) -> impl Iterator<Item = (&str, &str)> {
+pub fn parents(name: &str) -> impl Iterator<Item = (&str, &str)> {
     name.match_indices('.')
         .take(PARENTS_MAX)
         .map(|(at, _)| (&name[..at], &name[at + 1..]))
@@ -68,6 +68,7 @@ fn is_scalar_matching(value: &Value, predicate: &Predicate) -> bool {
         (_, Predicate::Exists) => true,
         (Value::Int(number), Predicate::Matches(matcher)) => matcher.is_match(&number.to_string()),
         (Value::Bool(truth), Predicate::Equals(Literal { truth: wanted, .. })) => *wanted == Some(*truth),
+        (Value::Bool(truth), Predicate::OneOf(values)) => values.texts.contains(&truth.to_string()),
         (Value::Bool(_), _) => false,
         (Value::Float(number), _) if number.is_nan() => false,
         (Value::Int(number), _) => is_number_matching(Number::Int(*number), predicate),
@@ -83,6 +84,7 @@ pub(crate) fn is_number_matching(value: Number, predicate: &Predicate) -> bool {
         }
         Predicate::Range(low, high) => is_between(value, *low, *high),
         Predicate::Quantity(range) => range.contains_number(value),
+        Predicate::OneOf(values) => values.numbers.binary_search_by(|other| other.compare(value)).is_ok(),
         _ => false,
     }
 }

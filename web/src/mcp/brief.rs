@@ -1,7 +1,7 @@
 //! Compact results for AI assistants, with suggested follow-up calls. No I/O.
 
-use super::stages::split_stages;
 use serde_json::{Value, json};
+use siltstone_query::split_stages;
 use siltstone_query::{Expr, Field, Literal, Predicate};
 
 /// The byte budget shared by the texts of a list, and the minimum for each.
@@ -167,7 +167,7 @@ pub(super) fn patterns(response: &Value, arguments: &Value) -> Value {
         first.map(|scope| call("search", "show lines of the first pattern", scope, &json!({"limit": 3})));
     let patterns = items(
         &patterns,
-        &["id", "count", "deployment", "severity", "first_seen", "last_seen", "query"],
+        &["id", "count", "bytes", "deployment", "severity", "first_seen", "last_seen", "query"],
         "message",
     );
     merged(

@@ -4,7 +4,6 @@
 //! with it.
 
 mod brief;
-mod stages;
 mod tools;
 
 use crate::WebError;

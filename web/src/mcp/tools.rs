@@ -81,7 +81,7 @@ pub(super) static TOOLS: [Tool; 8] = [
                       before search. A pattern's `query` shows its lines.",
         endpoint: "patterns",
         required: &[NAMESPACE],
-        optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT, INDEX],
+        optional: &[QUERY, NEAR, SINCE, UNTIL, LIMIT, INDEX, ("rank", "count (default) or bytes.")],
         brief: brief::patterns,
     },
     Tool {
@@ -128,6 +128,7 @@ pub(super) static TOOLS: [Tool; 8] = [
             ("order", "newest, oldest or best."),
             LIMIT,
             ("page", "The page token from `next`."),
+            ("language", "auto also accepts LogQL as the query."),
             INDEX,
         ],
         brief: brief::search,

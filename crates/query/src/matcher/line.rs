@@ -3,7 +3,7 @@
 use super::MatcherError;
 use super::regex::{COMPILED_BYTES_MAX, parse};
 use crate::needle::Needle;
-use regex_automata::meta;
+use regex_automata::{PatternID, meta};
 use regex_syntax::hir::{Class, Hir, HirKind};
 use serde::{Deserialize, Serialize};
 use std::hash::{Hash, Hasher};
@@ -56,6 +56,25 @@ impl LineRegex {
     /// Returns the byte ranges of the matches in a line.
     pub fn find_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Range<usize>> + 'a {
         self.0.regex.find_iter(line).map(|found| found.range())
+    }
+
+    /// Returns the name of each group, if it has one.
+    pub(crate) fn group_names(&self) -> impl Iterator<Item = Option<&str>> {
+        self.0.regex.group_info().pattern_names(PatternID::ZERO)
+    }
+
+    /// Calls `each` with the named groups of the first match, numbered from 0.
+    pub(crate) fn captures(&self, text: &str, each: &mut dyn FnMut(usize, &str)) {
+        let mut slots = vec![None; self.0.regex.group_info().slot_len()];
+        if self.0.regex.search_slots(&text.into(), &mut slots).is_none() {
+            return;
+        }
+        let named = slots.chunks(2).zip(self.group_names()).filter(|(_, name)| name.is_some());
+        for (index, (bounds, _)) in named.enumerate() {
+            if let [Some(start), Some(end)] = bounds {
+                each(index, text.get(start.get()..end.get()).unwrap_or_default());
+            }
+        }
     }
 
     /// Returns substrings, at least one of which is in every matching line. Empty if none are known.

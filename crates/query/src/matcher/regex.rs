@@ -8,7 +8,8 @@ use regex_automata::util::start;
 use regex_automata::{Anchored, MatchKind, meta};
 use regex_syntax::ast::{self, Ast, ClassSetItem, Visitor};
 use regex_syntax::hir::translate::TranslatorBuilder;
-use regex_syntax::hir::{Hir, Look};
+use regex_syntax::hir::{Class, Hir, HirKind, Look};
+use siltstone_core::analyze::continues_word;
 use std::convert::Infallible;
 use std::sync::OnceLock;
 
@@ -65,6 +66,20 @@ pub(super) fn parse(pattern: &str, is_word: bool) -> Result<Hir, MatcherError> {
         return Err(MatcherError::TooLong);
     }
     translate(pattern, is_word)
+}
+
+/// Whether a part of an expression matches only characters that no word has.
+pub(crate) fn has_separator(pattern: &str) -> bool {
+    fn visit(hir: &Hir) -> bool {
+        match hir.kind() {
+            HirKind::Literal(literal) => !String::from_utf8_lossy(&literal.0).chars().all(continues_word),
+            HirKind::Class(Class::Unicode(class)) => {
+                !class.iter().any(|range| (range.start()..=range.end()).take(256).any(continues_word))
+            }
+            kind => kind.subs().iter().any(visit),
+        }
+    }
+    parse(pattern, false).is_ok_and(|hir| visit(&hir))
 }
 
 fn translate(pattern: &str, is_word: bool) -> Result<Hir, MatcherError> {

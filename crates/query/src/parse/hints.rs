@@ -2,11 +2,13 @@
 //! has (`names.rs`).
 
 use super::Hint;
-use super::ast::Clause;
+use super::ast::{Ast, Clause};
 use super::error::Span;
-use super::token::{FieldName, Spanned, Token, Value, Word, WordForm};
+use super::help::quote;
+use super::token::{Comparison, FieldName, Spanned, Token, Value, Word, WordForm};
 use crate::expr::{Number, Predicate};
-use crate::names::{NameSyntax, NameUse, edits};
+use crate::matcher::has_separator;
+use crate::names::{NameSyntax, NameUse, edits, read_into};
 use crate::reserved::{ReservedField, is_name_part, is_name_start};
 use siltstone_core::Severity;
 
@@ -63,6 +65,56 @@ pub(super) fn of_predicate(name: &FieldName, predicate: &Predicate, span: Span, 
             )
         };
         hints.push(Hint { span, text });
+    }
+}
+
+/// `"*probe*"` is a wildcard in other languages.
+pub(super) fn of_value(word: &Word, span: Span, hints: &mut Vec<Hint>) {
+    if word.is_quoted
+        && word.text.contains(char::is_alphanumeric)
+        && (word.text.starts_with('*') || word.text.ends_with('*'))
+    {
+        push_once(hints, span, "* is literal in quotes: write a wildcard without them".to_owned());
+    }
+}
+
+/// `/ORD-[0-9]+/` matches no word, and `/failed.*reset/` is rarely meant to match only one.
+pub(super) fn of_word_regex(pattern: &str, span: Span, hints: &mut Vec<Hint>) {
+    let inner = pattern.trim_start_matches(['.', '*', '+']).trim_end_matches(['.', '*', '+']);
+    if inner.contains(".*") || inner.contains(".+") || has_separator(pattern) {
+        let text = format!(
+            "/{pattern}/ is matched against single words: line_regex({}) searches the whole line",
+            quote(pattern)
+        );
+        push_once(hints, span, text);
+    }
+}
+
+/// `service:(pay cart)`, `service in (pay, cart)` and `user:in(a b)` look like lists.
+pub(super) fn of_conjunction(parts: &[Ast], hints: &mut Vec<Hint>) {
+    for pair in parts.windows(2) {
+        let Ast::Clause(Clause { field, comparison: Comparison::Match, value: Value::Word(word), span }) =
+            &pair[0]
+        else {
+            continue;
+        };
+        let text = match (field, &pair[1]) {
+            (Some(name), Ast::Clause(Clause { field: Some(next), .. }))
+                if name.span == next.span
+                    && name.text != "body"
+                    && read_into(&name.text) != Some(ReservedField::Body) =>
+            {
+                format!(
+                    "{0}:(a b) requires both values: for either, write {0}:(a OR b) or {0}:in(a, b)",
+                    name.text
+                )
+            }
+            (_, Ast::And(_) | Ast::Or(_)) if !word.is_quoted && word.text.eq_ignore_ascii_case("in") => {
+                "in is read as text: write FIELD:in(a, \"b c\") or FIELD:in(QUERY | fields FIELD)".to_owned()
+            }
+            _ => continue,
+        };
+        push_once(hints, *span, text);
     }
 }
 

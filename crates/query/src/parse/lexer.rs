@@ -5,8 +5,9 @@
 
 use super::call::call;
 use super::error::{ParseProblem, Span};
+use super::list::list;
 use super::scan::{Cursor, WordPlace, bare_word, boost_at, quoted_text, quoted_word};
-use super::token::{Comparison, Edge, FieldName, RangeValue, Spanned, Token, Value, WordForm};
+use super::token::{Comparison, Edge, FieldName, RangeValue, Spanned, Token, Value, Word, WordForm};
 use super::{BOOST_MAX, network_of};
 use crate::expr::Boost;
 use crate::names::NameSyntax;
@@ -157,6 +158,10 @@ impl Lexer<'_> {
             name.to_owned()
         };
         let span = self.cursor.span_from(start);
+        if self.membership(&text, is_quoted, span)? {
+            return Ok(true);
+        }
+        self.cursor.at = span.end;
         self.cursor.skip_space();
         let (operator, is_loose) =
             (self.cursor.at, self.cursor.rest().starts_with(['<', '>']) && self.is_loose_comparison());
@@ -183,6 +188,57 @@ impl Lexer<'_> {
         }
         self.cursor.skip_space();
         self.field(name, comparison, start).map(|()| true)
+    }
+
+    /// Lexes the `:in(a, b)`, `IN (a, b)` or `NOT IN (a, b)` after a name, if one follows.
+    fn membership(&mut self, name: &str, is_quoted: bool, span: Span) -> Result<bool, Failure> {
+        let is_call = self.cursor.rest().starts_with(":in(") && !self.cursor.rest().starts_with(":in()");
+        let mut keyword = |upper: &str, lower: &str| {
+            self.cursor.skip_space();
+            self.cursor.eat(upper) || (self.is_where && self.cursor.eat(lower))
+        };
+        let is_negated = keyword("NOT ", "not ");
+        let has_keyword = keyword(if is_call { ":in" } else { "IN" }, "in");
+        self.cursor.skip_space();
+        if !has_keyword || self.cursor.peek() != Some('(') {
+            return Ok(false);
+        }
+        let Some(values) = list(&mut self.cursor)? else { return Ok(false) };
+        let start = span.start;
+        // A pasted line must still match itself.
+        let may_be_sql = !is_call && !is_negated && !self.is_where;
+        if is_negated {
+            self.push(Token::Not("NOT"), start);
+        }
+        self.push(Token::Open, start);
+        let name = FieldName {
+            text: name.to_owned(),
+            is_quoted,
+            written: NameSyntax::Quoted,
+            has_equals_sign: true,
+            span,
+        };
+        self.push(Token::Field(name, Comparison::Match), start);
+        for (index, (value, span)) in values.into_iter().enumerate() {
+            self.push(if index == 0 { Token::Open } else { Token::Or }, start);
+            self.tokens.push(Spanned { token: Token::Value(value), span });
+        }
+        self.push(Token::Close, start);
+        if may_be_sql {
+            let text = self.cursor.text[start..self.cursor.at].to_owned();
+            self.push(Token::Or, start);
+            self.push(
+                Token::Value(Value::Word(Word {
+                    text,
+                    is_quoted: true,
+                    is_prefix: false,
+                    form: WordForm::Plain,
+                })),
+                start,
+            );
+        }
+        self.push(Token::Close, start);
+        Ok(true)
     }
 
     /// Whether this `-` negates what follows. `--verbose` and `->` are words, `- x` is a dash, and in

@@ -6,7 +6,7 @@ use super::terms::TermCompiler;
 use super::token::{Comparison, Edge, FieldName, RangeValue, Value, Word, WordForm};
 use super::{Hint, ParseOptions, hints, near, network_of, time_range};
 use crate::display::has_words;
-use crate::expr::{Expr, Field, Literal, Number, Predicate, Text};
+use crate::expr::{Expr, Field, Literal, Number, Predicate, Text, ValueSet};
 use crate::names::{NameUse, read_into};
 use crate::reserved::ReservedField;
 use crate::words::{text_of, tokens_of};
@@ -24,20 +24,38 @@ pub(super) struct Lowered {
     pub(super) near: Option<String>,
     pub(super) names: Vec<NameUse>,
     pub(super) hints: Vec<Hint>,
+    pub(super) subqueries: Vec<Span>,
     /// The number of automata in the query so far.
     pub(super) matchers: usize,
 }
 
+impl Lowered {
+    /// The empty filter.
+    pub(super) const ALL: Self = Self {
+        expr: Expr::All,
+        near: None,
+        names: Vec::new(),
+        hints: Vec::new(),
+        subqueries: Vec::new(),
+        matchers: 0,
+    };
+}
+
 pub(super) fn lower(tree: Ast, options: &ParseOptions, matchers: usize) -> Result<Lowered, Failure> {
     let (rest, near) = near::take(tree)?;
-    let mut lowerer =
-        Lowerer { options, terms: TermCompiler { matchers }, names: Vec::new(), hints: Vec::new() };
+    let mut lowerer = Lowerer {
+        options,
+        terms: TermCompiler { matchers },
+        names: Vec::new(),
+        hints: Vec::new(),
+        subqueries: Vec::new(),
+    };
     if let Some(Ast::Clause(clause)) = &rest {
         hints::of_only_word(clause, &mut lowerer.hints);
     }
     let expr = rest.map_or(Ok(Expr::All), |rest| lowerer.expr(rest))?;
-    let Lowerer { names, hints, terms, .. } = lowerer;
-    Ok(Lowered { expr, near, names, hints, matchers: terms.matchers })
+    let Lowerer { names, hints, terms, subqueries, .. } = lowerer;
+    Ok(Lowered { expr, near, names, hints, subqueries, matchers: terms.matchers })
 }
 
 struct Lowerer<'a> {
@@ -45,12 +63,14 @@ struct Lowerer<'a> {
     terms: TermCompiler,
     names: Vec<NameUse>,
     hints: Vec<Hint>,
+    subqueries: Vec<Span>,
 }
 
 impl Lowerer<'_> {
     fn expr(&mut self, tree: Ast) -> Result<Expr, Failure> {
         Ok(match tree {
             Ast::And(parts) => {
+                hints::of_conjunction(&parts, &mut self.hints);
                 let parts = self.without_punctuation(parts);
                 Expr::And(self.exprs(parts)?)
             }
@@ -174,7 +194,9 @@ impl Lowerer<'_> {
         if word.text.is_empty() && word.is_prefix && !word.is_quoted {
             return Ok(Expr::All);
         }
-        if !is_named && word.form != WordForm::Regex {
+        if word.form == WordForm::Regex {
+            hints::of_word_regex(&word.text, clause.span, &mut self.hints);
+        } else if !is_named {
             hints::of_word(word, clause.span, &mut self.names, &mut self.hints);
         }
         match self.terms.text(word) {
@@ -198,9 +220,14 @@ impl Lowerer<'_> {
     fn equality(&mut self, clause: &Clause) -> Result<Option<Predicate>, Failure> {
         match (&clause.value, clause.comparison) {
             (Value::Word(word), Comparison::Match) => {
+                hints::of_value(word, clause.span, &mut self.hints);
                 self.terms.value(word).map(Some).map_err(|problem| (problem, clause.span))
             }
             (Value::Span(tree), Comparison::Match) => Ok(Some(Predicate::Span(self.terms.span(tree)?))),
+            (Value::Subquery(query), _) => {
+                self.subqueries.push(clause.span);
+                Ok(Some(Predicate::OneOf(ValueSet { query: query.clone(), ..ValueSet::default() }.into())))
+            }
             _ => Ok(None),
         }
     }
@@ -372,7 +399,9 @@ fn severity(clause: &Clause) -> Result<Expr, Failure> {
                 hints::SEVERITY_NAMES.into_iter().find(|name| name.starts_with(&word.text.to_lowercase()));
             severity_range(name.unwrap_or(&word.text), clause.span)?
         }
-        (Value::Span(_) | Value::Line(..), _) => return Err((ParseProblem::NeedsExactValue, clause.span)),
+        (Value::Span(_) | Value::Line(..) | Value::Subquery(_), _) => {
+            return Err((ParseProblem::NeedsExactValue, clause.span));
+        }
         (Value::Word(word), comparison) => {
             let (first, last) = severity_range(&word_text(word), clause.span)?;
             match comparison {

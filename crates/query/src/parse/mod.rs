@@ -4,9 +4,11 @@ mod ast;
 mod call;
 mod container;
 mod error;
+mod filter;
 mod help;
 mod hints;
 mod lexer;
+mod list;
 mod lower;
 mod near;
 mod parser;
@@ -19,17 +21,16 @@ mod time_range;
 mod token;
 
 pub use error::{ParseError, ParseProblem, Span};
-pub use split::has_stages;
-pub use stages::StageProblem;
+pub use stages::{StageProblem, has_stages, split_stages};
 
 pub(crate) use help::quote;
-pub(crate) use split::{StageKind, StageText, split, unquote, unquoted};
+pub(crate) use split::{StageKind, StageText, boundaries, candidates, stage_at, unquote, unquoted};
+pub(crate) use stages::{SplitQuery, split};
 
 use crate::expr::Expr;
-use crate::names::NameUse;
-use crate::pipeline::{DistanceRange, Pipeline};
+use crate::names::{NameUse, StageName};
+use crate::pipeline::{Dedup, DistanceRange, EntryStages, Pipeline};
 use crate::question::question_words;
-use lower::Lowered;
 use siltstone_core::IpRange;
 
 /// Maximum query length in bytes. A longer, generated list should be split into several queries.
@@ -41,6 +42,9 @@ pub const DEPTH_MAX: usize = 128;
 
 /// The largest boost. Its thousandths must fit in 32 bits.
 const BOOST_MAX: u32 = 1_000_000;
+
+/// Each subquery costs as much as a query.
+const SUBQUERIES_MAX: usize = 4;
 
 /// The context in which a query is parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -59,12 +63,40 @@ pub struct Query {
     pub near: Option<String>,
     /// The stages after the filter. A `where` before `stats`, `sort` and `limit` is part of `expr` instead.
     pub pipeline: Option<Pipeline>,
+    /// Applied to the matches of `expr`, before the pipeline.
+    pub dedup: Option<Dedup>,
+    /// The queries within `in(…)`, whose results [`Query::bind`] needs.
+    pub subqueries: Vec<Query>,
+    /// The names that stages read, except those in `names`.
+    pub stage_names: Vec<StageName>,
     /// The original text.
     pub text: String,
     /// The attribute and field names in the query, including words that only look like one.
     pub names: Vec<NameUse>,
     /// Hints about parts that are valid but may be unintended.
     pub hints: Vec<Hint>,
+}
+
+impl Query {
+    /// Whether stages select entries in a way that the index cannot.
+    #[must_use]
+    pub fn is_staged(&self) -> bool {
+        self.dedup.is_some() || self.expr.is_staged()
+    }
+
+    /// Returns the stages on entries, which are empty in an aggregation.
+    #[must_use]
+    pub fn entry_stages(&self) -> &EntryStages {
+        static NONE: EntryStages =
+            EntryStages { sort: Vec::new(), limit: None, fields: Vec::new(), attributes: Vec::new() };
+        if let Some(Pipeline::Entries(stages)) = &self.pipeline { stages } else { &NONE }
+    }
+
+    /// Whether `expr` is all of the query, and a leaf can evaluate it.
+    #[must_use]
+    pub fn is_only_filter(&self) -> bool {
+        self.pipeline.is_none() && self.subqueries.is_empty() && !self.is_staged()
+    }
 }
 
 /// A hint about part of a valid query.
@@ -111,31 +143,30 @@ fn parse_query(
     {
         return Err(failed((ParseProblem::Question, Span { start: before.len(), end: before.len() + 1 })));
     }
-    let (filter, stages) = split(text);
-    let mut lowered = if filter.trim().is_empty() && !stages.is_empty() {
-        Lowered { expr: Expr::All, near: None, names: Vec::new(), hints: Vec::new(), matchers: 0 }
-    } else {
-        parse_filter(filter, options).map_err(failed)?
-    };
-    let pipeline = stages::parse_stages(text, &stages, &mut lowered, distances, options).map_err(failed)?;
-    let Lowered { expr, near, names, hints, .. } = lowered;
-    Ok(Query { expr: expr.simplify(), near, pipeline, text: text.to_owned(), names, hints })
+    let (mut query, subqueries) = stages::parse_with_stages(text, distances, options).map_err(failed)?;
+    for span in subqueries {
+        if query.subqueries.len() == SUBQUERIES_MAX {
+            return Err(failed(StageProblem::TooMany { what: "subqueries", max: SUBQUERIES_MAX }.at(span)));
+        }
+        query.subqueries.push(parse_subquery(text, span, options).map_err(failed)?);
+    }
+    Ok(query)
 }
 
-fn parse_filter(text: &str, options: &ParseOptions) -> Result<Lowered, (ParseProblem, Span)> {
-    let read = |text: &str| {
-        let tokens = lexer::lex(text)?;
-        let hint = hints::of_pasted_line(text, &tokens);
-        let mut lowered = lower::lower(parser::parse_tokens(tokens, text.len())?, options, 0)?;
-        lowered.hints.splice(..0, hint);
-        Ok(lowered)
-    };
-    let pasted = container::prefix_of(text).and_then(|(length, prefix)| {
-        // Replace the prefix with spaces, to preserve the spans of the rest.
-        let line = read(&(" ".repeat(length) + &text[length..])).ok()?;
-        Some(Lowered { expr: Expr::And(vec![prefix, line.expr]), ..line })
-    });
-    pasted.map_or_else(|| read(text), Ok)
+fn parse_subquery(text: &str, span: Span, options: &ParseOptions) -> Result<Query, (ParseProblem, Span)> {
+    let (query, nested) = stages::parse_with_stages(&text[span.start..span.end], &mut None, options)
+        .map_err(|(problem, Span { start, end })| {
+            (problem, Span { start: span.start + start, end: span.start + end })
+        })?;
+    match &query.pipeline {
+        _ if query.near.is_some() => Err((ParseProblem::NearInside { place: "a subquery" }, span)),
+        _ if !nested.is_empty() => {
+            Err(StageProblem::Unsupported { what: "a subquery", place: "another subquery" }.at(span))
+        }
+        Some(Pipeline::Entries(stages)) if stages.fields.len() == 1 => Ok(query),
+        Some(Pipeline::Stats(stats)) if stats.output.len() == 1 => Ok(query),
+        _ => Err(StageProblem::SubqueryColumns.at(span)),
+    }
 }
 
 /// Parses a network in CIDR notation.

@@ -365,7 +365,8 @@ fn hints_flag_likely_mistakes() {
     assert_eq!(hint("pod: web-1"), "pod: is read as text: the field is written pod:value");
     assert_eq!(
         hint("timeout | refused | declined"),
-        "| is ignored as punctuation: use OR to match either term"
+        "| refused is searched as text: use OR to match either term; the stages are stats, where, sort, \
+         limit, fields, extract, regexp, eval, rename, dedup, top"
     );
     assert_eq!(
         hint("status:5*"),

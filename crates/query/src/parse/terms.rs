@@ -17,7 +17,10 @@ pub(super) struct TermCompiler {
 }
 
 impl TermCompiler {
-    fn compile<T>(&mut self, compile: impl FnOnce() -> Result<T, MatcherError>) -> Result<T, ParseProblem> {
+    pub(super) fn compile<T>(
+        &mut self,
+        compile: impl FnOnce() -> Result<T, MatcherError>,
+    ) -> Result<T, ParseProblem> {
         self.matchers += 1;
         if self.matchers > MATCHERS_MAX {
             Err(ParseProblem::TooManyMatchers)

@@ -21,7 +21,10 @@ pub(super) fn time(clause: &Clause, now_ns: i64) -> Result<Expr, Failure> {
         (Value::Word(Word { is_prefix: true, text, .. }), Comparison::Match) if is_whole_period(text) => {
             span_of(text.trim_end_matches(['-', 'T', ':']), now_ns, clause.span)?
         }
-        (Value::Word(Word { is_prefix: true, .. }) | Value::Span(_) | Value::Line(..), _) => {
+        (
+            Value::Word(Word { is_prefix: true, .. }) | Value::Span(_) | Value::Subquery(_) | Value::Line(..),
+            _,
+        ) => {
             return Err((ParseProblem::NeedsExactValue, clause.span));
         }
         (Value::Word(word), comparison) => {

@@ -64,6 +64,8 @@ pub(crate) enum Value {
     Span(SpanAst),
     /// `contains("text")` and the like.
     Line(LineFunction, String),
+    /// The query in `user:in(error | fields user)`.
+    Subquery(String),
 }
 
 impl Value {

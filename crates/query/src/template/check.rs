@@ -1,9 +1,10 @@
 //! Checks the syntax of a template by parsing it with sample values.
 
 use super::{ParameterType, Template, TemplateError};
-use crate::expr::Expr;
+use crate::expr::{Expr, StagedCondition};
 use crate::parse::{ParseError, ParseOptions, ParseProblem, Span, parse};
 use crate::question::question_words;
+use crate::scalar::{Operation, Scalar};
 
 /// The ends of the years 2199 and 1999. The time of execution is unknown, so a range such as
 /// `[2026-01-02 TO now]` must be valid at either.
@@ -52,7 +53,13 @@ impl Template {
     fn word_matches(&self, samples: &[&str]) -> Option<(usize, usize)> {
         let query =
             parse(&self.substitute(samples).0, &ParseOptions { now_ns: REFERENCE_TIMES_NS[0] }).ok()?;
-        let clauses = query.expr.clauses();
+        let queries = query.subqueries.iter().chain([&query]);
+        let filters = queries
+            .flat_map(|query| query.dedup.iter().map(|dedup| &dedup.later_filter).chain([&query.expr]));
+        let clauses = Vec::from_iter(filters.flat_map(Expr::clauses).flat_map(|clause| match clause {
+            Expr::Staged(StagedCondition::Computed(scalar)) => clauses_within(scalar),
+            _ => vec![clause],
+        }));
         Some((
             clauses.iter().filter(|clause| matches!(clause, Expr::FieldOrWords(..))).count(),
             clauses.len(),
@@ -120,6 +127,13 @@ impl Template {
             };
         let span = Span { start: original(error.span().start), end: original(error.span().end) };
         TemplateError::Syntax(Box::new(ParseError::new(&self.text, error.problem().clone(), span)))
+    }
+}
+
+fn clauses_within(scalar: &Scalar) -> Vec<&Expr> {
+    match &scalar.operation {
+        Operation::Filter(expr) => expr.clauses(),
+        _ => scalar.operands.iter().flat_map(clauses_within).collect(),
     }
 }
 

@@ -2,7 +2,7 @@
 //! literal.
 
 use super::{PLACEHOLDERS_MAX, ParameterType, TemplateError};
-use crate::parse::{Span, StageKind, StageText, split, unquoted};
+use crate::parse::{Span, StageKind, StageText, boundaries, candidates, stage_at, unquoted};
 
 /// One `$name` in a template.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ enum Context {
     EntryWhere,
     TableWhere,
     Limit,
-    /// `stats`, `sort` and `fields` contain only names.
+    /// In the other stages, a value could be a name.
     Names,
 }
 
@@ -42,7 +42,8 @@ pub(super) fn find(
     text: &str,
     parameters: &[(String, ParameterType)],
 ) -> Result<Vec<Placeholder>, TemplateError> {
-    let (_, stages) = split(text);
+    // Whether a stage is valid may depend on a value, so every keyword counts.
+    let stages = candidates(text);
     let mut placeholders = Vec::new();
     for (start, _) in unquoted(text).filter(|(_, character)| *character == '$') {
         let (before, rest) = (&text[..start], &text[start + 1..]);
@@ -56,7 +57,7 @@ pub(super) fn find(
             continue;
         };
         let (kind, context) = (parameters[parameter].1, context_at(&stages, start));
-        if !is_allowed(kind, context, before, after) {
+        if !is_allowed(kind, context, before, after) || is_in_stage_of_subquery(before) {
             return Err(TemplateError::Misplaced {
                 name: name.to_owned(),
                 kind,
@@ -83,13 +84,32 @@ fn context_at(stages: &[StageText], at: usize) -> Context {
     let started = &stages[..stages.partition_point(|stage| stage.keyword.start < at)];
     match started.last().map(|stage| stage.kind) {
         None => Context::Filter,
-        Some(StageKind::Where) if started.iter().any(|stage| stage.kind == StageKind::Stats) => {
+        Some(StageKind::Where)
+            if started.iter().any(|stage| matches!(stage.kind, StageKind::Stats | StageKind::Top)) =>
+        {
             Context::TableWhere
         }
         Some(StageKind::Where) => Context::EntryWhere,
         Some(StageKind::Limit) => Context::Limit,
-        Some(StageKind::Stats | StageKind::Sort | StageKind::Fields) => Context::Names,
+        Some(_) => Context::Names,
     }
+}
+
+fn is_in_stage_of_subquery(before: &str) -> bool {
+    let stage_depth = boundaries(before).fold(None, |open, (at, character, depth)| {
+        let is_stage = character == '|' && depth > 0 && stage_at(before, at).is_some();
+        open.filter(|open| *open <= depth).or(is_stage.then_some(depth))
+    });
+    stage_depth.is_some()
+}
+
+/// Whether a text would name the field of a list, or be the argument of `field`.
+fn is_name(context: Context, before: &str, after: &str) -> bool {
+    let words = after.split_once('(').map_or("", |(words, _)| words);
+    let words = if context == Context::Filter { words.to_owned() } else { words.to_uppercase() };
+    matches!(Vec::from_iter(words.split_whitespace())[..], ["IN"] | ["NOT", "IN"])
+        || (context != Context::Filter
+            && (before.trim_end().to_lowercase().ends_with("field(") || after.trim_start().starts_with(':')))
 }
 
 fn is_allowed(kind: ParameterType, context: Context, before: &str, after: &str) -> bool {
@@ -102,7 +122,7 @@ fn is_allowed(kind: ParameterType, context: Context, before: &str, after: &str) 
     let is_whole = match kind {
         // A quote after `{` would start a JSON object.
         ParameterType::Text => is_between("(:<>=[-!,", ")]}|*,~^") && !before.trim_end().ends_with('{'),
-        ParameterType::Number => is_between("(:<>=[{", ")]}|"),
+        ParameterType::Number => is_between("(:<>=[{", ")]}|,"),
         ParameterType::TimeRange => is_between("(-", ")|"),
         ParameterType::Vector => false,
     };
@@ -122,5 +142,5 @@ fn is_allowed(kind: ParameterType, context: Context, before: &str, after: &str) 
         Context::Limit => kind == ParameterType::Number,
         Context::Names => false,
     };
-    is_whole && is_value
+    is_whole && is_value && !is_name(context, before, after)
 }

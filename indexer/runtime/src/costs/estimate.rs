@@ -113,9 +113,11 @@ fn row_ns(expr: &Expr) -> u64 {
         Expr::All | Expr::Nothing | Expr::Namespace(_) => 0,
         Expr::And(parts) | Expr::Or(parts) => parts.iter().map(row_ns).sum(),
         Expr::Not(part) | Expr::Boost(part, _) => row_ns(part),
-        Expr::Contains(_) | Expr::Regex(_) | Expr::Field(Field::Attribute(_), _) | Expr::FieldOrWords(..) => {
-            SCANNED_ROW_NS
-        }
+        Expr::Contains(_)
+        | Expr::Regex(_)
+        | Expr::Field(Field::Attribute(_), _)
+        | Expr::FieldOrWords(..)
+        | Expr::Staged(_) => SCANNED_ROW_NS,
         Expr::Text(Text::Phrase(words)) => INDEXED_ROW_NS * words.len() as u64,
         Expr::Text(_)
         | Expr::Field(..)

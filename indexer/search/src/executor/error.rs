@@ -33,6 +33,16 @@ pub enum QueryError {
         /// The limit.
         most: usize,
     },
+    /// An intermediate result of a stage is too large.
+    #[error("{what} more than {most} {items}; narrow the query or its time range")]
+    StageLimit {
+        /// The stage and a verb.
+        what: &'static str,
+        /// The limit.
+        most: usize,
+        /// What is counted.
+        items: &'static str,
+    },
     /// Even a small part of an aggregation does not fit into memory.
     #[error(
         "failed to aggregate the {what}: there is not enough memory; narrow the query or its time range, or \
@@ -84,6 +94,7 @@ impl QueryError {
             Self::EntryVectors { .. }
             | Self::NegatedMissingField { .. }
             | Self::NegatedWords
+            | Self::StageLimit { .. }
             | Self::TooManyGroups { .. }
             | Self::NoMemory { .. } => ErrorKind::InvalidInput,
         }

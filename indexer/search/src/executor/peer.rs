@@ -5,7 +5,9 @@ use super::run;
 use crate::plan::aggregate::{Aggregate, CountLargest, CountPatternSeries, FieldInput};
 use crate::plan::count::{Count, Probe};
 use crate::plan::logql::SampleProgram;
-use crate::plan::patterns::{PatternDetails, PatternMessages, PatternTexts, PatternTotals, PatternsOfRows};
+use crate::plan::patterns::{
+    PatternDetails, PatternMessages, PatternSizes, PatternTexts, PatternTotals, PatternsOfRows,
+};
 use crate::plan::rank::{ByTime, Statistics, TopK};
 use crate::plan::sample::SampleLines;
 use crate::plan::schema::{Explain, Names, Warm};
@@ -31,7 +33,7 @@ const VERSION_WAIT: Duration = Duration::from_millis(200);
 type Handler = fn(&[NamespaceView], &[u8], u64) -> Result<Bytes, PeerError>;
 
 /// Every collector, by name.
-const HANDLERS: [(&str, Handler); 22] = [
+const HANDLERS: [(&str, Handler); 23] = [
     handler::<Aggregate<FieldInput>>(),
     handler::<Aggregate<SampleProgram>>(),
     handler::<Bitmaps>(),
@@ -44,6 +46,7 @@ const HANDLERS: [(&str, Handler); 22] = [
     handler::<Names>(),
     handler::<PatternDetails>(),
     handler::<PatternMessages>(),
+    handler::<PatternSizes>(),
     handler::<PatternTexts>(),
     handler::<PatternTotals>(),
     handler::<PatternsOfRows>(),

@@ -48,6 +48,7 @@ impl SearchEngine {
             let (baseline_ns, end_ns) = (request.start_ns, request.end_ns);
             let validated = self.validated(scope, request, false)?;
             validated.reject_near("detect changes")?;
+            validated.reject_staged("detect changes after dedup or a computed condition")?;
             validated.reject_entry_vectors("detect changes")?;
             if ![baseline_ns, new_since_ns, end_ns]
                 .iter()
@@ -56,7 +57,7 @@ impl SearchEngine {
             {
                 return Err(SearchError::NewSince);
             }
-            let (limit, now_ns) = (limit_of(limit)?, validated.now_ns);
+            let (limit, now_ns) = (limit_of(limit)?, validated.parsed.now_ns);
             WorkContext::current().mark_parallel();
             let compare = move |views: &[NamespaceView], filter: &RowFilter| {
                 let logs_ns = query::extent(views);

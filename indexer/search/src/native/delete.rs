@@ -138,14 +138,14 @@ impl SearchEngine {
                 "near:, which ranks entries but does not filter them; use words, fields or pattern:ID",
             );
         }
-        if query.pipeline.is_some() {
+        if !query.is_only_filter() {
             return reject("stages; remove everything from the first |");
         }
         let range = TimeRange { start_ns: start_ns.unwrap_or(i64::MIN), end_ns: end_ns.unwrap_or(i64::MAX) };
         if range.start_ns >= range.end_ns {
             return Err(SearchError::Time);
         }
-        let parsed = ParsedQuery { query: Arc::new(query), range };
+        let parsed = ParsedQuery { query: Arc::new(query), range, now_ns: self.clock.now_ns() };
         let plans = self.plans.clone();
         let has_preview = dry_run && reads.is_some_and(|reads| reads.may_read(&namespace));
         let notes = Arc::new(Mutex::new((Vec::new(), DeletePreview::default())));

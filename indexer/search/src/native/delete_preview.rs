@@ -30,7 +30,7 @@ impl DeletePreview {
             if fields.len() < FIELDS_MAX && fields.iter().all(|(known, _)| *known != name) {
                 let column =
                     if let Field::Attribute(_) = field { format!("\"{name}\"") } else { name.clone() };
-                let mut counts = query::count_by(views, filter, &column, None, VALUES_MAX)?;
+                let mut counts = query::count_by(views, filter, &column, &[], None, VALUES_MAX)?;
                 counts.values.iter_mut().for_each(|counted| counted.value = truncated(&counted.value).into());
                 fields.push((name, counts));
             }

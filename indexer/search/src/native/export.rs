@@ -9,13 +9,13 @@ use super::service::on_query_thread;
 use super::validated::ValidatedRequest;
 use super::{DeleteError, QueryRequest, ResponseInfo, SearchEngine, SearchError};
 use crate::plan::cell::Cell;
-use crate::plan::fields::cell_of_entry;
+use crate::plan::fields::{cell_of_entry, set_attributes};
 use crate::plan::rank::ByTime;
 use crate::query::{self, FoundRow, Hit, QueryError};
 use crate::view::{LastChunk, View};
 use futures::stream::{self, StreamExt};
 use siltstone_core::{ReadScope, RowAddress};
-use siltstone_query::{EntryField, Pipeline};
+use siltstone_query::{EntryField, NamedField, Pipeline};
 use siltstone_runtime::memory::MemoryUse;
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage;
@@ -105,7 +105,8 @@ struct Export {
 }
 
 impl SearchEngine {
-    /// Exports all matches from one view.
+    /// Exports all matches from one view. `encoder` receives the columns of the `fields` stage, if there is
+    /// one.
     ///
     /// # Errors
     /// [`SearchError`] if the export fails to start. Later errors are sent through the stream.
@@ -113,7 +114,7 @@ impl SearchEngine {
         &self,
         scope: &ReadScope,
         request: ExportRequest,
-        encode: RowEncoder,
+        encoder: impl FnOnce(Vec<NamedField>) -> RowEncoder,
     ) -> Result<ExportStream, SearchError> {
         let ExportRequest { request, is_oldest_first, limit } = request;
         let mut request = self.validated(scope, request, false)?;
@@ -132,8 +133,18 @@ impl SearchEngine {
             .streams()
             .try_reserve(scope.principal(), stream_bytes)
             .ok_or(ReadError::TooManyExports)?;
-        let (view, resolved) =
-            self.as_query(async { self.resolve(&request, self.view(&request).await?).await }).await?;
+        let (parsed, plans) = (request.parsed.clone(), self.plans.clone());
+        let resolve = move |view: View| {
+            let mut resolved = parsed.read(&view.namespaces, &plans)?;
+            resolved.hints.extend(parsed.hints_of_stages(&view.namespaces, &plans, true)?);
+            Ok((view, resolved))
+        };
+        let start = async {
+            let view = self.view(&request).await?;
+            on_query_thread(move || resolve(view)).await
+        };
+        let (view, resolved) = self.as_query(start).await?;
+        let encode = encoder(resolved.query.entry_stages().fields.clone());
         let order = if is_oldest_first { TimeOrder::Oldest } else { TimeOrder::Newest };
         let export =
             Arc::new(Export { engine: self.clone(), request, view, resolved, order, encode, page_rows });
@@ -330,6 +341,7 @@ impl Export {
             (row.address, row.flags) =
                 (address, self.view.namespaces[place].read_entry(address, &mut last, &mut row.entry)?);
             authorize(&mut row, false)?;
+            set_attributes(&mut row.entry, &self.resolved.query.entry_stages().attributes);
             let start = encoded.len();
             (self.encode)(&row, &mut encoded);
             ranges[index] = start..encoded.len();

@@ -1,6 +1,7 @@
 //! Field names and their most frequent values.
 
 use super::request::limit_of;
+use super::resolve::ResolvedQuery;
 use super::{QueryRequest, QueryResponse, SearchEngine, SearchError};
 use crate::query::{self, ValueCounts};
 use siltstone_core::ReadScope;
@@ -33,13 +34,19 @@ impl SearchEngine {
     ) -> Result<QueryResponse<ValueCounts>, SearchError> {
         self.as_query(async {
             let CountByParams { request, field, limit, step_ns } = request;
-            let validated = self.validated(scope, request, false)?;
+            let mut validated = self.validated(scope, request, false)?;
+            let stages = validated.parsed.query.entry_stages();
+            let is_computed = stages.attributes.iter().any(|column| column.name == field.trim_matches('"'));
+            if is_computed && stages.limit.is_none() {
+                validated.use_pipeline();
+            }
             validated.reject_near("count by a field")?;
             validated.reject_entry_vectors("count by a field")?;
             let (limit, step_ns) =
                 (limit_of(limit)?, step_ns.map(u64::try_from).transpose().map_err(|_| SearchError::Step)?);
-            let count = move |views: &[_], filter: &query::RowFilter| {
-                let found = query::count_by(views, filter, &field, step_ns, limit)?;
+            let count = move |views: &[_], resolved: &ResolvedQuery| {
+                let (filter, stages) = (&resolved.filter, resolved.query.entry_stages());
+                let found = query::count_by(views, filter, &field, &stages.attributes, step_ns, limit)?;
                 if found.values_total > 0 || found.rows_total == 0 {
                     return Ok((found, None));
                 }
@@ -50,7 +57,7 @@ impl SearchEngine {
                 Ok((found, Some(format!("no matching entry has the field {field:?}{meant}"))))
             };
             let (QueryResponse { found: (found, hint), mut info }, _) =
-                self.query(&validated, count, |(found, _)| found.rows_total == 0).await?;
+                self.query_with_stages(&validated, count, |(found, _)| found.rows_total == 0).await?;
             info.hints.extend(hint);
             Ok(QueryResponse { found, info })
         })

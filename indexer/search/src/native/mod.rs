@@ -49,6 +49,7 @@ pub use request::{
     HistogramParams, PatternsParams, QueryRequest, RowsRequest, TailParams, commit_token_of, like_of,
     model_id_of,
 };
+pub(crate) use request::{LIMIT_MAX, limit_of};
 pub use result::{Explanation, QueryResponse, ResponseInfo, TailFrame, backfill_warning};
 pub use rows::RowStream;
 pub use service::SearchEngine;

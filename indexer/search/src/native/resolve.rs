@@ -9,9 +9,10 @@ use crate::query::{self, Order, QueryError, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::ReadScope;
 use siltstone_format::manifest::Manifest;
+use siltstone_query::names::unknown_field_hint;
 use siltstone_query::{
-    Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query, Text,
-    TimeRange, similar_name, unknown_namespace_hint,
+    Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query,
+    StagedCondition, Text, TimeRange, similar_name, unknown_namespace_hint,
 };
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -28,6 +29,8 @@ const REPEATED_MAX: usize = 80;
 pub(super) struct ParsedQuery {
     pub(super) query: Arc<Query>,
     pub(super) range: TimeRange,
+    /// The reference for relative times.
+    pub(super) now_ns: i64,
 }
 
 /// A query whose names were resolved against a view.
@@ -35,11 +38,93 @@ pub(super) struct ParsedQuery {
 pub(super) struct ResolvedQuery {
     pub(super) filter: RowFilter,
     pub(super) hints: Vec<String>,
+    /// With the aliases and subqueries of its stages bound.
+    pub(super) query: Arc<Query>,
 }
 
 impl ParsedQuery {
-    /// Resolves the query against the fields of a view.
+    /// Resolves the query on a view, which runs its subqueries and `dedup`.
     pub(super) fn read(
+        &self,
+        views: &[NamespaceView],
+        plans: &PlanCache,
+    ) -> Result<ResolvedQuery, QueryError> {
+        let (mut results, mut hints) = (Vec::new(), Vec::new());
+        for subquery in &self.query.subqueries {
+            let inner = Self { query: Arc::new(subquery.clone()), ..*self };
+            let resolved = inner.read(views, plans)?;
+            let run = |stages| query::subquery_values(views, &resolved.filter, stages, self.now_ns);
+            let (values, skipped) =
+                resolved.query.pipeline.as_ref().map(run).transpose()?.unwrap_or_default();
+            hints.extend(resolved.hints.into_iter().chain(skipped));
+            if values.is_empty() {
+                hints.extend(inner.hints_of_stages(views, plans, true)?);
+                hints.push("a subquery returned no values".to_owned());
+            }
+            results.push(values);
+        }
+        let mut resolved = self.bind(views, plans, results)?.read_names(views, plans)?;
+        if let Some(stage) = &resolved.query.dedup {
+            resolved.filter = query::dedup(views, resolved.filter, stage)?;
+        }
+        resolved.hints.extend(hints.into_iter().take(HINTS_MAX));
+        Ok(resolved)
+    }
+
+    /// Replaces the aliases that no entry has, and adds the results of subqueries.
+    pub(super) fn bind(
+        &self,
+        views: &[NamespaceView],
+        plans: &PlanCache,
+        results: Vec<Vec<String>>,
+    ) -> Result<Self, QueryError> {
+        let aliases = plans.missing_fields(views, self.range, self.query.aliases().collect())?;
+        let is_complete = aliases.is_empty() && results.is_empty();
+        Ok(if is_complete {
+            self.clone()
+        } else {
+            Self { query: Arc::new(self.query.bind(&aliases, results)), ..*self }
+        })
+    }
+
+    /// Returns hints for the names in stages that no entry has: those of result columns, or else the others.
+    pub(super) fn hints_of_stages(
+        &self,
+        views: &[NamespaceView],
+        plans: &PlanCache,
+        of_columns: bool,
+    ) -> Result<Vec<String>, QueryError> {
+        let used =
+            self.query.stage_names.iter().filter(|used| used.is_column == of_columns && !used.is_alias());
+        let missing =
+            plans.missing_fields(views, self.range, used.map(|used| used.name.as_str()).collect())?;
+        if missing.is_empty() || views.is_empty() {
+            return Ok(Vec::new());
+        }
+        let known = query::field_names(views, query::hint_range(views, self.range))?;
+        Ok(missing.iter().take(HINTS_MAX).map(|name| unknown_field_hint(name, &known)).collect())
+    }
+
+    /// Returns a hint for a term such as `status=500`, which is text although the field exists. `status:` is
+    /// common in sentences, so it is checked separately.
+    fn hint_for_text(&self, views: &[NamespaceView], of_colons: bool) -> Result<Option<String>, QueryError> {
+        let used = self.query.names.iter().filter(|used| used.written == NameSyntax::AsText);
+        let terms = used.map(|used| (used, &self.query.text[used.span.start..used.span.end]));
+        for (used, text) in terms.filter(|(_, text)| text.ends_with(':') == of_colons).take(HINTS_MAX) {
+            let sample = query::hint_range(views, self.range.intersect(&self.query.expr.time_bounds()));
+            if used.is_read() || query::has_field(views, sample, &used.name)? {
+                let value = text.split_once('=').map_or("value", |(_, value)| value.trim_start_matches('='));
+                return Ok(Some(format!(
+                    "{text} is treated as text; to match the field, write {}:{value}",
+                    used.name
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Resolves the query against the fields of a view, without running any part of it.
+    pub(super) fn read_names(
         &self,
         views: &[NamespaceView],
         plans: &PlanCache,
@@ -52,8 +137,14 @@ impl ParsedQuery {
                 &query::field_names(views, query::hint_range(views, self.range))?,
             ));
         }
+        hints.extend(self.hint_for_text(views, false)?);
+        hints.extend(self.hints_of_stages(views, plans, false)?);
         hints.truncate(HINTS_MAX);
-        Ok(ResolvedQuery { filter: self.filter(MissingFields::ForGood(&missing)), hints })
+        Ok(ResolvedQuery {
+            filter: self.filter(MissingFields::ForGood(&missing)),
+            hints,
+            query: Arc::clone(&self.query),
+        })
     }
 
     /// Resolves the query of a delete. A missing field is never text: a delete may remove the last entries
@@ -90,7 +181,11 @@ impl ParsedQuery {
                 return Err(QueryError::NegatedWords);
             }
         }
-        Ok(ResolvedQuery { filter: RowFilter { expr, range: self.range }, hints })
+        Ok(ResolvedQuery {
+            filter: RowFilter { expr, range: self.range },
+            hints,
+            query: Arc::clone(&self.query),
+        })
     }
 
     /// Explains why a delete matches other entries than a search for the same query.
@@ -150,16 +245,8 @@ impl ParsedQuery {
         let (expr, range) = filter.expr.split_time();
         let range = range.intersect(&filter.range);
         let sample = query::hint_range(views, range);
-        for used in self.query.names.iter().filter(|used| used.written == NameSyntax::AsText).take(HINTS_MAX)
-        {
-            let exists = Expr::Field(Field::Attribute(used.name.clone()), Predicate::Exists);
-            if used.is_read() || !query::probe(views, sample, vec![exists], &|_| true)?.is_empty() {
-                let text = &self.query.text[used.span.start..used.span.end];
-                return Ok(Some(format!(
-                    "{text} is treated as text; to match the field, write {}:value",
-                    used.name
-                )));
-            }
+        if let Some(hint) = self.hint_for_text(views, true)? {
+            return Ok(Some(hint));
         }
         let checked = if sample == TimeRange::ALL
             || query::extent(views).is_none_or(|bounds_ns| range.covers(bounds_ns))
@@ -195,6 +282,11 @@ impl ParsedQuery {
         let found = query::probe(views, checked, required.clone(), &|_| !is_known)?;
         let Some((_, part)) = required.into_iter().enumerate().find(|(index, _)| !found.contains(index))
         else {
+            if expr.staged().any(|condition| matches!(condition, StagedCondition::Computed(_))) {
+                let hint = "a computed condition is false for missing values and for other kinds or units: \
+                            show its operands with | fields";
+                return Ok(Some(hint.to_owned()));
+            }
             let number = negated_number(&filter.expr);
             return Ok(number.map(|number| {
                 format!(
@@ -211,7 +303,9 @@ impl ParsedQuery {
         let text = self.query.text.trim();
         let is_short = text.len() <= REPEATED_MAX && !text.contains(['"', '\\', ':', '|']);
         let quoted = if is_short { text } else { "…" };
-        let by_meaning = if may_rank && matches!(part, Expr::Text(_)) {
+        let by_meaning = if matches!(part, Expr::Text(Text::Matching(_))) {
+            ": it is matched against single words, and line_regex(\"…\") against the whole line".to_owned()
+        } else if may_rank && matches!(part, Expr::Text(_)) {
             format!(": near:\"{quoted}\" runs a semantic search")
         } else {
             String::new()

@@ -3,17 +3,20 @@
 
 use super::pages::{Page, PageParams, PageToken, PartSize};
 use super::request::{LIMIT_MAX, limit_of};
+use super::resolve::ResolvedQuery;
 use super::service::on_query_thread;
 use super::validated::ValidatedRequest;
 use super::{QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
+use crate::plan::fields::set_attributes;
 use crate::query::{
     self, Collapse, EntryVectorRows, FoundRow, Hit, Order, QueryError, ResumePoint, SemanticRows,
 };
 use crate::view::View;
 use siltstone_core::ReadScope;
-use siltstone_query::{EntryField, EntryStages, Expr, Pipeline, SortKey};
+use siltstone_query::{EntryField, EntryStages, Expr, Pipeline, Query, SortKey};
 use siltstone_runtime::usage::StageTimer;
 use siltstone_segment::RowPosition;
+use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
@@ -102,7 +105,7 @@ impl SearchEngine {
                 self.pages.keep(&reader.view.manifest, &self.clock, self.views.metadata().watch());
                 PageToken {
                     view: reader.view.token,
-                    now_ns: rows.validated.now_ns,
+                    now_ns: rows.validated.parsed.now_ns,
                     given: ResumePoint { rows: given + found.len(), last },
                 }
             });
@@ -210,6 +213,8 @@ impl SearchEngine {
         }
         validated.is_short = limit <= SHORT_LIMIT_MAX
             && page.is_none()
+            && validated.parsed.query.subqueries.is_empty()
+            && validated.parsed.query.aliases().next().is_none()
             && validated.index.is_empty()
             && validated
                 .entry_vectors
@@ -261,14 +266,14 @@ impl SearchEngine {
             return Ok((RowReader { skipped, ..self.reader(view, hits, rows).await? }, info));
         }
         // One more row shows whether the request's limit cuts the result.
-        let (wanted, sort) = (stage_limit.min(limit + 1), stages.sort.clone());
-        let query = move |views: &[_], filter: &_| {
-            if sort.is_empty() && query::time_order(views, filter, order).is_some() {
+        let (wanted, is_sorted) = (stage_limit.min(limit + 1), !stages.sort.is_empty());
+        let query = move |views: &[_], ResolvedQuery { filter, query, .. }: &ResolvedQuery| {
+            if !is_sorted && query::time_order(views, filter, order).is_some() {
                 return query::find(views, filter, order, wanted, given).map(Some);
             }
-            let rank = |depth| match sort.is_empty() {
-                true => query::find(views, filter, order, depth, None),
-                false => query::find_sorted(views, filter, sort.clone(), depth),
+            let rank = |depth| match is_sorted {
+                false => query::find(views, filter, order, depth, None),
+                true => query::find_sorted(views, filter, query.entry_stages().sort.clone(), depth),
             };
             let mut hits = rank(wanted)?;
             let Some(given) = given else { return Ok(Some(hits)) };
@@ -280,7 +285,8 @@ impl SearchEngine {
         };
         let is_nothing =
             move |found: &Option<Vec<Hit>>| given.is_none() && found.as_ref().is_some_and(Vec::is_empty);
-        let (QueryResponse { found, info }, view) = self.query(validated, query, is_nothing).await?;
+        let (QueryResponse { found, info }, view) =
+            self.query_with_stages(validated, query, is_nothing).await?;
         let mut found = found.ok_or(SearchError::PageExpired)?;
         let is_truncated = found.len() > limit.saturating_sub(skipped);
         found.truncate(limit.saturating_sub(skipped));
@@ -325,7 +331,8 @@ impl SearchEngine {
         request: &ValidatedRowsRequest,
     ) -> Result<RowReader, SearchError> {
         let (mut reader, validated) = (RowReader::new(view, hits, request), &request.validated);
-        if !validated.highlight {
+        let highlight = validated.highlight;
+        if !highlight && reader.query.aliases().next().is_none() {
             return Ok(reader);
         }
         let (parsed, plans, words) = (
@@ -334,11 +341,13 @@ impl SearchEngine {
             validated.meaning.as_ref().and_then(|meaning| meaning.words.clone()),
         );
         on_query_thread(move || {
+            reader.query = parsed.bind(&reader.view.namespaces, &plans, Vec::new())?.query;
             // A question has no filter, but its words contribute to the ranking.
-            reader.highlighted = Some(match words {
-                Some(words) => words,
-                None => parsed.read_ahead(&reader.view.namespaces, &plans)?.expr,
-            });
+            reader.highlighted = match words {
+                _ if !highlight => None,
+                None => Some(parsed.read_ahead(&reader.view.namespaces, &plans)?.expr),
+                words => words,
+            };
             Ok(reader)
         })
         .await
@@ -349,6 +358,8 @@ impl SearchEngine {
 pub(super) struct RowReader {
     pub(super) view: View,
     pub(super) hits: std::vec::IntoIter<Hit>,
+    /// With the aliases of its fields bound.
+    pub(super) query: Arc<Query>,
     /// The number of rows before this page.
     skipped: usize,
     /// A row that did not fit into the previous part.
@@ -365,7 +376,15 @@ impl RowReader {
         if fields.is_empty() || request.validated.entry_vectors.is_none() {
             query::prefetch(&view.namespaces, &hits);
         }
-        Self { view, hits: hits.into_iter(), skipped: 0, held: None, with_entry_vectors, highlighted: None }
+        Self {
+            view,
+            hits: hits.into_iter(),
+            query: Arc::clone(&request.validated.parsed.query),
+            skipped: 0,
+            held: None,
+            with_entry_vectors,
+            highlighted: None,
+        }
     }
 
     fn is_at_end(&self) -> bool {
@@ -400,6 +419,9 @@ impl RowReader {
         }
         if let Some(expr) = &self.highlighted {
             row.highlight(expr, &self.view.namespaces[hit.namespace])?;
+        }
+        if let bytes @ 1.. = set_attributes(&mut row.entry, &self.query.entry_stages().attributes) {
+            self.view.namespaces[hit.namespace].add_bytes(bytes)?;
         }
         Ok(Some(row))
     }

@@ -8,10 +8,11 @@ use super::short::ShortQueries;
 use super::validated::ValidatedRequest;
 use super::{Explanation, HistogramParams, PatternsParams, QueryRequest, QueryResponse, SearchError};
 use crate::gpu::GpuPool;
-use crate::query::{self, Counts, Histogram, Patterns, QueryError, RowFilter};
+use crate::query::{self, Counts, Histogram, PatternRank, Patterns, QueryError, RowFilter};
 use crate::view::{NamespaceView, ResolvedNamespaces, View, Views};
 use siltstone_core::{Clock, CommitToken, ReadScope};
 use siltstone_cost::PodGroup;
+use siltstone_query::{Expr, split_stages};
 use siltstone_runtime::costs::CostEstimate;
 use siltstone_runtime::models::ModelCache;
 use siltstone_runtime::usage::{self, UsageTracker, WorkContext};
@@ -54,11 +55,17 @@ impl SearchEngine {
 
     fn estimate(&self, validated: &ValidatedRequest) -> CostEstimate {
         let (manifest, parsed) = (self.views.metadata().manifest(), &validated.parsed);
+        // A subquery is another scan, and has its own time conditions.
+        let scans = parsed
+            .query
+            .subqueries
+            .iter()
+            .fold(parsed.query.expr.clone(), |all, query| Expr::Or(vec![all, query.expr.clone()]));
         CostEstimate::new(
             &manifest,
             &self.process,
             &validated.names,
-            &parsed.query.expr,
+            &scans,
             parsed.range,
             validated.entry_vectors.is_some(),
         )
@@ -132,14 +139,18 @@ impl SearchEngine {
         request: PatternsParams,
     ) -> Result<QueryResponse<Patterns>, SearchError> {
         self.as_query(async {
-            let PatternsParams { request, limit, group } = request;
+            let PatternsParams { request, limit, group, rank_by_bytes } = request;
             let validated = self.validated(scope, request, false)?;
             validated.reject_entry_vectors("list patterns")?;
+            if rank_by_bytes {
+                validated.reject_near("rank patterns by bytes")?;
+            }
+            validated.reject_staged("list patterns after dedup or a computed condition")?;
             let limit = limit_of(limit)?;
             let (mut response, _) = match &validated.meaning {
                 Some(meaning) => {
                     let query = move |views: &[_], filter: &_, near: &_| {
-                        query::patterns(views, filter, Some(near), limit, group)
+                        query::patterns(views, filter, PatternRank::Similarity(near), limit, group)
                     };
                     self.run_semantic(&validated, meaning, None, query, |found: &Patterns| {
                         found.patterns_waiting
@@ -147,8 +158,9 @@ impl SearchEngine {
                     .await?
                 }
                 None => {
+                    let rank = if rank_by_bytes { PatternRank::Bytes } else { PatternRank::Count };
                     let query =
-                        move |views: &[_], filter: &_| query::patterns(views, filter, None, limit, group);
+                        move |views: &[_], filter: &_| query::patterns(views, filter, rank, limit, group);
                     self.query(&validated, query, |found: &Patterns| found.rows_total == 0).await?
                 }
             };
@@ -177,8 +189,11 @@ impl SearchEngine {
             let mut validated = self.validated(scope, QueryRequest { max_cost: None, ..request }, true)?;
             let (pipeline, entry_vectors, pool) =
                 (validated.use_pipeline(), validated.entry_vectors.clone(), self.gpu_pool.clone());
-            let (view, reading) = self.resolve(&validated, self.view(&validated).await?).await?;
+            let (view, parsed, plans) =
+                (self.view(&validated).await?, validated.parsed.clone(), self.plans.clone());
             let explained = on_query_thread(move || {
+                let mut reading = parsed.read_names(&view.namespaces, &plans)?;
+                reading.filter.expr = reading.filter.expr.without_staged();
                 let mut plan = query::explain(&view.namespaces, &reading.filter)?;
                 if let Some(vectors) = entry_vectors {
                     plan = format!(
@@ -194,7 +209,7 @@ impl SearchEngine {
                 }
                 Ok((reading, plan, view))
             });
-            let (ResolvedQuery { filter, hints }, mut plan, view) = explained.await?;
+            let (ResolvedQuery { filter, hints, query }, mut plan, view) = explained.await?;
             let mut canonical = filter.expr.to_string();
             if let Some(meaning) = &validated.meaning {
                 canonical = format!("near:{:?} {canonical}", meaning.text);
@@ -209,7 +224,10 @@ impl SearchEngine {
                 .filter_map(|view| Some(format!("index {}\n", view.index()?.record().name)))
                 .collect();
             plan.insert_str(0, &String::from_iter(indexes));
-            if let Some(pipeline) = pipeline {
+            if pipeline.is_some() || query.is_staged() {
+                let pipeline =
+                    pipeline.and_then(|pipeline| pipeline.canonical_text()).filter(|_| !query.is_staged());
+                let pipeline = pipeline.as_deref().unwrap_or_else(|| split_stages(&query.text).1);
                 canonical = format!("{canonical} {pipeline}");
                 plan = format!("stages: {pipeline}\n{plan}");
             }
@@ -287,16 +305,6 @@ impl SearchEngine {
         validated.select_index(self.views.open_resolved(&validated.names, resolved))
     }
 
-    /// Resolves a query on a view.
-    pub(super) async fn resolve(
-        &self,
-        validated: &ValidatedRequest,
-        view: View,
-    ) -> Result<(View, ResolvedQuery), SearchError> {
-        let (parsed, plans) = (validated.parsed.clone(), self.plans.clone());
-        on_query_thread(move || parsed.read(&view.namespaces, &plans).map(|resolved| (view, resolved))).await
-    }
-
     /// Resolves a query on a view, runs it, and returns the result with the view. If `is_nothing` holds for
     /// the result, adds a hint on what to try.
     pub(super) async fn query<T, F, N>(
@@ -310,13 +318,24 @@ impl SearchEngine {
         F: FnOnce(&[NamespaceView], &RowFilter) -> Result<T, QueryError> + Send + 'static,
         N: FnOnce(&T) -> bool + Send + 'static,
     {
+        self.query_with_stages(validated, |views, resolved| query(views, &resolved.filter), is_nothing).await
+    }
+
+    /// Like [`query`](Self::query), for work that applies the resolved stages.
+    pub(super) async fn query_with_stages<T: Send + 'static>(
+        &self,
+        validated: &ValidatedRequest,
+        query: impl FnOnce(&[NamespaceView], &ResolvedQuery) -> Result<T, QueryError> + Send + 'static,
+        is_nothing: impl FnOnce(&T) -> bool + Send + 'static,
+    ) -> Result<(QueryResponse<T>, View), SearchError> {
         let view = self.view(validated).await?;
         let (parsed, may_rank) =
             (validated.parsed.clone(), validated.may_rank && view.manifest.serving_model().is_some());
         let plans = self.plans.clone();
         let task = self.short.run(validated.is_short, move || {
-            let ResolvedQuery { filter, mut hints } = parsed.read(&view.namespaces, &plans)?;
-            let found = query(&view.namespaces, &filter)?;
+            let resolved = parsed.read(&view.namespaces, &plans)?;
+            let found = query(&view.namespaces, &resolved)?;
+            let ResolvedQuery { filter, mut hints, .. } = resolved;
             if hints.is_empty() && is_nothing(&found) {
                 hints.extend(parsed.hint_for_empty_result(&view.namespaces, &filter, may_rank)?);
             }

@@ -1,26 +1,50 @@
 //! Queries whose result is a table, and `explain --analyze`, which runs a query of either kind.
 
 use super::pages::PartSize;
+use super::plan_cache::PlanCache;
 use super::request::{LIMIT_MAX, limit_of};
+use super::resolve::{ParsedQuery, ResolvedQuery};
 use super::service::on_query_thread;
 use super::{Explanation, QueryRequest, QueryResponse, ResponseInfo, RowsRequest, SearchEngine, SearchError};
 use crate::plan::cell::Cell;
-use crate::query::{self, ColumnKind, Table};
+use crate::query::{self, ColumnKind, QueryError, StatsResult, Table};
+use crate::view::NamespaceView;
 use siltstone_core::ReadScope;
-use siltstone_query::{ParseOptions, Pipeline, parse};
+use siltstone_query::{ParseOptions, Pipeline, TableStage, parse};
 use siltstone_runtime::usage::WorkContext;
 use std::time::Instant;
 
-fn hint_for_empty_aggregate(table: &Table) -> Option<String> {
-    let is_empty =
-        |column: usize| !table.rows.is_empty() && table.rows.iter().all(|row| row[column] == Cell::Null);
-    let mut columns = table.columns.iter().enumerate();
-    let (_, column) =
-        columns.find(|(index, column)| column.kind == ColumnKind::Aggregate && is_empty(*index))?;
-    Some(format!(
-        "{} has no value; aggregates use only plain numbers, so for values with a unit, such as 900ms, use sort or LogQL's unwrap",
-        column.name
-    ))
+/// Explains the columns without values. Their names are looked up only then, which saves other queries the
+/// time.
+fn hints_of_empty_columns(
+    views: &[NamespaceView],
+    parsed: &ParsedQuery,
+    plans: &PlanCache,
+    table: &Table,
+) -> Result<Vec<String>, QueryError> {
+    let has_only = |column: usize, cell: Cell| table.rows.iter().all(|row| row[column] == cell);
+    let empty = (0..table.columns.len()).find(|column| has_only(*column, Cell::Null));
+    let used = parsed.query.stage_names.len();
+    let is_direct = match &parsed.query.pipeline {
+        Some(Pipeline::Stats(stats)) => stats.output.len() == stats.column_names().count(),
+        _ => used <= table.columns.len(),
+    };
+    if is_direct && empty.is_none() && !(0..table.columns.len()).any(|column| has_only(column, Cell::Int(0)))
+    {
+        return Ok(Vec::new());
+    }
+    let mut hints = parsed.hints_of_stages(views, plans, true)?;
+    if let Some(column) = empty.filter(|_| hints.is_empty() && !table.rows.is_empty()) {
+        let name = &table.columns[column].name;
+        let is_member = table.columns[column].kind == ColumnKind::Group && name.contains('.');
+        let advice = if is_member {
+            format!("; if it is within an array, group by each({name})")
+        } else {
+            String::new()
+        };
+        hints.push(format!("{name} has no value in these entries{advice}"));
+    }
+    Ok(hints)
 }
 
 impl SearchEngine {
@@ -81,29 +105,45 @@ impl SearchEngine {
     ) -> Result<QueryResponse<Table>, SearchError> {
         let limit = if request.limit == 0 { LIMIT_MAX as usize } else { limit_of(request.limit)? };
         let mut rows = self.validate_any_request(scope, request, None)?;
+        let (parsed, plans) = (rows.validated.parsed.clone(), self.plans.clone());
         match rows.validated.use_pipeline() {
             Some(Pipeline::Stats(stats)) => {
                 rows.validated.reject_near("aggregate")?;
                 rows.validated.reject_entry_vectors("aggregate")?;
                 rows.validated.may_rank = false;
-                let has_keys = !stats.by.is_empty()
-                    && stats
-                        .stages
-                        .iter()
-                        .all(|stage| !matches!(stage, siltstone_query::TableStage::Where(_)));
-                let run = move |views: &[_], filter: &_| query::stats(views, filter, &stats, limit);
-                let (QueryResponse { found: (found, is_truncated), mut info }, _) = self
-                    .query(&rows.validated, run, move |(table, _)| has_keys && table.rows.is_empty())
-                    .await?;
-                info.hints.extend(hint_for_empty_aggregate(&found));
-                Ok(QueryResponse { found, info: ResponseInfo { is_truncated, ..info } })
+                let mut early =
+                    stats.stages.iter().take_while(|stage| !matches!(stage, TableStage::Limit(_)));
+                let has_keys =
+                    !stats.by.is_empty() && !early.any(|stage| matches!(stage, TableStage::Where(_)));
+                let run = move |views: &[_], ResolvedQuery { filter, query, .. }: &ResolvedQuery| {
+                    let stats =
+                        if let Some(Pipeline::Stats(bound)) = &query.pipeline { bound } else { &stats };
+                    let mut found = query::stats(views, filter, stats, limit, parsed.now_ns)?;
+                    found.hints.extend(hints_of_empty_columns(views, &parsed, &plans, &found.table)?);
+                    Ok(found)
+                };
+                let is_nothing = move |found: &StatsResult| has_keys && found.table.rows.is_empty();
+                let (QueryResponse { found, mut info }, _) =
+                    self.query_with_stages(&rows.validated, run, is_nothing).await?;
+                info.hints.extend(found.hints);
+                Ok(QueryResponse {
+                    found: found.table,
+                    info: ResponseInfo { is_truncated: found.is_truncated, ..info },
+                })
             }
             Some(Pipeline::Entries(stages)) if !stages.fields.is_empty() => {
-                let (reader, info) = self.find(&rows).await?;
-                let found = on_query_thread(move || {
-                    query::fetch_fields(&reader.view.namespaces, reader.hits.as_slice(), &stages.fields)
+                let (reader, mut info) = self.find(&rows).await?;
+                let (hints, found) = on_query_thread(move || {
+                    let views = &reader.view.namespaces;
+                    let table = query::fetch_fields(
+                        views,
+                        reader.hits.as_slice(),
+                        &reader.query.entry_stages().fields,
+                    )?;
+                    Ok((hints_of_empty_columns(views, &parsed, &plans, &table)?, table))
                 })
                 .await?;
+                info.hints.extend(hints);
                 Ok(QueryResponse { found, info: ResponseInfo { elapsed: rows.validated.elapsed(), ..info } })
             }
             _ => Err(SearchError::Stages { what: "return a table for a query without stats or fields" }),

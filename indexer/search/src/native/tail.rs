@@ -35,8 +35,10 @@ impl SearchEngine {
         let validated = self.validated(scope, request, false)?;
         validated.reject_near("tail logs")?;
         validated.reject_entry_vectors("tail logs")?;
-        if validated.parsed.query.pipeline.is_some() {
-            return Err(SearchError::Stages { what: "tail logs with stats, sort, limit or fields" });
+        if !validated.parsed.query.is_only_filter() {
+            return Err(SearchError::Stages {
+                what: "tail logs with subqueries, or with stages other than a plain where",
+            });
         }
         self.check_cost(&validated)?;
         let (frames, stream) = mpsc::channel(FRAMES_MAX);

@@ -31,8 +31,6 @@ pub(super) struct ValidatedRequest {
     pub(super) may_rank: bool,
     /// Whether the query may run on a worker of the runtime.
     pub(super) is_short: bool,
-    /// The reference for relative times.
-    pub(super) now_ns: i64,
     /// The view of the previous page.
     pub(super) at_view: Option<CommitToken>,
     /// Whether the operation applies the query's stages.
@@ -83,11 +81,16 @@ impl ValidatedRequest {
         if entry_vectors.is_some() && meaning.is_some() {
             return Err(SearchError::NearAndEntryVectors);
         }
+        if query.is_staged() && (entry_vectors.is_some() || meaning.is_some()) {
+            return Err(SearchError::Stages {
+                what: "rank by similarity after dedup or a computed condition",
+            });
+        }
         let range = TimeRange { start_ns: start_ns.unwrap_or(i64::MIN), end_ns: end_ns.unwrap_or(i64::MAX) };
         if start_ns.is_some() && end_ns.is_some() && range.start_ns >= range.end_ns {
             return Err(SearchError::Time);
         }
-        let parsed = ParsedQuery { query: Arc::new(query), range };
+        let parsed = ParsedQuery { query: Arc::new(query), range, now_ns };
         Ok(Self {
             scope: scope.clone(),
             names: namespaces,
@@ -102,7 +105,6 @@ impl ValidatedRequest {
             index,
             may_rank: false,
             is_short: false,
-            now_ns,
             at_view: None,
             uses_pipeline: false,
             started,
@@ -129,7 +131,12 @@ impl ValidatedRequest {
     /// Returns the metadata of a result from a view.
     pub(super) fn info(&self, view: &View, mut hints: Vec<String>) -> ResponseInfo {
         hints.extend(hints_of_unknown(&self.scope, &view.manifest, &view.unknown));
-        if self.parsed.query.pipeline.is_some() && !self.uses_pipeline {
+        let (query, stages) = (&self.parsed.query, self.parsed.query.entry_stages());
+        // Computed fields may only serve a condition, which every operation applies.
+        let is_used = query.is_staged() && stages.sort.is_empty() && stages.limit.is_none();
+        if !self.uses_pipeline
+            && query.pipeline.as_ref().is_some_and(|pipeline| pipeline.returns_table() || !is_used)
+        {
             hints.push("the stages after | are ignored: they apply only to search and export".to_owned());
         }
         let unindexed_entries = view.unindexed_entries();
@@ -152,6 +159,11 @@ impl ValidatedRequest {
     /// Rejects semantic search in an operation whose result has no order.
     pub(super) const fn reject_near(&self, what: &'static str) -> Result<(), SearchError> {
         if self.meaning.is_some() { Err(SearchError::NearWithoutOrder { what }) } else { Ok(()) }
+    }
+
+    /// Rejects `dedup` and computed conditions in an operation that reads only the index.
+    pub(super) fn reject_staged(&self, what: &'static str) -> Result<(), SearchError> {
+        if self.parsed.query.is_staged() { Err(SearchError::Stages { what }) } else { Ok(()) }
     }
 
     /// Rejects a vector search in an operation that does not support one.
@@ -215,6 +227,9 @@ fn query_of_question(text: &str) -> Query {
         text: text.to_owned(),
         names: Vec::new(),
         pipeline: None,
+        dedup: None,
+        subqueries: Vec::new(),
+        stage_names: Vec::new(),
         hints: vec![Hint { span, text: hint }],
     }
 }

@@ -17,7 +17,7 @@ impl Collector for Count {
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
         let count = state.entry(input.namespace).or_default();
-        if input.part == LeafPart::WHOLE {
+        if input.part == LeafPart::WHOLE && !input.expr.is_staged() {
             *count += input.leaf.count(input.expr)?;
             return Ok(());
         }

@@ -1,7 +1,9 @@
 //! Collectors of all matching rows, and of the columns at some addresses.
 
 use super::cell::Cell;
-use super::fields::{cell_in, column_of};
+use super::computed::FieldReader;
+use super::fields::cell_in;
+use super::staged::rows_at;
 use super::{Collector, LeafInput, StateMemory};
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::{BLOCK_WORDS, Block};
@@ -63,20 +65,12 @@ impl Collector for Fetch {
     type State = BTreeMap<RowAddress, Vec<Cell>>;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
+        let mut reader = FieldReader::new(input);
         input.scan(|batch| {
-            let rest =
-                &self.addresses[self.addresses.partition_point(|address| address.chunk() < batch.chunk())..];
-            let wanted = &rest[..rest.partition_point(|address| address.chunk() == batch.chunk())];
-            if wanted.is_empty() {
-                return Ok(true);
-            }
-            let rows: Block = batch
-                .matches()
-                .iter()
-                .filter(|row| wanted.binary_search(&batch.address(*row)).is_ok())
-                .collect();
+            let rows = rows_at(batch, batch.matches(), &self.addresses);
+            let mut fields = reader.of(batch, &rows);
             for field in self.fields.iter().filter(|_| !rows.is_empty()) {
-                let column = column_of(batch, input.namespace_name, field, &rows)?;
+                let column = fields.column(field)?;
                 rows.iter().for_each(|row| {
                     state.entry(batch.address(row)).or_default().push(cell_in(&column, field, row))
                 });

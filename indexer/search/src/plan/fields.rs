@@ -3,13 +3,14 @@
 use super::cell::Cell;
 use siltstone_core::bitmap::Block;
 
-use siltstone_core::{Entry, Severity};
-use siltstone_query::EntryField;
+use siltstone_core::{Entry, Severity, Value};
+use siltstone_query::{Datum, EntryField, Measure, MeasureKind, NamedField, Operation};
 use siltstone_segment::{Batch, Column, ColumnBuilder, SegmentError, StoredColumn, difference, intersection};
+use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Returns a field's column, which is valid for `rows`. A timestamp is its number of nanoseconds.
-pub(crate) fn column_of(
+/// Returns a stored field's column, which is valid for `rows`. A timestamp is its number of nanoseconds.
+pub(super) fn column_of(
     batch: &dyn Batch,
     namespace: &str,
     field: &EntryField,
@@ -20,6 +21,7 @@ pub(crate) fn column_of(
         EntryField::Namespace => return Ok(Arc::new(Column::constant(Some(namespace)))),
         // The hits of a vector search supply these.
         EntryField::Distance | EntryField::Address => return Ok(Arc::new(Column::constant(None))),
+        EntryField::Computed(_) => return Err(SegmentError::Unfolded { part: "a computed field" }),
         EntryField::Deployment => return batch.column(&StoredColumn::Deployment),
         EntryField::Pod => return batch.column(&StoredColumn::Pod),
         EntryField::Container => return batch.column(&StoredColumn::Container),
@@ -47,7 +49,7 @@ pub(crate) fn column_of(
         EntryField::Body => {
             builder = ColumnBuilder::new(batch.row_count());
             for (row, body) in rows.iter().zip(batch.bodies(rows)?) {
-                let code = builder.add_text(&String::from_utf8_lossy(&body));
+                let code = builder.add_text(&line_of(&body));
                 builder.set(row, code);
             }
         }
@@ -109,6 +111,7 @@ pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
     match field {
         EntryField::Timestamp => entry.timestamp_ns.map_or(Cell::Null, Cell::Time),
         EntryField::Distance | EntryField::Address => Cell::Null,
+        EntryField::Computed(_) => value_of_entry(entry, field).map_or(Cell::Null, Cell::of_value),
         EntryField::Namespace => tag(&entry.namespace),
         EntryField::Deployment => tag(&entry.deployment),
         EntryField::Pod => tag(&entry.pod),
@@ -124,7 +127,44 @@ pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
     }
 }
 
+fn value_of_entry(entry: &Entry, field: &EntryField) -> Option<Value> {
+    let stored = |field: &EntryField| typed(cell_of_entry(entry, field).datum(), field).into_owned();
+    let EntryField::Computed(scalar) = field else { return stored(field).into_value() };
+    scalar
+        .evaluate(&|input| if let Operation::Field(field) = input { stored(field) } else { Datum::Null })
+        .into_value()
+}
+
+/// Replaces attributes of an entry with computed fields, and returns the bytes of their texts.
+pub(crate) fn set_attributes(entry: &mut Entry, fields: &[NamedField]) -> usize {
+    let values = Vec::from_iter(fields.iter().map(|named| value_of_entry(entry, &named.field)));
+    let mut bytes = 0;
+    for (named, value) in fields.iter().zip(values) {
+        bytes += if let Some(Value::Str(text)) = &value { text.len() } else { 0 };
+        entry.attributes.retain(|(name, _)| *name != named.name);
+        entry.attributes.extend(value.map(|value| (named.name.clone(), value)));
+    }
+    bytes
+}
+
+/// Restores the type of a timestamp or a severity, which columns hold as a number and a name.
+#[inline]
+pub(crate) fn typed<'a>(value: Datum<'a>, field: &EntryField) -> Datum<'a> {
+    match (field, &value) {
+        (EntryField::Severity, Datum::Text(name)) => Datum::Severity(Severity::from_name(name)),
+        (EntryField::Timestamp, _) => {
+            value.measure().map_or(value, |ns| Datum::Measure(Measure(MeasureKind::Time, ns.1)))
+        }
+        _ => value,
+    }
+}
+
 /// Parses a value of [`StoredColumn::Severity`].
 pub(crate) fn severity_of(value: Option<&str>) -> Severity {
     value.and_then(|number| number.parse().ok()).map_or(Severity::UNSPECIFIED, Severity::from_number)
+}
+
+/// Like [`String::from_utf8_lossy`], which is several times slower on valid text.
+pub(super) fn line_of(body: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed)
 }

@@ -6,7 +6,9 @@
 //! (`executor`), and turning states into responses (`query`).
 
 pub(crate) mod aggregate;
+mod captures;
 pub(crate) mod cell;
+mod computed;
 pub(crate) mod count;
 mod fetch;
 pub(crate) mod fields;
@@ -16,6 +18,7 @@ pub(crate) mod rank;
 pub(crate) mod sample;
 pub(crate) mod schema;
 pub(crate) mod sort;
+mod staged;
 pub(crate) mod values;
 
 pub(crate) use fetch::{Bitmaps, ChunkBitmap, Fetch};
@@ -26,7 +29,7 @@ use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
-use siltstone_segment::{Batch, Leaf, LeafPart, ScanRequest, SegmentError, TimeOrder};
+use siltstone_segment::{Batch, BatchVisitor, Leaf, LeafPart, ScanRequest, SegmentError, TimeOrder};
 
 /// The filter applied to every namespace of a view.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -83,9 +86,19 @@ impl LeafInput<'_> {
         &self,
         mut visit: impl FnMut(&dyn Batch) -> Result<bool, SegmentError>,
     ) -> Result<(), SegmentError> {
-        self.leaf.scan(&ScanRequest { expr: self.expr, order: None, part: self.part }, &mut |batch| {
-            Ok(visit(batch)? && usage::check().is_ok())
-        })
+        self.scan_for(self.expr, None, &mut visit)
+    }
+
+    /// Like [`scan`](Self::scan), for a narrower filter and in an order.
+    fn scan_for(
+        &self,
+        expr: &Expr,
+        order: Option<TimeOrder>,
+        visit: &mut BatchVisitor<'_>,
+    ) -> Result<(), SegmentError> {
+        let request = ScanRequest { expr, order, part: self.part };
+        let visit: &mut BatchVisitor<'_> = &mut |batch| Ok(visit(batch)? && usage::check().is_ok());
+        if expr.is_staged() { staged::scan(self, &request, visit) } else { self.leaf.scan(&request, visit) }
     }
 }
 
@@ -160,8 +173,10 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
 
 /// Whether a filter may read the values of every row, instead of looking up keys.
 fn reads_values(expr: &Expr) -> bool {
-    matches!(expr, Expr::Field(Field::Attribute(_), _) | Expr::FieldOrWords(..) | Expr::Regex(_))
-        || expr.parts().iter().any(reads_values)
+    matches!(
+        expr,
+        Expr::Field(Field::Attribute(_), _) | Expr::FieldOrWords(..) | Expr::Regex(_) | Expr::Staged(_)
+    ) || expr.parts().iter().any(reads_values)
 }
 
 /// Keeps the first `limit` items of an order, sorted.

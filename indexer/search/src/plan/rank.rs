@@ -7,10 +7,9 @@ use crate::view::PackReads;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, Text, TimeRange};
-use siltstone_runtime::usage;
 use siltstone_segment::{
-    Batch, Ranking, RowPosition, ScanRequest, ScoredRow, ScoringTerms, SegmentError, TextStatistics,
-    TimeOrder, first_by_time,
+    Batch, Ranking, RowPosition, ScoredRow, ScoringTerms, SegmentError, TextStatistics, TimeOrder,
+    first_by_time,
 };
 use std::collections::BTreeMap;
 
@@ -47,11 +46,7 @@ impl Collector for ByTime {
             self.order,
             self.limit,
             self.after,
-            |request, visit| {
-                input.leaf.scan(&ScanRequest { part: input.part, ..*request }, &mut |batch| {
-                    Ok(visit(batch)? && usage::check().is_ok())
-                })
-            },
+            |request, visit| input.scan_for(request.expr, request.order, visit),
             accept,
         )?;
         state.extend(found.into_iter().map(|position| (input.namespace, position)));

@@ -1,11 +1,12 @@
 //! Collects the first rows by the values of fields. Only sort keys and addresses are kept.
 
-use super::cell::{Cell, SortValue};
-use super::fields::{cell_in, column_of};
+use super::cell::Cell;
+use super::computed::FieldReader;
+use super::fields::cell_in;
 use super::{Collector, LeafInput, StateMemory, keep_first};
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
-use siltstone_query::{EntryField, Expr, Number, SortKey};
+use siltstone_query::{Datum, EntryField, Expr, Number, SortKey};
 use siltstone_segment::{Batch, Column, RowPosition, SegmentError, StoredColumn, intersection};
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -29,19 +30,19 @@ pub(crate) struct SortedRow {
 }
 
 impl Sort {
-    fn compare<'a>(&self, left: impl Iterator<Item = SortValue<'a>>, right: &[Cell]) -> Ordering {
+    fn compare<'a>(&self, left: impl Iterator<Item = Datum<'a>>, right: &[Cell]) -> Ordering {
         let orders = self
             .keys
             .iter()
             .zip(left)
             .zip(right)
-            .map(|((key, left), right)| left.compare(right.sort_value(), key.is_descending));
+            .map(|((key, left), right)| left.order(&right.datum(), key.is_descending));
         orders.into_iter().find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
     }
 
     fn keep(&self, rows: &mut Vec<SortedRow>) {
         keep_first(rows, self.limit, |left, right| {
-            self.compare(left.keys.iter().map(Cell::sort_value), &right.keys)
+            self.compare(left.keys.iter().map(Cell::datum), &right.keys)
                 .then(right.position.cmp(&left.position))
         });
     }
@@ -51,19 +52,20 @@ impl Sort {
         &self,
         batch: &dyn Batch,
         input: &LeafInput<'_>,
+        reader: &mut FieldReader<'_>,
         state: &mut Vec<SortedRow>,
     ) -> Result<(), SegmentError> {
-        let column = |key: &SortKey<EntryField>, rows| match key.by {
+        let mut column = |key: &SortKey<EntryField>, rows| match key.by {
             EntryField::Severity => batch.column(&StoredColumn::Severity),
-            _ => column_of(batch, input.namespace_name, &key.by, &rows),
+            _ => reader.of(batch, &rows).column(&key.by),
         };
         let (Some(first_key), mut rows) = (self.keys.first(), *batch.matches()) else { return Ok(()) };
         let (first, last) = (column(first_key, rows)?, state.get(self.limit.wrapping_sub(1)));
         // Most rows lose on the first key, which is decided once per distinct value.
-        if let Some(bound) = last.and_then(|last| last.keys.first()).map(Cell::sort_value) {
-            let bound = bound.number().map_or(bound, SortValue::Number);
+        if let Some(bound) = last.and_then(|last| last.keys.first()).map(Cell::datum) {
+            let bound = bound.measure().map_or(bound, Datum::Measure);
             let may_win = (0..first.code_count() as u16)
-                .map(|code| value_of(&first, code).compare(bound, first_key.is_descending).is_le());
+                .map(|code| value_of(&first, code).order(&bound, first_key.is_descending).is_le());
             rows = intersection(&rows, &first.select(&rows, &may_win.collect::<Vec<_>>()));
         }
         if rows.is_empty() {
@@ -97,13 +99,13 @@ impl Sort {
 }
 
 #[inline]
-fn value_of(column: &Column, code: u16) -> SortValue<'_> {
+fn value_of(column: &Column, code: u16) -> Datum<'_> {
     let text = || {
         column
             .text(code)
-            .map_or(SortValue::Null, |text| SortValue::Text(&text[..text.floor_char_boundary(KEY_BYTES_MAX)]))
+            .map_or(Datum::Null, |text| Datum::Text(text[..text.floor_char_boundary(KEY_BYTES_MAX)].into()))
     };
-    column.number(code).map_or_else(text, SortValue::Number)
+    column.number(code).map_or_else(text, Datum::number)
 }
 
 /// Converts a cell to the form in which it compares fastest.
@@ -116,11 +118,12 @@ fn shortened(cell: Cell) -> Cell {
 }
 
 impl Collector for Sort {
-    const NAME: &'static str = "sort";
+    const NAME: &'static str = "sort by values";
     type State = Vec<SortedRow>;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Self::State) -> Result<(), SegmentError> {
-        input.scan(|batch| self.add(batch, input, state).map(|()| true))
+        let mut reader = FieldReader::new(input);
+        input.scan(|batch| self.add(batch, input, &mut reader, state).map(|()| true))
     }
 
     fn merge(&self, state: &mut Self::State, other: Self::State, _: &StateMemory) {

@@ -1,11 +1,12 @@
 //! The most frequent values of a field, optionally over time.
 
 use super::histogram::bounds_of;
-use super::{QueryError, RowFilter, choose_step_ns, for_each_partition};
+use super::{QueryError, RowFilter, choose_step_ns, for_each_partition, has_field};
 use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, Buckets, KeyColumn};
 use crate::view::NamespaceView;
-use siltstone_query::EntryField;
+use siltstone_query::names::built_in_field;
+use siltstone_query::{EntryField, NamedField, TimeRange};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -42,10 +43,12 @@ pub struct ValueCounts {
 }
 
 /// Counts the matching rows by a field, and by time if there is a step. A step of 0 selects one.
+/// The `computed` fields hide the stored ones.
 pub fn count_by(
     views: &[NamespaceView],
     filter: &RowFilter,
     field: &str,
+    computed: &[NamedField],
     step_ns: Option<u64>,
     limit: usize,
 ) -> Result<ValueCounts, QueryError> {
@@ -83,6 +86,19 @@ pub fn count_by(
         | EntryField::Named(_) => EntryField::Named(field.trim_matches('"').to_owned()),
         key => key,
     };
+    let is_alias = field == "body" || built_in_field(field).is_some_and(|own| own != EntryField::Timestamp);
+    let key = match key {
+        EntryField::Named(name) if is_alias && !has_field(views, TimeRange::ALL, &name)? => {
+            built_in_field(field).unwrap_or(EntryField::Body)
+        }
+        key => key,
+    };
+    let computed = computed.iter().find(|column| column.name == field.trim_matches('"'));
+    // As in stages, a renamed field can still be read by its old name.
+    let key = computed
+        .map(|column| column.field.clone())
+        .filter(|field| *field != EntryField::null())
+        .unwrap_or(key);
     let buckets = cuts_ns.len().saturating_sub(3);
     let plan = Plan {
         filter: filter.clone(),

@@ -34,6 +34,12 @@ pub(crate) fn probe(
     )
 }
 
+/// Whether an entry in a time range has an attribute or a body field.
+pub(crate) fn has_field(views: &[NamespaceView], range: TimeRange, name: &str) -> Result<bool, QueryError> {
+    let exists = Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists);
+    Ok(!probe(views, range, vec![exists], &|_| true)?.is_empty())
+}
+
 /// Returns the names of attributes and fields in the leaves that overlap a time range. The list may be
 /// incomplete if there are very many.
 pub fn field_names(views: &[NamespaceView], range: TimeRange) -> Result<BTreeSet<String>, QueryError> {

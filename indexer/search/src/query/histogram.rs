@@ -86,7 +86,7 @@ pub fn histogram(views: &[NamespaceView], filter: &RowFilter, step_ns: u64) -> R
 }
 
 /// Returns the times of the first and the last match, or `None` if nothing matches.
-pub(super) fn bounds_of(
+pub(crate) fn bounds_of(
     views: &[NamespaceView],
     filter: &RowFilter,
 ) -> Result<Option<(i64, i64)>, QueryError> {

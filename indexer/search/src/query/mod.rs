@@ -7,6 +7,7 @@
 mod changes;
 mod count;
 mod count_by;
+mod dedup;
 mod entry_vectors;
 mod explain;
 mod fields;
@@ -23,6 +24,7 @@ mod search;
 mod similarity;
 mod stats;
 mod step;
+mod subquery;
 mod suspects;
 mod table;
 mod values;
@@ -31,26 +33,29 @@ pub(crate) use changes::changes;
 pub use changes::{Changes, FoundChange};
 pub use count::{Counts, count};
 pub use count_by::{ValueCount, ValueCounts, count_by};
+pub(crate) use dedup::dedup;
 pub use entry_vectors::{
     EntryVectorQuery, EntryVectorRows, VectorSearchMode, VectorSource, count_entry_vectors,
     explain_entry_vectors, search_entry_vectors, serve_vector_searches,
 };
 pub use explain::explain;
 pub use fields::{attribute_names, field_names};
-pub(crate) use fields::{hint_range, probe, suggest_replacement};
+pub(crate) use fields::{has_field, hint_range, probe, suggest_replacement};
 pub use groups::extent;
 pub(crate) use groups::{count_groups, for_each_partition};
+pub(crate) use histogram::bounds_of;
 pub use histogram::{Histogram, histogram};
 pub use near::{Collapse, Ranks, SemanticQuery, SemanticRows, search_near};
 pub use nearest::nearest_patterns;
 pub use pattern_groups::PatternGroup;
-pub use patterns::{FoundPattern, Patterns, pattern_bytes, patterns};
+pub use patterns::{FoundPattern, PatternRank, Patterns, pattern_bytes, patterns};
 pub use prefetch::prefetch;
 pub use rollouts::{FoundRollout, Rollouts, rollouts};
 pub use search::{FoundRow, Hit, Order, ResumePoint, find, load_entry_vectors, rows_of, search};
 pub(crate) use search::{find_sorted, first_rows, time_order};
-pub(crate) use stats::stats;
+pub(crate) use stats::{StatsResult, stats};
 pub use step::choose_step_ns;
+pub(crate) use subquery::subquery_values;
 pub(crate) use suspects::{rows_by_time, suspects};
 pub(crate) use table::fetch_fields;
 pub use table::{ColumnKind, Table, TableColumn};

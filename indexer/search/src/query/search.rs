@@ -134,6 +134,10 @@ pub fn search(
 
 /// Returns the time order that an order means for a filter, or `None` if it ranks by words.
 pub(crate) fn time_order(views: &[NamespaceView], filter: &RowFilter, order: Order) -> Option<TimeOrder> {
+    // Ranking happens within the index, which cannot evaluate the conditions of stages.
+    if filter.expr.is_staged() {
+        return order.by_time(&ScoringTerms::of(&Expr::All));
+    }
     // In a named index, a condition on a text field scores too.
     let mut indexed =
         views.iter().filter_map(NamespaceView::index).map(|index| index.scoring_terms(&filter.expr));

@@ -33,6 +33,8 @@ pub struct TableColumn {
     pub kind: ColumnKind,
     /// Whether any of its values comes from a sketch.
     pub is_approximate: bool,
+    /// `s` or `bytes`, if its numbers are durations or sizes.
+    pub unit: Option<&'static str>,
 }
 
 /// The result of a query with `stats` or `fields`.
@@ -67,6 +69,7 @@ pub(crate) fn fetch_fields(
         name: field.name.clone(),
         kind: ColumnKind::Field,
         is_approximate: false,
+        unit: None,
     });
     let mut table = Table { columns: columns.collect(), rows: Vec::with_capacity(hits.len()) };
     let stored = fields

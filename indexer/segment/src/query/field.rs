@@ -5,7 +5,7 @@ use crate::error::SegmentError;
 use crate::key;
 use crate::predicate::{has_matching_element, is_matching, is_whole_text_matching, parents};
 use siltstone_core::Severity;
-use siltstone_query::{Field, Number, Predicate};
+use siltstone_query::{Field, Literal, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::{Bound, RangeInclusive};
 
@@ -129,6 +129,16 @@ fn whole_values(
             let mut found = numbers(dictionary, &prefix, key::INT..=key::FLOAT, predicate)?;
             if let Field::Attribute(_) = field {
                 add_texts(dictionary, &prefix, NUMBER_STARTS, &is_text_match, &mut found)?;
+            }
+            Ok(found)
+        }
+        Predicate::OneOf(values) => {
+            let mut found = Vec::new();
+            // Most fields are in bodies, and then have no keys at all.
+            if !whole_values(dictionary, field, &Predicate::Exists)?.is_empty() {
+                for text in &values.texts {
+                    found.extend(whole_values(dictionary, field, &Predicate::Equals(Literal::bare(text)))?);
+                }
             }
             Ok(found)
         }

@@ -107,7 +107,9 @@ impl<'e> Evaluator<'_> {
         let planned = match expr {
             Expr::All => node(NodeKind::All, total, true),
             Expr::Nothing => nothing(),
-            Expr::Namespace(_) => return Err(SegmentError::Unfolded { part: "a namespace predicate" }),
+            Expr::Namespace(_) | Expr::Staged(_) => {
+                return Err(SegmentError::Unfolded { part: "a condition of a namespace or a stage" });
+            }
             Expr::Text(text) => {
                 let bodies = self.or(expr, self.plan_bodies(expr, text)?, self.plan_unescaped(expr, text)?);
                 self.or(expr, bodies, self.plan_prose(expr, text, None)?)

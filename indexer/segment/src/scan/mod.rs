@@ -136,7 +136,9 @@ impl<'a> Scanner<'a> {
                 };
                 among.iter().filter(is_listed).collect()
             }
-            Expr::Namespace(_) => return Err(SegmentError::Unfolded { part: "a namespace predicate" }),
+            Expr::Namespace(_) | Expr::Staged(_) => {
+                return Err(SegmentError::Unfolded { part: "a condition of a namespace or a stage" });
+            }
         })
     }
 
@@ -166,7 +168,9 @@ fn check(expr: &Expr) -> Result<(), SegmentError> {
     match expr {
         Expr::And(parts) | Expr::Or(parts) => parts.iter().try_for_each(check),
         Expr::Not(part) | Expr::Boost(part, _) => check(part),
-        Expr::Namespace(_) => Err(SegmentError::Unfolded { part: "a namespace predicate" }),
+        Expr::Namespace(_) | Expr::Staged(_) => {
+            Err(SegmentError::Unfolded { part: "a condition of a namespace or a stage" })
+        }
         _ => Ok(()),
     }
 }

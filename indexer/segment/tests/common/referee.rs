@@ -134,7 +134,7 @@ pub(crate) fn is_match(expr: &Expr, row: &Row) -> bool {
             hashes.contains(&pattern_of(&row.body)) || hashes.contains(&pattern_of_line(&row.body).0)
         }
         Expr::MaskedPatterns(hashes) => hashes.contains(&pattern_of_line(&row.body).0),
-        Expr::Namespace(_) => unreachable!("folded away before"),
+        Expr::Namespace(_) | Expr::Staged(_) => unreachable!("folded away before"),
     }
 }
 
@@ -172,6 +172,7 @@ pub(crate) fn is_value_match(value: &Value, predicate: &Predicate) -> bool {
             matches!(value, Value::Str(_) | Value::Int(_)) && matcher.is_match(&value.to_string())
         }
         Predicate::Quantity(range) => range.contains_text(&value.to_string()),
+        Predicate::OneOf(_) => unreachable!("the plan tests cover subqueries"),
         Predicate::Span(_) | Predicate::Network(_) | Predicate::TextRange(..) => {
             matches!(value, Value::Str(text) if predicate.matches_text(text))
         }

@@ -1,5 +1,6 @@
 //! Reads the arguments of one stage: names, lists, calls and sort keys. Names are resolved by the callers.
 
+use super::equivalents::{equivalent, stage_list};
 use super::problem::StageProblem;
 use super::{Failure, SORT_KEYS_MAX};
 use crate::function::PERCENTILE;
@@ -10,6 +11,7 @@ use crate::parse::split::{StageKind, StageText};
 use crate::pipeline::{EntryField, Function, LIMIT_MAX, SortKey};
 use crate::reserved::{is_name_part, is_name_start};
 use crate::time::duration_ns;
+use crate::time_bucket::{BucketStep, DAY_NS, TimeBuckets, WEEK_NS};
 
 /// A name as it was written.
 pub(super) struct WrittenName {
@@ -32,7 +34,7 @@ impl WrittenName {
 /// A position in the arguments of a stage.
 pub(super) struct StageArguments<'a> {
     pub(super) cursor: Cursor<'a>,
-    kind: StageKind,
+    pub(super) kind: StageKind,
     is_in_vector_search: bool,
 }
 
@@ -79,13 +81,7 @@ impl<'a> StageArguments<'a> {
 
     /// Returns an error that marks the next word.
     pub(super) fn expected(&mut self, what: &'static str) -> Failure {
-        let example = match self.kind {
-            StageKind::Stats => "| stats count() as n, p99(duration_ms) by pod, time(5m)",
-            StageKind::Where => "| where n > 10 and pod != web",
-            StageKind::Sort => "| sort duration_ms desc, pod",
-            StageKind::Limit => "| limit 10",
-            StageKind::Fields => "| fields timestamp, http.path as path",
-        };
+        let example = self.kind.example();
         StageProblem::Expected { what, example }.at(self.take(|character| !character.is_whitespace()).1)
     }
 
@@ -97,13 +93,15 @@ impl<'a> StageArguments<'a> {
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         if self.eat("|") {
             let (name, span) = self.take(|character| !character.is_whitespace());
-            let help = suggest(name, &StageKind::ALL.map(StageKind::keyword));
+            let help = equivalent(name).unwrap_or_else(stage_list);
             return Err(StageProblem::UnknownStage { name: name.to_owned(), help }.at(span));
         }
         match self.kind {
             _ if self.cursor.rest().is_empty() => Ok(()),
             StageKind::Where => Err(self.expected("`and`, `or` or the end of the stage")),
-            StageKind::Limit => Err(self.expected("the end of the stage")),
+            StageKind::Limit | StageKind::Extract | StageKind::Regexp => {
+                Err(self.expected("the end of the stage"))
+            }
             _ => Err(self.expected("a comma or the end of the stage")),
         }
     }
@@ -172,25 +170,71 @@ impl<'a> StageArguments<'a> {
         Ok(keys.into_iter().map(|(key, _)| key).collect())
     }
 
+    pub(super) fn quoted(&mut self, what: &'static str) -> Result<(String, Span), Failure> {
+        let start = self.start();
+        if self.cursor.peek() != Some('"') {
+            return Err(self.expected(what));
+        }
+        Ok((quoted_text(&mut self.cursor)?, self.span_from(start)))
+    }
+
+    /// Returns the next character after any spaces.
+    pub(super) fn peek(&self) -> Option<char> {
+        self.cursor.rest().trim_start().chars().next()
+    }
+
+    /// Consumes an opening parenthesis, if `name` is that of this function.
+    pub(super) fn opens(&mut self, name: &WrittenName, function: &str) -> bool {
+        !name.is_quoted && name.text.eq_ignore_ascii_case(function) && self.eat("(")
+    }
+
     /// Reads the `(5m)` of a time bucket, if `name` starts one.
-    pub(super) fn time_step(&mut self, name: &WrittenName) -> Result<Option<i64>, Failure> {
-        if name.is_quoted || !name.text.eq_ignore_ascii_case("time") || !self.eat("(") {
+    pub(super) fn time_buckets(&mut self, name: &WrittenName) -> Result<Option<TimeBuckets>, Failure> {
+        if !self.opens(name, "time") {
             return Ok(None);
         }
-        let (text, span) = self.take(|character| character != ')');
-        let step_ns = duration_ns(text)
-            .flatten()
-            .filter(|step_ns| *step_ns > 0)
-            .ok_or_else(|| StageProblem::BadStep.at(span))?;
+        let (text, span) = self.take(|character| !matches!(character, ')' | ','));
+        let text = text.trim();
+        let months = ["mo", "month", "months"]
+            .into_iter()
+            .find_map(|unit| text.strip_suffix(unit)?.trim().parse().ok());
+        let step = match (text, months) {
+            ("day", _) => BucketStep::Nanoseconds(DAY_NS),
+            ("week", _) => BucketStep::Nanoseconds(WEEK_NS),
+            ("month", _) => BucketStep::Months(1),
+            ("year", _) => BucketStep::Months(12),
+            (_, Some(months @ 1..=1_200)) => BucketStep::Months(months),
+            _ => BucketStep::Nanoseconds(
+                duration_ns(text)
+                    .flatten()
+                    .filter(|step_ns| *step_ns > 0)
+                    .ok_or_else(|| StageProblem::BadStep.at(span))?,
+            ),
+        };
+        let mut zone = (text == "week").then(|| ("UTC".to_owned(), span));
+        let mut fill = false;
+        while self.eat(",") {
+            if self.keyword("fill") {
+                fill = true;
+            } else {
+                zone = Some(self.quoted("a time zone in double quotes, or fill")?);
+            }
+        }
         self.close()?;
-        Ok(Some(step_ns))
+        let zone = zone
+            .map(|(name, span)| name.try_into().map_err(|name| StageProblem::UnknownZone { name }.at(span)));
+        Ok(Some(TimeBuckets { step, zone: zone.transpose()?, fill }))
     }
 
     /// Reads the rest of a call that starts with `name`.
-    pub(super) fn call(&mut self, name: &WrittenName) -> Result<(Function, Option<WrittenName>), Failure> {
+    pub(super) fn call<T>(
+        &mut self,
+        name: &WrittenName,
+        argument: impl FnOnce(&mut Self) -> Result<T, Failure>,
+    ) -> Result<(Function, Option<T>), Failure> {
         let lower = name.text.to_lowercase();
         if lower == PERCENTILE {
-            return self.percentile();
+            return self.percentile(argument);
         }
         let unknown = || {
             StageProblem::UnknownFunction {
@@ -208,16 +252,19 @@ impl<'a> StageArguments<'a> {
             };
         }
         let has_no_field = function.is_field_optional() && (self.eat("*") || self.cursor.peek() == Some(')'));
-        let field = if has_no_field { None } else { Some(self.name("a field name")?) };
+        let field = if has_no_field { None } else { Some(argument(self)?) };
         self.close()?;
         Ok((function, field))
     }
 
-    fn percentile(&mut self) -> Result<(Function, Option<WrittenName>), Failure> {
+    fn percentile<T>(
+        &mut self,
+        argument: impl FnOnce(&mut Self) -> Result<T, Failure>,
+    ) -> Result<(Function, Option<T>), Failure> {
         if !self.eat("(") {
             return Err(self.expected("a field in parentheses"));
         }
-        let field = self.name("a field name")?;
+        let field = argument(self)?;
         let has_comma = self.eat(",");
         let (text, span) = self.take(|character| character != ')' && !character.is_whitespace());
         let function = Function::of_percentage(text)
@@ -229,7 +276,7 @@ impl<'a> StageArguments<'a> {
 }
 
 /// Suggests a similar name, or else lists all of them.
-fn suggest(name: &str, known: &[impl AsRef<str>]) -> String {
+pub(super) fn suggest(name: &str, known: &[impl AsRef<str>]) -> String {
     let known: Vec<&str> = known.iter().map(AsRef::as_ref).collect();
     similar_name(name, known.iter().copied())
         .map_or_else(|| format!("write one of {}", known.join(", ")), |name| format!("did you mean {name}?"))

@@ -1,21 +1,29 @@
-//! Parses the stages of a query and checks their order. This file handles stages on entries, and `table.rs`
-//! handles `stats` and later stages.
+//! Separates a query's stages from its filter, and parses both. `entries.rs` handles the stages on entries,
+//! `table.rs` handles `stats` and later stages, and `compute.rs` those that apply to either.
 
+mod aggregates;
 mod arguments;
-mod condition;
+mod comparison;
+mod compute;
 mod distance;
+mod entries;
+mod entry_condition;
+mod equivalents;
+mod expression;
 mod problem;
 mod table;
 
 pub use problem::StageProblem;
 
-use super::error::{ParseProblem, Span};
-use super::lower::{self, Lowered};
-use super::split::{StageKind, StageText};
-use super::{ParseOptions, lexer, parser};
-use crate::expr::Expr;
-use crate::pipeline::{DistanceRange, EntryField, EntryStages, NamedField, Pipeline};
-use arguments::{StageArguments, WrittenName};
+use super::error::{ParseError, ParseProblem, Span};
+use super::filter::parse_filter;
+use super::lower::Lowered;
+use super::split::{StageKind, StageText, bars, candidates};
+use super::{Hint, ParseOptions, Query};
+use crate::pipeline::{DistanceRange, EntryStages, Pipeline};
+use arguments::StageArguments;
+use entries::EntryBuilder;
+use equivalents::{equivalent, stage_list};
 use table::TableBuilder;
 
 type Failure = (ParseProblem, Span);
@@ -27,137 +35,168 @@ const AGGREGATES_MAX: usize = 32;
 const SORT_KEYS_MAX: usize = 8;
 const FIELDS_MAX: usize = 64;
 
-/// Returns the pipeline, or `None` if the stages only filter entries. Such `where` stages are added to
-/// `filter`. `distances` is set in a vector search, and receives their conditions on the distance.
-pub(super) fn parse_stages(
+/// The parts of a query.
+pub(crate) struct SplitQuery<'a> {
+    /// A prefix of the text.
+    pub(crate) filter: &'a str,
+    pub(crate) stages: Vec<StageText>,
+    /// The first keyword that is text because its stage is invalid.
+    invalid: Option<(StageText, Failure)>,
+}
+
+/// Whether a query has a stage, valid or not.
+#[must_use]
+pub fn has_stages(text: &str) -> bool {
+    !split(text).stages.is_empty()
+}
+
+/// Splits a query into its filter and its stages, which are empty or start with `|`.
+#[must_use]
+pub fn split_stages(text: &str) -> (&str, &str) {
+    text.split_at(split(text).filter.len())
+}
+
+pub(crate) fn split(text: &str) -> SplitQuery<'_> {
+    let mut query = SplitQuery { filter: text, stages: Vec::new(), invalid: None };
+    // The trials share the limit on regular expressions.
+    let mut trial = EntryBuilder::new(Lowered::ALL, None, ParseOptions { now_ns: 0 });
+    let mut is_in_filter = true;
+    for stage in candidates(text) {
+        if is_in_filter
+            && !stage.kind.is_reserved()
+            && let Err(failure) = add_stage(text, stage, &mut trial, &mut None)
+        {
+            trial = EntryBuilder::new(
+                Lowered { matchers: trial.filter.matchers, ..Lowered::ALL },
+                None,
+                trial.options,
+            );
+            query.invalid.get_or_insert((stage, failure));
+            query.stages.last_mut().into_iter().for_each(|last| last.end = stage.end);
+            continue;
+        }
+        is_in_filter &= stage.kind == StageKind::Where;
+        query.filter = &text[..query.filter.len().min(stage.bar)];
+        query.stages.push(stage);
+    }
+    query
+}
+
+/// Returns the query, and the positions of its subqueries. `distances` is set in a vector search, and
+/// receives the conditions on the distance.
+pub(super) fn parse_with_stages(
     text: &str,
-    stages: &[StageText],
-    filter: &mut Lowered,
     distances: &mut Option<DistanceRange>,
     options: &ParseOptions,
-) -> Result<Option<Pipeline>, Failure> {
-    if let Some(stage) = stages.get(STAGES_MAX) {
+) -> Result<(Query, Vec<Span>), Failure> {
+    let split = split(text);
+    // An invalid stage that is not valid text either was meant as a stage.
+    let explain = |failure: Failure| match &split.invalid {
+        Some((stage, own)) if (stage.bar..stage.end).contains(&failure.1.start) => own.clone(),
+        _ => failure,
+    };
+    let is_empty = split.filter.trim().is_empty() && !split.stages.is_empty();
+    let filter =
+        if is_empty { Lowered::ALL } else { parse_filter(split.filter, options).map_err(explain)? };
+    if let Some(stage) = split.stages.get(STAGES_MAX) {
         return Err(StageProblem::TooMany { what: "stages", max: STAGES_MAX }.at(stage.keyword));
     }
-    let (mut entries, mut table) = (EntryStages::default(), None::<TableBuilder>);
-    for &stage in stages {
-        let mut arguments = StageArguments::new(text, stage, distances.is_some());
-        if let Some(table) = &mut table {
-            table.add(stage, &mut arguments, options.now_ns)?;
-        } else {
-            check_order(stage, &entries, filter)?;
-            match stage.kind {
-                StageKind::Where => {
-                    add_filter(&mut arguments, &entries.fields, filter, distances, options)?;
-                    continue;
-                }
-                StageKind::Stats => {
-                    table = Some(TableBuilder::new(&mut arguments, std::mem::take(&mut entries.fields))?)
-                }
-                StageKind::Sort => add_sort(stage, &mut arguments, &mut entries)?,
-                StageKind::Limit => {
-                    entries.limit = Some(arguments.limit()?.min(entries.limit.unwrap_or(u32::MAX)))
-                }
-                StageKind::Fields => entries.fields = fields(&mut arguments, &entries.fields)?,
-            }
-        }
-        arguments.finish()?;
-    }
-    Ok(match table {
-        Some(table) => Some(Pipeline::Stats(table.stats)),
-        None => (entries != EntryStages::default()).then_some(Pipeline::Entries(entries)),
-    })
-}
-
-/// Entries are filtered, then either aggregated or sorted, then limited.
-fn check_order(stage: StageText, entries: &EntryStages, filter: &Lowered) -> Result<(), Failure> {
-    let keyword = stage.kind.keyword();
-    let problem = match stage.kind {
-        StageKind::Stats | StageKind::Sort if filter.near.is_some() => {
-            StageProblem::WithNear { stage: keyword }
-        }
-        StageKind::Stats | StageKind::Where if !entries.sort.is_empty() => {
-            StageProblem::Order { stage: keyword, previous: "sort" }
-        }
-        StageKind::Stats | StageKind::Where | StageKind::Sort if entries.limit.is_some() => {
-            StageProblem::Order { stage: keyword, previous: "limit" }
-        }
-        _ => return Ok(()),
-    };
-    Err(problem.at(stage.keyword))
-}
-
-fn add_filter(
-    arguments: &mut StageArguments<'_>,
-    fields: &[NamedField],
-    filter: &mut Lowered,
-    distances: &mut Option<DistanceRange>,
-    options: &ParseOptions,
-) -> Result<(), Failure> {
-    let (text, start) = (arguments.cursor.text, arguments.start());
-    if start == text.len() {
-        return Err(arguments.expected("a condition"));
-    }
-    let mut condition = lower::lower(
-        parser::parse_tokens(lexer::lex_where(text, start)?, text.len())?,
-        options,
-        filter.matchers,
-    )?;
-    if let Some(distances) = distances {
-        *distances = distances.intersect(distance::take_range(&mut condition)?);
-    }
-    let Lowered { expr, near, names, hints, matchers } = condition;
-    filter.matchers = matchers;
-    let is_alias = |name: &str| {
-        fields.iter().any(|named| {
-            named.name == name
-                && named.field != EntryField::of_name(name)
-                && named.field != EntryField::Named(name.to_owned())
-        })
-    };
-    if let Some(used) = names.iter().find(|used| is_alias(&used.name)) {
-        return Err(StageProblem::AliasInWhere { name: used.name.clone() }.at(used.span));
-    }
-    if near.is_some() && filter.near.is_some() {
-        return Err((ParseProblem::NearTwice, Span { start, end: text.trim_end().len() }));
-    }
-    filter.near = filter.near.take().or(near);
-    filter.expr = Expr::And(vec![std::mem::replace(&mut filter.expr, Expr::All), expr]);
-    filter.names.extend(names);
-    filter.hints.extend(hints);
-    Ok(())
-}
-
-fn add_sort(
-    stage: StageText,
-    arguments: &mut StageArguments<'_>,
-    entries: &mut EntryStages,
-) -> Result<(), Failure> {
-    let keys =
-        arguments.sort_keys(|arguments| Ok(resolve(&arguments.name("a field name")?, &entries.fields)))?;
-    // Sorting is stable, so the keys of an earlier stage break ties.
-    entries.sort.splice(0..0, keys);
-    if entries.sort.len() > SORT_KEYS_MAX {
-        return Err(StageProblem::TooMany { what: "sort keys", max: SORT_KEYS_MAX }.at(stage.keyword));
-    }
-    Ok(())
-}
-
-fn fields(arguments: &mut StageArguments<'_>, earlier: &[NamedField]) -> Result<Vec<NamedField>, Failure> {
-    let fields = arguments.list("fields", FIELDS_MAX, |arguments| {
-        let name = arguments.name("a field name")?;
-        Ok(NamedField { field: resolve(&name, earlier), name: arguments.alias()?.unwrap_or(name.text) })
-    })?;
-    check_unique(fields.iter().map(|(field, span)| (field.name.as_str(), *span)))?;
-    Ok(fields.into_iter().map(|(field, _)| field).collect())
-}
-
-/// Resolves a name to a column of an earlier `fields` stage, or else to a field of the entry.
-fn resolve(name: &WrittenName, earlier: &[NamedField]) -> EntryField {
-    earlier
+    let mut entries = EntryBuilder::new(filter, *distances, *options);
+    let mut table = None;
+    split
+        .stages
         .iter()
-        .find(|named| named.name == name.text)
-        .map_or_else(|| name.field(), |named| named.field.clone())
+        .try_for_each(|stage| add_stage(text, *stage, &mut entries, &mut table))
+        .map_err(explain)?;
+    *distances = entries.distances;
+    let EntryBuilder { filter, mut stages, dedup, stage_names, .. } = entries;
+    let Lowered { expr, near, names, mut hints, subqueries, .. } = filter;
+    if let Some(hint) = hint_of_bars(text, &split) {
+        hints.retain(|other| &text[other.span.start..other.span.end] != "|");
+        hints.insert(0, hint);
+    }
+    if !stages.fields.is_empty() {
+        stages.attributes.clear();
+    }
+    let pipeline = match table {
+        Some(table) => Some(Pipeline::Stats(table.stats)),
+        None => (stages != EntryStages::default()).then_some(Pipeline::Entries(stages)),
+    };
+    let text = text.to_owned();
+    Ok((
+        Query {
+            expr: expr.simplify(),
+            near,
+            pipeline,
+            dedup,
+            subqueries: Vec::new(),
+            stage_names,
+            text,
+            names,
+            hints,
+        },
+        subqueries,
+    ))
+}
+
+fn add_stage(
+    text: &str,
+    stage: StageText,
+    entries: &mut EntryBuilder,
+    table: &mut Option<TableBuilder>,
+) -> Result<(), Failure> {
+    let arguments = &mut StageArguments::new(text, stage, entries.distances.is_some());
+    if let Some(table) = table {
+        table.add(stage, arguments)?;
+        return arguments.finish();
+    }
+    entries.check_order(stage)?;
+    match stage.kind {
+        StageKind::Stats => *table = Some(TableBuilder::new(aggregates::stats(arguments, entries)?, entries)),
+        StageKind::Top => *table = Some(TableBuilder::new(aggregates::top(arguments, entries)?, entries)),
+        StageKind::Where => entries.add_where(arguments)?,
+        StageKind::Sort => entries.add_sort(stage, arguments)?,
+        StageKind::Limit => {
+            entries.stages.limit = Some(arguments.limit()?.min(entries.stages.limit.unwrap_or(u32::MAX)))
+        }
+        StageKind::Fields => entries.add_fields(arguments)?,
+        StageKind::Rename => entries.add_rename(arguments)?,
+        StageKind::Dedup => entries.add_dedup(arguments)?,
+        StageKind::Extract | StageKind::Regexp => compute::extract(arguments, entries)?,
+        StageKind::Eval => compute::eval(arguments, entries)?,
+    }
+    arguments.finish()
+}
+
+/// Explains a `| word` that is searched as text.
+fn hint_of_bars(text: &str, split: &SplitQuery<'_>) -> Option<Hint> {
+    let hint = |span: Span, advice: String| Hint {
+        span,
+        text: format!("| {} is searched as text: {advice}", &text[span.start..span.end]),
+    };
+    if let Some((stage, (problem, span))) = &split.invalid {
+        return Some(hint(
+            stage.keyword,
+            format!("{problem}; {}", ParseError::new(text, problem.clone(), *span).help()),
+        ));
+    }
+    let mut unknown = None;
+    let others = bars(text)
+        .filter(|bar| !text[..*bar].ends_with('|') && split.stages.iter().all(|stage| stage.bar != *bar));
+    for bar in others.take(STAGES_MAX) {
+        let rest = text[bar + 1..].trim_start();
+        let word = rest.split([' ', '\t', '\n', '\r', '(', '|']).next().unwrap_or_default();
+        let span = Span { start: text.len() - rest.len(), end: text.len() - rest.len() + word.len() };
+        if word.is_empty() || !word.chars().all(|next| next.is_alphabetic() || next == '_') {
+            continue;
+        }
+        if let Some(advice) = equivalent(word) {
+            return Some(hint(span, advice));
+        }
+        let has_space = span.start > bar + 1 || text[..bar].ends_with(char::is_whitespace);
+        unknown = unknown.or(has_space.then_some(span));
+    }
+    unknown.map(|span| hint(span, format!("use OR to match either term; {}", stage_list())))
 }
 
 fn check_unique<'a>(names: impl Iterator<Item = (&'a str, Span)>) -> Result<(), Failure> {

@@ -7,7 +7,7 @@ use crate::pipeline::LIMIT_MAX;
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum StageProblem {
     #[error("expected {what}")]
-    Expected { what: &'static str, example: &'static str },
+    Expected { what: &'static str, example: String },
     #[error("unknown stage {name:?}")]
     UnknownStage { name: String, help: String },
     #[error("unknown function {name:?}")]
@@ -28,8 +28,16 @@ pub enum StageProblem {
     SecondStats,
     #[error("{stage} cannot follow {previous}")]
     Order { stage: &'static str, previous: &'static str },
-    #[error("where cannot use the alias {name:?}")]
-    AliasInWhere { name: String },
+    #[error("{what} is not supported in {place}")]
+    Unsupported { what: &'static str, place: &'static str },
+    #[error("invalid pattern: {reason}")]
+    BadPattern { reason: &'static str, example: String },
+    #[error("wrong number of arguments for {function}")]
+    Arguments { function: String },
+    #[error("unknown time zone {name:?}")]
+    UnknownZone { name: String },
+    #[error("a subquery must return one column")]
+    SubqueryColumns,
     #[error("{function} cannot be applied to the timestamp")]
     FunctionOfTimestamp { function: String },
     #[error("cannot group by timestamp")]
@@ -45,7 +53,7 @@ pub enum StageProblem {
 }
 
 impl StageProblem {
-    pub(super) fn at(self, span: Span) -> (ParseProblem, Span) {
+    pub(in crate::parse) fn at(self, span: Span) -> (ParseProblem, Span) {
         (ParseProblem::Stage(self), span)
     }
 
@@ -61,15 +69,19 @@ impl StageProblem {
                 format!("write, for example, | limit 10; use `siltstone export` for more entries; {or_quote}")
             }
             Self::BadPercentile => "write, for example, percentile(duration_ms, 99.9)".to_owned(),
-            Self::BadStep => "write, for example, time(30s), time(5m) or time(1d)".to_owned(),
+            Self::BadStep => "write, for example, time(30s), time(5m), time(1d) or time(month)".to_owned(),
             Self::SecondTimeBucket => "remove one of them".to_owned(),
             Self::SecondStats => {
                 "list all functions in the first one: | stats count(), avg(duration_ms) by pod".to_owned()
             }
             Self::Order { stage, previous } => format!("move {stage} before {previous}"),
-            Self::AliasInWhere { .. } => {
-                "move where before fields, and use the field's original name".to_owned()
+            Self::Unsupported { .. } => "run it as a separate query".to_owned(),
+            Self::BadPattern { example, .. } => format!("write, for example, {example}"),
+            Self::Arguments { .. } => {
+                "write, for example, round(ms, 1) or if(ms > 5, \"slow\", \"fast\")".to_owned()
             }
+            Self::UnknownZone { .. } => "write, for example, \"Europe/Berlin\" or \"+08:00\"".to_owned(),
+            Self::SubqueryColumns => "end it with | fields NAME".to_owned(),
             Self::FunctionOfTimestamp { .. } => {
                 "use min(timestamp) or max(timestamp), or another field".to_owned()
             }

@@ -1,50 +1,51 @@
-//! Parses `stats` and the stages after it, and resolves their column names.
+//! Parses the stages after `stats`, and resolves their column names.
 
 use super::arguments::{StageArguments, WrittenName};
+use super::entries::{EntryBuilder, definition};
+use super::expression::{ExpressionParser, Operand, OperandType, Scope};
 use super::problem::StageProblem;
-use super::{AGGREGATES_MAX, FIELDS_MAX, Failure, GROUP_KEYS_MAX, check_unique, condition, resolve};
+use super::{FIELDS_MAX, Failure, check_unique, compute};
+use crate::parse::error::Span;
 use crate::parse::split::{StageKind, StageText};
-use crate::pipeline::{Aggregation, EntryField, Function, GroupKey, NamedField, Stats, TableStage};
-use crate::pipeline_text::TIME_COLUMN;
+use crate::pipeline::{
+    Aggregation, ComputedColumn, EntryField, Function, GroupKey, NamedField, Stats, TableStage,
+};
+use crate::quantity::named_unit_ns;
+use crate::scalar::{Operation, Scalar};
 
 /// A `stats` stage to which later stages are added.
 pub(super) struct TableBuilder {
     pub(super) stats: Stats,
-    /// The columns of a `fields` stage before `stats`.
+    /// The names that stages before `stats` have defined.
     earlier: Vec<NamedField>,
+    now_ns: i64,
+    matchers: usize,
 }
 
 impl TableBuilder {
-    pub(super) fn new(arguments: &mut StageArguments<'_>, earlier: Vec<NamedField>) -> Result<Self, Failure> {
-        let aggregates =
-            arguments.list("aggregates", AGGREGATES_MAX, |arguments| aggregation(arguments, &earlier))?;
-        let by = match arguments.keyword("by") {
-            true => {
-                arguments.list("group keys", GROUP_KEYS_MAX, |arguments| group_key(arguments, &earlier))?
-            }
-            false => Vec::new(),
-        };
-        if let Some((_, span)) = by.iter().filter(|(key, _)| matches!(key, GroupKey::Time { .. })).nth(1) {
-            return Err(StageProblem::SecondTimeBucket.at(*span));
+    pub(super) fn new(stats: Stats, entries: &EntryBuilder) -> Self {
+        Self {
+            stats,
+            earlier: entries.definitions.clone(),
+            now_ns: entries.now_ns(),
+            matchers: entries.filter.matchers,
         }
-        let (by, mut spans): (Vec<_>, Vec<_>) = by.into_iter().unzip();
-        spans.extend(aggregates.iter().map(|(_, span)| *span));
-        let aggregates = aggregates.into_iter().map(|(aggregate, _)| aggregate).collect();
-        let stats = Stats { by, aggregates, stages: Vec::new(), output: (0..spans.len()).collect() };
-        check_unique(stats.column_names().zip(spans))?;
-        Ok(Self { stats, earlier })
     }
 
     pub(super) fn add(
         &mut self,
         stage: StageText,
         arguments: &mut StageArguments<'_>,
-        now_ns: i64,
     ) -> Result<(), Failure> {
         let added = match stage.kind {
-            StageKind::Stats => return Err(StageProblem::SecondStats.at(stage.keyword)),
-            StageKind::Fields => return self.select(arguments),
-            StageKind::Where => TableStage::Where(condition::parse_condition(arguments, self, now_ns)?),
+            StageKind::Stats | StageKind::Top => return Err(StageProblem::SecondStats.at(stage.keyword)),
+            StageKind::Dedup => {
+                return Err(StageProblem::Order { stage: "dedup", previous: "stats" }.at(stage.keyword));
+            }
+            StageKind::Fields | StageKind::Rename => return self.select(arguments),
+            StageKind::Extract | StageKind::Regexp => return compute::extract(arguments, self),
+            StageKind::Eval => return compute::eval(arguments, self),
+            StageKind::Where => TableStage::Where(ExpressionParser::condition(arguments, self)?),
             StageKind::Sort => TableStage::Sort(arguments.sort_keys(|arguments| self.column(arguments))?),
             StageKind::Limit => TableStage::Limit(arguments.limit()?),
         };
@@ -52,40 +53,80 @@ impl TableBuilder {
         Ok(())
     }
 
-    /// Applies a `fields` stage. Names stay unique among all columns, because later stages can still use the
-    /// unselected ones.
+    /// Applies `fields` or `rename`. Names stay unique among all columns, because later stages can still use
+    /// the unselected ones.
     fn select(&mut self, arguments: &mut StageArguments<'_>) -> Result<(), Failure> {
-        let selected = arguments
-            .list("fields", FIELDS_MAX, |arguments| Ok((self.column(arguments)?, arguments.alias()?)))?;
+        let selected = arguments.list("fields", FIELDS_MAX, |arguments| {
+            match (self.column(arguments)?, arguments.alias()?) {
+                (_, None) if arguments.kind == StageKind::Rename => {
+                    Err(arguments.expected("`as` and the new name"))
+                }
+                column => Ok(column),
+            }
+        })?;
         for ((index, alias), _) in &selected {
-            let Some(alias) = alias else { continue };
-            let key_count = self.stats.by.len();
-            let name = match self.stats.by.get_mut(*index) {
-                Some(GroupKey::Field(NamedField { name, .. }) | GroupKey::Time { name, .. }) => name,
-                None => &mut self.stats.aggregates[index - key_count].name,
-            };
-            name.clone_from(alias);
+            alias.iter().for_each(|alias| self.set_name(*index, alias));
         }
-        self.stats.output = selected.iter().map(|((index, _), _)| *index).collect();
+        let indexes: Vec<usize> = selected.iter().map(|((index, _), _)| *index).collect();
         let names: Vec<&str> = self.stats.column_names().collect();
         // The unselected names are unique and come first, so their span is never reported.
         let unselected = (0..names.len())
-            .filter(|index| !self.stats.output.contains(index))
+            .filter(|index| !indexes.contains(index) && !names[*index].is_empty())
             .map(|index| (names[index], selected[0].1));
-        check_unique(unselected.chain(selected.iter().map(|((index, _), span)| (names[*index], *span))))
+        check_unique(unselected.chain(selected.iter().map(|((index, _), span)| (names[*index], *span))))?;
+        if arguments.kind == StageKind::Fields {
+            self.stats.output = indexes;
+        }
+        Ok(())
+    }
+
+    fn set_name(&mut self, index: usize, new: &str) {
+        let Stats { by, aggregates, computed, .. } = &mut self.stats;
+        let keys = by.iter_mut().map(|key| match key {
+            GroupKey::Field(named) | GroupKey::Elements(named) => &mut named.name,
+            GroupKey::Time { name, .. } => name,
+        });
+        let others = aggregates.iter_mut().map(|aggregate| &mut aggregate.name);
+        if let Some(name) =
+            keys.chain(others).chain(computed.iter_mut().map(|column| &mut column.name)).nth(index)
+        {
+            new.clone_into(name);
+        }
+    }
+
+    fn resolve(&self, name: &WrittenName) -> EntryField {
+        definition(&self.earlier, &name.text).cloned().unwrap_or_else(|| name.field())
     }
 
     /// Reads a column's name, or the call or field that defines it, and returns its index.
-    pub(super) fn column(&self, arguments: &mut StageArguments<'_>) -> Result<usize, Failure> {
+    fn column(&self, arguments: &mut StageArguments<'_>) -> Result<usize, Failure> {
         let name = arguments.name("a column name")?;
-        let found = if let Some(step) = arguments.time_step(&name)? {
+        self.column_from(arguments, name)
+    }
+
+    fn column_from(&self, arguments: &mut StageArguments<'_>, name: WrittenName) -> Result<usize, Failure> {
+        let rest = &arguments.cursor.text[name.span.start..];
+        // A function of an expression is named as it was written.
+        let mut computed = self
+            .stats
+            .aggregates
+            .iter()
+            .zip(self.stats.by.len()..)
+            .filter(|(call, _)| matches!(call.field, Some(EntryField::Computed(_))));
+        let found = if let Some((call, index)) =
+            computed.find(|(call, _)| call.name.ends_with(')') && rest.starts_with(&call.name))
+        {
+            arguments.cursor.at = name.span.start + call.name.len();
+            Some(index)
+        } else if let Some(wanted) = arguments.time_buckets(&name)? {
             self.stats
                 .by
                 .iter()
-                .position(|key| matches!(key, GroupKey::Time { step_ns, .. } if *step_ns == step))
-        } else if !name.is_quoted && arguments.cursor.rest().trim_start().starts_with('(') {
-            let (function, field) = arguments.call(&name)?;
-            self.aggregate_column(function, field.map(|field| resolve(&field, &self.earlier)).as_ref())
+                .position(|key| matches!(key, GroupKey::Time { buckets, .. } if buckets.step == wanted.step))
+        } else if !name.is_quoted && arguments.peek() == Some('(') {
+            let (function, field) =
+                arguments.call(&name, |arguments| Ok(self.resolve(&arguments.name("a field name")?)))?;
+            self.aggregate_column(function, field.as_ref())
         } else {
             self.named_column(&name)
         };
@@ -98,14 +139,19 @@ impl TableBuilder {
             };
             StageProblem::UnknownColumn {
                 name,
-                columns: self.stats.column_names().collect::<Vec<_>>().join(", "),
+                columns: self
+                    .stats
+                    .column_names()
+                    .filter(|name| !name.is_empty())
+                    .collect::<Vec<_>>()
+                    .join(", "),
             }
             .at(span)
         })
     }
 
     fn named_column(&self, name: &WrittenName) -> Option<usize> {
-        let field = resolve(name, &self.earlier);
+        let field = self.resolve(name);
         let by_name = self.stats.column_names().position(|other| other == name.text);
         by_name
             .or_else(|| {
@@ -125,58 +171,76 @@ impl TableBuilder {
             .position(|aggregate| aggregate.function == function && aggregate.field.as_ref() == field)?;
         Some(self.stats.by.len() + index)
     }
+}
 
-    pub(super) fn column_type(&self, index: usize) -> ColumnType {
-        match self.stats.by.get(index) {
-            Some(GroupKey::Time { .. }) => ColumnType::Time,
-            Some(GroupKey::Field(NamedField { field: EntryField::Severity, .. })) => ColumnType::Severity,
-            Some(GroupKey::Field(_)) => ColumnType::Any,
-            None if self.stats.aggregates[index - self.stats.by.len()].field
-                == Some(EntryField::Timestamp) =>
-            {
-                ColumnType::Time
+impl Scope for TableBuilder {
+    fn now_ns(&self) -> i64 {
+        self.now_ns
+    }
+
+    fn matchers(&mut self) -> &mut usize {
+        &mut self.matchers
+    }
+
+    fn body(&self) -> Option<Scalar> {
+        None
+    }
+
+    fn is_defined(&self, name: &str) -> bool {
+        let field = EntryField::Named(name.to_owned());
+        let is_key = |key: &GroupKey| matches!(key, GroupKey::Field(named) if named.field == field);
+        !name.is_empty()
+            && (self.stats.column_names().any(|other| other == name) || self.stats.by.iter().any(is_key))
+    }
+
+    fn operand(&mut self, arguments: &mut StageArguments<'_>, name: WrittenName) -> Result<Operand, Failure> {
+        let unit_ns = named_unit_ns(&name.text);
+        let index = self.column_from(arguments, name)?;
+        let aggregate =
+            index.checked_sub(self.stats.by.len()).and_then(|index| self.stats.aggregates.get(index));
+        let (kind, unit_ns) = match (self.stats.by.get(index), aggregate) {
+            (Some(GroupKey::Time { .. }), _) => (OperandType::Time, None),
+            (Some(GroupKey::Field(key) | GroupKey::Elements(key)), _) => {
+                (OperandType::of_field(&key.field, OperandType::GroupKey), key.field.unit_ns())
             }
-            None => ColumnType::Number,
+            (
+                _,
+                Some(
+                    Aggregation { function: Function::Count | Function::CountDistinct, .. }
+                    | Aggregation { field: None, .. },
+                ),
+            ) => (OperandType::Count, None),
+            (_, Some(Aggregation { function, field: Some(field), .. })) => {
+                let kind = match function {
+                    Function::FirstValue | Function::LastValue => {
+                        OperandType::of_field(field, OperandType::Any)
+                    }
+                    Function::Min | Function::Max if *field == EntryField::Timestamp => OperandType::Time,
+                    _ => OperandType::Amount,
+                };
+                (kind, field.unit_ns())
+            }
+            (None, None) => (OperandType::Any, unit_ns),
+        };
+        Ok(Operand { scalar: Operation::Column(index).of([]), kind, unit_ns, is_name: true })
+    }
+
+    fn define(&mut self, name: String, value: Scalar, span: Span) -> Result<(), Failure> {
+        if self.stats.computed.len() == FIELDS_MAX {
+            return Err(StageProblem::TooMany { what: "computed columns", max: FIELDS_MAX }.at(span));
         }
+        let index = self.stats.column_names().count();
+        let replaced = self.stats.column_names().position(|other| other == name);
+        replaced.into_iter().for_each(|old| self.set_name(old, ""));
+        match self.stats.output.iter_mut().find(|column| Some(**column) == replaced) {
+            Some(column) => *column = index,
+            None => self.stats.output.push(index),
+        }
+        self.stats.computed.push(ComputedColumn { name, value });
+        Ok(())
     }
-}
 
-/// What a column contains, which decides the literals it can be compared with.
-pub(super) enum ColumnType {
-    Any,
-    Number,
-    Time,
-    Severity,
-}
-
-fn aggregation(arguments: &mut StageArguments<'_>, earlier: &[NamedField]) -> Result<Aggregation, Failure> {
-    let start = arguments.start();
-    if arguments.keyword("by") {
-        arguments.cursor.at = start;
-        return Err(arguments.expected("a function"));
-    }
-    let name = arguments.name("a function")?;
-    let (function, written) = arguments.call(&name)?;
-    let field = written.as_ref().map(|name| resolve(name, earlier));
-    if field == Some(EntryField::Timestamp) && !function.accepts_timestamp() {
-        return Err(
-            StageProblem::FunctionOfTimestamp { function: function.name() }.at(arguments.span_from(start))
-        );
-    }
-    let name = arguments.alias()?.unwrap_or_else(|| function.call(written.map(|name| name.field()).as_ref()));
-    Ok(Aggregation { name, function, field })
-}
-
-fn group_key(arguments: &mut StageArguments<'_>, earlier: &[NamedField]) -> Result<GroupKey, Failure> {
-    let name = arguments.name("a field name")?;
-    if let Some(step_ns) = arguments.time_step(&name)? {
-        return Ok(GroupKey::Time {
-            name: arguments.alias()?.unwrap_or_else(|| TIME_COLUMN.to_owned()),
-            step_ns,
-        });
-    }
-    match resolve(&name, earlier) {
-        EntryField::Timestamp => Err(StageProblem::GroupByTimestamp.at(name.span)),
-        field => Ok(GroupKey::Field(NamedField { name: arguments.alias()?.unwrap_or(name.text), field })),
+    fn filter(&mut self, _: &str, _: Span) -> Option<Result<Scalar, Failure>> {
+        None
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
-use siltstone_query::TimeRange;
+use siltstone_query::{TimeBuckets, TimeRange};
 use siltstone_segment::{Batch, SegmentError};
 use std::num::NonZero;
 
@@ -18,6 +18,8 @@ pub(crate) enum Buckets {
     Cuts(Vec<i64>),
     /// Like `Cuts`, without the buckets that are marked as gaps.
     CutsWithGaps(Vec<i64>, Vec<bool>),
+    /// A bucket is identified by its start in nanoseconds.
+    Calendar(TimeBuckets),
 }
 
 /// The buckets of a batch's rows.
@@ -32,6 +34,7 @@ impl Buckets {
     fn find(&self, time_ns: i64) -> Option<(i64, TimeRange)> {
         match self {
             Self::All => Some((0, TimeRange::ALL)),
+            Self::Calendar(buckets) => Some(buckets.find(time_ns)).map(|range| (range.start_ns, range)),
             Self::Step(step_ns) => {
                 let step_ns = i64::try_from(step_ns.get()).unwrap_or(i64::MAX);
                 let past_ns = time_ns.rem_euclid(step_ns);

@@ -3,6 +3,7 @@
 
 use super::distinct::DistinctValues;
 use super::exact_sum::ExactSum;
+use super::kinds::KindCounts;
 use super::quantiles::Quantiles;
 use crate::plan::cell::Cell;
 use serde::{Deserialize, Serialize};
@@ -52,13 +53,6 @@ impl FieldValue<'_> {
     }
 }
 
-const fn float_of(number: Number) -> f64 {
-    match number {
-        Number::Int(int) => int as f64,
-        Number::Float(float) => float,
-    }
-}
-
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct ValueCount(u64);
 
@@ -98,7 +92,7 @@ impl Accumulator for Total {
     fn finish(&mut self, function: Function) -> Cell {
         match function {
             _ if self.count == 0 => Cell::Null,
-            Function::Avg => Cell::of_float(float_of(self.sum.value()) / self.count as f64),
+            Function::Avg => Cell::of_float(self.sum.value().to_float() / self.count as f64),
             _ => Cell::of_number(self.sum.value()),
         }
     }
@@ -130,7 +124,7 @@ impl Accumulator for Extremes {
             (Function::Range, Number::Int(min), Number::Int(max)) if max.checked_sub(min).is_some() => {
                 Cell::Int(max - min)
             }
-            (Function::Range, ..) => Cell::of_float(float_of(max) - float_of(min)),
+            (Function::Range, ..) => Cell::of_float(max.to_float() - min.to_float()),
             _ => Cell::of_number(if function == Function::Min { min } else { max }),
         })
     }
@@ -163,7 +157,7 @@ impl Accumulator for Moments {
         let (count, sum, mut spread) = (self.count as f64, self.sum.parts(), ExactSum::default());
         self.squares.parts().into_iter().for_each(|part| spread.add_product(count, part));
         sum.iter().for_each(|left| sum.iter().for_each(|right| spread.add_product(-left, *right)));
-        let variance = float_of(spread.value()) / (count * count);
+        let variance = spread.value().to_float() / (count * count);
         Cell::of_float(if function == Function::Stddev { variance.sqrt() } else { variance })
     }
 
@@ -194,6 +188,61 @@ impl Accumulator for Endpoints {
         self.0.map_or(Cell::Null, |[first, last]| {
             Cell::of_number(if function == Function::First { first.1 } else { last.1 })
         })
+    }
+}
+
+/// The oldest or the newest value.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct EndValue<const IS_LAST: bool>(Option<RowPosition>, Cell);
+
+impl<const IS_LAST: bool> EndValue<IS_LAST> {
+    fn yields_to(&self, position: Option<RowPosition>) -> bool {
+        position.is_some() && (self.0.is_none() || (position > self.0) == IS_LAST)
+    }
+}
+
+impl<const IS_LAST: bool> Accumulator for EndValue<IS_LAST> {
+    const IS_ORDERED: bool = true;
+
+    fn add(&mut self, value: FieldValue<'_>) {
+        if self.yields_to(value.position) {
+            let other = || Cell::of_datum(value.column.datum(value.code));
+            *self = Self(value.position, value.number().map_or_else(other, Cell::of_number));
+        }
+    }
+
+    fn merge(&mut self, other: &Self) {
+        if self.yields_to(other.0) {
+            self.clone_from(other);
+        }
+    }
+
+    fn finish(&mut self, _: Function) -> Cell {
+        self.1.clone()
+    }
+
+    fn heap_bytes(&self) -> usize {
+        self.1.memory_bytes() - size_of::<Cell>()
+    }
+}
+
+/// Its result is the bits of an address.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct NewestRow(Option<RowPosition>);
+
+impl Accumulator for NewestRow {
+    const IS_ORDERED: bool = true;
+
+    fn add(&mut self, value: FieldValue<'_>) {
+        self.merge(&Self(value.position));
+    }
+
+    fn merge(&mut self, other: &Self) {
+        self.0 = self.0.max(other.0);
+    }
+
+    fn finish(&mut self, _: Function) -> Cell {
+        self.0.map_or(Cell::Null, |position| Cell::Int(position.address.as_u64().cast_signed()))
     }
 }
 
@@ -342,17 +391,55 @@ impl<A: Accumulator> GroupAccumulators for ByGroup<A> {
     }
 }
 
+/// One tally for all groups.
+#[derive(Default, Serialize, Deserialize)]
+struct Kinds {
+    groups: usize,
+    counts: KindCounts,
+}
+
+impl Kinds {
+    fn merge(&mut self, other: Self, _: &[u32]) {
+        self.counts.merge(other.counts);
+    }
+}
+
+impl GroupAccumulators for Kinds {
+    fn len(&self) -> usize {
+        self.groups
+    }
+
+    fn grow(&mut self, groups: usize) {
+        self.groups = groups;
+    }
+
+    fn add(&mut self, _: &dyn Batch, column: &Column, rows: &[(u16, u32)]) -> Result<(), SegmentError> {
+        self.counts.add(column, rows);
+        Ok(())
+    }
+
+    fn compact(&mut self) {}
+
+    fn memory_bytes(&self) -> usize {
+        0
+    }
+
+    fn finish(&mut self, _: Function, _: &[u32]) -> (Cell, bool) {
+        (Cell::Null, false)
+    }
+}
+
 macro_rules! functions {
-    ($($function:pat => $accumulator:ident,)*) => {
+    ($($function:pat => $accumulator:ident($state:ty),)*) => {
         #[derive(Serialize, Deserialize)]
         enum Typed {
-            $($accumulator(ByGroup<$accumulator>),)*
+            $($accumulator($state),)*
         }
 
         impl FunctionState {
             pub(super) fn new(function: Function) -> Self {
                 match function {
-                    $($function => Self(Typed::$accumulator(ByGroup::default())),)*
+                    $($function => Self(Typed::$accumulator(<$state>::default())),)*
                 }
             }
 
@@ -385,17 +472,25 @@ macro_rules! functions {
 pub(super) struct FunctionState(Typed);
 
 impl FunctionState {
+    pub(super) fn kinds(&self) -> KindCounts {
+        if let Typed::Kinds(kinds) = &self.0 { kinds.counts } else { KindCounts::default() }
+    }
+
     pub(super) fn is_of(&self, function: Function) -> bool {
         std::mem::discriminant(&self.0) == std::mem::discriminant(&Self::new(function).0)
     }
 }
 
 functions! {
-    Function::Count => ValueCount,
-    Function::CountDistinct => DistinctValues,
-    Function::Sum | Function::Avg => Total,
-    Function::Min | Function::Max | Function::Range => Extremes,
-    Function::Percentile(_) => Quantiles,
-    Function::Stddev | Function::Variance => Moments,
-    Function::First | Function::Last => Endpoints,
+    Function::Count => ValueCount(ByGroup<ValueCount>),
+    Function::CountDistinct => DistinctValues(ByGroup<DistinctValues>),
+    Function::Sum | Function::Avg | Function::Rate => Total(ByGroup<Total>),
+    Function::Min | Function::Max | Function::Range => Extremes(ByGroup<Extremes>),
+    Function::Percentile(_) => Quantiles(ByGroup<Quantiles>),
+    Function::Stddev | Function::Variance => Moments(ByGroup<Moments>),
+    Function::First | Function::Last => Endpoints(ByGroup<Endpoints>),
+    Function::FirstValue => FirstValue(ByGroup<EndValue<false>>),
+    Function::LastValue => LastValue(ByGroup<EndValue<true>>),
+    Function::NewestRow => NewestRow(ByGroup<NewestRow>),
+    Function::Kinds => Kinds(Kinds),
 }

@@ -4,6 +4,7 @@
 //! be millions.
 
 use super::functions::FunctionState;
+use super::kinds::KindCounts;
 use crate::plan::StateMemory;
 use crate::plan::cell::Cell;
 use hashbrown::HashTable;
@@ -116,6 +117,11 @@ impl Groups {
     /// approximate.
     pub(crate) fn finish(&mut self, index: usize, function: Function, groups: &[u32]) -> (Cell, bool) {
         self.functions[index].get_mut().finish(function, groups)
+    }
+
+    /// Returns the result of the [`Function::Kinds`] at `index`. It is empty for any other function.
+    pub(crate) fn kinds(&self, index: usize) -> KindCounts {
+        self.functions.get(index).map(FunctionState::kinds).unwrap_or_default()
     }
 
     /// Returns all groups, ordered so that those of a series are adjacent and ascend in time.

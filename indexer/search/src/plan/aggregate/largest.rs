@@ -96,7 +96,7 @@ impl Collector for CountLargest {
     type State = LargestGroups;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut LargestGroups) -> Result<(), SegmentError> {
-        let mut read = self.aggregate.input.reader(input.namespace_name)?;
+        let mut read = self.aggregate.input.reader(input)?;
         input.scan(|batch| {
             let mut rows = *batch.matches();
             let buckets = self.aggregate.buckets.assign(batch, &mut rows)?;

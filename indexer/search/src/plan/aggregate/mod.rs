@@ -8,27 +8,33 @@
 mod buckets;
 mod combine;
 mod distinct;
+mod elements;
 mod exact_sum;
 mod functions;
 mod groups;
+mod kinds;
 mod largest;
 mod pattern_series;
 mod quantiles;
 
 pub(crate) use buckets::Buckets;
 pub(crate) use combine::{Combinations, list_of};
+pub(crate) use elements::elements_of;
 pub(crate) use groups::{Groups, write_key};
+pub(crate) use kinds::{KindCounts, TIME_UNIT_NS, add_amount};
 pub(crate) use largest::CountLargest;
 pub(crate) use pattern_series::CountPatternSeries;
 
-use super::fields::column_of;
+use super::computed::FieldReader;
 use super::{Collector, LeafInput, StateMemory};
 use buckets::BatchBuckets;
+use elements::parents_of;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
-use siltstone_query::{EntryField, Expr, Function, TimeRange};
+use siltstone_query::{EntryField, Expr, Function, TimeBuckets, TimeRange};
 use siltstone_segment::{Batch, Column, RowPosition, SegmentError, StoredColumn};
+use std::borrow::Cow;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -87,7 +93,13 @@ pub(crate) trait AggregateInput: Clone + Serialize + DeserializeOwned + Send + S
     /// See [`Collector::NAME`].
     const NAME: &'static str;
 
-    fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError>;
+    fn reader<'a>(&'a self, input: &'a LeafInput<'a>) -> Result<InputReader<'a>, SegmentError>;
+
+    /// Returns the index and the field of the key whose elements are the groups. The columns of its parents
+    /// then follow those of all keys.
+    fn elements_key(&self) -> Option<(usize, &EntryField)> {
+        None
+    }
 
     /// The aggregation stops once it has more series than this.
     fn series_max(&self) -> usize {
@@ -100,6 +112,7 @@ pub(crate) trait AggregateInput: Clone + Serialize + DeserializeOwned + Send + S
 pub(crate) enum KeyColumn {
     Field(EntryField),
     Stored(StoredColumn),
+    Elements(EntryField),
 }
 
 /// An input whose keys and values are fields of entries.
@@ -112,17 +125,27 @@ pub(crate) struct FieldInput {
 impl AggregateInput for FieldInput {
     const NAME: &'static str = "aggregate";
 
-    fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError> {
+    fn reader<'a>(&'a self, input: &'a LeafInput<'a>) -> Result<InputReader<'a>, SegmentError> {
+        let mut reader = FieldReader::new(input);
+        let parents = self.elements_key().into_iter().flat_map(|(_, field)| parents_of(field));
+        let parents =
+            Vec::from_iter(parents.map(|(name, _)| KeyColumn::Field(EntryField::Named(name.to_owned()))));
         Ok(Box::new(move |batch, rows| {
-            let field = |field| column_of(batch, namespace, field, rows);
-            let keys = self.keys.iter().map(|key| match key {
-                KeyColumn::Field(key) => field(key),
+            let mut fields = reader.of(batch, rows);
+            let keys = self.keys.iter().chain(&parents).map(|key| match key {
+                KeyColumn::Field(key) | KeyColumn::Elements(key) => fields.column(key),
                 KeyColumn::Stored(column) => batch.column(column),
             });
-            let (keys, values) =
-                (keys.collect::<Result<_, _>>()?, self.values.iter().map(field).collect::<Result<_, _>>()?);
+            let keys = keys.collect::<Result<_, _>>()?;
+            let values = self.values.iter().map(|field| fields.column(field)).collect::<Result<_, _>>()?;
             Ok(InputColumns { rows: *rows, keys, values, rejected: None })
         }))
+    }
+
+    fn elements_key(&self) -> Option<(usize, &EntryField)> {
+        (0..).zip(&self.keys).find_map(|(index, key)| {
+            if let KeyColumn::Elements(field) = key { Some((index, field)) } else { None }
+        })
     }
 }
 
@@ -138,9 +161,38 @@ impl Aggregate<FieldInput> {
     }
 }
 
-impl<I> Aggregate<I> {
+impl<I: AggregateInput> Aggregate<I> {
     const fn splits_buckets(&self) -> bool {
-        matches!(self.buckets, Buckets::Step(_))
+        matches!(self.buckets, Buckets::Step(_) | Buckets::Calendar(TimeBuckets { fill: false, .. }))
+    }
+
+    /// Returns the group of a key, unless it is in another partition.
+    #[inline]
+    fn group_of(&self, key: &[u8], state: &mut Groups) -> Option<u32> {
+        self.partition
+            .contains(if self.splits_buckets() { key } else { groups::series_of(key) })
+            .then(|| state.insert(key))
+    }
+
+    /// Returns a row's group for each element of one key.
+    fn groups_of_elements(
+        &self,
+        (index, field): (usize, &EntryField),
+        bucket: i64,
+        mut texts: Vec<Option<&str>>,
+        state: &mut Groups,
+    ) -> Vec<u32> {
+        let parents = texts.split_off(texts.len() - parents_of(field).count());
+        let mut key = Vec::new();
+        let group = |element: &Option<Cow<'_, str>>| {
+            write_key(
+                &mut key,
+                bucket,
+                (0..).zip(&texts).map(|(at, text)| if at == index { element.as_deref() } else { *text }),
+            );
+            self.group_of(&key, state)
+        };
+        elements_of(field, texts[index], parents.into_iter()).iter().filter_map(group).collect()
     }
 
     fn add(
@@ -151,18 +203,17 @@ impl<I> Aggregate<I> {
         state: &mut Groups,
     ) -> Result<(), SegmentError> {
         let mut key = Vec::new();
+        let texts = |row: u16| keys.iter().map(move |column| column.text(column.code(row)));
         let mut group_of = |row: u16, state: &mut Groups| {
-            write_key(&mut key, buckets.of(row), keys.iter().map(|column| column.text(column.code(row))));
-            self.partition
-                .contains(if self.splits_buckets() { &key } else { groups::series_of(&key) })
-                .then(|| state.insert(&key))
+            write_key(&mut key, buckets.of(row), texts(row));
+            self.group_of(&key, state)
         };
         let times = Some((buckets.codes.as_slice(), buckets.buckets.len())).filter(|(_, count)| *count > 1);
         let mut varying = times
             .into_iter()
             .chain(keys.iter().filter_map(|column| Some((column.codes()?, column.code_count()))))
             .peekable();
-        if varying.peek().is_none() && self.functions.is_empty() {
+        if varying.peek().is_none() && self.functions.is_empty() && self.input.elements_key().is_none() {
             if let Some(group) = rows.iter().next().and_then(|row| group_of(row, state)) {
                 state.counts[group as usize] += u64::from(rows.count());
             }
@@ -170,6 +221,16 @@ impl<I> Aggregate<I> {
         }
         let list = list_of(&rows);
         let Combinations { of_rows, examples } = Combinations::of(&list, varying);
+        if let Some(elements) = self.input.elements_key() {
+            let groups_of =
+                |row| self.groups_of_elements(elements, buckets.of(row), texts(row).collect(), state);
+            let groups = Vec::from_iter(examples.into_iter().map(groups_of));
+            let pairs =
+                |(row, index): (u16, u32)| groups[index as usize].iter().map(move |group| (row, *group));
+            let grouped = Vec::from_iter(list.into_iter().zip(of_rows).flat_map(pairs));
+            grouped.iter().for_each(|(_, group)| state.counts[*group as usize] += 1);
+            return self.apply_functions(batch, values, &grouped, state);
+        }
         let groups: Vec<Option<u32>> = examples.into_iter().map(|row| group_of(row, state)).collect();
         // Consecutive rows often share a combination, so they count in different lanes, which do not wait for
         // each other.
@@ -193,12 +254,22 @@ impl<I> Aggregate<I> {
         if groups.contains(&None) {
             grouped.retain(|(_, group)| *group != u32::MAX);
         }
+        self.apply_functions(batch, values, &grouped, state)
+    }
+
+    fn apply_functions(
+        &self,
+        batch: &dyn Batch,
+        values: Vec<Arc<Column>>,
+        grouped: &[(u16, u32)],
+        state: &mut Groups,
+    ) -> Result<(), SegmentError> {
         state.grow_functions(self.functions.iter().copied());
         state
             .functions
             .iter_mut()
             .zip(values)
-            .try_for_each(|(function, column)| function.get_mut().add(batch, &column, &grouped))
+            .try_for_each(|(function, column)| function.get_mut().add(batch, &column, grouped))
     }
 }
 
@@ -207,7 +278,7 @@ impl<I: AggregateInput> Collector for Aggregate<I> {
     type State = Groups;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Groups) -> Result<(), SegmentError> {
-        let mut read = self.input.reader(input.namespace_name)?;
+        let mut read = self.input.reader(input)?;
         input.scan(|batch| {
             let mut rows = *batch.matches();
             let buckets = self.buckets.assign(batch, &mut rows)?;

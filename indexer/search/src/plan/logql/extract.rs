@@ -1,6 +1,7 @@
 //! The labels of parsers as columns. Each pattern is parsed once per query, and each row only contributes its
 //! slots. `| regexp` runs on assembled lines.
 
+use crate::plan::fields::line_of;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
@@ -98,9 +99,4 @@ impl BodyExtractor for LabelExtractor {
     fn parse(&self, line: &[u8], each: &mut dyn FnMut(usize, &str)) {
         self.parser.parse(&line_of(line), each);
     }
-}
-
-/// Like [`String::from_utf8_lossy`], which is several times slower on valid text.
-pub(super) fn line_of(body: &[u8]) -> Cow<'_, str> {
-    str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed)
 }

@@ -112,7 +112,7 @@ impl<'a> StageFilter<'a> {
         let rows = union(&state.passed, &state.undecided);
         if !self.lines.is_empty() && !rows.is_empty() {
             for (row, body) in rows.iter().zip(batch.bodies(&rows)?) {
-                let line = extract::line_of(&body);
+                let line = super::fields::line_of(&body);
                 if !self.lines.iter().all(|filter| filter.passes(&line)) {
                     state.passed.remove(row);
                     state.undecided.remove(row);

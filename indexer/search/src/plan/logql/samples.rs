@@ -5,6 +5,7 @@ use super::extract::LabelExtractor;
 use super::labels::StreamInterner;
 use super::steps::{ColumnState, sample_of};
 use super::{Compiled, INVALID_QUERY, StageFilter, StageOptions};
+use crate::plan::LeafInput;
 use crate::plan::aggregate::{AggregateInput, InputColumns, InputReader};
 use crate::plan::fields::flatten;
 use serde::{Deserialize, Serialize};
@@ -79,7 +80,8 @@ impl AggregateInput for SampleProgram {
         self.series_max.unwrap_or(usize::MAX)
     }
 
-    fn reader<'a>(&'a self, namespace: &'a str) -> Result<InputReader<'a>, SegmentError> {
+    fn reader<'a>(&'a self, input: &'a LeafInput<'a>) -> Result<InputReader<'a>, SegmentError> {
+        let namespace = input.namespace_name;
         let (range, extractor) = self.compiled.get_or_init(|| self.parse()).as_ref().ok_or(INVALID_QUERY)?;
         let plan = Self::column_plan(range);
         let by = plan
