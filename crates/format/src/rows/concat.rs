@@ -49,9 +49,10 @@ impl Rows {
             let mut number = |pattern: &super::Pattern| {
                 let number =
                     numbers.number(&mut self.patterns, pattern.hash, pattern.bytes.clone(), pattern.slots);
-                if let Some(mask) = pattern.mask.0.get() {
-                    self.patterns[number as usize].mask.0.get_or_init(|| mask.clone());
-                }
+                // The sealer and the embedding job both need the mask, and the job reads the parts.
+                let joined = &self.patterns[number as usize].mask.0;
+                let mask = joined.get_or_init(|| pattern.mask().clone());
+                pattern.mask.0.get_or_init(|| mask.clone());
                 number
             };
             let map = part.patterns.iter().map(&mut number).collect::<Vec<_>>();

@@ -30,7 +30,7 @@ impl<T> Eq for DerivedValue<T> {}
 pub(super) type PatternMask = (PatternHash, Option<Arc<[Range<usize>]>>);
 
 impl Pattern {
-    fn mask(&self) -> &PatternMask {
+    pub(super) fn mask(&self) -> &PatternMask {
         self.mask.0.get_or_init(|| match masked_ranges(&self.bytes) {
             ranges if ranges.is_empty() => (self.hash, None),
             ranges => (PatternHash::of(&mask(&self.bytes, &ranges)), Some(ranges.into())),
