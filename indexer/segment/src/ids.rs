@@ -128,9 +128,9 @@ impl FilterKey<'_> {
 }
 
 /// Version 4 has three ranges of hashes, and an entry in a denser one takes fewer bits. With 3,000 hashed
-/// keys per chunk, a lookup names one wrong chunk in 1,400. Short decimals need no hash. Unmasked patterns
+/// keys per chunk, a lookup names one wrong chunk in 700. Short decimals need no hash. Unmasked patterns
 /// are rarely looked up.
-const HASHED_END: u32 = 1 << 22;
+const HASHED_END: u32 = 1 << 21;
 const DECIMALS_END: u32 = HASHED_END + 1_000_000;
 const PATTERNS_END: u32 = DECIMALS_END + (1 << 19);
 
@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn a_key_that_most_chunks_have_takes_few_bits() {
-        let entries = (0..10).flat_map(|key| (0..100).map(move |ordinal| id_entry(key << 19, ordinal)));
+        let entries = (0..10).flat_map(|key| (0..100).map(move |ordinal| id_entry(key << 18, ordinal)));
         assert!(encode(entries.collect(), 100, 4).bytes.len() < 1_000 * 3 / 8);
     }
 
