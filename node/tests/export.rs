@@ -302,8 +302,9 @@ async fn a_large_table_is_streamed_but_not_paged() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn aggregate_of_durations_has_a_hint() {
+async fn aggregate_of_durations_has_a_unit() {
     let server = SearchApi::start(vec![entry(0, "level=info took=900ms")]).await;
-    let hints = server.search(search_request("| stats max(took)")).await.unwrap().info.unwrap().hints;
-    assert!(hints.iter().any(|hint| hint.contains("values with a unit")), "{hints:?}");
+    let table = server.search(search_request("| stats max(took)")).await.unwrap().table.unwrap();
+    assert_eq!(table.columns[0].unit, "s");
+    assert_eq!(table.rows[0].cells[0].kind, Some(siltstone_proto::v1::cell::Kind::DoubleValue(0.9)));
 }
