@@ -95,7 +95,10 @@ export const narrowed = (more, query = current().query) =>
 export function narrowedByField(name, term) {
   const { query } = current();
   const stages = stagesOf(query);
-  const at = stages.findLastIndex((stage) => computedFields(`| ${stage}`).includes(name));
+  // Before dedup, a condition would change which lines it keeps.
+  const at = stages.findLastIndex(
+    (stage) => /^\s*dedup\s/.test(stage) || computedFields(`| ${stage}`).includes(name),
+  );
   return at < 0 ? narrowed(term, query) : withStages(query, stages.toSpliced(at + 1, 0, `where ${term}`));
 }
 

@@ -31,7 +31,7 @@ export function isLogql(query) {
   const isCall = /^[\d\s(.+*/-]*[a-z_]+\s*(\(|by\b|without\b)/i.test(head);
   return (
     hasMatcher &&
-    (/^[\s(]*$/.test(head) || (isCall && (selector.includes("[") || /rate|_over_time/.test(head))))
+    (/^[\s(]*$/.test(head) || (isCall && (selector.includes("[") || /\brate|_rate|_over_time/.test(head))))
   );
 }
 
