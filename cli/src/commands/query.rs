@@ -102,11 +102,8 @@ pub(crate) async fn search(args: &SearchArgs, clock: &dyn Clock, screen: &mut Sc
         let what = output::counted(response.rows.len() as u64, "entry", "entries");
         let first = if response.info.as_ref().is_some_and(|info| info.truncated) { "the first " } else { "" };
         output::summary(screen, &format!("{first}{what} shown"), response.info.as_ref())?;
-    } else if output == Output::Csv || response.logql {
-        output::remarks_for_scripts(screen, output, response.info.as_ref())?;
-    } else if let Some(info) = &response.info {
-        output::degraded(screen, info);
     }
+    output::remarks_for_scripts(screen, output, response.info.as_ref())?;
     if !args.rows.fields.is_empty() {
         output::unknown_fields(&args.rows.fields, &response.rows).iter().for_each(|note| screen.note(note));
     }

@@ -1,6 +1,6 @@
 //! Prints counts.
 
-use super::{Screen, counted, degraded, grouped, printable, remarks, summary};
+use super::{Screen, counted, grouped, printable, remarks, summary};
 use crate::args::Output;
 use crate::failure::Failure;
 use siltstone_proto::v1::{CountByResponse, CountResponse};
@@ -8,7 +8,7 @@ use siltstone_render::{count_json, values_json};
 
 pub(crate) fn print(screen: &mut Screen, output: Output, response: &CountResponse) -> Result<(), Failure> {
     if output == Output::Json {
-        response.info.iter().for_each(|info| degraded(screen, info));
+        response.info.iter().for_each(|info| remarks(screen, info));
         return screen.json(&count_json(response));
     }
     if output == Output::Csv {

@@ -194,7 +194,7 @@ const OLD_VIEW_MS: u64 = 10_000;
 
 /// Reports why a query took a slower path than usual or may lack the newest entries. Printed for every output
 /// format.
-pub(crate) fn degraded(screen: &mut Screen, info: &AnswerInfo) {
+fn degraded(screen: &mut Screen, info: &AnswerInfo) {
     if info.view_age_ms >= OLD_VIEW_MS {
         screen.note(&format!(
             "degraded: the server has had no contact with the metadata group for {} s; newer entries are \
