@@ -229,12 +229,6 @@ impl FieldTemplate {
         self.places.last().is_some_and(|(name, _)| name.is_none())
     }
 
-    /// The location of the value, if it is the same in every line.
-    #[must_use]
-    pub fn only_place(&self) -> Option<&FieldPlace> {
-        if let [(None, place)] = &*self.places { Some(place) } else { None }
-    }
-
     /// The slots that [`value_syntax`](Self::written) may read, possibly with repeats.
     pub fn slots(&self) -> impl Iterator<Item = u32> + '_ {
         let names = self.places.iter().filter_map(|(name, _)| name.as_ref()).flat_map(|name| &name.keys);
@@ -290,15 +284,6 @@ impl TemplateCutter<'_> {
 }
 
 impl TextTemplate {
-    /// Whether a line can have exactly this text here. If so, its runs with digits are the variables, in
-    /// order.
-    #[must_use]
-    pub fn can_be(&self, text: &str) -> bool {
-        let mut parts = Split::default();
-        split(text.as_bytes(), &mut parts);
-        shape_of(parts.pattern()).is_some_and(|shape| *shape == *self.shape)
-    }
-
     fn is_constant(&self) -> bool {
         !self.shape.contains(&SLOT)
     }

@@ -1,4 +1,4 @@
-//! OR and AND over many sets. A chunk present in only one set is copied or counted directly; only shared
+//! OR over many sets. A chunk present in only one set is copied or counted directly; only shared
 //! chunks are merged into a block.
 
 use super::upper::{PAGE_ORDINALS, ones};
@@ -111,26 +111,5 @@ impl RowSet {
             }
         });
         out
-    }
-
-    /// The rows in all of `sets`, intersecting the smallest first. Empty if there are no sets.
-    #[must_use]
-    pub fn and_all(sets: &[&Self]) -> Self {
-        let mut sorted = sets.to_vec();
-        sorted.sort_by_key(|set| set.count());
-        match sorted.as_slice() {
-            [] => Self::default(),
-            [one] => (*one).clone(),
-            [a, b, rest @ ..] => {
-                let mut out = a.and(b);
-                for set in rest {
-                    if out.is_empty() {
-                        break;
-                    }
-                    out = out.and(set);
-                }
-                out
-            }
-        }
     }
 }

@@ -34,13 +34,7 @@ proptest! {
     fn multiway_operations_match_reference_sets(models in vec(rows(), 0..7)) {
         let sets: Vec<_> = models.iter().map(set).collect();
         let sets: Vec<_> = sets.iter().collect();
-        let all = union(&models);
-        prop_assert_eq!(model(&RowSet::or_all(&sets)), all.clone());
-        let common: Model = models
-            .first()
-            .map(|first| first.iter().copied().filter(|row| models.iter().all(|m| m.contains(row))).collect())
-            .unwrap_or_default();
-        prop_assert_eq!(model(&RowSet::and_all(&sets)), common);
+        prop_assert_eq!(model(&RowSet::or_all(&sets)), union(&models));
     }
 
     #[test]

@@ -46,12 +46,6 @@ impl KeyPrefix {
         self.whole.iter().zip(key).all(|(own, other)| own == other)
             && key.get(self.whole.len()).is_none_or(|next| next.starts_with(&self.partial))
     }
-
-    /// Whether it matches either all or none of the entries of a namespace.
-    #[must_use]
-    pub fn selects_whole_namespaces(&self) -> bool {
-        self.whole.len() + usize::from(!self.partial.is_empty()) <= 1
-    }
 }
 
 impl fmt::Display for KeyPrefix {
