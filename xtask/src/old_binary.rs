@@ -5,19 +5,16 @@ use anyhow::{Context, Result};
 use std::fs;
 use std::path::PathBuf;
 
-/// The release whose indexers must be able to share a cluster with the current ones.
-const COMMIT: &str = "475c973";
-
 /// Returns the path in `SILTSTONE_OLD_PROGRAM` if it is set. Otherwise builds the binary once, and keeps it
 /// under the target directory.
-pub(crate) fn find_or_build() -> Result<PathBuf> {
+pub(crate) fn find_or_build(commit: &str) -> Result<PathBuf> {
     if let Some(path) = std::env::var_os("SILTSTONE_OLD_PROGRAM") {
         // Tests run in the directory of their crate.
         return fs::canonicalize(path).context("failed to find SILTSTONE_OLD_PROGRAM");
     }
     let directory =
         root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join("upgrade");
-    let (binary, worktree) = (directory.join(format!("siltstone-{COMMIT}")), directory.join(COMMIT));
+    let (binary, worktree) = (directory.join(format!("siltstone-{commit}")), directory.join(commit));
     if binary.exists() {
         return Ok(binary);
     }
@@ -25,7 +22,7 @@ pub(crate) fn find_or_build() -> Result<PathBuf> {
     // `cargo clean` has deleted.
     if !worktree.exists() {
         let mut add = command("git", &["worktree", "add", "--force", "--detach"]);
-        add.arg(&worktree).arg(COMMIT);
+        add.arg(&worktree).arg(commit);
         steps::run(add)?;
     }
     let mut build = cargo(&["build", "--release", "--locked", "--package", "siltstone"]);

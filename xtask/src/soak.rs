@@ -25,9 +25,9 @@ enum SoakKind {
     TestWithBinary,
     /// `cargo test --release`, after building the binary of an earlier release unless `SILTSTONE_OLD_PROGRAM`
     /// is set.
-    TestWithOldBinary,
+    TestWithOldBinary(&'static str),
     /// `cargo test --release`, after building both of these binaries.
-    TestWithBothBinaries,
+    TestWithBothBinaries(&'static str),
     /// A script with its arguments.
     Script,
     /// `cargo run --release`, in the simulation's workspace.
@@ -77,7 +77,7 @@ const SOAKS: &[Soak] = &[
         name: "rolling-upgrade",
         about: "compares the results of old and new indexers in one cluster while they are replaced one by \
                 one",
-        kind: SoakKind::TestWithOldBinary,
+        kind: SoakKind::TestWithOldBinary("38cc4de5"),
         arguments: &[
             "--package",
             "siltstone",
@@ -290,7 +290,7 @@ const SOAKS: &[Soak] = &[
     Soak {
         name: "kubernetes-upgrade",
         about: "upgrades the chart and the image of 475c973 on real nodes under load",
-        kind: SoakKind::TestWithBothBinaries,
+        kind: SoakKind::TestWithBothBinaries("475c973"),
         arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
         variable: ("SILTSTONE_UPGRADE_SECONDS", "90"),
     },
@@ -365,16 +365,16 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
     let mut command = match soak.kind {
         SoakKind::Test
         | SoakKind::TestWithBinary
-        | SoakKind::TestWithOldBinary
-        | SoakKind::TestWithBothBinaries => {
-            if matches!(soak.kind, SoakKind::TestWithBinary | SoakKind::TestWithBothBinaries)
+        | SoakKind::TestWithOldBinary(_)
+        | SoakKind::TestWithBothBinaries(_) => {
+            if matches!(soak.kind, SoakKind::TestWithBinary | SoakKind::TestWithBothBinaries(_))
                 && std::env::var_os("SILTSTONE_PROGRAM").is_none()
             {
                 steps::run(cargo(&["build", "--release", "--locked", "--package", "siltstone"]))?;
             }
             let mut command = cargo(&["test", "--release", "--locked"]);
-            if matches!(soak.kind, SoakKind::TestWithOldBinary | SoakKind::TestWithBothBinaries) {
-                let old = old_binary::find_or_build()?;
+            if let SoakKind::TestWithOldBinary(commit) | SoakKind::TestWithBothBinaries(commit) = soak.kind {
+                let old = old_binary::find_or_build(commit)?;
                 print!("SILTSTONE_OLD_PROGRAM={} ", old.display());
                 command.env("SILTSTONE_OLD_PROGRAM", old);
             }

@@ -5,7 +5,7 @@ use super::binary::Binary;
 use super::calls::{self, TIMEOUT};
 use super::checks::settle;
 use super::descriptors::unhex;
-use super::fixtures::{is_first, unpack};
+use super::fixtures::unpack;
 use super::http;
 use crate::support::Process;
 use crate::support::{rows, wait_until};
@@ -167,10 +167,7 @@ pub async fn matches_fresh_import(binary: &Binary, release: &Path) {
         }
     }
     rebuild.await.unwrap();
-    assert!(
-        merge_commits(&server) > 0 || !is_first(release),
-        "the version 1 segments of the first release were not rebuilt"
-    );
+    assert!(merge_commits(&server) > 0, "the segments of {release:?} were not rebuilt");
     for (query, expected) in queries.iter().zip(&expected) {
         assert_eq!(&searcher.find(query).await, expected, "{query} after the rebuild");
     }

@@ -172,6 +172,10 @@ proptest! {
         let parts = cuts.windows(2).map(|cut| build(&samples[cut[0]..cut[1]])).collect::<Vec<_>>();
         let joined = Rows::concat(&parts.iter().collect::<Vec<_>>()).expect("few rows of one namespace");
         joined.check().expect("consistent columns");
+        for pattern in &joined.patterns {
+            let copy = pattern.clone();
+            prop_assert_eq!(pattern.mask(), copy.mask());
+        }
         // The texts also compare NaN. A copy omits the derived masks.
         prop_assert_eq!(format!("{:?}", joined.clone()), format!("{:?}", build(&samples)));
     }
