@@ -101,6 +101,12 @@ fn access_logs_keep_their_routes_but_not_the_names_in_them() {
 }
 
 #[test]
+fn an_address_with_a_port_is_not_part_of_a_time() {
+    assert_eq!(templates("sent % 0", "0.0.0.0:0"), ["sent <*> <*>"]);
+    assert_eq!(templates("sent % 0", "0:0:0"), ["sent <*>"]);
+}
+
+#[test]
 fn a_run_of_slashes_is_one_token() {
     let texts: Vec<&str> =
         tokens::tokens("a ////-/. / b", usize::MAX).iter().map(|token| token.text).collect();

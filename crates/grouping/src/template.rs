@@ -95,7 +95,8 @@ impl VaryingWords {
 /// Whether two adjacent variables are parts of one value, such as a timestamp or a host with its port.
 fn is_one_value(first: &Token<'_>, second: &Token<'_>) -> bool {
     let is_time = |token: &Token<'_>| {
-        token.kind == TokenKind::Variable && (token.text.contains("0:0") || !has_digit(token.text))
+        let has_clock = token.text.contains("0:0") && !token.text.contains("0.0.0.0:0");
+        token.kind == TokenKind::Variable && (has_clock || !has_digit(token.text))
     };
     match second.before {
         ":" | "," => true,
