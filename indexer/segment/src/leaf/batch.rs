@@ -95,7 +95,7 @@ pub trait Batch {
     /// Returns the timestamp of each row.
     fn timestamps(&self) -> Result<Arc<[i64]>, SegmentError>;
 
-    /// Returns a column.
+    /// Returns a column, which is valid for the matches.
     fn column(&self, column: &StoredColumn) -> Result<Arc<Column>, SegmentError>;
 
     /// Returns a column that is only valid for `rows`. It is cheaper than [`column`](Self::column) for a scan

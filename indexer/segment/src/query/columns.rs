@@ -2,7 +2,7 @@
 //! columns of packs, so lines are not assembled.
 
 use super::Evaluator;
-use crate::column::{Column, ColumnBuilder, ValueKind};
+use crate::column::{Column, ColumnBuilder, ValueKind, intersection};
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::extract::{BodyExtractor, ExtractedColumns, extract};
@@ -11,7 +11,7 @@ use crate::field_column::stored_field_column;
 use crate::key;
 use crate::layout::BURNED;
 use crate::leaf::StoredColumn;
-use crate::postings::GroupRef;
+use crate::postings::{GroupRef, PostingForm};
 use crate::scan::column_of_rows;
 use crate::source::Derived;
 use rustc_hash::FxHashMap;
@@ -110,7 +110,7 @@ impl<'a> SegmentColumns<'a> {
                     ..rows.partition_point(|rows| rows.chunk <= ordinal)];
                 let (nan, others) =
                     rows.split_at(if *has_nan { rows.partition_point(|rows| rows.value == 0) } else { 0 });
-                Arc::new(evaluator.posted_column(values, [nan, others], ordinal)?)
+                Arc::new(evaluator.posted_column(values, [nan, others], ordinal, matches)?)
             }
             OpenedColumn::Patterns(hashes) => Arc::new(evaluator.pattern_column(ordinal, hashes)?),
         })
@@ -239,29 +239,46 @@ fn hex_digits(hash: PatternHash) -> [u8; HASH_DIGITS] {
 }
 
 impl Evaluator<'_> {
-    /// Builds a column from the postings of a chunk. Later layers override earlier ones.
+    /// Builds a column from the postings of a chunk, which is valid for `matches`. Later layers override
+    /// earlier ones.
     fn posted_column(
         &self,
         values: &[Value],
         layers: [&[ValueRows<'_>]; 2],
         ordinal: u32,
+        matches: &Block,
     ) -> Result<Column, SegmentError> {
         let layout = &self.reader.layout;
-        let (mut builder, cells) =
-            (ColumnBuilder::new(layout.chunks.span(ordinal)), layout.cell_of_offset(ordinal)?);
+        let mut builder = ColumnBuilder::new(layout.chunks.span(ordinal));
+        let wanted = self.offsets_of(ordinal, matches);
         for layer in layers.into_iter().filter(|layer| !layer.is_empty()) {
             // The whole cells of all values are filled in one pass over the rows.
             let mut of_cell = vec![0; layout.cells.patterns(ordinal).len()];
+            builder.reserve(layer.len().min(values.len()));
+            let (mut previous, mut code) = (None, 0);
             for ValueRows { value, rows, .. } in layer {
-                let code = builder.add_value(&values[*value as usize]);
+                // The rows of a value are adjacent, so no lookup is needed.
+                if previous.replace(value) != Some(value) {
+                    code = match &values[*value as usize] {
+                        Value::Str(text) => builder.add_new(ValueKind::Text, text),
+                        other => builder.add_value(other),
+                    };
+                }
                 match rows {
                     PostedRows::One(offset) => builder.set(*offset, code),
+                    PostedRows::Many(group) if group.form == PostingForm::Bits => {
+                        let offsets = intersection(&group.block(layout)?, &wanted);
+                        offsets.iter().for_each(|offset| builder.set(offset, code));
+                    }
                     PostedRows::Many(group) => group
                         .split_cells(&mut of_cell, u32::from(code))?
                         .for_each(layout, |offset| builder.set(offset, code))?,
                 }
             }
-            for (code, cell) in builder.codes().iter_mut().zip(cells) {
+            if of_cell.iter().all(|code| *code == 0) {
+                continue;
+            }
+            for (code, cell) in builder.codes().iter_mut().zip(layout.cell_of_offset(ordinal)?) {
                 let of_cell = of_cell.get(usize::from(*cell)).copied().unwrap_or(0) as u16;
                 *code = std::hint::select_unpredictable(of_cell == 0, *code, of_cell);
             }
@@ -270,7 +287,7 @@ impl Evaluator<'_> {
             *builder.codes() = builder
                 .codes()
                 .iter()
-                .zip(cells)
+                .zip(layout.cell_of_offset(ordinal)?)
                 .filter(|(_, cell)| **cell != BURNED)
                 .map(|(code, _)| *code)
                 .collect();
