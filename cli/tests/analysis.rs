@@ -27,6 +27,7 @@ const SAMPLES: &[(&str, &[&str])] = &[
         ],
     ),
     ("text", &["@ INFO login gid=40 [8 ms]", "@ INFO login for JOB-17 [30 ms]"]),
+    ("mixed", &[r#"{"time":"@","msg":"sent","cost":"1,250.5"}"#, "time=@ msg=sent cost=2"]),
     ("colors", &["@ ok \x1b[36mcode\x1b[0m=0 \x1b[36mms\x1b[0m=5", "@ \x1b[31mbad code=1 ms=70\x1b[0m"]),
     ("days", &["2026-03-02T01:00:00+08:00 a", "2026-03-02T23:00:00+08:00 b", "2026-03-04T09:00:00+08:00 c"]),
 ];
@@ -64,6 +65,13 @@ const HINTS: &[(&str, &str, &str)] = &[
     ("json", "| fields servce", "did you mean service"),
     ("json", "| stats max(wait)", "skipped 1"),
     ("json", "| stats sum(tries)", "skipped 1"),
+    ("mixed", "| stats sum(cost)", "skipped 1"),
+    ("mixed", "| stats count() by msg", "all have body"),
+    ("mixed", "| sort time", "all have timestamp"),
+    ("json", "| stats count() by tags", "each(tags)"),
+    ("json", "| stats max(status) as s | where s > 1s or s < 0", "where skipped"),
+    ("json", "| eval pod = service", "| fields pod"),
+    ("days", "| stats count() by time(1w)", "Thursday"),
     ("json", "status=500", "status:500"),
     ("json", r#"NOT agent:"*bot*""#, "literal"),
     ("json", "service:(mail chat)", "OR"),
@@ -82,6 +90,11 @@ const HINTS: &[(&str, &str, &str)] = &[
     ("text", "/login.*gid/", "line_regex"),
     ("text", "login*gid", "line_regex"),
 ];
+
+fn import(server: &Server, namespace: &str, input: &str) {
+    let output = cli_with(&["import", "-", "-n", namespace], Some(server.grpc), Some(input.as_bytes()));
+    assert!(output.status.success(), "{}", text(&output.stderr));
+}
 
 fn search(server: &Server, namespace: &str, query: &str) -> Value {
     let path = format!("/api/v1/search?namespace={namespace}&query={}", percent_encoded(query));
@@ -119,6 +132,8 @@ fn check(server: &Server) {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let counted = cli_with(&["count", "-n", "json", "--by", "tags", "-o", "raw"], Some(server.grpc), None);
+    assert!(text(&counted.stderr).contains("each(tags)"));
     assert_eq!(server.ok(&["count", "-n", "json", "--by", "body", "-l", "1", "-o", "raw"]), "3\tsent\n");
     assert_eq!(
         server.ok(&["export", "-n", "json", "-o", "csv", "bounced | fields time, level, msg"]),
@@ -134,10 +149,33 @@ async fn everyday_queries_return_the_right_result_or_a_hint() {
         let time = |index: usize| format!("2026-03-02T04:00:{:06.3}Z", 2.5 * index as f64);
         let input: String =
             lines.iter().enumerate().map(|(index, line)| line.replace('@', &time(index)) + "\n").collect();
-        let output = cli_with(&["import", "-", "-n", namespace], Some(server.grpc), Some(input.as_bytes()));
-        assert!(output.status.success(), "{}", text(&output.stderr));
+        // The importer detects one format for each input.
+        for part in input.split_inclusive(|end| end == '\n' && *namespace == "mixed") {
+            import(&server, namespace, part);
+        }
     }
     check(&server);
     settle(&server).await;
     check(&server);
+}
+
+#[test]
+fn elements_that_multiply_a_long_key_are_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Server::start(directory.path(), &[]);
+    let line = serde_json::json!({ "msg": "x".repeat(100_000), "ids": Vec::from_iter(0..500) });
+    import(&server, "wide", &format!("{line}\n"));
+    assert_eq!(table_text(&search(&server, "wide", "| stats count() by each(ids) | limit 1")), "0 1");
+    let query = "| stats count() by each(ids), body | limit 1";
+    let output = cli_with(&["search", "-n", "wide", query], Some(server.grpc), None);
+    assert!(text(&output.stderr).contains("too large"), "{}", text(&output.stderr));
+}
+
+#[test]
+fn the_rate_of_the_current_bucket_ends_now() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Server::start(directory.path(), &[]);
+    import(&server, "now", "started\n");
+    let query = "timestamp>=now-1h | stats rate() as r by time(36500d) | eval r = round(1 / r) | fields r";
+    assert_eq!(table_text(&search(&server, "now", query)), "3600");
 }

@@ -13,10 +13,10 @@ use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 use siltstone_core::ErrorKind;
 
-const SECOND_NS: i64 = 1_000_000_000;
+pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 const MINUTE_NS: i64 = 60 * SECOND_NS;
-const HOUR_NS: i64 = 60 * MINUTE_NS;
-const DAY_NS: i64 = 24 * HOUR_NS;
+pub(crate) const HOUR_NS: i64 = 60 * MINUTE_NS;
+pub(crate) const DAY_NS: i64 = 24 * HOUR_NS;
 
 /// An error in parsing a time.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]

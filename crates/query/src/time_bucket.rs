@@ -1,13 +1,12 @@
 //! The time buckets of `stats`, in UTC or in a time zone.
 
 use crate::expr::TimeRange;
+use crate::time::{DAY_NS, HOUR_NS};
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::{Offset, TimeZone};
 use serde::{Deserialize, Serialize};
 
-const HOUR_NS: i64 = 3_600_000_000_000;
-pub(crate) const DAY_NS: i64 = 24 * HOUR_NS;
 pub(crate) const WEEK_NS: i64 = 7 * DAY_NS;
 
 /// 1970 began on a Thursday.

@@ -1,14 +1,13 @@
 //! The values of stages: what a text stands for, and how values are ordered.
 
 use crate::expr::Number;
+use crate::time::SECOND_NS;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use siltstone_core::units::{parse_bytes, parse_duration_ns};
 use siltstone_core::{Severity, Value};
 use std::borrow::Cow;
 use std::cmp::Ordering;
-
-pub(crate) const SECOND_NS: i64 = 1_000_000_000;
 
 /// The length of an RFC 3339 time with nanoseconds and an offset. No quantity needs more.
 const MEASURE_BYTES_MAX: usize = 35;

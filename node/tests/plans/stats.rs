@@ -1,7 +1,7 @@
 //! Random `stats` pipelines.
 
 use super::buckets::{BUCKETS, Buckets, period};
-use super::data::{Choices, Record};
+use super::data::{Choices, NOW_NS, Record};
 use super::filter::{Formula, TERMS};
 use super::oracle::{Call, Expected, compare, most_frequent_kind, number_of, text_of};
 use super::scenario::{Scenario, Target};
@@ -351,7 +351,8 @@ impl StatsQuery {
             let span = self.time_column().map_or(period.clone(), |column| {
                 self.buckets.containing(key[column].as_ref().unwrap().parse().unwrap())
             });
-            let span_ns = span.end.min(request.end_ns.unwrap_or(i64::MAX))
+            let open_end_ns = if span.contains(&NOW_NS) { NOW_NS } else { i64::MAX };
+            let span_ns = span.end.min(request.end_ns.unwrap_or(open_end_ns))
                 - span.start.max(request.start_ns.unwrap_or(0));
             let mut cells: Row = self
                 .calls

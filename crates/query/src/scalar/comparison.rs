@@ -2,7 +2,8 @@
 //! ordering operators give an invalid result.
 
 use crate::expr::{Literal, Number};
-use crate::value::{Datum, Measure, MeasureKind, SECOND_NS};
+use crate::time::SECOND_NS;
+use crate::value::{Datum, Measure, MeasureKind};
 use serde::{Deserialize, Serialize};
 use siltstone_core::Severity;
 use siltstone_line::json_elements;

@@ -2,7 +2,8 @@
 
 use super::{Operands, Outcome};
 use crate::expr::Number;
-use crate::value::{Datum, Measure, MeasureKind, SECOND_NS};
+use crate::time::SECOND_NS;
+use crate::value::{Datum, Measure, MeasureKind};
 use serde::{Deserialize, Serialize};
 use std::ops::{Range, RangeInclusive};
 

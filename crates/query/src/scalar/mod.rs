@@ -128,7 +128,12 @@ impl Scalar {
                 Some(Datum::Invalid) => Datum::Invalid,
                 failed => Datum::Bool(failed.is_none()),
             },
-            Operation::Or => Datum::Bool(operands.all().any(|value| value.is_true())),
+            Operation::Or => {
+                let mut has_invalid = false;
+                let mut values = operands.all().inspect(|value| has_invalid |= *value == Datum::Invalid);
+                let is_true = values.any(|value| value.is_true());
+                if has_invalid && !is_true { Datum::Invalid } else { Datum::Bool(is_true) }
+            }
             Operation::Not => Datum::Bool(!operands.get(0).is_true()),
             Operation::Exists => Datum::Bool(!operands.get(0).is_missing()),
             Operation::Test(test) => test.apply(&operands.get(0)),

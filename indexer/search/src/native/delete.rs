@@ -138,6 +138,9 @@ impl SearchEngine {
                 "near:, which ranks entries but does not filter them; use words, fields or pattern:ID",
             );
         }
+        if !query.subqueries.is_empty() {
+            return reject("a subquery; run it first, and list its values as in user:in(ann, bob)");
+        }
         if !query.is_only_filter() {
             return reject("stages; remove everything from the first |");
         }

@@ -135,7 +135,7 @@ impl SearchEngine {
             .ok_or(ReadError::TooManyExports)?;
         let (parsed, plans) = (request.parsed.clone(), self.plans.clone());
         let resolve = move |view: View| {
-            let mut resolved = parsed.read(&view.namespaces, &plans)?;
+            let mut resolved = parsed.read(&view.namespaces, &plans, None)?;
             resolved.hints.extend(parsed.hints_of_stages(&view.namespaces, &plans, true)?);
             Ok((view, resolved))
         };

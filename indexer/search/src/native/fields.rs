@@ -48,7 +48,8 @@ impl SearchEngine {
                 let (filter, stages) = (&resolved.filter, resolved.query.entry_stages());
                 let found = query::count_by(views, filter, &field, &stages.attributes, step_ns, limit)?;
                 if found.values_total > 0 || found.rows_total == 0 {
-                    return Ok((found, None));
+                    let hint = query::array_hint(&field, found.values.iter().map(|count| &*count.value));
+                    return Ok((found, hint));
                 }
                 let names = query::field_names(views, query::hint_range(views, filter.range))?;
                 let meant = similar_name(&field, names.iter().map(String::as_str).chain(TAGS))
@@ -57,7 +58,7 @@ impl SearchEngine {
                 Ok((found, Some(format!("no matching entry has the field {field:?}{meant}"))))
             };
             let (QueryResponse { found: (found, hint), mut info }, _) =
-                self.query_with_stages(&validated, count, |(found, _)| found.rows_total == 0).await?;
+                self.query_with_stages(&validated, None, count, |(found, _)| found.rows_total == 0).await?;
             info.hints.extend(hint);
             Ok(QueryResponse { found, info })
         })

@@ -9,7 +9,7 @@ use crate::query::{self, Order, QueryError, RowFilter};
 use crate::view::NamespaceView;
 use siltstone_core::ReadScope;
 use siltstone_format::manifest::Manifest;
-use siltstone_query::names::unknown_field_hint;
+use siltstone_query::names::{built_in_field, unknown_field_hint};
 use siltstone_query::{
     Expr, Field, MissingFields, NameSyntax, Number, Predicate, QuantityKind, QuantityRange, Query,
     StagedCondition, Text, TimeRange, similar_name, unknown_namespace_hint,
@@ -43,16 +43,18 @@ pub(super) struct ResolvedQuery {
 }
 
 impl ParsedQuery {
-    /// Resolves the query on a view, which runs its subqueries and `dedup`.
+    /// Resolves the query on a view, which runs its subqueries and `dedup`. With `newest`, the filter is valid
+    /// only for that many of the newest entries.
     pub(super) fn read(
         &self,
         views: &[NamespaceView],
         plans: &PlanCache,
+        newest: Option<usize>,
     ) -> Result<ResolvedQuery, QueryError> {
         let (mut results, mut hints) = (Vec::new(), Vec::new());
         for subquery in &self.query.subqueries {
             let inner = Self { query: Arc::new(subquery.clone()), ..*self };
-            let resolved = inner.read(views, plans)?;
+            let resolved = inner.read(views, plans, None)?;
             let run = |stages| query::subquery_values(views, &resolved.filter, stages, self.now_ns);
             let (values, skipped) =
                 resolved.query.pipeline.as_ref().map(run).transpose()?.unwrap_or_default();
@@ -65,7 +67,7 @@ impl ParsedQuery {
         }
         let mut resolved = self.bind(views, plans, results)?.read_names(views, plans)?;
         if let Some(stage) = &resolved.query.dedup {
-            resolved.filter = query::dedup(views, resolved.filter, stage)?;
+            resolved.filter = query::dedup(views, resolved.filter, stage, newest)?;
         }
         resolved.hints.extend(hints.into_iter().take(HINTS_MAX));
         Ok(resolved)
@@ -99,10 +101,34 @@ impl ParsedQuery {
         let missing =
             plans.missing_fields(views, self.range, used.map(|used| used.name.as_str()).collect())?;
         if missing.is_empty() || views.is_empty() {
-            return Ok(Vec::new());
+            return self.hints_of_aliases(views, plans, of_columns);
         }
         let known = query::field_names(views, query::hint_range(views, self.range))?;
         Ok(missing.iter().take(HINTS_MAX).map(|name| unknown_field_hint(name, &known)).collect())
+    }
+
+    /// Returns hints for names such as `msg` that are not aliases, although only some entries have the field.
+    fn hints_of_aliases(
+        &self,
+        views: &[NamespaceView],
+        plans: &PlanCache,
+        of_columns: bool,
+    ) -> Result<Vec<String>, QueryError> {
+        let used =
+            self.query.stage_names.iter().filter(|used| used.is_column == of_columns && used.is_alias());
+        let names = BTreeSet::from_iter(used.map(|used| used.name.as_str()));
+        let aliases = plans.missing_fields(views, self.range, names.iter().copied().collect())?;
+        let mut hints = Vec::new();
+        for name in names.into_iter().filter(|name| !aliases.contains(*name)) {
+            let absent = Expr::Not(Expr::Field(Field::Attribute(name.to_owned()), Predicate::Exists).into());
+            if let Some(built_in) = built_in_field(name)
+                && !query::probe(views, query::hint_range(views, self.range), vec![absent], &|_| true)?
+                    .is_empty()
+            {
+                hints.push(format!("only some entries have the field {name}, but all have {built_in}"));
+            }
+        }
+        Ok(hints)
     }
 
     /// Returns a hint for a term such as `status=500`, which is text although the field exists. `status:` is

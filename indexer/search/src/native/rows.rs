@@ -285,8 +285,10 @@ impl SearchEngine {
         };
         let is_nothing =
             move |found: &Option<Vec<Hit>>| given.is_none() && found.as_ref().is_some_and(Vec::is_empty);
+        // After `dedup`, the natural order is by time too.
+        let is_newest = !is_sorted && given.is_none() && order != Order::Oldest;
         let (QueryResponse { found, info }, view) =
-            self.query_with_stages(validated, query, is_nothing).await?;
+            self.query_with_stages(validated, is_newest.then_some(wanted), query, is_nothing).await?;
         let mut found = found.ok_or(SearchError::PageExpired)?;
         let is_truncated = found.len() > limit.saturating_sub(skipped);
         found.truncate(limit.saturating_sub(skipped));

@@ -93,7 +93,7 @@ impl SearchEngine {
             let (query, plans, parsed, words) =
                 (query.clone(), self.plans.clone(), validated.parsed.clone(), meaning.words.clone());
             let task = on_query_thread(move || {
-                let ResolvedQuery { filter, hints, .. } = parsed.read(&view.namespaces, &plans)?;
+                let ResolvedQuery { filter, hints, .. } = parsed.read(&view.namespaces, &plans, None)?;
                 let near = SemanticQuery { words: words.unwrap_or_else(|| filter.expr.clone()), ..near };
                 Ok((query(&view.namespaces, &filter, &near)?, view, hints))
             });

@@ -318,13 +318,16 @@ impl SearchEngine {
         F: FnOnce(&[NamespaceView], &RowFilter) -> Result<T, QueryError> + Send + 'static,
         N: FnOnce(&T) -> bool + Send + 'static,
     {
-        self.query_with_stages(validated, |views, resolved| query(views, &resolved.filter), is_nothing).await
+        self.query_with_stages(validated, None, |views, resolved| query(views, &resolved.filter), is_nothing)
+            .await
     }
 
-    /// Like [`query`](Self::query), for work that applies the resolved stages.
+    /// Like [`query`](Self::query), for work that applies the resolved stages. With `newest`, it reads
+    /// only that many of the newest entries.
     pub(super) async fn query_with_stages<T: Send + 'static>(
         &self,
         validated: &ValidatedRequest,
+        newest: Option<usize>,
         query: impl FnOnce(&[NamespaceView], &ResolvedQuery) -> Result<T, QueryError> + Send + 'static,
         is_nothing: impl FnOnce(&T) -> bool + Send + 'static,
     ) -> Result<(QueryResponse<T>, View), SearchError> {
@@ -333,7 +336,7 @@ impl SearchEngine {
             (validated.parsed.clone(), validated.may_rank && view.manifest.serving_model().is_some());
         let plans = self.plans.clone();
         let task = self.short.run(validated.is_short, move || {
-            let resolved = parsed.read(&view.namespaces, &plans)?;
+            let resolved = parsed.read(&view.namespaces, &plans, newest)?;
             let found = query(&view.namespaces, &resolved)?;
             let ResolvedQuery { filter, mut hints, .. } = resolved;
             if hints.is_empty() && is_nothing(&found) {

@@ -29,8 +29,10 @@ fn hints_of_empty_columns(
         Some(Pipeline::Stats(stats)) => stats.output.len() == stats.column_names().count(),
         _ => used <= table.columns.len(),
     };
-    if is_direct && empty.is_none() && !(0..table.columns.len()).any(|column| has_only(column, Cell::Int(0)))
-    {
+    let has_zeros = (0..table.columns.len()).any(|column| has_only(column, Cell::Int(0)));
+    let may_lack_alias =
+        parsed.query.aliases().next().is_some() && table.rows.iter().any(|row| row.contains(&Cell::Null));
+    if is_direct && empty.is_none() && !has_zeros && !may_lack_alias {
         return Ok(Vec::new());
     }
     let mut hints = parsed.hints_of_stages(views, plans, true)?;
@@ -124,7 +126,7 @@ impl SearchEngine {
                 };
                 let is_nothing = move |found: &StatsResult| has_keys && found.table.rows.is_empty();
                 let (QueryResponse { found, mut info }, _) =
-                    self.query_with_stages(&rows.validated, run, is_nothing).await?;
+                    self.query_with_stages(&rows.validated, None, run, is_nothing).await?;
                 info.hints.extend(found.hints);
                 Ok(QueryResponse {
                     found: found.table,

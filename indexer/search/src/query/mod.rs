@@ -53,7 +53,7 @@ pub use prefetch::prefetch;
 pub use rollouts::{FoundRollout, Rollouts, rollouts};
 pub use search::{FoundRow, Hit, Order, ResumePoint, find, load_entry_vectors, rows_of, search};
 pub(crate) use search::{find_sorted, first_rows, time_order};
-pub(crate) use stats::{StatsResult, stats};
+pub(crate) use stats::{StatsResult, array_hint, stats};
 pub use step::choose_step_ns;
 pub(crate) use subquery::subquery_values;
 pub(crate) use suspects::{rows_by_time, suspects};

@@ -20,7 +20,7 @@ use super::filter::parse_filter;
 use super::lower::Lowered;
 use super::split::{StageKind, StageText, bars, candidates};
 use super::{Hint, ParseOptions, Query};
-use crate::pipeline::{DistanceRange, EntryStages, Pipeline};
+use crate::pipeline::{DistanceRange, EntryField, EntryStages, Pipeline};
 use arguments::StageArguments;
 use entries::EntryBuilder;
 use equivalents::{equivalent, stage_list};
@@ -118,6 +118,9 @@ pub(super) fn parse_with_stages(
     if !stages.fields.is_empty() {
         stages.attributes.clear();
     }
+    if table.is_none() {
+        hints.extend(hint_of_built_in(&stages, Span { start: split.filter.len(), end: text.len() }));
+    }
     let pipeline = match table {
         Some(table) => Some(Pipeline::Stats(table.stats)),
         None => (stages != EntryStages::default()).then_some(Pipeline::Entries(stages)),
@@ -166,6 +169,18 @@ fn add_stage(
         StageKind::Eval => compute::eval(arguments, entries)?,
     }
     arguments.finish()
+}
+
+/// Explains that a computed field does not replace a built-in one in whole entries.
+fn hint_of_built_in(stages: &EntryStages, span: Span) -> Option<Hint> {
+    let computed = stages.attributes.iter().filter(|named| named.field != EntryField::null());
+    let name = computed
+        .map(|named| &named.name)
+        .find(|name| !matches!(EntryField::of_name(name), EntryField::Named(_)))?;
+    Some(Hint {
+        span,
+        text: format!("entries keep their own {name}: show the computed one with | fields {name}"),
+    })
 }
 
 /// Explains a `| word` that is searched as text.

@@ -88,6 +88,10 @@ impl Groups {
         self.ends.len()
     }
 
+    pub(super) const fn key_bytes(&self) -> usize {
+        self.keys.len()
+    }
+
     #[inline]
     fn key(&self, group: u32) -> &[u8] {
         let start = (group as usize).checked_sub(1).map_or(0, |before| self.ends[before]);

@@ -41,6 +41,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// An aggregation makes at most 2^16 passes. The query timeout ends it much earlier unless the data is small.
 const PARTITION_BITS_MAX: u32 = 16;
 
+/// The most bytes of keys that `each` adds for one batch. Every element repeats the other keys of its row, and
+/// the state's memory is checked only between batches.
+const ELEMENT_KEY_BYTES_MAX: usize = 32 << 20;
+
 /// Groups rows by time bucket and by the keys of an input, counts them, and applies functions to the input's
 /// values.
 #[derive(Clone, Serialize, Deserialize)]
@@ -180,17 +184,21 @@ impl<I: AggregateInput> Aggregate<I> {
         (index, field): (usize, &EntryField),
         bucket: i64,
         mut texts: Vec<Option<&str>>,
+        key_bytes_max: usize,
         state: &mut Groups,
-    ) -> Vec<u32> {
+    ) -> Result<Vec<u32>, SegmentError> {
         let parents = texts.split_off(texts.len() - parents_of(field).count());
         let mut key = Vec::new();
         let group = |element: &Option<Cow<'_, str>>| {
+            if state.key_bytes() > key_bytes_max {
+                return Some(Err(SegmentError::ComputedTooLarge));
+            }
             write_key(
                 &mut key,
                 bucket,
                 (0..).zip(&texts).map(|(at, text)| if at == index { element.as_deref() } else { *text }),
             );
-            self.group_of(&key, state)
+            self.group_of(&key, state).map(Ok)
         };
         elements_of(field, texts[index], parents.into_iter()).iter().filter_map(group).collect()
     }
@@ -222,9 +230,11 @@ impl<I: AggregateInput> Aggregate<I> {
         let list = list_of(&rows);
         let Combinations { of_rows, examples } = Combinations::of(&list, varying);
         if let Some(elements) = self.input.elements_key() {
-            let groups_of =
-                |row| self.groups_of_elements(elements, buckets.of(row), texts(row).collect(), state);
-            let groups = Vec::from_iter(examples.into_iter().map(groups_of));
+            let bytes_max = state.key_bytes() + ELEMENT_KEY_BYTES_MAX;
+            let groups_of = |row| {
+                self.groups_of_elements(elements, buckets.of(row), texts(row).collect(), bytes_max, state)
+            };
+            let groups = examples.into_iter().map(groups_of).collect::<Result<Vec<_>, _>>()?;
             let pairs =
                 |(row, index): (u16, u32)| groups[index as usize].iter().map(move |group| (row, *group));
             let grouped = Vec::from_iter(list.into_iter().zip(of_rows).flat_map(pairs));

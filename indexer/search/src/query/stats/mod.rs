@@ -4,6 +4,8 @@ mod best_rows;
 mod columns;
 mod output;
 
+pub(crate) use output::array_hint;
+
 use super::histogram::bounds_of;
 use super::{QueryError, RowFilter, Table, for_each_partition};
 use crate::executor::execute_reserved;
@@ -32,6 +34,7 @@ struct Timing<'a> {
     period: TimeRange,
     /// The starts of the buckets that every series has, even if they are empty.
     filled_ns: Vec<i64>,
+    now_ns: i64,
 }
 
 /// Turns the groups of one run of the aggregation into rows.
@@ -101,7 +104,7 @@ impl<'a> Timing<'a> {
             .iter()
             .find_map(|key| if let GroupKey::Time { buckets, .. } = key { Some(buckets) } else { None });
         let range = filter.range.intersect(&filter.expr.time_bounds());
-        let mut timing = Self { buckets, period: range, filled_ns: Vec::new() };
+        let mut timing = Self { buckets, period: range, filled_ns: Vec::new(), now_ns };
         let has_rate = stats.aggregates.iter().any(|call| call.function == Function::Rate);
         if !buckets.map_or(has_rate, |buckets| buckets.fill) {
             return Ok(timing);
@@ -136,7 +139,9 @@ impl<'a> Timing<'a> {
     fn span_ns(&self, start_ns: i64) -> u64 {
         let range =
             self.buckets.map_or(self.period, |buckets| buckets.find(start_ns).intersect(&self.period));
-        range.end_ns.max(range.start_ns).abs_diff(range.start_ns)
+        let is_current = self.period.end_ns == i64::MAX && range.contains(self.now_ns);
+        let end_ns = if is_current { self.now_ns } else { range.end_ns };
+        end_ns.max(range.start_ns).abs_diff(range.start_ns)
     }
 }
 

@@ -81,18 +81,25 @@ pub(super) fn hints(stats: &Stats, rows: &[Row], counts: &[KindCounts], incompar
     }
     for (column, name) in stats.column_names().enumerate().filter(|(column, _)| stats.output.contains(column))
     {
-        let mut values = rows.iter().map(|row| &row[column]);
+        let values = rows.iter().map(|row| &row[column]);
         if let invalid @ 1.. = values.clone().filter(|value| **value == Datum::Invalid).count() {
             hints.push(format!(
                 "{name} is null in {invalid} of {} rows: a divisor is 0, or an operand is of another kind",
                 rows.len()
             ));
         }
-        if matches!(stats.by.get(column), Some(GroupKey::Field(_)))
-            && values.any(|value| matches!(value, Datum::Text(text) if !json_elements(text).is_empty()))
-        {
-            hints.push(format!("{name} has arrays: each({name}) groups by their elements"));
+        if matches!(stats.by.get(column), Some(GroupKey::Field(_))) {
+            let texts =
+                values.filter_map(|value| if let Datum::Text(text) = value { Some(&**text) } else { None });
+            hints.extend(array_hint(name, texts));
         }
     }
     hints
+}
+
+/// Returns a hint if any of the values of a group key is an array.
+pub(crate) fn array_hint<'v>(name: &str, mut values: impl Iterator<Item = &'v str>) -> Option<String> {
+    values
+        .any(|text| !json_elements(text).is_empty())
+        .then(|| format!("{name} has arrays: | stats count() by each({name}) groups by their elements"))
 }
