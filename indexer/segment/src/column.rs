@@ -160,6 +160,9 @@ impl Column {
         if self.codes.is_empty() {
             return if is_selected[usize::from(self.code(0))] { *among } else { Block::EMPTY };
         }
+        if !is_selected[0] && !is_selected[1..].contains(&false) {
+            return intersection(among, &self.present);
+        }
         let mut found = Block::EMPTY;
         for ((word, among), codes) in
             found.0.iter_mut().zip(among.0).zip(self.codes.chunks(64)).filter(|((_, among), _)| *among != 0)

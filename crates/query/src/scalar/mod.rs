@@ -35,7 +35,7 @@ pub enum Operation {
     Field(EntryField),
     /// A column, by its index.
     Column(usize),
-    /// Whether the entry matches a filter.
+    /// True if the entry matches a filter, and otherwise null.
     Filter(Box<Expr>),
     /// Whether the operand satisfies the predicate of any clause of a filter.
     Matches(Box<Expr>),

@@ -103,8 +103,8 @@ impl<'a> PostingView<'a> {
         }
         for group in self.groups()?.iter().filter(|group| is_wanted(group.chunk)) {
             match group.form {
-                PostingForm::List | PostingForm::Runs => group.for_each_run(layout, |run| {
-                    set.push_run(group.chunk, run).map_err(|_| corrupt("rows are not in ascending order"))
+                PostingForm::List => group.for_each_run(layout, |run| {
+                    set.push(group.chunk, run.start).map_err(|_| corrupt("rows are not in ascending order"))
                 })?,
                 _ => set
                     .push_block(group.chunk, &group.block(layout)?)
@@ -117,7 +117,7 @@ impl<'a> PostingView<'a> {
 
 impl GroupRef<'_> {
     /// Calls `each` for every run of the list or runs form, in ascending order.
-    fn for_each_run<F>(&self, layout: &Layout, mut each: F) -> Result<(), SegmentError>
+    pub(crate) fn for_each_run<F>(&self, layout: &Layout, mut each: F) -> Result<(), SegmentError>
     where
         F: FnMut(Run) -> Result<(), SegmentError>,
     {

@@ -270,6 +270,12 @@ impl Evaluator<'_> {
                         let offsets = intersection(&group.block(layout)?, &wanted);
                         offsets.iter().for_each(|offset| builder.set(offset, code));
                     }
+                    PostedRows::Many(group) if group.form == PostingForm::Runs => {
+                        group.for_each_run(layout, |run| {
+                            builder.codes()[run.start.into()..=run.last.into()].fill(code);
+                            Ok(())
+                        })?;
+                    }
                     PostedRows::Many(group) => group
                         .split_cells(&mut of_cell, u32::from(code))?
                         .for_each(layout, |offset| builder.set(offset, code))?,

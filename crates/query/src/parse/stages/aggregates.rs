@@ -77,14 +77,12 @@ fn aggregation(
         let end = closing(arguments.cursor.text, arguments.cursor.at - 1)?;
         let condition = entries.condition(arguments, end, false)?;
         arguments.close()?;
-        (
-            Function::Count,
-            Some(
-                Operation::Call(ScalarFunction::IF)
-                    .of([condition, Operation::Constant(Datum::Bool(true)).of([])])
-                    .into(),
-            ),
-        )
+        let true_or_null = match condition.operation {
+            Operation::Filter(_) => condition,
+            _ => Operation::Call(ScalarFunction::IF)
+                .of([condition, Operation::Constant(Datum::Bool(true)).of([])]),
+        };
+        (Function::Count, Some(true_or_null.into()))
     } else {
         arguments.call(&name, |arguments| {
             let start = arguments.start();
