@@ -24,6 +24,9 @@ use std::ops::Range;
 /// tables.
 const OWN_BLOCK_BYTES_MIN: usize = 384;
 
+/// In version 4, text and pattern ids differ enough from the rest of the head to pay for their tables sooner.
+const DISTINCT_BLOCK_BYTES_MIN: usize = 128;
+
 /// A longer search finds more in patterns, but not in numbers or text.
 const PATTERNS_ZSTD_LEVEL: i32 = 5;
 
@@ -293,7 +296,7 @@ impl BodyWriter {
         put_varint(&mut head.directory, layouts.len() as u64);
         head.directory.extend_from_slice(layouts.bytes());
         let layout_ids = std::mem::take(&mut self.layout_ids);
-        head.indexes(layout_ids.clone());
+        head.indexes(layout_ids.clone(), false);
         self.encoder.put(&std::mem::take(&mut self.skeletons), &layout_ids, head);
         self.scanner.reset();
         self.numbers.clear();
@@ -319,6 +322,7 @@ enum PieceKind<'a> {
     Patterns,
     /// With the bounds of its planes.
     Numbers(&'a [usize]),
+    PatternIds(&'a [usize]),
     Text,
     Other,
 }
@@ -337,11 +341,14 @@ struct Head<'a> {
 }
 
 impl Head<'_> {
-    fn indexes(&mut self, indexes: Vec<u64>) {
+    fn indexes(&mut self, indexes: Vec<u64>, are_pattern_ids: bool) {
         let count = indexes.len();
         let (bytes, cuts) = encode_indexes(indexes, self.has_typed_values);
         self.add_expansion(&bytes, count);
-        self.piece(&bytes, PieceKind::Numbers(&cuts));
+        self.piece(
+            &bytes,
+            if are_pattern_ids { PieceKind::PatternIds(&cuts) } else { PieceKind::Numbers(&cuts) },
+        );
     }
 
     /// Readers estimate their memory from the uncompressed size, so it includes what an encoding saves.
@@ -352,7 +359,11 @@ impl Head<'_> {
     }
 
     fn piece(&mut self, bytes: &[u8], kind: PieceKind<'_>) {
-        if bytes.len() < OWN_BLOCK_BYTES_MIN {
+        let block_bytes_min = match kind {
+            PieceKind::Text | PieceKind::PatternIds(_) if self.has_typed_values => DISTINCT_BLOCK_BYTES_MIN,
+            _ => OWN_BLOCK_BYTES_MIN,
+        };
+        if bytes.len() < block_bytes_min {
             put_varint(&mut self.directory, (bytes.len() as u64) << 1);
             self.pieces.extend_from_slice(bytes);
             return;
@@ -360,7 +371,7 @@ impl Head<'_> {
         let start = self.blocks.len();
         match (kind, &mut self.by_kind) {
             (PieceKind::Patterns, Some([patterns, ..])) => patterns.block(bytes, &mut self.blocks),
-            (PieceKind::Numbers(cuts), Some([_, numbers, _])) => {
+            (PieceKind::Numbers(cuts) | PieceKind::PatternIds(cuts), Some([_, numbers, _])) => {
                 numbers.block_in_parts(bytes, cuts, &mut self.blocks)
             }
             (PieceKind::Text, Some([.., text])) => text.block(bytes, &mut self.blocks),
@@ -399,7 +410,7 @@ impl ColumnEncoder {
             _ => (CodeKind::Backward, column.codes(false).collect()),
         };
         head.directory.extend(head.has_typed_values.then_some(kind as u8));
-        head.indexes(codes);
+        head.indexes(codes, false);
         self.piece.clear();
         if head.has_typed_values {
             put_front_coded(&self.values.patterns, &mut self.piece);
@@ -408,7 +419,7 @@ impl ColumnEncoder {
         }
         head.add_expansion(&self.piece, self.values.patterns.iter().map(|pattern| pattern.bytes.len()).sum());
         head.piece(&self.piece, PieceKind::Patterns);
-        head.indexes(self.values.pattern_ids.iter().copied().map(u64::from).collect());
+        head.indexes(self.values.pattern_ids.iter().copied().map(u64::from).collect(), true);
         self.streams.clear();
         let times_ns = column
             .first_rows()

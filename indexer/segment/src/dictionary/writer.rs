@@ -2,7 +2,9 @@
 
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_ONE, WordsRef};
 use crate::error::SegmentError;
-use crate::wire::{Cursor, PAGE_BYTES, PagedBlock, compress, compress_in_parts, put_bytes, put_varint};
+use crate::wire::{
+    Cursor, DICTIONARY_LEVEL, PAGE_BYTES, PagedBlock, compress, compress_at, put_bytes, put_varint,
+};
 
 /// Writes the dictionary block.
 #[derive(Default)]
@@ -144,7 +146,8 @@ impl DictionaryWriter {
         page.append(&mut self.slots);
         self.single_rows.clear();
         self.block_start = [0; 4];
-        let stored = if self.has_parts { compress_in_parts(&page, &cuts) } else { compress(&page) };
+        let stored =
+            if self.has_parts { compress_at(DICTIONARY_LEVEL, &page, &cuts) } else { compress(&page) };
         self.block.push(page.len(), &stored);
         self.page_keys.push(PageKey { first_key: self.first_key.as_slice().into(), base: self.page_base });
         self.count = 0;

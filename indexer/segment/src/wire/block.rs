@@ -65,6 +65,9 @@ const PAGE_BYTES_MAX: u64 = 1 << 30;
 /// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
+/// Makes the dictionary of version 4 about 4% smaller. The other large blocks gain too little.
+pub(crate) const DICTIONARY_LEVEL: i32 = 6;
+
 /// A shorter part does not pay for its tables.
 const PART_BYTES_MIN: usize = 512;
 
@@ -81,6 +84,11 @@ pub(crate) fn compress(bytes: &[u8]) -> Vec<u8> {
 
 /// Like [`compress`], with new entropy tables from some ascending positions.
 pub(crate) fn compress_in_parts(bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
+    compress_at(COMPRESSION_LEVEL, bytes, cuts)
+}
+
+/// Like [`compress_in_parts`], at a zstd level.
+pub(crate) fn compress_at(level: i32, bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
     let mut spaced = Vec::new();
     for cut in cuts {
         if cut - spaced.last().unwrap_or(&0) >= PART_BYTES_MIN {
@@ -88,7 +96,10 @@ pub(crate) fn compress_in_parts(bytes: &[u8], cuts: &[usize]) -> Vec<u8> {
         }
     }
     let mut packed = Vec::new();
-    COMPRESSOR.with_borrow_mut(|zstd| append_zstd_frame(zstd, bytes, &spaced, &mut packed));
+    COMPRESSOR.with_borrow_mut(|zstd| {
+        zstd.set_compression_level(level).expect("the zstd level is valid");
+        append_zstd_frame(zstd, bytes, &spaced, &mut packed);
+    });
     if packed.len() < bytes.len() { packed } else { bytes.to_vec() }
 }
 

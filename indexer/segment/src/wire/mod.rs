@@ -8,7 +8,10 @@ mod file;
 mod pages;
 mod transposed;
 
-pub(crate) use block::{BLOCKS, BlockKind, PageTable, PagedBlock, compress, compress_in_parts, decompress};
+pub(crate) use block::{
+    BLOCKS, BlockKind, DICTIONARY_LEVEL, PageTable, PagedBlock, compress, compress_at, compress_in_parts,
+    decompress,
+};
 pub(crate) use cursor::Cursor;
 pub use envelope::namespace_of;
 pub(crate) use envelope::{
