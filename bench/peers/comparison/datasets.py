@@ -176,7 +176,7 @@ GENERATED = Dataset(
             SHOP.phrase("order created"),
             "user_id",
             SHOP.above("status", 499).above("duration_ms", v.near(3000)),
-        ).newest("subquery, newest 100"),
+        ).count("subquery, count"),
     ],
 )
 
