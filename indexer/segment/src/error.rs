@@ -61,7 +61,7 @@ pub enum SegmentError {
         part: &'static str,
     },
     /// The values that a query computes for one chunk would take too much memory.
-    #[error("the computed fields are too large; compute fewer or shorter ones")]
+    #[error("the group keys or computed fields are too large; use fewer or shorter ones")]
     ComputedTooLarge,
     /// The operation is not implemented.
     #[error("not implemented: {what}")]

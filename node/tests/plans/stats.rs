@@ -351,7 +351,7 @@ impl StatsQuery {
             let span = self.time_column().map_or(period.clone(), |column| {
                 self.buckets.containing(key[column].as_ref().unwrap().parse().unwrap())
             });
-            let open_end_ns = if span.contains(&NOW_NS) { NOW_NS } else { i64::MAX };
+            let open_end_ns = if span.start < NOW_NS { NOW_NS } else { i64::MAX };
             let span_ns = span.end.min(request.end_ns.unwrap_or(open_end_ns))
                 - span.start.max(request.start_ns.unwrap_or(0));
             let mut cells: Row = self

@@ -43,8 +43,8 @@ pub(super) struct ResolvedQuery {
 }
 
 impl ParsedQuery {
-    /// Resolves the query on a view, which runs its subqueries and `dedup`. With `newest`, the filter is valid
-    /// only for that many of the newest entries.
+    /// Resolves the query on a view, which runs its subqueries and `dedup`. With `newest`, the filter is
+    /// valid only for that many of the newest entries.
     pub(super) fn read(
         &self,
         views: &[NamespaceView],

@@ -10,8 +10,7 @@ use crate::parse::scan::{Cursor, quoted_text};
 use crate::parse::split::{StageKind, StageText};
 use crate::pipeline::{EntryField, Function, LIMIT_MAX, SortKey};
 use crate::reserved::{is_name_part, is_name_start};
-use crate::time::DAY_NS;
-use crate::time::duration_ns;
+use crate::time::{DAY_NS, duration_ns};
 use crate::time_bucket::{BucketStep, TimeBuckets, WEEK_NS};
 
 /// A name as it was written.

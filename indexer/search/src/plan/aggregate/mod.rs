@@ -41,8 +41,8 @@ use xxhash_rust::xxh3::xxh3_64;
 /// An aggregation makes at most 2^16 passes. The query timeout ends it much earlier unless the data is small.
 const PARTITION_BITS_MAX: u32 = 16;
 
-/// The most bytes of keys that `each` adds for one batch. Every element repeats the other keys of its row, and
-/// the state's memory is checked only between batches.
+/// The most bytes of keys that `each` adds for one batch. Every element repeats the other keys of its row,
+/// and the state's memory is checked only between batches.
 const ELEMENT_KEY_BYTES_MAX: usize = 32 << 20;
 
 /// Groups rows by time bucket and by the keys of an input, counts them, and applies functions to the input's

@@ -7,7 +7,7 @@ mod output;
 pub(crate) use output::array_hint;
 
 use super::histogram::bounds_of;
-use super::{QueryError, RowFilter, Table, for_each_partition};
+use super::{QueryError, RowFilter, Table, extent, for_each_partition};
 use crate::executor::execute_reserved;
 use crate::plan::Plan;
 use crate::plan::aggregate::{Aggregate, CountLargest, FieldInput, Groups, KindCounts};
@@ -34,7 +34,8 @@ struct Timing<'a> {
     period: TimeRange,
     /// The starts of the buckets that every series has, even if they are empty.
     filled_ns: Vec<i64>,
-    now_ns: i64,
+    /// The later of now and the newest entry, whose sender's clock may be ahead.
+    latest_ns: i64,
 }
 
 /// Turns the groups of one run of the aggregation into rows.
@@ -104,7 +105,8 @@ impl<'a> Timing<'a> {
             .iter()
             .find_map(|key| if let GroupKey::Time { buckets, .. } = key { Some(buckets) } else { None });
         let range = filter.range.intersect(&filter.expr.time_bounds());
-        let mut timing = Self { buckets, period: range, filled_ns: Vec::new(), now_ns };
+        let latest_ns = extent(views).map_or(now_ns, |(_, last_ns)| last_ns.max(now_ns));
+        let mut timing = Self { buckets, period: range, filled_ns: Vec::new(), latest_ns };
         let has_rate = stats.aggregates.iter().any(|call| call.function == Function::Rate);
         if !buckets.map_or(has_rate, |buckets| buckets.fill) {
             return Ok(timing);
@@ -139,8 +141,8 @@ impl<'a> Timing<'a> {
     fn span_ns(&self, start_ns: i64) -> u64 {
         let range =
             self.buckets.map_or(self.period, |buckets| buckets.find(start_ns).intersect(&self.period));
-        let is_current = self.period.end_ns == i64::MAX && range.contains(self.now_ns);
-        let end_ns = if is_current { self.now_ns } else { range.end_ns };
+        let may_be_current = self.period.end_ns == i64::MAX && range.start_ns < self.latest_ns;
+        let end_ns = if may_be_current { range.end_ns.min(self.latest_ns) } else { range.end_ns };
         end_ns.max(range.start_ns).abs_diff(range.start_ns)
     }
 }
