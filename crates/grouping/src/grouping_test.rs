@@ -97,6 +97,7 @@ fn access_logs_keep_their_routes_but_not_the_names_in_them() {
     let names = Vec::from_iter((1..60).map(|length| format!("/api/users/{}", "x".repeat(length)))).join(",");
     assert_eq!(routes(&format!("{names},/api/pots")), "/api/users/<*> /api/pots");
     assert_eq!(routes(&names.replace("/api/users", "")), "/<*>");
+    assert_eq!(templates(r#"0 "GET % HTTP/0.0" took 0"#, "/tea,/pots").len(), 1);
     assert_eq!(templates(r#"upstream timed out, request: "GET % HTTP/0.0""#, "/tea,/pots").len(), 1);
 }
 

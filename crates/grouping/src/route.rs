@@ -9,9 +9,14 @@ use std::collections::BTreeMap;
 const ROUTES_MAX: usize = 50;
 const SEGMENTS_MAX: usize = 8;
 
-/// Returns the target in `"GET /cart HTTP/1.1"`. After a label, the request is only a detail of a message.
+/// Returns the target in `"GET /cart HTTP/1.1" 200`. After a label or before a word, the request is only a
+/// detail of a message.
 pub(crate) fn target(message: &str) -> Option<Token<'_>> {
-    let tokens = tokens(&message[..message.find(" HTTP/")?], TOKENS_MAX);
+    let (request, rest) = message.split_once(" HTTP/")?;
+    if rest.split_once("\" ").is_some_and(|(_, next)| next.starts_with(char::is_alphabetic)) {
+        return None;
+    }
+    let tokens = tokens(request, TOKENS_MAX);
     let [.., method, target] = tokens.as_slice() else { return None };
     let is_request = method.before == "\"" || method.before.ends_with(" \"") && method.before != ": \"";
     (is_request && target.text.starts_with('/')).then(|| target.clone())
