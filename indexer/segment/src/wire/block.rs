@@ -65,7 +65,7 @@ const PAGE_BYTES_MAX: u64 = 1 << 30;
 /// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// Makes the dictionary of version 4 about 4% smaller. The other large blocks gain too little.
+/// The dictionary gains more bytes from a longer search than the other large blocks.
 pub(crate) const DICTIONARY_LEVEL: i32 = 6;
 
 /// A shorter part does not pay for its tables.
