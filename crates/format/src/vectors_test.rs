@@ -140,7 +140,7 @@ fn version_3_stores_the_high_six_bytes_of_a_hash() {
 
 #[test]
 fn only_version_3_moves_many_scales_into_the_table() {
-    let scale = 0.123_f32;
+    let scale = 0.171_875_f32;
     for rows in [63, 64, 300] {
         let tokens = Vec::from_iter(0..rows);
         let rows_of_set =

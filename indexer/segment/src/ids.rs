@@ -128,11 +128,11 @@ impl FilterKey<'_> {
 }
 
 /// Version 4 has three ranges of hashes, and an entry in a denser one takes fewer bits. With 3,000 hashed
-/// keys per chunk, a lookup names one wrong chunk in 700. Short decimals need no hash. Unmasked patterns
+/// keys per chunk, a lookup names one wrong chunk in 600. Short decimals need no hash. Unmasked patterns
 /// are rarely looked up.
-const HASHED_END: u32 = 1 << 21;
+const HASHED_END: u32 = 7 << 18;
 const DECIMALS_END: u32 = HASHED_END + 1_000_000;
-const PATTERNS_END: u32 = DECIMALS_END + (1 << 19);
+const PATTERNS_END: u32 = DECIMALS_END + (1 << 16);
 
 const fn hashes_end(version: u32) -> u64 {
     if version > POSITIONS_VERSION { PATTERNS_END as u64 } else { 1 << 32 }
@@ -187,6 +187,7 @@ pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> Page
         page.put(0, 7);
         block.push(page.bytes.len(), &page.bytes);
     }
+    debug_assert!(rest.is_empty(), "every hash belongs to a page");
     block
 }
 

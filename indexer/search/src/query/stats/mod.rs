@@ -19,6 +19,9 @@ use siltstone_format::manifest::StorageVersion;
 use siltstone_query::{Datum, Function, GroupKey, LIMIT_MAX, Stats, TimeBuckets, TimeRange};
 use siltstone_runtime::usage;
 
+/// Entries further in the future have a wrong time, and must not lower the current rate.
+const CLOCK_SKEW_NS_MAX: i64 = 5_000_000_000;
+
 /// The result of `stats`.
 pub(crate) struct StatsResult {
     pub(crate) table: Table,
@@ -105,9 +108,10 @@ impl<'a> Timing<'a> {
             .iter()
             .find_map(|key| if let GroupKey::Time { buckets, .. } = key { Some(buckets) } else { None });
         let range = filter.range.intersect(&filter.expr.time_bounds());
-        let latest_ns = extent(views).map_or(now_ns, |(_, last_ns)| last_ns.max(now_ns));
-        let mut timing = Self { buckets, period: range, filled_ns: Vec::new(), latest_ns };
         let has_rate = stats.aggregates.iter().any(|call| call.function == Function::Rate);
+        let last_ns = has_rate.then(|| extent(views)).flatten().map_or(now_ns, |(_, last_ns)| last_ns);
+        let latest_ns = last_ns.clamp(now_ns, now_ns.saturating_add(CLOCK_SKEW_NS_MAX));
+        let mut timing = Self { buckets, period: range, filled_ns: Vec::new(), latest_ns };
         if !buckets.map_or(has_rate, |buckets| buckets.fill) {
             return Ok(timing);
         }
