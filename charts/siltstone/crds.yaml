@@ -53,6 +53,28 @@ spec:
           spec:
             description: Desired state of the SearchCluster.
             properties:
+              alerts:
+                description: "Alertmanager that receives the alerts of all rules. Default: rules are not evaluated."
+                nullable: true
+                properties:
+                  alertmanagerUrls:
+                    description: URL of each Alertmanager replica.
+                    items:
+                      maxLength: 1024
+                      pattern: "^https?://([A-Za-z0-9.-]+|\\[[0-9a-fA-F:]+\\])(:[0-9]{1,5})?(/[^\\s,?#]*)?$"
+                      type: string
+                    maxItems: 8
+                    minItems: 1
+                    type: array
+                  externalUrl:
+                    description: "URL of the web UI, for the links in alerts. Default: the HTTP port on localhost."
+                    maxLength: 1024
+                    nullable: true
+                    pattern: "^https?://([A-Za-z0-9.-]+|\\[[0-9a-fA-F:]+\\])(:[0-9]{1,5})?(/[^\\s,?#]*)?$"
+                    type: string
+                required:
+                - alertmanagerUrls
+                type: object
               audit:
                 description: "Audit log: one JSON line per call, on the standard output of the indexers. An empty object enables it.\nDefault: disabled."
                 nullable: true
@@ -3872,6 +3894,131 @@ spec:
         x-kubernetes-validations:
         - message: the name default is reserved for the built-in index
           rule: "self.metadata.name != 'default'"
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: logalerts.siltstone.dev
+spec:
+  group: siltstone.dev
+  names:
+    categories:
+    - siltstone
+    kind: LogAlert
+    plural: logalerts
+    singular: logalert
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: ".status.phase"
+      name: Phase
+      type: string
+    - jsonPath: ".status.conditions[?(@.type==\"Ready\")].message"
+      name: Message
+      type: string
+    - jsonPath: ".metadata.creationTimestamp"
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: LogAlert defines an alert rule over the logs of its namespace.
+        properties:
+          spec:
+            description: Definition of the rule.
+            properties:
+              baseline:
+                description: "With suspects, the period that the window is compared with. Default: six windows, and at least 1h."
+                maxLength: 20
+                nullable: true
+                type: string
+              every:
+                description: "Time between evaluations. Default: 1m."
+                maxLength: 20
+                nullable: true
+                type: string
+              for:
+                description: "How long a row must persist before it fires. Default: 0s."
+                maxLength: 20
+                nullable: true
+                type: string
+              labels:
+                additionalProperties:
+                  type: string
+                description: Labels for every alert.
+                type: object
+              query:
+                description: "A query with stats, of which each row is one alert, or a filter, which fires while it has matches."
+                maxLength: 4096
+                nullable: true
+                type: string
+              suspects:
+                description: "Fire when change detection finds an incident. The query is then an optional filter. Default: false."
+                nullable: true
+                type: boolean
+              window:
+                description: "Period that each evaluation reads. Default: 5m, or the interval if that is longer."
+                maxLength: 20
+                nullable: true
+                type: string
+            type: object
+          status:
+            description: "Observed state of the rule, updated every minute."
+            nullable: true
+            properties:
+              conditions:
+                default: []
+                description: "Ready is True when the rule is stored, and neither its evaluation nor its delivery fails."
+                items:
+                  description: "One aspect of an object's current state. Usable with kubectl wait."
+                  properties:
+                    lastTransitionTime:
+                      description: Time at which the status last changed.
+                      type: string
+                    message:
+                      description: "Human-readable explanation, including what to do about a problem."
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition is based on.
+                      format: int64
+                      nullable: true
+                      type: integer
+                    reason:
+                      description: "Machine-readable reason for the status, in CamelCase."
+                      type: string
+                    status:
+                      description: "Status of the condition: True, False or Unknown."
+                      type: string
+                    type:
+                      description: Type of the condition.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 4
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              phase:
+                default: ""
+                description: "Inactive, Pending, Firing, Failing, Waiting (for a SearchCluster) or Invalid."
+                type: string
+            type: object
+        required:
+        - spec
+        title: LogAlert
+        type: object
     served: true
     storage: true
     subresources:

@@ -99,6 +99,9 @@ pub(crate) enum Command {
     /// stemming.
     #[command(subcommand)]
     Index(crate::commands::index::IndexCommand),
+    /// Manage and test alert rules, whose results are sent to Prometheus Alertmanager.
+    #[command(subcommand)]
+    Alert(crate::commands::alert::AlertCommand),
     /// Show or configure the retention period, for all namespaces or for one.
     Retention(crate::commands::retention::RetentionArgs),
     /// Limit the rate of writes per node, index, namespace or shard, and the storage of a namespace.
@@ -114,7 +117,7 @@ pub(crate) enum Command {
     /// Run a member of the metadata group, or manage the group: status, membership, backup and restore.
     #[command(subcommand)]
     Metadata(MetadataCommand),
-    /// Run the Kubernetes operator for SearchCluster, SearchBackup, LogNamespace and LogIndex resources.
+    /// Run the Kubernetes operator for SearchCluster and the other custom resources.
     Operator(OperatorArgs),
     /// Search the logs of a Kubernetes cluster with the permissions of your kubeconfig. Same as kubectl
     /// siltstone.

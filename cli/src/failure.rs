@@ -9,7 +9,7 @@ use tonic::{Code, Status};
 pub(crate) struct Failure {
     /// The text printed on standard error after "error: ".
     pub message: String,
-    /// 1 for a failure, 2 for a usage error.
+    /// 1 for a failure, 2 for a usage error, 3 for a suspect at the rollout gate.
     pub exit_code: u8,
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 
 mod aggregations;
+mod alerts;
 mod analysis;
 #[path = "../../crates/tls/tests/support/authority.rs"]
 #[allow(dead_code, unreachable_pub, reason = "shared by the tests of several crates")]
@@ -26,6 +27,7 @@ mod growing;
 mod highlights;
 mod import_files;
 mod in_doubt;
+mod incidents;
 mod index_kills;
 mod isolation;
 mod kill;

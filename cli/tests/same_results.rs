@@ -134,6 +134,7 @@ impl Fixture {
             namespaces: Default::default(),
             gateway: None,
             audit: None,
+            alertmanager: None,
             connections_max: 64,
         };
         let (stop, stopped) = watch::channel(false);

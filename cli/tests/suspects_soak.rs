@@ -3,12 +3,18 @@
 
 use crate::support::{Process, SILTSTONE, Server, command, settle, spec};
 use serde_json::Value;
+use siltstone_core::{Clock, SystemClock};
 use siltstone_loggen::{Config, Generator, LogEntry};
-use siltstone_proto::v1::{ChangesRequest, ChangesResponse, CountRequest, Order, QuerySpec, SearchRequest};
+use siltstone_proto::v1::alerts_client::AlertsClient;
+use siltstone_proto::v1::{
+    AlertRule, ChangesRequest, ChangesResponse, CountRequest, Order, PutAlertRuleRequest, QuerySpec,
+    SearchRequest, TestAlertRuleRequest,
+};
+use std::collections::BTreeSet;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 const END_MS: i64 = 1_780_272_000_000;
 const HOUR_MS: i64 = 3_600_000;
@@ -30,6 +36,12 @@ fn start(data: &Path) -> Server {
 /// Starts a server and imports the NDJSON that `write` produces, without storing it in a file.
 async fn server_with(data: &Path, write: impl FnOnce(&mut dyn Write)) -> Server {
     let server = start(data);
+    import(&server, write);
+    settle(&server).await;
+    server
+}
+
+fn import(server: &Server, write: impl FnOnce(&mut dyn Write)) {
     let mut import = program();
     import
         .args(["import", "-"])
@@ -39,8 +51,6 @@ async fn server_with(data: &Path, write: impl FnOnce(&mut dyn Write)) -> Server 
     let mut import = Process::spawn(&mut import);
     write(&mut BufWriter::new(import.take_stdin()));
     assert!(import.output().status.success());
-    settle(&server).await;
-    server
 }
 
 fn generate(config: &Config, out: &mut dyn Write) {
@@ -211,7 +221,7 @@ async fn accuracy_on_generated_days() {
         ranks.len()
     );
     println!("of {quiet_hours} quiet hours, {false_alarms} name a suspect");
-    assert!(among_three * 6 >= ranks.len() * 5 && false_alarms * 10 <= quiet_hours);
+    assert!(among_three * 6 >= ranks.len() * 5 && false_alarms * 50 <= quiet_hours);
 }
 
 /// Over seven hours, all lines are in the last hour or its baseline. Over a day, about 40% are.
@@ -249,4 +259,93 @@ async fn speed_of_an_hour() {
             &times_ms[1..]
         );
     }
+}
+
+/// Each namespace has a rule with the default settings. Eight days have more than a week without incidents.
+#[tokio::test]
+#[ignore = "cargo xtask soak alerts"]
+async fn alerts_are_rare_in_a_quiet_week() {
+    const WINDOW_MS: i64 = 300_000;
+    let (mut false_alarms, mut detected, mut total) = (0, 0, 0);
+    for seed in (variable("SILTSTONE_ALERTS_SEED", 2_000)..).take(8) {
+        let (config, folder) = (Config::day(seed, 200_000, END_MS), tempfile::tempdir().unwrap());
+        let server = server_with(folder.path(), |out| generate(&config, out)).await;
+        let (incidents, mut found) = (Generator::new(&config).incidents(), BTreeSet::new());
+        let mut client = AlertsClient::connect(format!("http://{}", server.grpc)).await.unwrap();
+        for namespace in namespaces(&server).await {
+            let rule = Some(AlertRule {
+                namespace,
+                name: "incident".to_owned(),
+                query: "*".to_owned(),
+                suspects: true,
+                ..Default::default()
+            });
+            let request =
+                TestAlertRuleRequest { rule, start_ns: (END_MS - 24 * HOUR_MS) * MS, end_ns: END_MS * MS };
+            for alert in client.test_alert_rule(request).await.unwrap().into_inner().alerts {
+                let at_ms = alert.fired_ns / MS;
+                let incident =
+                    incidents.iter().position(|one| (one.start_ms..one.end_ms + WINDOW_MS).contains(&at_ms));
+                found.extend(incident);
+                if incident.is_none() {
+                    let response = changes(
+                        &server,
+                        &alert.labels["namespace"],
+                        None,
+                        (at_ms - WINDOW_MS) * MS,
+                        alert.fired_ns,
+                    )
+                    .await;
+                    println!("seed {seed}: false alarm at {at_ms}{}", describe(&response));
+                    false_alarms += 1;
+                }
+            }
+        }
+        (detected, total) = (detected + found.len(), total + incidents.len());
+        println!("{detected} of {total} incidents fire, with {false_alarms} false alarms");
+    }
+    assert!(false_alarms <= 1 && 2 * detected > total);
+}
+
+async fn namespaces(server: &Server) -> Vec<String> {
+    let counts = server.search().await.count(CountRequest { spec: Some(spec(&["*".to_owned()], "")) }).await;
+    counts.unwrap().into_inner().by_namespace.into_iter().map(|count| count.namespace).collect()
+}
+
+/// The rules have different filters, and their windows move over 300 lines a second.
+#[tokio::test]
+#[ignore = "cargo xtask soak alerts"]
+async fn alerts_cost_of_a_thousand_rules() {
+    let (folder, end_ms) = (tempfile::tempdir().unwrap(), SystemClock.now_ns() / MS + HOUR_MS / 10);
+    let (data, config) =
+        (folder.path().join("logs"), Config { seed: 1, lines: 270_000, end_ms, span_ms: HOUR_MS / 4 });
+    let (_alertmanager, address) = crate::alerts::alertmanager(folder.path());
+    let flags = format!("--listen 127.0.0.1:0 --listen-metrics 127.0.0.1:0 --alertmanager http://{address}");
+    let server = Server::spawn(program().arg("dev").args(flags.split(' ')).arg("--data").arg(data));
+    // Not sealed, like the entries that rules usually read.
+    import(&server, |out| generate(&config, out));
+    let mut client = AlertsClient::connect(format!("http://{}", server.grpc)).await.unwrap();
+    for (number, namespace) in (0..1_000).zip(namespaces(&server).await.into_iter().cycle()) {
+        let filter = ["severity>=error", "timeout", "\"connection refused\"", "status>=500"][number / 250];
+        let query = format!("{filter} -pod:p{number} | stats count() as n by deployment | where n > 100");
+        let rule = Some(AlertRule { namespace, name: number.to_string(), query, ..Default::default() });
+        client.put_alert_rule(PutAlertRuleRequest { rule, replace: false }).await.unwrap();
+    }
+    let measure = || {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.process.id())).unwrap();
+        let ticks: f64 = stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap()).sum();
+        let page = server.metrics();
+        let count = page.lines().find_map(|line| line.split_once("alert_evaluations_total{result=\"ok\"} "));
+        (ticks / 100.0, count.unwrap().1.parse::<u64>().unwrap())
+    };
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    let before = measure();
+    tokio::time::sleep(Duration::from_secs(120)).await;
+    let (after, rules) = (measure(), server.ok(&["alert", "list"]));
+    let (cores, evaluations) = ((after.0 - before.0) / 120.0, after.1 - before.1);
+    println!(
+        "{evaluations} evaluations in 120 s take {cores:.3} cores; {} rules fire",
+        rules.matches("Firing").count()
+    );
+    assert!(evaluations > 0 && !rules.contains("Failing"), "{rules}");
 }

@@ -4,8 +4,9 @@ use crate::descriptors;
 use crate::report::Reporting;
 use crate::{FatalNodeError, Node, NodeConfig, NodeError, NodeParts, PeerConfig};
 use siltstone_api::{
-    AllowAllOnLoopback, AuditConfig, AuditError, AuditLog, AuthError, Authenticator, ChainedAuthenticator,
-    Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup, StaticTokens,
+    Alertmanager, AllowAllOnLoopback, AuditConfig, AuditError, AuditLog, AuthError, Authenticator,
+    ChainedAuthenticator, Gateway, NamespacePolicy, OtlpMapping, ServeConfig, ServeError, Startup,
+    StaticTokens,
 };
 use siltstone_core::{Clock, ErrorKind, SystemClock};
 use siltstone_disk::{DirLock, LockError, RealDisk, lock_dir};
@@ -46,6 +47,8 @@ pub struct ProcessConfig {
     pub gateway: Option<Gateway>,
     /// The audit log. Default: only deletes, on standard output.
     pub audit: Option<AuditConfig>,
+    /// The destination of alerts. Default: rules are not evaluated.
+    pub alertmanager: Option<Arc<Alertmanager>>,
 }
 
 impl ProcessConfig {
@@ -65,6 +68,7 @@ impl ProcessConfig {
             namespaces: NamespacePolicy::default(),
             gateway: None,
             audit: None,
+            alertmanager: None,
         }
     }
 }
@@ -231,6 +235,7 @@ impl Process {
             namespaces,
             gateway,
             audit,
+            alertmanager,
         } = config;
         let listen_http = match listen_http {
             Some(addr) => addr,
@@ -282,6 +287,7 @@ impl Process {
             namespaces,
             gateway,
             audit: audit.clone(),
+            alertmanager: alertmanager.clone(),
             connections_max: descriptors::connections_max(descriptors),
         };
         let served = tokio::spawn(siltstone_api::serve(config, startup.clone(), clock, stopped));
@@ -292,7 +298,7 @@ impl Process {
         match node {
             Ok(node) => {
                 startup.open(node.indexer().backend()).await;
-                reporting.begin(node.running(), audit.clone());
+                reporting.begin(node.running(), audit.clone(), alertmanager);
                 let metering = JoinSet::from_iter([node.indexer().costs().clone().run()]);
                 Ok(Self {
                     grpc: grpc_addr,

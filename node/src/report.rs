@@ -8,7 +8,7 @@ use crate::Indexer;
 use crate::{ProcessError, Role, Roles};
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use siltstone_api::{AuditCounts, AuditLog};
+use siltstone_api::{Alertmanager, AuditCounts, AuditLog};
 use siltstone_metadata_client::remote::RemoteMetadata;
 use siltstone_metrics::{MetricFamilies, MetricFamily, MetricsSource};
 use siltstone_store::{OperationCounts, StoreMetrics, StoreOperation};
@@ -61,8 +61,13 @@ impl Reporting {
     }
 
     /// Reports that the roles are running.
-    pub(crate) fn begin(&self, running: RunningServices, audit: Option<AuditLog>) {
-        *self.report.state.lock() = State::Running(running, audit);
+    pub(crate) fn begin(
+        &self,
+        running: RunningServices,
+        audit: Option<AuditLog>,
+        alertmanager: Option<Arc<Alertmanager>>,
+    ) {
+        *self.report.state.lock() = State::Running(running, audit, alertmanager);
     }
 
     /// Reports that the process is shutting down, and releases the handles.
@@ -74,7 +79,7 @@ impl Reporting {
 enum State {
     /// The roles are not running, for this reason.
     Waiting(String),
-    Running(RunningServices, Option<AuditLog>),
+    Running(RunningServices, Option<AuditLog>, Option<Arc<Alertmanager>>),
 }
 
 struct ProcessReport {
@@ -99,10 +104,11 @@ impl MetricsSource for ProcessReport {
             );
         }
         let state = self.state.lock();
-        let State::Running(RunningServices { indexer, store, remote }, audit) = &*state else {
+        let State::Running(RunningServices { indexer, store, remote }, audit, alertmanager) = &*state else {
             return families.into_vec();
         };
         store_families(&mut families, store);
+        Alertmanager::add_metrics(alertmanager.as_deref(), &mut families);
         let AuditCounts { written, lost, throttled } =
             audit.as_ref().map(AuditLog::counts).unwrap_or_default();
         let lines = [("written", written), ("lost", lost), ("throttled", throttled)]
@@ -135,7 +141,7 @@ impl MetricsSource for ProcessReport {
     async fn not_ready(&self) -> Option<String> {
         match &*self.state.lock() {
             State::Waiting(reason) => Some(reason.clone()),
-            State::Running(RunningServices { indexer, .. }, _) => {
+            State::Running(RunningServices { indexer, .. }, ..) => {
                 outage_of(indexer.roles(), || Some(indexer.ingest().ok()?.outage()?.cause))
             }
         }

@@ -189,7 +189,7 @@ async fn run_here(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<()
             lost = leadership.keep() => Err(OperatorError::from(lost)),
             () = controller::run(context.clone(), wakes) => Ok(()),
             () = costs::run(context.clone()) => Ok(()),
-            () = crate::indexes::run(context.clone()) => Ok(()),
+            () = crate::definitions::run(context.clone()) => Ok(()),
             () = backup::run(backups, context) => Ok(()),
         }
     };

@@ -58,9 +58,12 @@ pub(crate) fn make(nodes: &Nodes) -> Result<()> {
     let collector = stdout_of(&mut Command::new(root().join("operator/tests/collector/build")))?;
     nodes.load_programs(&image_in_sample("otel/")?, &[&format!("{}:/otelcol-k8s", collector.trim())])?;
     let tools = stdout_of(Command::new("sh").arg(root().join("xtask/scripts/test-tools.sh")))?;
-    let weed = tools
-        .lines()
-        .find_map(|line| line.strip_prefix("weed "))
-        .context("the test tools have no SeaweedFS")?;
-    nodes.load_programs(&image_in_sample("chrislusf/")?, &[weed])
+    let tool = |name: &str| {
+        tools
+            .lines()
+            .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))
+            .context(format!("the test tools have no {name}"))
+    };
+    nodes.load_programs(crate::alerts::IMAGE, &[tool("alertmanager")?])?;
+    nodes.load_programs(&image_in_sample("chrislusf/")?, &[tool("weed")?])
 }

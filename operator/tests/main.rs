@@ -5,6 +5,7 @@
 //! libtest harness, because it starts nodes, takes minutes, and prints its progress. It needs the `siltstone`
 //! binary to be built next to it. `cluster/README.md` describes the nodes.
 
+mod alerts;
 mod chaos;
 mod chart;
 mod connection;

@@ -1,5 +1,6 @@
 //! The end-to-end scenario for a cluster's first minutes.
 
+use crate::alerts;
 use crate::chart;
 use crate::connection::{GRPC_PORT, Server};
 use crate::costs;
@@ -72,7 +73,8 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     oracle.works().await?;
 
     let since = Instant::now();
-    quickstart.patch(&json!({"version": NEW}))?;
+    alerts::install(nodes)?;
+    quickstart.patch(&json!({"version": NEW, "alerts": {"alertmanagerUrls": [alerts::URL]}}))?;
     for component in ["indexer", "metadata"] {
         until(&format!("a pod of the {component} has the new image"), LONG, async || {
             let is_new = |pod: &Pod| pod.component == component && pod.image.ends_with(NEW);
@@ -96,7 +98,9 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
 
     if nodes.are_ours {
         quickstart.spread(NEW).await?;
-        let indexers = quickstart.pods_of("indexer")?;
+        let mut indexers = quickstart.pods_of("indexer")?;
+        let evaluator = alerts::evaluator(nodes, &indexers).await?;
+        indexers.swap(0, evaluator);
         let since = Instant::now();
         faults::kill(quickstart, &oracle, &indexers[0]).await?;
         reporter.report(&format!("an indexer was killed: {}", oracle.stopped(since)));
@@ -110,6 +114,9 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
             PAST_LEASES.as_secs(),
             oracle.stopped(since)
         ));
+
+        alerts::resolve(nodes).await?;
+        reporter.report("a LogAlert kept firing when its evaluator was killed, and then resolved");
 
         let node = leaders_node(quickstart).await?;
         let (before, since) = (quickstart.processes()?, Instant::now());

@@ -11,7 +11,7 @@
  *   example: Row | null}} Change
  * @typedef {{namespace: string, deployment: string, at: string, message: string}} Rollout
  * @typedef {{kind: string, namespace: string, deployment: string, at: string, message: string,
- *   query: string}} Evidence
+ *   query: string, example?: string}} Evidence
  * @typedef {{namespace: string, deployment: string, at: string, query: string, evidence: Evidence[],
  *   fields: {field: string, value: string, share: number, other_share: number, query: string}[]}} Suspect
  * @typedef {{id: string, message: string, count: number, share: number, variants?: number, query?: string,
@@ -29,7 +29,7 @@
  *   search: (Lines | Table) & {language?: string},
  *   changes: {changes: Change[], changes_total: number, rollouts: Rollout[], since: string,
  *     new_since: string, until: string, info: Info, suspects?: Suspect[], shifts?: Evidence[],
- *     summary?: string},
+ *     summary?: string, has_clear_cause?: boolean, explanation?: string, chain?: Evidence[]},
  *   patterns: {patterns: Pattern[], patterns_total: number, info: Info},
  *   trace: Trace,
  *   histogram: Histogram,

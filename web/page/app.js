@@ -38,6 +38,9 @@ const FIELDS = /** @type {const} */ (["namespace", "index", "query"]);
 
 const tabs = [.../** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("nav [data-view]"))];
 let loading = new AbortController();
+/** The selection that the page made itself. Changes does not inherit it, because a cause can be anywhere. */
+let defaultNamespace = "";
+
 /** The named indexes of all readable namespaces, once they are loaded. @type {string[] | undefined} */
 let indexNames;
 
@@ -57,6 +60,7 @@ async function completeAddress(signal) {
       );
     state.namespace =
       namespaces.length > FIRST_NAMESPACES_MAX && state.view !== "changes" ? namespaces[0].name : "*";
+    defaultNamespace = state.namespace;
   }
   if (!new URLSearchParams(location.search).has("since")) {
     const { rows } = await fetchJson(
@@ -247,7 +251,11 @@ byId("theme").onclick = () => {
   localStorage.setItem(THEME_KEY, (style.colorScheme = isDark ? "light" : "dark"));
 };
 input("shortcuts").onchange = () => localStorage.setItem(SHORTCUTS_KEY, String(input("shortcuts").checked));
-for (const tab of tabs) tab.onclick = () => go({ ...typed(), view: tab.dataset.view });
+for (const tab of tabs)
+  tab.onclick = () => {
+    const isWidened = tab.dataset.view === "changes" && input("namespace").value === defaultNamespace;
+    go({ ...typed(), view: tab.dataset.view, ...(isWidened && { namespace: "*" }) });
+  };
 byId("index").onchange = () => go(typed());
 byId("trends").onclick = () => go({ by: current().by ? "" : "deployment" });
 byId("rank").onclick = () => go({ rank: current().rank ? "" : "bytes" });

@@ -4,6 +4,7 @@ import { button, counted, grouped, html } from "./dom.js";
 import { PLACEHOLDER } from "./extract.js";
 import { narrowed } from "./filter.js";
 import { link, linkItem, sourceText } from "./lists.js";
+import { copy } from "./share.js";
 import { go } from "./state.js";
 import { shortTime } from "./time.js";
 
@@ -46,8 +47,8 @@ export const shiftItem = (shift) =>
     html("span", { class: "source" }, sourceText(shift)),
   );
 
-/** @param {Suspect} suspect @param {number} at */
-function suspectCard(suspect, at) {
+/** @param {Suspect} suspect @param {number} at @param {boolean} isClear */
+function suspectCard(suspect, at, isClear) {
   const percent = (/** @type {number} */ share) => `${Math.round(100 * share)}%`;
   const values = suspect.fields.map((field) => {
     const note = html(
@@ -69,7 +70,7 @@ function suspectCard(suspect, at) {
     link(linesOf(suspect), {}, sourceText(suspect)),
   );
   const notes = [
-    ...(at ? [] : [html("span", { class: "verdict" }, "Most likely cause")]),
+    ...(at || !isClear ? [] : [html("span", { class: "verdict" }, "Most likely cause")]),
     html("small", {}, `since ${shortTime(suspect.at)}`),
   ];
   const evidence = html("ul", {}, ...suspect.evidence.map((one) => evidenceItem(one)));
@@ -83,20 +84,46 @@ function suspectCard(suspect, at) {
   );
 }
 
-/** @param {Suspect[]} suspects @param {string} summary */
-export function suspectsSection(suspects, summary) {
+/** @param {Evidence[]} chain @param {string} explanation */
+function chainCard(chain, explanation) {
+  const links = chain.map((step) =>
+    html(
+      "li",
+      {},
+      link(linesOf(step), {}, sourceText(step)),
+      html("span", {}, step.message),
+      html("code", { title: step.example ?? "" }, step.example ?? ""),
+    ),
+  );
+  const copyButton = button("Copy explanation", async () => {
+    copyButton.textContent = (await copy(explanation)) ? "Copied" : "Copying failed";
+  });
+  const title = html("div", { class: "title" }, "From symptom to cause", copyButton);
+  const list = html("ol", { "aria-label": "From symptom to cause" }, ...links);
+  return html("div", { class: "card chain" }, title, list);
+}
+
+/**
+ * @param {Suspect[]} suspects
+ * @param {string} summary
+ * @param {{has_clear_cause?: boolean, explanation?: string, chain?: Evidence[]}} conclusion
+ */
+export function suspectsSection(suspects, summary, conclusion) {
+  const { has_clear_cause: isClear = false, explanation = "", chain = [] } = conclusion;
   if (!suspects.length)
     return html(
       "p",
       { class: "card calm" },
       summary.replace(/^./, (letter) => letter.toUpperCase()),
     );
-  const cards = suspects.map(suspectCard);
+  const cards = suspects.map((suspect, at) => suspectCard(suspect, at, isClear));
   const section = html(
     "section",
     { class: "suspects", "aria-label": "Suspects" },
     html("h2", {}, "Suspects"),
-    ...cards.slice(0, SUSPECTS_FIRST),
+    cards[0],
+    ...(chain.length ? [chainCard(chain, explanation)] : []),
+    ...cards.slice(1, SUSPECTS_FIRST),
   );
   const more = button(
     `Show ${counted(cards.length - SUSPECTS_FIRST, "more suspect")}`,

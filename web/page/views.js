@@ -230,7 +230,7 @@ const changes =
         ? [list(items)]
         : [
             ...scopeNotice(namespace, namespaces),
-            ...(summary ? [suspectsSection(suspects, summary)] : []),
+            ...(summary ? [suspectsSection(suspects, summary, response)] : []),
             ...titled("Rollouts", rollouts.map(rolloutItem)),
             ...titled("Slowdowns and missing steps", shifts.slice(0, SHIFTS_MAX).map(shiftItem)),
             ...titled("Changed patterns", items),

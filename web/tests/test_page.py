@@ -24,6 +24,8 @@ def test_demo_url_shows_outage_and_links_to_its_lines(page: Page, server: Server
     suspect = page.get_by_role("region", name="Suspects").get_by_role("article").first
     expect(suspect).to_contain_text(cause)
     expect(suspect).to_be_in_viewport()
+    chain = page.get_by_role("list", name="From symptom to cause")
+    expect(chain.get_by_role("listitem").last).to_contain_text(cause)
     suspect.get_by_role("link").first.click()
     expect(page.locator("summary").first).to_contain_text(cause)
     page.go_back()

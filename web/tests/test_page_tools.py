@@ -163,6 +163,8 @@ def test_changes_cover_all_namespaces_or_say_how_many(page: Page) -> None:
         lambda route: route.fulfill(json={"namespaces": [{"name": name} for name in names]}),
     )
     visit(page, since="1s")
+    assert click(page, "What changed?")["namespace"] == "*"
+    visit(page, namespace="shop", since="1s")
     click(page, "What changed?")
     expect(page.locator("#results .notice")).to_contain_text("1 of 50 namespaces compared")
     assert click(page, "Compare all namespaces")["namespace"] == "*"

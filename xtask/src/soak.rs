@@ -196,6 +196,22 @@ const SOAKS: &[Soak] = &[
         variable: ("SILTSTONE_CHANGES_DAYS", "20"),
     },
     Soak {
+        name: "alerts",
+        about: "counts false alerts in a generated week, and measures the CPU time of 1,000 rules",
+        kind: SoakKind::Test,
+        arguments: &[
+            "--package",
+            "siltstone",
+            "--test",
+            "integration",
+            "suspects_soak::alerts",
+            "--",
+            "--ignored",
+            "--nocapture",
+        ],
+        variable: ("SILTSTONE_ALERTS_SEED", "2000"),
+    },
+    Soak {
         name: "changes-speed",
         about: "measures the time for an hour's changes and suspects",
         kind: SoakKind::Test,

@@ -10,7 +10,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [siltstone.dev]
-    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes]
+    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes, logalerts]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,7 +22,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
   - apiGroups: [siltstone.dev]
-    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes]
+    resources: [searchclusters, lognamespaces, searchbackups, logindexes, clusterlogindexes, logalerts]
     verbs: [create, update, patch, delete, deletecollection]
   - {apiGroups: [siltstone.dev], resources: [searchclusters/scale], verbs: [get, update, patch]}
   # Not part of view, because a cost report lists the namespaces of other teams.

@@ -39,8 +39,8 @@ rules:
   - {apiGroups: [siltstone.dev], resources: [searchbackups], verbs: [get, list, watch, patch]}
   - {apiGroups: [siltstone.dev], resources: [searchclusters/status, searchbackups/status, lognamespaces/status, costreports/status], verbs: [patch]}
   # Patches add and remove the finalizer.
-  - {apiGroups: [siltstone.dev], resources: [logindexes, clusterlogindexes], verbs: [get, list, watch, patch]}
-  - {apiGroups: [siltstone.dev], resources: [logindexes/status, clusterlogindexes/status], verbs: [patch]}
+  - {apiGroups: [siltstone.dev], resources: [logindexes, clusterlogindexes, logalerts], verbs: [get, list, watch, patch]}
+  - {apiGroups: [siltstone.dev], resources: [logindexes/status, clusterlogindexes/status, logalerts/status], verbs: [patch]}
   # Required to set blocking owner references where the API server enforces that permission.
   - {apiGroups: [siltstone.dev], resources: [searchclusters/finalizers], verbs: [update]}
   - {apiGroups: [apps], resources: [deployments, statefulsets], verbs: [get, list, watch, create, patch, delete]}

@@ -37,6 +37,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 5] = [
         &[
             ("status", "Show health and storage usage"),
             ("cost", "Show costs by pool, kind of work, team and namespace"),
+            ("alert", "Manage and test alert rules"),
             ("retention", "Show or configure the retention period"),
             ("write-limit", "Manage write limits and storage quotas"),
             ("index", "Manage named indexes"),

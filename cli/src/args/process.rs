@@ -154,6 +154,19 @@ pub(crate) struct PortArgs {
     pub oidc: OidcArgs,
     #[command(flatten)]
     pub audit: AuditArgs,
+    /// Evaluate alert rules, and send their alerts to this Prometheus Alertmanager. Separate replicas with
+    /// commas. A user and password in a URL are sent as basic authentication.
+    #[arg(
+        long,
+        env = "SILTSTONE_ALERTMANAGER",
+        hide_env_values = true,
+        value_name = "URL",
+        value_delimiter = ','
+    )]
+    pub alertmanager: Vec<String>,
+    /// URL of the web UI, for the links in alerts. Default: the HTTP port on localhost.
+    #[arg(long, env = "SILTSTONE_EXTERNAL_URL", value_name = "URL")]
+    pub external_url: Option<String>,
     /// TLS certificate for the gRPC and HTTP ports, in PEM format, followed by any intermediate certificates.
     #[arg(long, env = "SILTSTONE_SERVE_CERT", value_name = "FILE", requires = "serve_key")]
     pub serve_cert: Option<PathBuf>,
@@ -184,6 +197,8 @@ impl Default for PortArgs {
             access: None,
             oidc: OidcArgs::default(),
             audit: AuditArgs::default(),
+            alertmanager: Vec::new(),
+            external_url: None,
             serve_cert: None,
             serve_key: None,
             limits: LimitArgs::default(),

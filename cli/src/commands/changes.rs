@@ -3,12 +3,13 @@
 use super::query::suggest_namespaces;
 use super::{spec_of, time_of};
 use crate::args::QueryArgs;
-use crate::client::connect;
+use crate::client::{Client, connect};
 use crate::failure::Failure;
 use crate::output::{self, Screen};
 use clap::{Arg, Args};
 use siltstone_core::Clock;
-use siltstone_proto::v1::ChangesRequest;
+use siltstone_proto::v1::{ChangesRequest, ChangesResponse, CountRequest, QuerySpec};
+use siltstone_query::{Expr, Field, Literal, Predicate};
 
 #[derive(Args, Debug)]
 #[command(mut_args(for_changes))]
@@ -23,6 +24,13 @@ pub(crate) struct ChangesArgs {
     #[arg(long, short, default_value_t = 20, value_name = "K",
         value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub limit: u32,
+    /// Exit with status 3 if there is a suspect, for use as a rollout gate.
+    #[arg(long)]
+    pub fail_on_suspect: bool,
+    /// Fail only if this deployment is a suspect and no callee explains its symptoms. Other workloads are
+    /// still compared.
+    #[arg(long, value_name = "NAME", requires = "fail_on_suspect")]
+    pub deployment: Option<String>,
 }
 
 fn for_changes(arg: Arg) -> Arg {
@@ -53,10 +61,51 @@ pub(crate) async fn changes(
     }
     let new_since_ns =
         time_of("--new-since", args.new_since.as_deref(), clock.now_ns())?.or_else(|| spec.start_ns.take());
-    let request = ChangesRequest { spec: Some(spec), new_since_ns, limit: args.limit, all_patterns: false };
+    let request =
+        ChangesRequest { spec: Some(spec.clone()), new_since_ns, limit: args.limit, all_patterns: false };
     let client = connect(&args.query.server).await?;
     let mut response = client.search().changes(request).await?.into_inner();
     suggest_namespaces(&client, args.query.output, response.info.as_mut()).await;
     output::changes::print(screen, args.query.output, &response)?;
-    output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())
+    output::remarks_for_scripts(screen, args.query.output, response.info.as_ref())?;
+    if args.fail_on_suspect {
+        screen.flush()?;
+        gate(&client, spec, args.deployment.as_deref(), &response).await?;
+    }
+    Ok(())
+}
+
+/// Passes only if there was something to compare.
+async fn gate(
+    client: &Client,
+    spec: QuerySpec,
+    deployment: Option<&str>,
+    response: &ChangesResponse,
+) -> Result<(), Failure> {
+    if !response.supports_suspects {
+        return Err(Failure::unsupported("suspects"));
+    }
+    let mut suspects = response.suspects.iter();
+    if let Some(suspect) = suspects
+        .find(|suspect| deployment.is_none_or(|name| name == suspect.deployment && !suspect.is_symptom))
+    {
+        let name = output::printable(suspect.deployment.as_bytes());
+        return Err(Failure { message: format!("{name} is a suspect"), exit_code: 3 });
+    }
+    let condition = deployment.map(|name| {
+        let named = Expr::Field(Field::Deployment, Predicate::Equals(Literal::bare(name.to_owned())));
+        let pods = Expr::Field(Field::Pod, Predicate::Prefix(format!("{name}-")));
+        format!("{named} OR (-deployment:* {pods})")
+    });
+    let spec =
+        QuerySpec { query: condition.unwrap_or_default(), start_ns: Some(response.new_since_ns), ..spec };
+    if response.count == 0
+        || client.search().count(CountRequest { spec: Some(spec) }).await?.get_ref().count == 0
+    {
+        let name = deployment.unwrap_or("the selection");
+        return Err(Failure::failed(format!(
+            "cannot assess {name}: it has no entries in the examined period"
+        )));
+    }
+    Ok(())
 }

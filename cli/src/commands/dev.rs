@@ -43,7 +43,13 @@ async fn start_on(node: NodeConfig, ports: &PortArgs, group_tls: &TlsArgs) -> Re
     } else {
         siltstone_web::routes
     });
+    let alertmanager = (!ports.alertmanager.is_empty())
+        .then(|| siltstone_api::Alertmanager::new(&ports.alertmanager, ports.external_url.clone()));
     let config = ProcessConfig {
+        alertmanager: alertmanager
+            .transpose()
+            .map_err(|error| Failure::usage(error.to_string()))?
+            .map(Into::into),
         listen_http,
         peers,
         listen_metrics,

@@ -3,7 +3,7 @@
 //!
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
-use super::{changes, cost, delete, export, fields, index, mcp, namespaces, query, tail, trace};
+use super::{alert, changes, cost, delete, export, fields, index, mcp, namespaces, query, tail, trace};
 use crate::args::{
     Cli, Command, CountByArgs, ExplainArgs, ExportArgs, GroupedHelp, HistogramArgs, PatternsArgs, QueryArgs,
     SearchArgs, ServerArgs, StatusArgs, TailArgs,
@@ -82,6 +82,9 @@ enum KubectlCommand {
     /// ClusterLogIndex.
     #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
     Index(index::IndexCommand),
+    /// Manage and test alert rules. To manage them as Kubernetes resources instead, use LogAlert.
+    #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
+    Alert(alert::AlertCommand),
     /// Serve the web UI on localhost with your permissions, until Ctrl-C.
     #[command(mut_args(as_plugin))]
     Web(WebArgs),
@@ -204,6 +207,10 @@ pub(crate) async fn kubectl(
         KubectlCommand::Index(mut command) => {
             let _open = forward_requests(&kubernetes, command.server_mut()).await?;
             index::index(command, screen).await
+        }
+        KubectlCommand::Alert(mut command) => {
+            let _open = forward_requests(&kubernetes, command.server_mut()).await?;
+            alert::alert(command, clock, screen).await
         }
         KubectlCommand::Web(mut args) => {
             let _open = forward_requests(&kubernetes, &mut args.server).await?;

@@ -1,5 +1,6 @@
 //! One module per command. Each turns arguments into requests and responses into output.
 
+pub(crate) mod alert;
 pub(crate) mod changes;
 mod compare;
 pub(crate) mod completions;

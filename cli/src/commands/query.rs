@@ -188,8 +188,13 @@ pub(crate) async fn patterns(
     screen: &mut Screen,
 ) -> Result<(), Failure> {
     if args.new_since.is_some() {
-        let args =
-            ChangesArgs { query: args.query.clone(), new_since: args.new_since.clone(), limit: args.limit };
+        let args = ChangesArgs {
+            query: args.query.clone(),
+            new_since: args.new_since.clone(),
+            limit: args.limit,
+            fail_on_suspect: false,
+            deployment: None,
+        };
         return changes(&args, clock, screen).await;
     }
     super::hint_if_logql(&args.query.selection.query, screen);

@@ -8,7 +8,8 @@ use crate::failure::Failure;
 use siltstone_core::Severity;
 use siltstone_proto::v1::{Change, ChangeKind, ChangesResponse, EvidenceKind};
 use siltstone_render::{
-    VARIABLE, change_message, changes_json, kind_name, rollout_text, severity_of, suspects_summary,
+    VARIABLE, change_message, changes_json, explanation, kind_name, rollout_text, severity_of,
+    suspects_summary,
 };
 
 /// Maximum number of terminal lines per change.
@@ -124,6 +125,10 @@ pub(crate) fn suspects(
 
 fn table(screen: &mut Screen, response: &ChangesResponse) -> Result<(), Failure> {
     suspects(screen, response, DETAILED_SUSPECTS)?;
+    if !response.chain.is_empty() {
+        screen.line("EXPLANATION")?;
+        explanation(response).lines().chain([""]).try_for_each(|line| screen.line(&harmless(line)))?;
+    }
     let changes = response.changes.iter().filter_map(|change| {
         let row = change.example.as_ref()?;
         let level = Some(severity_of(row))

@@ -44,6 +44,7 @@ pub use pattern::{
     FieldName, FieldPlace, FieldTemplate, NameTemplate, PatternField, PatternNames, TextTemplate,
     names_of_pattern,
 };
+pub use proxy::proxied_call;
 pub use reader::{LineContext, LineFormat, LineHeader, LinePrefix, read_line, read_usual_line};
 pub use scanner::{FIELD_NAME_BYTES_MAX, FieldScanner, LineField};
 pub use timings::is_timing_field;

@@ -75,6 +75,25 @@ fn haproxy(line: &[u8], quote: usize) -> Option<ProxyPlaces> {
     Some([client, status.clone(), word_after_space(head, status.end)?, 0..0])
 }
 
+/// Returns the upstream and the milliseconds in an access log of HAProxy, Envoy or Istio.
+#[must_use]
+pub fn proxied_call(line: &[u8]) -> Option<(&str, f64)> {
+    let [_, _, _, _, status, sent, ..] = all_places(line)?;
+    let (before, after) =
+        (str::from_utf8(&line[..status.start]).ok()?, str::from_utf8(&line[sent.end..]).ok()?);
+    if !before.ends_with("\" ") {
+        let mut words = before.split_whitespace().rev();
+        let duration_ms = words.next()?.rsplit_once('/')?.1.parse().ok()?;
+        return Some((words.next()?.split_once('/')?.0, duration_ms));
+    }
+    // The upstream's address is the fifth quoted value, and Istio's cluster follows it.
+    let mut parts = after.split('"');
+    let duration_ms = parts.next()?.split_whitespace().next()?.parse().ok()?;
+    let address = parts.nth(8)?;
+    let upstream = parts.next()?.split_whitespace().next().unwrap_or(address.trim_start_matches("tcp://"));
+    Some((upstream, duration_ms))
+}
+
 fn number_after(line: &[u8], at: usize) -> Option<Range<usize>> {
     word_after_space(line, at).filter(|word| is_number(&line[word.clone()]))
 }
@@ -92,4 +111,21 @@ fn without_origin(line: &[u8], target: Range<usize>) -> Range<usize> {
         return target;
     };
     target.end - rest.len() + memchr::memchr(b'/', rest).unwrap_or(rest.len())..target.end
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn proxies_name_their_upstream() {
+        let envoy =
+            r#"[2026-03-02T04:02:21.373Z] "GET / HTTP/1.1" 200 - 0 9 31 30 "-" "curl" "7" "a" "b:80""#;
+        let haproxy = r#"10.0.0.1:5 [02/Mar/2026:04:02:21.373] in cart/s1 0/0/1/9/31 200 7 "GET / HTTP/1.1""#;
+        for (line, upstream) in
+            [(envoy, "b:80"), (&format!("{envoy} outbound|cart -"), "outbound|cart"), (haproxy, "cart")]
+        {
+            assert_eq!(proxied_call(line.as_bytes()), Some((upstream, 31.0)), "{line}");
+        }
+    }
 }

@@ -959,6 +959,9 @@ pub struct Evidence {
     /// The unit of both values: "ms", "%", or empty if unknown.
     #[prost(string, tag = "11")]
     pub unit: ::prost::alloc::string::String,
+    /// A real line, shortened. May be empty.
+    #[prost(string, tag = "12")]
+    pub example: ::prost::alloc::string::String,
 }
 /// A field value that is much more common in a suspect's affected entries than in its others.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -995,6 +998,12 @@ pub struct Suspect {
     pub evidence: ::prost::alloc::vec::Vec<Evidence>,
     #[prost(message, repeated, tag = "6")]
     pub fields: ::prost::alloc::vec::Vec<DistinguishingValue>,
+    /// Its symptoms are attributed to a workload that it calls.
+    #[prost(bool, tag = "7")]
+    pub is_symptom: bool,
+    /// It has no logs. `deployment` is its address or kind, and `namespace` is that of a caller.
+    #[prost(bool, tag = "8")]
+    pub is_external: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1014,6 +1023,10 @@ pub enum EvidenceKind {
     EarliestOnset = 6,
     /// Other suspects call it, and it calls none of them.
     DeepestCall = 7,
+    /// It stopped, crashed, started or ran out of a resource, according to its lines or to Kubernetes events.
+    Lifecycle = 8,
+    /// The symptoms of `caller` point to it. The query finds the caller's lines.
+    Dependency = 9,
 }
 impl EvidenceKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1030,6 +1043,8 @@ impl EvidenceKind {
             Self::Rollout => "EVIDENCE_KIND_ROLLOUT",
             Self::EarliestOnset => "EVIDENCE_KIND_EARLIEST_ONSET",
             Self::DeepestCall => "EVIDENCE_KIND_DEEPEST_CALL",
+            Self::Lifecycle => "EVIDENCE_KIND_LIFECYCLE",
+            Self::Dependency => "EVIDENCE_KIND_DEPENDENCY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1043,6 +1058,8 @@ impl EvidenceKind {
             "EVIDENCE_KIND_ROLLOUT" => Some(Self::Rollout),
             "EVIDENCE_KIND_EARLIEST_ONSET" => Some(Self::EarliestOnset),
             "EVIDENCE_KIND_DEEPEST_CALL" => Some(Self::DeepestCall),
+            "EVIDENCE_KIND_LIFECYCLE" => Some(Self::Lifecycle),
+            "EVIDENCE_KIND_DEPENDENCY" => Some(Self::Dependency),
             _ => None,
         }
     }
@@ -1671,6 +1688,9 @@ pub struct ChangesResponse {
     /// False if the server predates suspects. Their absence then says nothing about the logs.
     #[prost(bool, tag = "11")]
     pub supports_suspects: bool,
+    /// The path from a symptom to the first suspect, with one link for each workload.
+    #[prost(message, repeated, tag = "12")]
+    pub chain: ::prost::alloc::vec::Vec<Evidence>,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -5588,6 +5608,673 @@ pub mod costs_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "siltstone.v1.Costs";
     impl<T> tonic::server::NamedService for CostsServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+/// Durations are text such as "30s" or "5m".
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlertRule {
+    /// The only namespace that the rule reads.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Up to 63 letters, digits and characters of "-\_.". It becomes the label alertname.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Each row of a query with stats is one alert. A filter alone gives one alert while it has matches.
+    #[prost(string, tag = "3")]
+    pub query: ::prost::alloc::string::String,
+    /// Fire if change detection finds an incident among the query's matches.
+    #[prost(bool, tag = "4")]
+    pub suspects: bool,
+    /// The time between evaluations. Default: 1m.
+    #[prost(string, tag = "5")]
+    pub every: ::prost::alloc::string::String,
+    /// The period that an evaluation reads. Default: 5m, or the interval if that is longer.
+    #[prost(string, tag = "6")]
+    pub window: ::prost::alloc::string::String,
+    /// How long a row must persist before it fires. Default: 0s.
+    #[prost(string, tag = "7")]
+    pub pending_for: ::prost::alloc::string::String,
+    /// With suspects, the period before the window that it is compared with. Default: six windows, and at least 1h.
+    #[prost(string, tag = "8")]
+    pub baseline: ::prost::alloc::string::String,
+    /// Added to every alert.
+    #[prost(map = "string, string", tag = "9")]
+    pub labels: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlertRuleStatus {
+    /// With its defaults.
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<AlertRule>,
+    #[prost(uint32, tag = "2")]
+    pub pending: u32,
+    #[prost(uint32, tag = "3")]
+    pub firing: u32,
+    /// Why evaluation or delivery fails. Empty if neither does.
+    #[prost(string, tag = "4")]
+    pub error: ::prost::alloc::string::String,
+    /// Failing, Firing, Pending or Inactive: the first that applies.
+    #[prost(string, tag = "5")]
+    pub state: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutAlertRuleRequest {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<AlertRule>,
+    /// Otherwise a different rule with this name causes ALREADY_EXISTS.
+    #[prost(bool, tag = "2")]
+    pub replace: bool,
+}
+/// A LogAlert, as the operator sends it to an indexer's peer port. It is rejected while the logs belong to an earlier namespace of that name.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OperatorAlertRule {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<AlertRule>,
+    #[prost(string, tag = "2")]
+    pub namespace_uid: ::prost::alloc::string::String,
+    #[prost(int64, tag = "3")]
+    pub namespace_created_at_ms: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteAlertRuleRequest {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteAlertRuleResponse {
+    /// False if there was no such rule.
+    #[prost(bool, tag = "1")]
+    pub deleted: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListAlertRulesRequest {
+    /// Default: all.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListAlertRulesResponse {
+    #[prost(message, repeated, tag = "1")]
+    pub rules: ::prost::alloc::vec::Vec<AlertRuleStatus>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TestAlertRuleRequest {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<AlertRule>,
+    /// The last window ends at end_ns, and all end after start_ns.
+    #[prost(int64, tag = "2")]
+    pub start_ns: i64,
+    #[prost(int64, tag = "3")]
+    pub end_ns: i64,
+}
+/// A period in which an alert would have fired.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReplayedAlert {
+    #[prost(map = "string, string", tag = "1")]
+    pub labels: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    /// Those of its first notification.
+    #[prost(map = "string, string", tag = "2")]
+    pub annotations: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+    #[prost(int64, tag = "3")]
+    pub fired_ns: i64,
+    /// Absent if it still fires at the end.
+    #[prost(int64, optional, tag = "4")]
+    pub resolved_ns: ::core::option::Option<i64>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TestAlertRuleResponse {
+    /// Oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub alerts: ::prost::alloc::vec::Vec<ReplayedAlert>,
+    #[prost(uint32, tag = "2")]
+    pub evaluations: u32,
+    /// About the query, and about omitted alerts.
+    #[prost(string, repeated, tag = "3")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Generated client implementations.
+pub mod alerts_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Rules that indexers evaluate periodically, and whose results they send to Prometheus Alertmanager.
+    #[derive(Debug, Clone)]
+    pub struct AlertsClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl AlertsClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> AlertsClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> AlertsClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            AlertsClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Creates or replaces a rule. Requires permission to read and to administer its namespace.
+        pub async fn put_alert_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PutAlertRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlertRuleStatus>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Alerts/PutAlertRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Alerts", "PutAlertRule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes a rule and resolves its alerts. Requires permission to administer its namespace.
+        pub async fn delete_alert_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteAlertRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteAlertRuleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Alerts/DeleteAlertRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Alerts", "DeleteAlertRule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the rules of the namespaces that the caller may read.
+        pub async fn list_alert_rules(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListAlertRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAlertRulesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Alerts/ListAlertRules",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Alerts", "ListAlertRules"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Replays a rule over the past. It stores and sends nothing, and requires permission to read the namespace.
+        pub async fn test_alert_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TestAlertRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestAlertRuleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.Alerts/TestAlertRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.Alerts", "TestAlertRule"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod alerts_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with AlertsServer.
+    #[async_trait]
+    pub trait Alerts: std::marker::Send + std::marker::Sync + 'static {
+        /// Creates or replaces a rule. Requires permission to read and to administer its namespace.
+        async fn put_alert_rule(
+            &self,
+            request: tonic::Request<super::PutAlertRuleRequest>,
+        ) -> std::result::Result<tonic::Response<super::AlertRuleStatus>, tonic::Status>;
+        /// Deletes a rule and resolves its alerts. Requires permission to administer its namespace.
+        async fn delete_alert_rule(
+            &self,
+            request: tonic::Request<super::DeleteAlertRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteAlertRuleResponse>,
+            tonic::Status,
+        >;
+        /// Lists the rules of the namespaces that the caller may read.
+        async fn list_alert_rules(
+            &self,
+            request: tonic::Request<super::ListAlertRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListAlertRulesResponse>,
+            tonic::Status,
+        >;
+        /// Replays a rule over the past. It stores and sends nothing, and requires permission to read the namespace.
+        async fn test_alert_rule(
+            &self,
+            request: tonic::Request<super::TestAlertRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestAlertRuleResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Rules that indexers evaluate periodically, and whose results they send to Prometheus Alertmanager.
+    #[derive(Debug)]
+    pub struct AlertsServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> AlertsServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for AlertsServer<T>
+    where
+        T: Alerts,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/siltstone.v1.Alerts/PutAlertRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct PutAlertRuleSvc<T: Alerts>(pub Arc<T>);
+                    impl<
+                        T: Alerts,
+                    > tonic::server::UnaryService<super::PutAlertRuleRequest>
+                    for PutAlertRuleSvc<T> {
+                        type Response = super::AlertRuleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PutAlertRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Alerts>::put_alert_rule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PutAlertRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Alerts/DeleteAlertRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteAlertRuleSvc<T: Alerts>(pub Arc<T>);
+                    impl<
+                        T: Alerts,
+                    > tonic::server::UnaryService<super::DeleteAlertRuleRequest>
+                    for DeleteAlertRuleSvc<T> {
+                        type Response = super::DeleteAlertRuleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteAlertRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Alerts>::delete_alert_rule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteAlertRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Alerts/ListAlertRules" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListAlertRulesSvc<T: Alerts>(pub Arc<T>);
+                    impl<
+                        T: Alerts,
+                    > tonic::server::UnaryService<super::ListAlertRulesRequest>
+                    for ListAlertRulesSvc<T> {
+                        type Response = super::ListAlertRulesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListAlertRulesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Alerts>::list_alert_rules(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListAlertRulesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.Alerts/TestAlertRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct TestAlertRuleSvc<T: Alerts>(pub Arc<T>);
+                    impl<
+                        T: Alerts,
+                    > tonic::server::UnaryService<super::TestAlertRuleRequest>
+                    for TestAlertRuleSvc<T> {
+                        type Response = super::TestAlertRuleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TestAlertRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Alerts>::test_alert_rule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TestAlertRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for AlertsServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "siltstone.v1.Alerts";
+    impl<T> tonic::server::NamedService for AlertsServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -23,6 +23,10 @@ pub mod peer {
     /// The method with which the operator drops a named index. It takes a `DropIndexRequest` and returns a
     /// `DropIndexResponse`.
     pub const DROP_INDEX_METHOD: &str = "drop_index";
+    /// The method with which the operator stores an `OperatorAlertRule`. It returns an `AlertRuleStatus`.
+    pub const PUT_ALERT_RULE_METHOD: &str = "put_alert_rule";
+    /// The method with which the operator deletes an alert rule. It takes a `DeleteAlertRuleRequest`.
+    pub const DELETE_ALERT_RULE_METHOD: &str = "delete_alert_rule";
     /// The method that lists rejected writes in a `StatusResponse`. With an empty request, it covers all
     /// indexers.
     pub const REJECTIONS_METHOD: &str = "rejections";

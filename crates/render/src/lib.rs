@@ -23,6 +23,6 @@ pub use response::{
     changes_json, count_json, explain_json, kind_name, pattern_json, rollout_text, values_json,
 };
 pub use row::{row_json, severity_of, time_text};
-pub use suspects::{evidence_name, suspects_summary};
+pub use suspects::{evidence_name, explanation, suspects_summary};
 pub use timeline::{Timeline, TimelineStep};
 pub use trace_id::TraceId;

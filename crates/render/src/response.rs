@@ -1,6 +1,6 @@
 //! Counts, patterns and changes as JSON.
 
-use crate::suspects::{evidence_json, suspect_json, suspects_summary};
+use crate::suspects::{evidence_json, explanation, has_clear_cause, suspect_json, suspects_summary};
 use crate::{change_message, row_json, severity_of, time_text};
 use serde_json::{Map, Value, json};
 use siltstone_proto::v1::{
@@ -88,6 +88,9 @@ pub fn changes_json(response: &ChangesResponse) -> Value {
         "new_since": time_text(response.new_since_ns, 9),
         "until": time_text(response.end_ns, 9),
         "summary": suspects_summary(response),
+        "has_clear_cause": has_clear_cause(response),
+        "explanation": explanation(response),
+        "chain": response.chain.iter().map(evidence_json).collect::<Value>(),
         "suspects": response.suspects.iter().map(suspect_json).collect::<Value>(),
         "count": response.count,
         "changes_total": response.changes_total,

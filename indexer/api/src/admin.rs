@@ -82,6 +82,7 @@ impl AdminService {
             .problem()
             .into_iter()
             .chain(certificate)
+            .chain(crate::alerts::problem(&self.backend.views.metadata().manifest()))
             .chain(self.backend.jobs.current_problems())
             .collect()
     }

@@ -171,6 +171,7 @@ pub(super) fn wire_changes(result: QueryResponse<Comparison>) -> v1::ChangesResp
         suspects: diagnosis.suspects.into_iter().map(crate::suspects::wire_suspect).collect(),
         shifts: diagnosis.shifts.into_iter().map(crate::suspects::wire_evidence).collect(),
         supports_suspects: true,
+        chain: diagnosis.chain.into_iter().map(crate::suspects::wire_evidence).collect(),
     }
 }
 

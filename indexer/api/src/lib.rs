@@ -6,6 +6,7 @@
 //! (`siltstone-ingest`).
 
 mod admin;
+mod alerts;
 mod audit;
 mod backend;
 mod call_metrics;
@@ -46,6 +47,7 @@ mod table;
 mod tenant;
 mod write_limits;
 
+pub use alerts::{AlertError, Alertmanager};
 pub use audit::{AuditConfig, AuditCounts, AuditError, AuditLevel, AuditLog};
 pub use backend::{Backend, BackgroundJobs, RequestConfig};
 pub use call_metrics::CallMetrics;
@@ -58,6 +60,7 @@ pub use startup::Startup;
 pub use tenant::NamespacePolicy;
 
 use admin::AdminService;
+use alerts::{AlertsService, Scheduler};
 use axum::Router;
 use axum::middleware::from_fn_with_state;
 use connection_limiter::{ConnectionLimiter, FirstBytesTimeout};
@@ -72,6 +75,7 @@ use rejection_log::RejectionLog;
 use search::SearchService;
 use siltstone_core::{Clock, ErrorKind};
 use siltstone_proto::v1::admin_server::AdminServer;
+use siltstone_proto::v1::alerts_server::AlertsServer;
 use siltstone_proto::v1::costs_server::CostsServer;
 use siltstone_proto::v1::ingest_server::IngestServer;
 use siltstone_proto::v1::search_server::SearchServer;
@@ -85,6 +89,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
+use tokio::task::JoinSet;
 use tonic::service::Routes;
 use tonic::transport::Server;
 
@@ -121,6 +126,8 @@ pub struct ServeConfig {
     pub gateway: Option<Gateway>,
     /// The audit log, if there is one.
     pub audit: Option<AuditLog>,
+    /// The destination of alerts. Without one, rules are stored but not evaluated.
+    pub alertmanager: Option<Arc<Alertmanager>>,
 }
 
 /// A failure to start or run the server.
@@ -183,8 +190,20 @@ async fn serve_here(
     clock: Arc<dyn Clock>,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), ServeError> {
-    let ServeConfig { grpc, http, tls, authenticator, mapping, namespaces, connections_max, gateway, audit } =
-        config;
+    let ServeConfig {
+        grpc,
+        http,
+        tls,
+        authenticator,
+        mapping,
+        namespaces,
+        connections_max,
+        gateway,
+        audit,
+        alertmanager,
+    } = config;
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let own_url = format!("{scheme}://localhost:{}", http.local_addr().map_or(0, |address| address.port()));
     let auditor = audit.map(|log| (log, clock.clone()));
     let (health, health_service) = tonic_health::server::health_reporter();
     health::begin(&health).await;
@@ -224,7 +243,29 @@ async fn serve_here(
     let served = async { tokio::join!(grpc, http).0.map_err(ServeError::from) };
     let opened = async {
         let backend = startup.backend().await;
-        let (grpc, http) = services(&backend, &authenticator, tls, mapping, namespaces, clock, stopping);
+        let (grpc, http) =
+            services(&backend, &authenticator, tls, mapping, namespaces, clock.clone(), stopping);
+        let alerts = AlertsService {
+            engine: search_engine(&backend, &clock),
+            metadata: backend.views.metadata().clone(),
+            authenticator: authenticator.clone(),
+            has_destination: alertmanager.is_some(),
+        };
+        alerts.serve_operator(&backend.cluster);
+        let mut alerting = JoinSet::new();
+        let grpc = match backend.roles.check(Role::Search) {
+            Ok(()) => {
+                if let Some(destination) = alertmanager {
+                    let AlertsService { engine, metadata, .. } = alerts.clone();
+                    let base_url = destination.external_url.clone().unwrap_or(own_url);
+                    let cluster = backend.cluster.clone();
+                    alerting
+                        .spawn(Scheduler { engine, metadata, cluster, clock, destination, base_url }.run());
+                }
+                grpc.add_service(AlertsServer::new(alerts))
+            }
+            Err(reason) => grpc.add_service(MissingRoleService::<AlertsServer<AlertsService>>::new(&reason)),
+        };
         let meter =
             RequestMeter { counters: backend.call_metrics.clone(), memory: backend.views.memory().clone() };
         let grpc = grpc.prepare().into_axum_router().layer(from_fn_with_state(meter.clone(), measure));
@@ -250,6 +291,14 @@ async fn serve_here(
     }
 }
 
+fn search_engine(backend: &Backend, clock: &Arc<dyn Clock>) -> SearchEngine {
+    SearchEngine::new(backend.views.clone(), backend.models.clone(), clock.clone())
+        .with_purge_deadline(backend.purge_deadline_ms)
+        .with_usage(backend.usage.clone())
+        .with_gpu_pool(backend.gpu_pool.clone())
+        .priced_as(backend.costs.process())
+}
+
 /// Builds the gRPC and HTTP routes for an indexer's roles.
 fn services(
     backend: &Backend,
@@ -267,11 +316,7 @@ fn services(
     authenticator.use_owners(
         &(Arc::new(owners::ManifestOwners(metadata.clone())) as Arc<dyn siltstone_access::NamespaceOwners>),
     );
-    let engine = SearchEngine::new(backend.views.clone(), backend.models.clone(), clock.clone())
-        .with_purge_deadline(backend.purge_deadline_ms)
-        .with_usage(backend.usage.clone())
-        .with_gpu_pool(backend.gpu_pool.clone());
-    let engine = engine.priced_as(backend.costs.process());
+    let engine = search_engine(backend, &clock);
     let loki_search = backend.roles.check(Role::Search).map(|()| Loki {
         logql: LogQlEngine::new(engine.clone()),
         engine: engine.clone(),

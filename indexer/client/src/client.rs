@@ -6,6 +6,7 @@ use crate::error::ClientError;
 use crate::token::Token;
 use futures::future::BoxFuture;
 use siltstone_proto::v1::admin_client::AdminClient;
+use siltstone_proto::v1::alerts_client::AlertsClient;
 use siltstone_proto::v1::costs_client::CostsClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
@@ -154,6 +155,13 @@ impl Client {
     ) -> BoxFuture<'static, Result<Response<WriteResponse>, Status>> {
         let (mut ingest, request) = (self.ingest(), request.clone());
         Box::pin(async move { ingest.write(request).await })
+    }
+
+    /// Returns the client for alert rules.
+    #[must_use]
+    pub fn alerts(&self) -> AlertsClient<AuthorizedChannel> {
+        AlertsClient::with_interceptor(self.channel.clone(), self.authorization.clone())
+            .max_decoding_message_size(RESPONSE_BYTES_MAX)
     }
 
     /// Returns the client for cost reports and prices.

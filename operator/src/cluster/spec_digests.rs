@@ -44,6 +44,8 @@ struct Indexer<'a> {
     oidc: Option<&'a crate::crd::Oidc>,
     #[serde(skip_serializing_if = "Option::is_none")]
     audit: Option<&'a crate::crd::Audit>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    alerts: Option<&'a crate::crd::Alerts>,
     /// Whether embedding runs in separate pods.
     embedder: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -77,6 +79,7 @@ impl SpecDigests {
             tokens: spec.tokens_secret_name.as_deref(),
             oidc: spec.oidc.as_ref(),
             audit: spec.audit.as_ref(),
+            alerts: spec.alerts.as_ref(),
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
             purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),

@@ -14,6 +14,7 @@ mod backups;
 mod common;
 mod cost_report;
 mod gpu_pool;
+mod log_alert;
 mod log_index;
 mod log_namespace;
 mod namespaces;
@@ -35,6 +36,7 @@ pub(crate) use common::resources_or;
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
 pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
 pub use gpu_pool::GpuPool;
+pub use log_alert::{Alerts, LogAlert, LogAlertSpec, LogAlertStatus};
 pub use log_index::{
     ClusterLogIndex, ClusterLogIndexSpec, LogIndex, LogIndexField, LogIndexFieldType, LogIndexSpec,
     LogIndexStatus,
@@ -64,6 +66,7 @@ pub fn all() -> Vec<CustomResourceDefinition> {
         CostReport::crd(),
         LogIndex::crd(),
         ClusterLogIndex::crd(),
+        LogAlert::crd(),
     ]
 }
 

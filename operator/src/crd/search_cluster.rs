@@ -104,6 +104,9 @@ pub struct SearchClusterSpec {
     /// Default: disabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audit: Option<super::Audit>,
+    /// Alertmanager that receives the alerts of all rules. Default: rules are not evaluated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alerts: Option<super::Alerts>,
     /// Scheduled backups, and their copy in another bucket. Default: a daily backup, of which three are
     /// retained. A cluster that was created by an operator without this field has no scheduled backups until
     /// it is set.

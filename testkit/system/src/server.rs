@@ -40,6 +40,7 @@ impl TestServer {
             namespaces: Default::default(),
             gateway: None,
             audit: None,
+            alertmanager: None,
             connections_max: 100,
         };
         let startup = Startup::default();

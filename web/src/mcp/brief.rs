@@ -131,6 +131,7 @@ pub(super) fn changes(response: &Value, arguments: &Value) -> Value {
     let shown = json!({
         // Keys are sorted, so this one comes first.
         "assessment": response["summary"],
+        "explanation": response["explanation"],
         "suspects": suspects.iter().take(SUSPECTS_MAX).map(suspect).collect::<Value>(),
         "shifts": items(&shifts[..shifts.len().min(SHIFTS_MAX)], &["namespace", "deployment"], "message"),
         "changes": items(changes,

@@ -4,6 +4,7 @@
 //! This module defines the records and the lookups used by readers, sealers and the garbage collector. Not
 //! handled here: applying commands (`siltstone-raft`, `machine`), and serialization ([`crate::snapshot`]).
 
+mod alert_rule;
 mod backup;
 mod chunk;
 mod delete_request;
@@ -29,6 +30,7 @@ mod storage_version;
 mod vectors;
 mod write_limit;
 
+pub use alert_rule::{ActiveAlert, AlertDefinition, AlertRecord};
 pub use backup::{
     BACKUP_KEY_PREFIX, BACKUP_NAME_LEN_MAX, BackupPins, BackupRecord, BackupRoot, backup_key, is_backup_name,
 };

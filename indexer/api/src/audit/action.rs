@@ -30,7 +30,7 @@ impl Action {
                 _ if GRPC_DELETES.contains(&path) => AuditLevel::Deletes,
                 "Ingest" => AuditLevel::All,
                 "Search" => AuditLevel::Reads,
-                _ if ["Get", "List", "Status"].iter().any(|verb| method.starts_with(verb)) => {
+                _ if ["Get", "List", "Status", "Test"].iter().any(|verb| method.starts_with(verb)) => {
                     AuditLevel::Reads
                 }
                 _ => AuditLevel::Changes,

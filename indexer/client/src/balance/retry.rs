@@ -43,6 +43,7 @@ impl Retryability {
             Some(("Search", "Tail" | "SearchStream" | "Export")) => Self::BeforeStream,
             Some(
                 ("Search", _)
+                | ("Alerts", "ListAlertRules" | "TestAlertRule")
                 | ("Costs", "GetCosts")
                 | ("Admin", "ListWriteLimits")
                 | ("Ingest", "GetReadPositions" | "GetProducer")

@@ -35,6 +35,12 @@ pub enum PeerMethod {
     PutIndex,
     /// Drops a named index. Called by the operator.
     DropIndex,
+    /// Stores an alert rule. Called by the operator.
+    PutAlertRule,
+    /// Deletes an alert rule. Called by the operator.
+    DeleteAlertRule,
+    /// Succeeds if the peer evaluates alert rules.
+    EvaluatesAlerts,
     /// Lists rejected writes. Called by members and by the operator.
     Rejections,
     /// Returns the number of patterns waiting to be embedded.
@@ -63,6 +69,9 @@ impl PeerMethod {
             Self::CostSummary => siltstone_cost::SUMMARY_METHOD,
             Self::PutIndex => siltstone_proto::peer::PUT_INDEX_METHOD,
             Self::DropIndex => siltstone_proto::peer::DROP_INDEX_METHOD,
+            Self::PutAlertRule => siltstone_proto::peer::PUT_ALERT_RULE_METHOD,
+            Self::DeleteAlertRule => siltstone_proto::peer::DELETE_ALERT_RULE_METHOD,
+            Self::EvaluatesAlerts => "evaluates_alerts",
             Self::Rejections => siltstone_proto::peer::REJECTIONS_METHOD,
             Self::EmbedProgress => "embed_progress",
             Self::Plan => "plan_with_whole_values",

@@ -67,8 +67,14 @@ impl peer_server::Peer for PeerService {
         let CallRequest { incarnation, member, version, method, body } = request.into_inner();
         let stopping = || Status::unimplemented("it is shutting down");
         let joined = self.0.upgrade().ok_or_else(stopping)?;
-        let of_operator =
-            [PeerMethod::CostSummary, PeerMethod::PutIndex, PeerMethod::DropIndex, PeerMethod::Rejections];
+        let of_operator = [
+            PeerMethod::CostSummary,
+            PeerMethod::PutIndex,
+            PeerMethod::DropIndex,
+            PeerMethod::PutAlertRule,
+            PeerMethod::DeleteAlertRule,
+            PeerMethod::Rejections,
+        ];
         let is_of_member = !of_operator.map(PeerMethod::as_str).contains(&method.as_str());
         if is_of_member && (incarnation != joined.incarnation.0 || member != joined.me.id.0) {
             return Err(Status::unimplemented("another process has its address now"));

@@ -1,8 +1,9 @@
 //! Finds the field values that distinguish a deployment's bad lines from its other lines at the same time.
 
-use super::evidence::{Finding, having};
+use super::evidence::Finding;
 use super::shares::{STRONG, Share};
 use super::steps::SteppedSample;
+use super::workload::having;
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::SharedSort;
 use siltstone_query::Field;

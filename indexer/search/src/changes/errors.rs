@@ -1,15 +1,16 @@
-//! Finds the errors and warnings that are new or much more frequent. Unlike other evidence, they are counted
-//! exactly.
+//! Finds the errors, warnings and lifecycle lines that are new or much more frequent. Unlike other evidence,
+//! they are counted exactly.
 
-use super::evidence::{
-    Evidence, EvidenceKind, Finding, Onset, Workload, excerpt, number_text, variants_query,
-};
+use super::evidence::{Evidence, EvidenceKind, Finding, Onset, excerpt, number_text, variants_query};
+use super::infrastructure::Lifecycle;
+use super::mentions::{Mention, example_of};
 use super::periods::{BASELINE_PARTS, ComparisonPeriods, PARTS, Series};
-use super::shares::{EARLY_PARTS, Rise, Shares};
+use super::shares::{EARLY_PARTS, Rise, SURPRISE_MIN, Share, Shares};
 use super::steps::SteppedSample;
 use super::variants::GroupTemplate;
-use siltstone_core::SharedSort;
+use super::workload::Workload;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{Entry, Severity, SharedSort};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -26,16 +27,23 @@ const RARE_FACTOR: u64 = 10;
 /// The query for new errors covers this many groups, the most frequent ones.
 const QUERIED_GROUPS_MAX: usize = 4;
 
-/// A group of pattern variants at warning level or above, or a deployment's HTTP server errors.
+/// A group of pattern variants, or a workload's HTTP server errors.
 pub(crate) struct ErrorGroup<'a> {
-    pub(crate) deployment: &'a str,
-    pub(crate) is_warning: bool,
+    pub(crate) workload: Workload,
+    pub(crate) severity: Severity,
+    pub(crate) lifecycle: Option<Lifecycle>,
     /// Sorted by hash. Empty for server errors.
     pub(crate) patterns: Vec<(PatternHash, &'a [u8])>,
     pub(crate) series: &'a Series,
     /// Whether it has also risen per unit of time. Otherwise a higher share only means that other entries are
     /// missing.
     pub(crate) is_more_frequent: bool,
+}
+
+impl ErrorGroup<'_> {
+    fn is_warning(&self) -> bool {
+        self.severity < Severity::ERROR && !self.patterns.is_empty()
+    }
 }
 
 /// Errors of one deployment that have risen.
@@ -49,6 +57,7 @@ pub(crate) struct RisenErrors {
     /// Whether they were absent from the baseline, so that their first entry is their onset.
     pub(crate) is_new: bool,
     is_warning: bool,
+    pub(crate) lifecycle: Option<Lifecycle>,
     rise: Rise,
     count: u64,
     example: String,
@@ -58,7 +67,6 @@ pub(crate) struct RisenErrors {
 
 /// `rows` counts all entries. `server_errors` is the query for that kind of group.
 pub(crate) fn risen_errors(
-    namespace: &str,
     groups: &[ErrorGroup<'_>],
     rows: &Series,
     periods: &ComparisonPeriods,
@@ -67,19 +75,22 @@ pub(crate) fn risen_errors(
     let normal =
         if rows[..EARLY_PARTS].iter().any(|count| *count > 0) { EARLY_PARTS } else { BASELINE_PARTS };
     let mut found = Vec::new();
-    let mut test = |mut members: Vec<&ErrorGroup<'_>>, bad: Series, is_new: bool| {
+    let rise_of = |bad: Series, is_new: bool| {
         let was_absent = is_new || bad[..normal].iter().all(|count| *count == 0);
-        let Some(mut rise) =
-            (Shares { bad, total: if was_absent { without_decline(rows, periods) } else { *rows } }).rise()
-        else {
-            return;
-        };
+        Shares { bad, total: if was_absent { without_decline(rows, periods) } else { *rows } }.rise()
+    };
+    let mut add = |mut members: Vec<&ErrorGroup<'_>>,
+                   rise: Option<Rise>,
+                   is_new: bool,
+                   lifecycle: Option<Lifecycle>| {
+        let Some(mut rise) = rise else { return };
         if is_new {
             rise.parts = whole_run(&members, rise.parts);
         }
-        let in_window = |group: &ErrorGroup<'_>| {
-            group.series[rise.parts.start.max(BASELINE_PARTS)..rise.parts.end].iter().sum::<u64>()
-        };
+        // One shutdown before the window can explain errors throughout it.
+        let counted =
+            if lifecycle.is_some() { rise.parts.start } else { rise.parts.start.max(BASELINE_PARTS) };
+        let in_window = |group: &ErrorGroup<'_>| group.series[counted..rise.parts.end].iter().sum::<u64>();
         members.retain(|group| in_window(group) > 0);
         members.shared_sort_by_key(|group| Reverse(in_window(group)));
         let Some(first) = members.first() else { return };
@@ -102,14 +113,14 @@ pub(crate) fn risen_errors(
         });
         let mut typical_patterns = Vec::from_iter(typical.flat_map(|group| hashes(group)));
         typical_patterns.sort_unstable();
-        let workload = Workload { namespace: namespace.to_owned(), deployment: first.deployment.to_owned() };
         let count = members.iter().map(|group| in_window(group)).sum();
         found.push(RisenErrors {
-            workload,
+            workload: first.workload.clone(),
             patterns,
+            lifecycle,
             typical_patterns,
             is_new,
-            is_warning: first.is_warning,
+            is_warning: lifecycle.map_or(first.is_warning(), |lifecycle| lifecycle != Lifecycle::Crash),
             rise,
             count,
             example,
@@ -120,12 +131,20 @@ pub(crate) fn risen_errors(
     // New patterns are tested together, because an incident spreads over several. Rare ones appear all the
     // time: those that occurred only once in the baseline estimate how often (Good and Turing).
     let mut new: BTreeMap<_, (Vec<_>, Series)> = BTreeMap::new();
+    let mut lifecycles: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for group in groups {
         let usual: u64 = group.series[..normal].iter().sum();
         let is_new = usual == 0 && !group.patterns.is_empty();
+        if let Some(lifecycle) = group.lifecycle.filter(|_| is_new) {
+            lifecycles.entry((&group.workload, group.workload.source, lifecycle)).or_default().push(group);
+        }
+        if group.severity < Severity::WARN {
+            continue;
+        }
         if is_new || (usual == 1 && !group.patterns.is_empty()) {
-            let (members, bad) =
-                new.entry((group.deployment, group.is_warning)).or_insert((Vec::new(), [0; PARTS]));
+            let (members, bad) = new
+                .entry((&group.workload, group.workload.source, group.is_warning()))
+                .or_insert((Vec::new(), [0; PARTS]));
             let is_current = is_new && group.series[BASELINE_PARTS..].iter().any(|count| *count > 0);
             members.extend(is_current.then_some(group));
             bad.iter_mut()
@@ -134,11 +153,29 @@ pub(crate) fn risen_errors(
                 .for_each(|(sum, count)| *sum += count);
         }
         if !is_new && group.is_more_frequent {
-            test(vec![group], *group.series, false);
+            add(vec![group], rise_of(*group.series, false), false, None);
         }
     }
-    new.into_values().for_each(|(members, bad)| test(members, bad, true));
+    new.into_values().for_each(|(members, bad)| add(members, rise_of(bad, true), true, None));
+    for ((.., lifecycle), members) in lifecycles {
+        let rise = lifecycle_rise(&members, lifecycle);
+        add(members, rise, true, Some(lifecycle));
+    }
     found
+}
+
+/// Lifecycle lines are too few for a test of significance, and routine in a cluster. They only support other
+/// evidence, unless crashes recur in several buckets.
+fn lifecycle_rise(groups: &[&ErrorGroup<'_>], lifecycle: Lifecycle) -> Option<Rise> {
+    let parts = Vec::from_iter((0..PARTS).filter(|part| groups.iter().any(|group| group.series[*part] > 0)));
+    let crashes =
+        parts.iter().filter(|part| lifecycle == Lifecycle::Crash && **part >= BASELINE_PARTS).count();
+    Some(Rise {
+        surprise: SURPRISE_MIN * crashes.saturating_sub(1).max(1) as f64,
+        parts: *parts.first()?..parts.last()? + 1,
+        before: Share::default(),
+        during: Share::default(),
+    })
 }
 
 /// Raises the window's counts to the baseline's rate. A few new errors must not become significant because
@@ -162,7 +199,7 @@ fn whole_run(groups: &[&ErrorGroup<'_>], parts: Range<usize>) -> Range<usize> {
 
 impl RisenErrors {
     pub(crate) fn strength(&self) -> f64 {
-        self.rise.surprise * if self.is_warning { WARNING_WEIGHT } else { 1.0 }
+        self.rise.surprise * if self.is_warning && self.lifecycle.is_none() { WARNING_WEIGHT } else { 1.0 }
     }
 
     /// The buckets in which they have risen.
@@ -170,8 +207,9 @@ impl RisenErrors {
         self.rise.parts.clone()
     }
 
-    /// `first_ns` is the time of their first entry, if they are new.
-    pub(crate) fn into_finding(self, first_ns: Option<i64>, sample: &SteppedSample) -> Finding {
+    /// `entries` are some of their typical entries, beginning with the first.
+    pub(crate) fn into_finding(self, entries: &[Entry], sample: &SteppedSample) -> Finding {
+        let first_ns = entries.first().and_then(|first| first.timestamp_ns).filter(|_| self.is_new);
         let (strength, periods) = (self.strength(), &sample.periods);
         let Self { workload, patterns, is_new, is_warning, rise, count, example, condition, .. } = self;
         let lines = sample.lines_of(&workload).filter(|line| {
@@ -185,24 +223,32 @@ impl RisenErrors {
         });
         let lines = lines.collect();
         let noun = if is_warning { "warnings" } else { "errors" };
-        let message = if is_new || rise.before.bad == 0.0 {
-            format!("{count} new {noun}, such as {example}")
-        } else {
-            format!(
-                "{count} {noun}, {} times the usual share: {example}",
-                number_text((rise.during.value() / rise.before.value()).round())
-            )
+        let headline = match self.lifecycle {
+            Some(lifecycle) if count == 1 => format!("1 line reports {}", lifecycle.description()),
+            Some(lifecycle) => format!("{count} lines report {}", lifecycle.description()),
+            None if is_new || rise.before.bad == 0.0 => format!("{count} new {noun}"),
+            None => {
+                let factor = number_text((rise.during.value() / rise.before.value()).round());
+                format!("{count} {noun}, {factor} times the usual share")
+            }
         };
-        let onset = first_ns.map_or_else(
-            || Onset::approximate(&rise, periods),
-            |first_ns| Onset::exact(first_ns, &rise, periods),
-        );
+        let real = entries.get(entries.len() / 2).map(example_of);
+        let message =
+            format!("{headline}, such as {}", real.as_ref().map_or(example, |real| format!("\"{real}\"")));
+        let onset = match first_ns {
+            Some(first_ns) if self.lifecycle.is_some() => {
+                Onset { earliest_ns: first_ns, latest_ns: first_ns, end_ns: periods.cut_ns(rise.parts.end) }
+            }
+            Some(first_ns) => Onset::exact(first_ns, &rise, periods),
+            None => Onset::approximate(&rise, periods),
+        };
         let (query, at_ns) = (
             format!("{} {condition}", workload.query()),
             first_ns.unwrap_or(periods.cut_ns(rise.parts.start)),
         );
         let evidence = Evidence {
-            kind: EvidenceKind::NewErrors,
+            kind: self.lifecycle.map_or(EvidenceKind::NewErrors, |_| EvidenceKind::Lifecycle),
+            example: real.unwrap_or_default(),
             workload,
             message,
             query,
@@ -211,13 +257,21 @@ impl RisenErrors {
             caller: None,
             values: None,
         };
-        Finding { is_warning, templates: self.templates, ..Finding::new(evidence, strength, onset, lines) }
+        Finding {
+            headline,
+            lifecycle: self.lifecycle,
+            mentions: entries.iter().map(Mention::of).collect(),
+            is_warning,
+            templates: self.templates,
+            ..Finding::new(evidence, strength, onset, lines)
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::changes::NameSource;
     use crate::changes::shares::STRONG;
 
     #[test]
@@ -225,13 +279,14 @@ mod tests {
         let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
         let series = [1, 4, 66].map(|count| std::array::from_fn(|part| count * u64::from(part == 30)));
         let groups = [0, 1, 2].map(|index| ErrorGroup {
-            deployment: "cart",
-            is_warning: false,
+            workload: Workload::new("shop", "cart", NameSource::Deployment),
+            lifecycle: None,
+            severity: Severity::ERROR,
             patterns: vec![(PatternHash(index as u128), &b"failed"[..])],
             series: &series[index],
             is_more_frequent: true,
         });
-        let risen = &risen_errors("shop", &groups, &[100; PARTS], &periods, "")[0];
+        let risen = &risen_errors(&groups, &[100; PARTS], &periods, "")[0];
         assert_eq!((risen.count, &risen.typical_patterns[..]), (71, &[1, 2].map(PatternHash)[..]));
     }
 
@@ -246,13 +301,14 @@ mod tests {
         for patterns in [vec![(PatternHash(1), &b"failed"[..])], Vec::new()] {
             let strength = |errors: Series| {
                 let group = ErrorGroup {
-                    deployment: "cart",
-                    is_warning: false,
+                    workload: Workload::new("shop", "cart", NameSource::Deployment),
+                    lifecycle: None,
+                    severity: Severity::ERROR,
                     patterns: patterns.clone(),
                     series: &errors,
                     is_more_frequent: true,
                 };
-                risen_errors("shop", &[group], &by_period(50, 10), &periods, "")[0].strength()
+                risen_errors(&[group], &by_period(50, 10), &periods, "")[0].strength()
             };
             assert!(strength(few) < STRONG && strength(by_period(0, 2)) > STRONG, "{patterns:?}");
         }

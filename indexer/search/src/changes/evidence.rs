@@ -1,12 +1,14 @@
 //! Evidence as users see it, and the findings from which suspects are ranked.
 
+use super::infrastructure::Lifecycle;
+use super::mentions::Mention;
 use super::periods::{BASELINE_PARTS, ComparisonPeriods};
-use super::shares::Rise;
+use super::shares::{Rise, STRONG};
 use super::variants::GroupTemplate;
+use super::workload::Workload;
 use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
 use siltstone_grouping::{PLACEHOLDER, VaryingWords};
-use siltstone_query::{Expr, Field, Literal, Predicate};
-use std::fmt;
+use siltstone_query::Expr;
 
 /// A generated query must fit into a link. It lists up to this many pattern ids, and otherwise uses a limited
 /// number of short phrases.
@@ -19,40 +21,6 @@ const EXCERPT_BYTES_MAX: usize = 80;
 /// Random events are more than this many mean intervals apart in 5% of cases. So a symptom may have begun
 /// that long before its first entry.
 const INTERVALS_UNSEEN: i64 = 3;
-
-/// A deployment and its namespace.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Workload {
-    /// The namespace.
-    pub namespace: String,
-    /// Empty for entries without a deployment.
-    pub deployment: String,
-}
-
-impl Workload {
-    /// Returns a query for its entries.
-    pub(crate) fn query(&self) -> String {
-        let namespace = Expr::Namespace(Predicate::Equals(Literal::bare(self.namespace.clone())));
-        format!(
-            "{namespace} {}",
-            having(Field::Deployment, Some(self.deployment.as_str()).filter(|name| !name.is_empty()))
-        )
-    }
-}
-
-impl fmt::Display for Workload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(if self.deployment.is_empty() { &self.namespace } else { &self.deployment })
-    }
-}
-
-/// Matches rows with this value of a field, or without the field if `value` is `None`.
-pub(crate) fn having(field: Field, value: Option<&str>) -> Expr {
-    match value {
-        Some(value) => Expr::plainly_written(field, Predicate::Equals(Literal::bare(value.to_owned()))),
-        None => Expr::Not(Box::new(Expr::Field(field, Predicate::Exists))),
-    }
-}
 
 /// Returns a query for the lines of some pattern variants, which are sorted.
 pub(crate) fn variants_query(patterns: &[PatternHash], template: &GroupTemplate) -> String {
@@ -117,6 +85,10 @@ pub enum EvidenceKind {
     EarliestOnset,
     /// Other suspects depend on this one within requests.
     DeepestCall,
+    /// The workload stopped, crashed, started or ran out of a resource.
+    Lifecycle,
+    /// A caller's symptoms point to the workload.
+    Dependency,
 }
 
 /// An observation about a deployment.
@@ -138,6 +110,19 @@ pub struct Evidence {
     pub caller: Option<String>,
     /// The typical value in the baseline and during the change, and their unit.
     pub values: Option<(f64, f64, &'static str)>,
+    /// A real line, shortened. May be empty.
+    pub example: String,
+}
+
+/// Returns the last rollout of a workload before a symptom.
+pub(super) fn rollout_before<'a>(
+    rollouts: &'a [Evidence],
+    workload: &Workload,
+    onset: Option<Onset>,
+) -> Option<&'a Evidence> {
+    rollouts.iter().rfind(|rollout| {
+        rollout.workload == *workload && onset.is_some_and(|onset| rollout.at_ns <= onset.latest_ns)
+    })
 }
 
 /// When a symptom began, as a range of possible times, and when it ended.
@@ -181,6 +166,11 @@ impl Onset {
 #[derive(Clone, Debug)]
 pub(crate) struct Finding {
     pub(super) evidence: Evidence,
+    /// The message without quotations.
+    pub(super) headline: String,
+    pub(super) lifecycle: Option<Lifecycle>,
+    /// What some of its errors reveal about a callee.
+    pub(super) mentions: Vec<Mention>,
     /// A log-likelihood ratio.
     pub(super) strength: f64,
     /// Warnings occur in healthy systems too, so they count only if something else is wrong.
@@ -203,6 +193,9 @@ impl Finding {
     pub(super) fn new(evidence: Evidence, strength: f64, onset: Onset, lines: Vec<usize>) -> Self {
         Self {
             wide_query: evidence.query.clone(),
+            headline: evidence.message.clone(),
+            lifecycle: None,
+            mentions: Vec::new(),
             evidence,
             strength,
             is_warning: false,
@@ -212,6 +205,11 @@ impl Finding {
             onset,
             lines,
         }
+    }
+
+    /// Whether the workload's own lines report errors or delays.
+    pub(super) fn is_own_problem(&self) -> bool {
+        self.strength >= STRONG && self.partner.is_none() && self.evidence.kind != EvidenceKind::MissingStep
     }
 }
 

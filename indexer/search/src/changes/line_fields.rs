@@ -32,6 +32,14 @@ const TAG_FIELDS: [&str; 12] = [
     "rpc.method",
 ];
 
+/// The fields in which nginx, Envoy, HAProxy and OpenTelemetry name a callee, and those for its address.
+const UPSTREAM_FIELDS: [&str; 5] =
+    ["proxy_upstream_name", "upstream_name", "upstream_cluster", "backend_name", "peer.service"];
+const UPSTREAM_ADDRESS_FIELDS: [&str; 2] = ["upstream_addr", "upstream_host"];
+
+/// The words before an id in text, without separators.
+const ID_LABELS: [&str; 6] = ["trace", "traceid", "request", "requestid", "reqid", "correlationid"];
+
 const DURATION_WORDS: [&str; 4] = ["duration", "latency", "elapsed", "took"];
 
 /// The last words of fields whose numbers identify something, or count time since some event.
@@ -60,6 +68,8 @@ pub(crate) enum FieldRole {
     SpanId,
     Status,
     Tag,
+    Upstream,
+    UpstreamAddress,
     /// A measurement if its value is a number, which is then multiplied by the factor.
     Number(NumberUnit, f64),
     Ignored,
@@ -82,6 +92,8 @@ impl FieldRole {
             }
             _ if letters.ends_with("spanid") && !letters.contains("parent") || name == "@sp" => Self::SpanId,
             _ if STATUS_FIELDS.contains(&name) => Self::Status,
+            _ if UPSTREAM_FIELDS.contains(&name) => Self::Upstream,
+            _ if UPSTREAM_ADDRESS_FIELDS.contains(&name) => Self::UpstreamAddress,
             _ if TAG_FIELDS.contains(&name) || VERSION_ATTRIBUTES.contains(&name) => Self::Tag,
             _ if NO_MEASUREMENTS.contains(&last_word.as_str())
                 || name.ends_with("Id")
@@ -106,6 +118,28 @@ impl FieldRole {
 /// Whether a value identifies a request. Outside of one, loggers write zeros or a word such as "none".
 pub(crate) fn is_request_id(text: &str) -> bool {
     text.bytes().any(|byte| byte.is_ascii_digit()) && text.bytes().any(|byte| !matches!(byte, b'0' | b'-'))
+}
+
+/// Finds a hexadecimal id or a UUID that follows a label, is alone in brackets, or follows the request of an
+/// access log.
+pub(crate) fn request_id_in(text: &[u8]) -> Option<&str> {
+    let mut end = 0;
+    text.split(|byte| !byte.is_ascii_alphanumeric() && *byte != b'-').find_map(|word| {
+        let before = &text[..end];
+        end += word.len() + 1;
+        if !matches!(word.len(), 16 | 32 | 36)
+            || !word.iter().all(|byte| byte.is_ascii_hexdigit() || *byte == b'-')
+        {
+            return None;
+        }
+        let letters =
+            || before.iter().rev().filter(|byte| byte.is_ascii_alphanumeric()).map(u8::to_ascii_lowercase);
+        let is_id = ID_LABELS.iter().any(|label| letters().take(label.len()).eq(label.bytes().rev()))
+            || before.ends_with(b"[") && text.get(end - 1) == Some(&b']')
+            || matches!(before, [.., b' '] | [.., b' ', b'"'])
+                && before.windows(6).any(|part| part == b" HTTP/");
+        str::from_utf8(word).ok().filter(|id| is_id && is_request_id(id))
+    })
 }
 
 /// Parses a duration such as `84ms` or `1m30s`. Hours and minutes alone are usually settings or sizes, not
@@ -162,10 +196,21 @@ mod tests {
         assert_eq!(found, [84.0, 1_500.0, 2_000.0]);
     }
 
+    #[test]
+    fn only_the_ids_of_requests_are_found_in_text() {
+        const ID: &str = "8f0c3f1e-5f0a-4a3c-9b0e-2d7c6a1b4e5f";
+        let has_id = |text: &str| request_id_in(text.replace('#', ID).as_bytes()) == Some(ID);
+        assert_eq!(
+            ["[#] Started", "X-Request-ID: # done", "\"GET / HTTP/1.1\" 200 #"].map(has_id),
+            [true; 3]
+        );
+        assert_eq!(["order # paid", "\"GET /# HTTP/1.1\" 200", "[#x]"].map(has_id), [false; 3]);
+    }
+
     proptest! {
         #[test]
         fn no_text_causes_a_panic(text in "[0-9msµé. _A-]{0,20}") {
-            let _ = (FieldRole::of(&text), durations_in(&text).count());
+            let _ = (FieldRole::of(&text), durations_in(&text).count(), request_id_in(text.as_bytes()));
         }
     }
 }

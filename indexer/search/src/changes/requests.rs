@@ -3,18 +3,16 @@
 //! Each request is one observation, however often it repeats a step. The call tree is inferred from the order
 //! of lines: a span is open from its first line to its last. Without span ids, each deployment is one span.
 
-use super::evidence::{Evidence, EvidenceKind, Finding, Onset, duration_text, excerpt, having};
+use super::evidence::{Evidence, EvidenceKind, Finding, Onset, duration_text, excerpt};
 use super::periods::BASELINE_PARTS;
 use super::sample::NumberUnit;
 use super::shares::Shares;
 use super::shifts::{Measurement, Shift, first_ns};
 use super::steps::SteppedSample;
+use super::workload::having;
 use rustc_hash::FxHashMap;
 use siltstone_query::{Expr, Field};
 use std::ops::Range;
-
-/// An id with more lines belongs to a job or a session, not to a request.
-const REQUEST_LINES_MAX: usize = 2_000;
 
 /// A step follows another if it is among this many next lines. That tolerates concurrent work and added log
 /// statements.
@@ -67,14 +65,9 @@ struct Occurrence {
 pub(super) fn request_findings(sample: &SteppedSample) -> Vec<Finding> {
     let mut gaps: FxHashMap<(usize, usize), Gaps> = FxHashMap::default();
     let mut occurrences: Vec<Vec<Occurrence>> = sample.steps.iter().map(|_| Vec::new()).collect();
-    let mut end = 0;
-    for lines in sample.lines.chunk_by(|left, right| left.entry.key == right.entry.key) {
-        let request = end..end + lines.len();
-        end = request.end;
-        if lines[0].entry.trace_field.is_some() && lines.len() <= REQUEST_LINES_MAX {
-            add_gaps(sample, request.clone(), &mut gaps);
-            add_occurrences(sample, request, &mut occurrences);
-        }
+    for request in sample.requests() {
+        add_gaps(sample, request.clone(), &mut gaps);
+        add_occurrences(sample, request, &mut occurrences);
     }
     let findings = gaps.into_iter().flat_map(|(steps, gaps)| {
         // This bounds the work for steps that have many different successors.
@@ -150,8 +143,11 @@ fn examples_query(sample: &SteppedSample, lines: &[usize]) -> String {
         .filter(|line| line.part >= BASELINE_PARTS)
         .map(|line| &line.entry);
     let ids = entries.filter_map(|entry| {
-        let field = Field::Attribute(sample.sample.text(entry.trace_field?).to_owned());
-        Some(having(field, Some(sample.sample.text(entry.key))).to_string())
+        let id = sample.sample.text(entry.key);
+        Some(match sample.sample.text(entry.trace_field?) {
+            "" => format!("\"{id}\""),
+            field => having(Field::Attribute(field.to_owned()), Some(id)).to_string(),
+        })
     });
     let ids: Vec<_> = ids.take(EXAMPLES_MAX).collect();
     if ids.is_empty() { Expr::Nothing.to_string() } else { format!("({})", ids.join(" OR ")) }
@@ -183,14 +179,16 @@ fn slow_gap(
     let place =
         if partner.is_none() { format!(", after {}", excerpt(&from.template)) } else { String::new() };
     let percent = (rise.during.value() * 100.0).ceil();
+    let headline = format!(
+        "{what} slowed from {} to {} in {percent}% of requests",
+        duration_text(before),
+        duration_text(after)
+    );
     let evidence = Evidence {
         kind: EvidenceKind::Slowdown,
         workload: name(workload).clone(),
-        message: format!(
-            "{what} slowed from {} to {} in {percent}% of requests{place}",
-            duration_text(before),
-            duration_text(after)
-        ),
+        message: format!("{headline}{place}"),
+        example: String::new(),
         query: examples_query(sample, &lines),
         at_ns: first_ns(sample, &lines),
         count: rise.during.bad as u64,
@@ -206,7 +204,7 @@ fn slow_gap(
         .collect();
     let finding = Finding::new(evidence, strength, Onset::approximate(&rise, &sample.periods), lines);
     let partner = partner.filter(|partner| *partner != workload).map(|partner| name(partner).clone());
-    Some(Finding { is_gap: true, partner, wide_query: name(workload).query(), ..finding })
+    Some(Finding { headline, is_gap: true, partner, wide_query: name(workload).query(), ..finding })
 }
 
 /// Finds a step that no longer follows another, or an error that now does. Later steps that are missing as a
@@ -253,7 +251,11 @@ fn changed_step(
         count: rise.during.bad as u64,
         caller: None,
         values: Some((before, after, "%")),
+        example: String::new(),
     };
     let finding = Finding::new(evidence, rise.surprise, Onset::approximate(&rise, &sample.periods), lines);
-    Some(Finding { partner, wide_query: workload.query(), ..finding })
+    let outcome = if to.is_error { "fail" } else { "continue" };
+    let headline =
+        format!("{after}% of requests, {direction} from {before}%, {outcome} after this step{place}");
+    Some(Finding { headline, partner, wide_query: workload.query(), ..finding })
 }

@@ -8,7 +8,7 @@ pub const VERSION_ATTRIBUTES: [&str; 4] =
     ["service.version", "container.image.tag", "app.kubernetes.io/version", "version"];
 
 /// The characters Kubernetes uses in generated names.
-const NAME_ALPHABET: &str = "bcdfghjklmnpqrstvwxz2456789";
+pub(super) const NAME_ALPHABET: &str = "bcdfghjklmnpqrstvwxz2456789";
 
 /// Entry counts for one pod and version.
 #[derive(Clone, Debug)]
@@ -43,7 +43,7 @@ pub struct Rollout {
 
 /// Extracts the template hash from the name of a Deployment's pod. A CronJob's pods have eight digits in that
 /// position.
-fn template_of(pod: &str) -> Option<&str> {
+pub(super) fn template_of(pod: &str) -> Option<&str> {
     let mut parts = pod.rsplitn(3, '-');
     let (suffix, hash, _workload) = (parts.next()?, parts.next()?, parts.next()?);
     let is_generated = suffix.len() == 5

@@ -7,8 +7,8 @@
 use super::periods::{ComparisonPeriods, Series, WINDOW_PARTS};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
-use siltstone_core::NamespaceId;
 use siltstone_core::pattern::PatternHash;
+use siltstone_core::{NamespaceId, RowAddress};
 use siltstone_query::TimeRange;
 use std::ops::Range;
 use xxhash_rust::xxh3::xxh3_64;
@@ -30,13 +30,18 @@ pub(crate) type Symbol = u64;
 pub(crate) struct SampledLine {
     /// Decides whether the line is sampled. With a trace id, it is the id's symbol.
     pub(crate) key: u64,
-    /// The name of the field that has the trace id.
+    /// The name of the field that has the trace id. It is empty for an id in the text.
     pub(crate) trace_field: Option<Symbol>,
     /// The hash of the span id, or 0.
     pub(crate) span: u64,
     pub(crate) time_ns: i64,
     pub(crate) namespace: NamespaceId,
+    pub(crate) address: Option<RowAddress>,
     pub(crate) deployment: Symbol,
+    pub(crate) is_named_by_pod: bool,
+    /// Where a proxy sent the request.
+    pub(crate) upstream: Option<Symbol>,
+    pub(crate) upstream_address: Option<Symbol>,
     pub(crate) severity: u8,
     pub(crate) is_server_error: bool,
     /// The stored pattern's hash, and its text.
@@ -128,6 +133,7 @@ impl Sample {
         let mut used = FxHashSet::default();
         for line in &self.lines {
             used.extend([line.key, line.deployment, line.pattern.1].into_iter().chain(line.trace_field));
+            used.extend(line.upstream.into_iter().chain(line.upstream_address));
             used.extend(line.tags.iter().flat_map(|(name, value)| [*name, *value]));
             used.extend(line.numbers.iter().filter_map(|number| {
                 if let NumberSource::Field(name) = number.source { Some(name) } else { None }

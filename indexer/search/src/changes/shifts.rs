@@ -6,9 +6,9 @@ use super::evidence::{
 };
 use super::periods::BASELINE_PARTS;
 use super::sample::{NumberSource, NumberUnit};
-use super::shares::{Rise, Shares};
+use super::shares::{EARLY_PARTS, Rise, Shares};
 use super::steps::SteppedSample;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::SharedSort;
 use siltstone_query::{Expr, Field, Number, Predicate, QuantityRange};
 use std::collections::BTreeSet;
@@ -103,10 +103,26 @@ pub(super) fn first_ns(sample: &SteppedSample, lines: &[usize]) -> i64 {
     lines.iter().map(|line| sample.lines[*line].entry.time_ns).min().unwrap_or(sample.periods.start_ns)
 }
 
+/// Reduces the path of a line to its first segment and its depth.
+fn request_kind(sample: &SteppedSample, line: usize) -> Option<(usize, Option<&str>, usize)> {
+    let (_, path) =
+        sample.lines[line].entry.tags.iter().find(|(name, _)| sample.sample.bytes(*name) == b"path")?;
+    let mut segments = sample.sample.text(*path).split('?').next()?.split('/');
+    let first = segments.nth(1).filter(|first| !first.contains(char::is_numeric));
+    Some((sample.workload_of(line), first, segments.count()))
+}
+
 /// Compares each field within its deployment, and each duration in a text within its step.
 pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
     let mut series: FxHashMap<_, Vec<Measurement>> = FxHashMap::default();
-    for (index, line) in sample.lines.iter().enumerate() {
+    let early = (0..sample.lines.len()).filter(|line| sample.lines[*line].part < EARLY_PARTS);
+    let kinds = FxHashSet::from_iter(early.filter_map(|line| request_kind(sample, line)));
+    let servers = FxHashSet::from_iter(kinds.iter().map(|(workload, ..)| *workload));
+    // A new kind of request, such as a crawler's, has no usual duration.
+    let is_new = |line| {
+        request_kind(sample, line).is_some_and(|kind| servers.contains(&kind.0) && !kinds.contains(&kind))
+    };
+    for (index, line) in sample.lines.iter().enumerate().filter(|(index, _)| !is_new(*index)) {
         for number in
             line.entry.numbers.iter().filter(|number| number.value.is_finite() && number.value >= 0.0)
         {
@@ -138,13 +154,12 @@ pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
         let (verb, percent) =
             (if after < before { "fell" } else { "rose" }, (rise.during.value() * 100.0).ceil());
         let workload = sample.workloads[workload].clone();
+        let headline =
+            format!("{name} {verb} from {} to {} in {percent}% of lines", text(before), text(after));
         let evidence = Evidence {
             kind: if unit == NumberUnit::None { EvidenceKind::NumberShift } else { EvidenceKind::Slowdown },
-            message: format!(
-                "{name} {verb} from {} to {} in {percent}% of lines{example}",
-                text(before),
-                text(after)
-            ),
+            message: format!("{headline}{example}"),
+            example: String::new(),
             query: format!("{} {condition}", workload.query()),
             workload,
             at_ns: first_ns(sample, &lines),
@@ -152,7 +167,10 @@ pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
             caller: None,
             values: Some((before, after, unit_name)),
         };
-        Some(Finding::new(evidence, strength, Onset::approximate(&rise, &sample.periods), lines))
+        Some(Finding {
+            headline,
+            ..Finding::new(evidence, strength, Onset::approximate(&rise, &sample.periods), lines)
+        })
     });
     findings.collect()
 }

@@ -1,16 +1,21 @@
-//! Ranks deployments by their evidence. A deployment whose symptoms come before another's inherits that one's
-//! score, so causes rank first.
+//! Ranks workloads by their evidence. A workload inherits the scores of the callers that blame it and of
+//! those whose symptoms come after its own, so causes rank first.
 
+use super::blame::{Blame, blames, reach};
+use super::dependencies::Dependencies;
 use super::distinguish::{DistinguishingValue, distinguishing_values};
-use super::evidence::{Evidence, EvidenceKind, Finding, Onset, Workload, duration_text};
+use super::evidence::{Evidence, EvidenceKind, Finding, Onset, duration_text, rollout_before};
+use super::infrastructure::Lifecycle;
 use super::periods::WINDOW_PARTS;
 use super::requests::request_findings;
+use super::sample::SampledLine;
 use super::shares::{STRONG, SURPRISE_MIN};
 use super::shifts::number_findings;
 use super::steps::SteppedSample;
+use super::workload::Workload;
 use rustc_hash::FxHashMap;
 use siltstone_core::SharedSort;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const SUSPECTS_MAX: usize = 10;
 
@@ -34,6 +39,12 @@ const REPEAT_WEIGHT: f64 = 0.5;
 /// The factor for a deployment that was rolled out before its symptoms began.
 const ROLLOUT_WEIGHT: f64 = 2.0;
 
+/// The factor for a workload whose symptoms are attributed to its callees.
+const SYMPTOM_WEIGHT: f64 = 0.5;
+
+/// A symptom that is only linked by timing, and is this much weaker than the cause, is probably chance.
+const LINK_SHARE_MIN: f64 = 0.1;
+
 /// A deployment that may have caused an incident.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Suspect {
@@ -47,6 +58,8 @@ pub struct Suspect {
     pub evidence: Vec<Evidence>,
     /// The values that distinguish the lines of its strongest evidence.
     pub fields: Vec<DistinguishingValue>,
+    /// Whether its symptoms are attributed to a callee.
+    pub is_symptom: bool,
 }
 
 /// The conclusions from all evidence.
@@ -56,6 +69,8 @@ pub struct Diagnosis {
     pub suspects: Vec<Suspect>,
     /// Slowdowns, other shifts and missing steps, strongest first.
     pub shifts: Vec<Evidence>,
+    /// From a symptom to the first suspect, with one link for each workload.
+    pub chain: Vec<Evidence>,
 }
 
 struct Candidate<'a> {
@@ -86,8 +101,7 @@ impl<'a> Candidate<'a> {
         let first_times = |findings: &mut dyn Iterator<Item = &'a Finding>| {
             let mut times = FxHashMap::<u64, i64>::default();
             for line in findings.flat_map(|finding| &finding.lines) {
-                let (Some(trace), time_ns) = (sample.trace_of(*line), sample.lines[*line].entry.time_ns)
-                else {
+                let (Some(trace), time_ns) = (sample.trace_of(*line), sample.latest_ns(*line)) else {
                     continue;
                 };
                 times
@@ -112,8 +126,31 @@ impl<'a> Candidate<'a> {
         }
     }
 
+    /// The finding that a reader can act on best: errors, then delays, lifecycle lines and blame.
+    fn clearest(&self) -> Option<&'a Finding> {
+        let own = self
+            .findings
+            .iter()
+            .map(|found| found.1)
+            .filter(|found| found.evidence.workload == *self.workload);
+        own.min_by_key(|found| {
+            let has_errors = found.is_own_problem() && !found.evidence.example.is_empty();
+            (
+                !has_errors,
+                !found.is_own_problem(),
+                found.lifecycle.unwrap_or(Lifecycle::Start),
+                found.evidence.kind != EvidenceKind::Dependency,
+            )
+        })
+    }
+
     fn onset(&self) -> Option<Onset> {
         self.first.map(|finding| finding.onset)
+    }
+
+    /// Every rollout stops and starts processes.
+    fn has_symptoms(&self) -> bool {
+        self.findings.iter().any(|(_, found)| found.lifecycle.is_none() || !found.is_warning)
     }
 
     fn is_strong(&self) -> bool {
@@ -152,16 +189,28 @@ impl<'a> Candidate<'a> {
         self.findings.iter().any(|(strength, finding)| *strength >= STRONG && is_call(finding))
     }
 
-    fn to_suspect(&self, sample: &SteppedSample, all: &[Self], rollouts: &[Evidence]) -> Suspect {
+    fn to_suspect(
+        &self,
+        sample: &SteppedSample,
+        all: &[Self],
+        rollouts: &[Evidence],
+        score: f64,
+        has_blamed: bool,
+    ) -> Suspect {
         let others = all.iter().filter(|other| other.workload != self.workload);
-        let symptoms = others.clone().filter(|other| self.explains(other));
         let mut evidence: Vec<_> =
             self.findings.iter().take(FINDINGS_MAX).map(|(_, finding)| finding.evidence.clone()).collect();
         let first = &self.first.unwrap_or(self.findings[0].1).evidence;
-        let conclusion =
-            |kind, message| Evidence { kind, message, caller: None, values: None, ..first.clone() };
+        let conclusion = |kind, message| Evidence {
+            kind,
+            message,
+            caller: None,
+            values: None,
+            example: String::new(),
+            ..first.clone()
+        };
         evidence.extend(rollout_before(rollouts, self.workload, self.onset()).cloned());
-        let is_symptom = others.clone().any(|other| other.explains(self));
+        let is_symptom = has_blamed || others.clone().any(|other| other.explains(self));
         let later = others
             .clone()
             .filter(|other| other.is_strong() && self.began_before(other))
@@ -176,6 +225,7 @@ impl<'a> Candidate<'a> {
         let callers = others.clone().filter(|other| self.fails_before(other) || self.is_called_by(other));
         let callers: Vec<_> = callers.take(FINDINGS_MAX).map(|other| other.workload.to_string()).collect();
         if !callers.is_empty()
+            && !has_blamed
             && !others.clone().any(|other| other.fails_before(self) || other.is_called_by(self))
         {
             let message = format!("requests go wrong here before they do in {}", callers.join(", "));
@@ -184,7 +234,9 @@ impl<'a> Candidate<'a> {
         let own = self.findings.iter().find(|(_, finding)| finding.evidence.workload == *self.workload);
         Suspect {
             workload: self.workload.clone(),
-            score: self.score + symptoms.map(|other| other.score).sum::<f64>(),
+            score: score * if has_blamed { SYMPTOM_WEIGHT } else { 1.0 },
+            is_symptom: has_blamed
+                || self.first.is_none() && rollouts.iter().all(|rollout| rollout.workload != *self.workload),
             at_ns: first.at_ns,
             evidence,
             fields: own.map(|(_, finding)| distinguishing_values(sample, finding)).unwrap_or_default(),
@@ -206,23 +258,14 @@ fn has_name(text: &str, name: &str) -> bool {
         })
 }
 
-fn rollout_before<'a>(
-    rollouts: &'a [Evidence],
-    workload: &Workload,
-    onset: Option<Onset>,
-) -> Option<&'a Evidence> {
-    rollouts.iter().rfind(|rollout| {
-        rollout.workload == *workload && onset.is_some_and(|onset| rollout.at_ns <= onset.latest_ns)
-    })
-}
-
-/// Combines the findings about `errors` with those in the sample. `rollouts` are in time order.
-pub(crate) fn diagnose(
-    sample: &SteppedSample,
+/// Combines the findings about `errors` with those in the sample. `rollouts` are in time order. Also returns
+/// a sampled line for each link of the chain.
+pub(crate) fn diagnose<'a>(
+    sample: &'a SteppedSample,
     errors: Vec<Finding>,
     rollouts: &[Evidence],
     limit: usize,
-) -> Diagnosis {
+) -> (Diagnosis, Vec<Option<&'a SampledLine>>) {
     let mut findings: Vec<_> =
         errors.into_iter().chain(number_findings(sample)).chain(request_findings(sample)).collect();
     findings.shared_sort_by(|left, right| {
@@ -231,21 +274,78 @@ pub(crate) fn diagnose(
         right.strength.total_cmp(&left.strength).then(left_key.cmp(&right_key))
     });
     // A slow call shows between several pairs of lines.
-    let mut calls = std::collections::BTreeSet::new();
+    let mut calls = BTreeSet::new();
     let shifts = findings
         .iter()
         .filter(|finding| finding.strength >= STRONG)
         .map(|finding| &finding.evidence)
         .filter(|evidence| {
-            evidence.kind != EvidenceKind::NewErrors
+            !matches!(evidence.kind, EvidenceKind::NewErrors | EvidenceKind::Lifecycle)
                 && evidence.caller.as_ref().is_none_or(|caller| calls.insert((caller, &evidence.workload)))
         });
-    Diagnosis { shifts: shifts.take(limit).cloned().collect(), suspects: rank(sample, &findings, rollouts) }
+    let shifts = shifts.take(limit).cloned().collect();
+    findings.retain(|finding| finding.evidence.kind != EvidenceKind::NumberShift);
+    let dependencies = Dependencies::infer(sample, &findings);
+    let blames = blames(sample, &dependencies, &findings, rollouts);
+    // Requests that fail in a caller never reach its later callees.
+    let errors = findings.iter().filter(|found| found.is_own_problem() && !found.mentions.is_empty());
+    let mut downstream =
+        BTreeSet::from_iter(errors.flat_map(|found| dependencies.callees_of(&found.evidence.workload)));
+    downstream.retain(|callee| blames.iter().all(|blame| blame.callee() != *callee));
+    let ranked = findings.iter().filter(|Finding { evidence, partner, .. }| {
+        !(evidence.kind == EvidenceKind::MissingStep
+            && partner.is_some()
+            && downstream.contains(&evidence.workload))
+    });
+    let candidates = candidates(sample, ranked.collect(), &blames, rollouts);
+    let suspects = rank(sample, &candidates, &blames, rollouts);
+    let links = chain(&suspects, &candidates, &blames).into_iter().map(|link| {
+        let typical = link.lines.get(link.lines.len() / 2).map(|line| &sample.lines[*line].entry);
+        let rollout = rollout_before(rollouts, &link.evidence.workload, Some(link.onset));
+        let after = rollout.map(|rollout| format!(", after it {}", rollout.message)).unwrap_or_default();
+        (Evidence { message: format!("{}{after}", link.headline), ..link.evidence.clone() }, typical)
+    });
+    let (chain, lines) = links.unzip();
+    (Diagnosis { suspects, shifts, chain }, lines)
 }
 
-fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> Vec<Suspect> {
+/// Walks back from the first suspect through the highest-ranking callers that blame it.
+fn chain<'a>(suspects: &[Suspect], candidates: &[Candidate<'a>], blames: &'a [Blame]) -> Vec<&'a Finding> {
+    let first = suspects.first().map(|first| &first.workload);
+    let Some(cause) = candidates.iter().find(|other| Some(other.workload) == first) else {
+        return Vec::new();
+    };
+    let mut links = Vec::from_iter(cause.clearest());
+    while let Some(callee) = links.last().map(|link| &link.evidence.workload) {
+        let is_next = |blame: &&Blame| {
+            blame.callee() == callee && links.iter().all(|link| link.evidence.workload != *blame.caller())
+        };
+        let rank =
+            |blame: &&Blame| suspects.iter().take_while(|other| other.workload != *blame.caller()).count();
+        let Some(blame) = blames.iter().filter(is_next).min_by_key(rank) else { break };
+        links.push(&blame.symptom);
+    }
+    if links.len() == 1 {
+        let symptom = candidates.iter().find(|other| {
+            other.workload != cause.workload
+                && cause.explains(other)
+                && other.score >= LINK_SHARE_MIN * cause.score
+        });
+        links.extend(symptom.and_then(Candidate::clearest));
+    }
+    links.reverse();
+    links
+}
+
+/// Returns nothing unless there is an incident.
+fn candidates<'a>(
+    sample: &SteppedSample,
+    findings: Vec<&'a Finding>,
+    blames: &'a [Blame],
+    rollouts: &[Evidence],
+) -> Vec<Candidate<'a>> {
     let mut workloads: BTreeMap<&Workload, Vec<(f64, &Finding)>> = BTreeMap::new();
-    for finding in findings.iter().filter(|finding| finding.evidence.kind != EvidenceKind::NumberShift) {
+    for finding in findings.into_iter().chain(blames.iter().map(|blame| &blame.cause)) {
         workloads.entry(&finding.evidence.workload).or_default().push((finding.strength, finding));
         finding.partner.iter().for_each(|partner| {
             workloads.entry(partner).or_default().push((finding.strength * PARTNER_WEIGHT, finding))
@@ -268,11 +368,38 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
         candidate.score *=
             rollout_before(rollouts, candidate.workload, candidate.onset()).map_or(1.0, |_| ROLLOUT_WEIGHT);
     }
-    candidates.retain(|candidate| candidate.score >= STRONG);
+    let is_blamed =
+        |candidate: &Candidate<'_>| blames.iter().any(|blame| blame.callee() == candidate.workload);
     candidates.shared_sort_by(|left, right| right.score.total_cmp(&left.score));
-    candidates.truncate(CANDIDATES_MAX);
-    let mut suspects: Vec<_> =
-        candidates.iter().map(|candidate| candidate.to_suspect(sample, &candidates, rollouts)).collect();
+    let kept = candidates.into_iter().enumerate().filter(|(rank, candidate)| {
+        is_blamed(candidate)
+            || *rank < CANDIDATES_MAX && candidate.score >= STRONG && candidate.has_symptoms()
+    });
+    kept.map(|(_, candidate)| candidate).take(2 * CANDIDATES_MAX).collect()
+}
+
+fn rank(
+    sample: &SteppedSample,
+    candidates: &[Candidate<'_>],
+    blames: &[Blame],
+    rollouts: &[Evidence],
+) -> Vec<Suspect> {
+    let reach = reach(&Vec::from_iter(candidates.iter().map(|candidate| candidate.workload)), blames);
+    let mut scores = vec![0.0; candidates.len()];
+    for (index, symptom) in candidates.iter().enumerate() {
+        // Timing does not make a caller the cause of a callee that it blames.
+        let is_origin = |other: &usize| {
+            *other == index || reach[*other][index] == 0.0 && candidates[*other].explains(symptom)
+        };
+        let origins = Vec::from_iter((0..candidates.len()).filter(is_origin));
+        for (cause, score) in scores.iter_mut().enumerate() {
+            *score += symptom.score * origins.iter().map(|origin| reach[*origin][cause]).fold(0.0, f64::max);
+        }
+    }
+    let mut suspects = Vec::from_iter(candidates.iter().zip(scores).map(|(candidate, score)| {
+        let has_blamed = blames.iter().any(|blame| blame.caller() == candidate.workload);
+        candidate.to_suspect(sample, candidates, rollouts, score, has_blamed)
+    }));
     suspects.shared_sort_by(|left, right| right.score.total_cmp(&left.score));
     // A release can break its callers without any symptom of its own.
     let (began_ns, bucket_ns) = (
@@ -290,6 +417,7 @@ fn rank(sample: &SteppedSample, findings: &[Finding], rollouts: &[Evidence]) -> 
                 at_ns,
                 evidence: vec![rollout.clone()],
                 fields: Vec::new(),
+                is_symptom: false,
             });
         }
     }

@@ -5,7 +5,7 @@ use super::{Collector, LeafInput, StateMemory};
 use crate::changes::{
     FieldRole, NumberSource, NumberUnit, POD_FIELD, Sample, SampleScope, SampledLine, SampledNumber,
 };
-use crate::changes::{duration_ms, durations_in, is_request_id};
+use crate::changes::{duration_ms, durations_in, is_request_id, request_id_in, workload_of_pod};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use siltstone_core::Value;
@@ -39,7 +39,7 @@ pub(crate) struct SampleLines {
 }
 
 impl Collector for SampleLines {
-    const NAME: &'static str = "sample lines";
+    const NAME: &'static str = "sample requests";
     type State = Sample;
 
     fn collect(&self, input: &LeafInput<'_>, state: &mut Sample) -> Result<(), SegmentError> {
@@ -95,11 +95,17 @@ impl SampleLines {
         }
         ids.retain(|(_, column)| !column.present().is_empty());
         let pods = batch.column_of_chunk(&StoredColumn::Pod, &rows)?;
+        let in_field = |row| {
+            ids.iter().find_map(|(name, ids)| {
+                Some((name.as_str(), text_at(ids, row).filter(|id| is_request_id(id))?))
+            })
+        };
+        let others: Block = rows.iter().filter(|row| in_field(*row).is_none()).collect();
+        let bodies = if others.is_empty() { Vec::new() } else { batch.bodies(&others)? };
+        let mut texts = bodies.iter().map(|body| &body[..body.len().min(SCANNED_BYTES_MAX)]);
         let chosen = rows.iter().filter_map(|row| {
             let time_ns = times[usize::from(row)];
-            let id = ids
-                .iter()
-                .find_map(|(name, ids)| Some((*name, text_at(ids, row).filter(|id| is_request_id(id))?)));
+            let id = in_field(row).or_else(|| Some(("", request_id_in(texts.next()?)?)));
             let key = match id {
                 Some((_, id)) => xxh3_64(id.as_bytes()),
                 None => xxh3_64_with_seed(text_at(&pods, row).unwrap_or_default().as_bytes(), time_ns as u64),
@@ -118,6 +124,7 @@ impl SampleLines {
                         trace_field,
                         time_ns,
                         namespace: input.namespace,
+                        address: Some(batch.address(row)),
                         tags: pod.into_iter().collect(),
                         ..Default::default()
                     },
@@ -139,6 +146,7 @@ impl SampleLines {
             batch.column_of_chunk(&StoredColumn::Deployment, &rows)?,
             batch.column_of_chunk(&StoredColumn::Severity, &rows)?,
         );
+        let pods = batch.column_of_chunk(&StoredColumn::Pod, &rows)?;
         let mut attributes = Vec::new();
         for name in &self.attributes {
             let column = batch.column_of_chunk(&StoredColumn::Attribute(name.clone()), &rows)?;
@@ -146,8 +154,10 @@ impl SampleLines {
         }
 
         for ((row, mut line), body) in chosen.into_iter().zip(batch.bodies(&rows)?) {
-            line.deployment =
-                sample.intern(deployments.text(deployments.code(row)).unwrap_or_default().as_bytes());
+            let deployment = deployments.text(deployments.code(row)).filter(|name| !name.is_empty());
+            let name = deployment.or_else(|| text_at(&pods, row).map(workload_of_pod));
+            line.deployment = sample.intern(name.unwrap_or_default().as_bytes());
+            line.is_named_by_pod = deployment.is_none();
             line.severity = severity_of(text_at(&severities, row)).number();
             let (hash, pattern) = siltstone_line::pattern_of_line(&body);
             line.pattern = (hash.0, sample.intern(shortened(&pattern)));
@@ -168,6 +178,11 @@ impl SampleLines {
                 column.value(column.code(row)).iter().for_each(|value| add(name, value));
             }
             in_body.iter().for_each(|(name, value)| add(name, value));
+            if let Some((upstream, duration_ms)) = siltstone_line::proxied_call(&body) {
+                add_field(&mut line, "", FieldRole::Upstream, &Value::Str(upstream.to_owned()), sample);
+                let (source, unit) = (NumberSource::Slot(0), NumberUnit::Milliseconds);
+                line.numbers.push(SampledNumber { source, unit, value: duration_ms as f32 });
+            }
             // A duration in the text is usually the same as the one in a field.
             if line.numbers.iter().all(|number| number.unit == NumberUnit::None) {
                 let text = String::from_utf8_lossy(&body[..body.len().min(SCANNED_BYTES_MAX)]);
@@ -214,6 +229,16 @@ fn add_field(line: &mut SampledLine, name: &str, role: FieldRole, value: &Value,
         (FieldRole::Status, _) => {
             line.is_server_error |=
                 number().is_some_and(|status| [500.0, 502.0, 503.0, 504.0].contains(&status))
+        }
+        // An inbound cluster of Istio is the workload itself.
+        (FieldRole::Upstream, Some(text)) if text.starts_with("inbound|") => {
+            line.upstream = Some(line.deployment)
+        }
+        (FieldRole::Upstream, Some(text)) if text.len() > 1 => {
+            line.upstream = Some(sample.intern(text.as_bytes()))
+        }
+        (FieldRole::UpstreamAddress, Some(text)) if text.len() > 1 => {
+            line.upstream_address = text.split(',').next().map(|first| sample.intern(first.as_bytes()));
         }
         (FieldRole::Tag, Some(text)) if line.tags.len() < TAGS_MAX => {
             let name = sample.intern(name.as_bytes());

@@ -6,9 +6,9 @@ use super::prefetch::open_segments;
 use super::search::first_in;
 use super::{FoundRow, Hit, QueryError, RowFilter, field_names, pattern_bytes, prefetch};
 use crate::changes::{
-    BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, ErrorGroup, GroupTemplate, PARTS,
-    RisenErrors, SERVER_ERRORS_TEXT, STATUS_FIELDS, Series, Workload, compare, group_variants, having,
-    is_failure, risen_errors, traffic_factor, variants_query,
+    BASELINE_PARTS, ChangeAssessment, ChangeKind, ComparisonPeriods, ErrorGroup, GroupTemplate, Lifecycle,
+    NameSource, PARTS, RisenErrors, SERVER_ERRORS_TEXT, STATUS_FIELDS, Series, Workload, compare,
+    group_variants, having, is_failure, risen_errors, traffic_factor, variants_query, workload_of_pod,
 };
 use crate::executor::execute_reserved;
 use crate::plan::Plan;
@@ -21,7 +21,7 @@ use siltstone_core::{Entry, Severity, SharedSort};
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{StoredColumn, TimeOrder};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of series per namespace.
@@ -34,8 +34,12 @@ const PATTERN_BYTES: usize = 512;
 /// These statuses are counted separately.
 const SERVER_ERRORS: [&str; 4] = ["500", "502", "503", "504"];
 
-/// The maximum number of findings about errors. Each needs a separate search.
+/// The maximum number of findings about errors, and about lifecycles. Each needs a separate search.
 const ERRORS_MAX: usize = 48;
+
+/// The workloads without a deployment that are examined in a namespace. Each needs separate counts.
+const POD_WORKLOADS_MAX: usize = 16;
+const PODS_MAX: usize = 256;
 
 /// A change in a group of patterns of one deployment and level that differ only by names.
 #[derive(Clone, PartialEq, Debug)]
@@ -73,6 +77,7 @@ struct ChangeGroup {
     deployment: Option<Arc<str>>,
     /// The severity used for ranking.
     severity: Severity,
+    lifecycle: Option<Lifecycle>,
     /// Sorted by hash. Empty for server errors.
     patterns: Vec<(PatternHash, Arc<[u8]>)>,
     /// The condition that selects its rows within the deployment.
@@ -111,7 +116,12 @@ pub(crate) fn changes(
             errors.shared_sort_by(|left: &RisenErrors, right| {
                 right.strength().total_cmp(&left.strength()).then(left.workload.cmp(&right.workload))
             });
-            errors.truncate(ERRORS_MAX);
+            let mut kept = [0; 2];
+            errors.retain(|risen| {
+                let count = &mut kept[usize::from(risen.lifecycle.is_some())];
+                *count += 1;
+                *count <= ERRORS_MAX
+            });
             found.rows_total += rows;
             found.changes_total += ranked.len() as u64;
             best.extend(ranked);
@@ -178,39 +188,87 @@ fn rank_namespace(
         (if all_patterns { group.window_rows() as f64 } else { verdict.score }, verdict, group)
     });
     let mut ranked: Vec<_> = ranked.collect();
-    let errors =
-        all_rows.map(|all_rows| errors_of(view.name(), &ranked, all_rows, periods)).unwrap_or_default();
+    let mut errors = Vec::new();
+    if let Some(all_rows) = all_rows {
+        let notable = ranked.iter().map(|(.., group)| group).filter(|group| group.is_notable());
+        let (named, unnamed): (Vec<_>, Vec<_>) = notable.partition(|group| group.deployment.is_some());
+        let by_pod = split_by_pod(namespace, view, expr, periods, &unnamed)?;
+        for (groups, source) in [(named, NameSource::Deployment), (by_pod.iter().collect(), NameSource::Pod)]
+        {
+            let of = |group: &ChangeGroup| {
+                let verdict = compare(&group.series, group.severity, traffic, periods);
+                (
+                    Workload::new(view.name(), group.deployment.as_deref().unwrap_or_default(), source),
+                    verdict.kind,
+                )
+            };
+            errors.extend(errors_of(&groups, of, all_rows, periods));
+        }
+    }
     ranked.retain(|(rank, ..)| *rank > 0.0);
     Ok((rows, ranked, errors))
 }
 
+/// Counts groups without a deployment again for each workload that their pods belong to. Workloads beyond the
+/// limit share the empty name.
+fn split_by_pod(
+    namespace: usize,
+    view: &NamespaceView,
+    expr: &Expr,
+    periods: &ComparisonPeriods,
+    groups: &[&ChangeGroup],
+) -> Result<Vec<ChangeGroup>, QueryError> {
+    if groups.is_empty() {
+        return Ok(Vec::new());
+    }
+    let hashes = BTreeSet::from_iter(groups.iter().flat_map(|group| &group.patterns).map(|(hash, _)| *hash));
+    let statuses =
+        groups.iter().filter(|group| group.patterns.is_empty()).map(|group| group.condition.clone());
+    let notable = Expr::Or(statuses.chain([Expr::MaskedPatterns(hashes.into_iter().collect())]).collect());
+    let expr = Expr::And(vec![expr.clone(), having(Field::Deployment, None), notable]).simplify();
+    let mut workloads: BTreeMap<Arc<str>, (u64, Vec<Expr>)> = BTreeMap::new();
+    for (values, series) in series_by(view, &expr, vec![StoredColumn::Pod], periods)?.into_iter().flatten() {
+        let [Some(pod)] = values.as_slice() else { continue };
+        let (rows, pods) = workloads.entry(workload_of_pod(pod).into()).or_default();
+        *rows += series[BASELINE_PARTS..].iter().sum::<u64>();
+        pods.push(having(Field::Pod, Some(pod)));
+    }
+    let mut workloads = Vec::from_iter(workloads);
+    workloads.shared_sort_by_key(|(_, (rows, _))| std::cmp::Reverse(*rows));
+    let largest =
+        workloads.into_iter().filter(|(_, (_, pods))| pods.len() <= PODS_MAX).take(POD_WORKLOADS_MAX);
+    let mut parts = Vec::from_iter(largest.map(|(name, (_, pods))| (Some(name), Expr::Or(pods))));
+    parts.push((None, Expr::Not(Box::new(Expr::Or(parts.iter().map(|(_, pods)| pods.clone()).collect())))));
+    let mut split = Vec::new();
+    for (name, pods) in parts {
+        let expr = Expr::And(vec![expr.clone(), pods]).simplify();
+        let own = groups_of(namespace, view, &expr, periods)?.into_iter().filter(ChangeGroup::is_notable);
+        let own = own.chain(server_errors(namespace, view, &expr, periods)?);
+        split.extend(own.map(|group| ChangeGroup { deployment: name.clone(), ..group }));
+    }
+    Ok(split)
+}
+
 fn errors_of(
-    namespace: &str,
-    groups: &[RankedChangeGroup],
+    groups: &[&ChangeGroup],
+    assess: impl Fn(&ChangeGroup) -> (Workload, ChangeKind),
     all_rows: &Series,
     periods: &ComparisonPeriods,
 ) -> Vec<RisenErrors> {
-    let errors =
-        groups.iter().filter(|(.., group)| group.severity >= Severity::WARN).map(|(_, verdict, group)| {
-            ErrorGroup {
-                deployment: group.deployment.as_deref().unwrap_or_default(),
-                is_warning: group.severity < Severity::ERROR && !group.patterns.is_empty(),
-                patterns: group.patterns.iter().map(|(hash, bytes)| (*hash, &**bytes)).collect(),
-                series: &group.series,
-                is_more_frequent: matches!(verdict.kind, ChangeKind::New | ChangeKind::More),
-            }
-        });
-    let server_errors = groups
-        .iter()
-        .find(|(.., group)| group.patterns.is_empty())
-        .map(|(.., group)| format!("({})", group.condition));
-    risen_errors(
-        namespace,
-        &errors.collect::<Vec<_>>(),
-        all_rows,
-        periods,
-        &server_errors.unwrap_or_default(),
-    )
+    let errors = groups.iter().map(|group| {
+        let (workload, change) = assess(group);
+        ErrorGroup {
+            workload,
+            severity: group.severity,
+            lifecycle: group.lifecycle,
+            patterns: group.patterns.iter().map(|(hash, bytes)| (*hash, &**bytes)).collect(),
+            series: &group.series,
+            is_more_frequent: matches!(change, ChangeKind::New | ChangeKind::More),
+        }
+    });
+    let statuses = groups.iter().find(|group| group.patterns.is_empty());
+    let server_errors = statuses.map(|group| format!("({})", group.condition));
+    risen_errors(&errors.collect::<Vec<_>>(), all_rows, periods, &server_errors.unwrap_or_default())
 }
 
 /// Counts rows by columns and by the time parts of both periods. Returns `None` if there are too many groups.
@@ -286,6 +344,7 @@ fn groups_of(
                 namespace,
                 deployment: deployment.clone(),
                 severity,
+                lifecycle: Lifecycle::of(&patterns[0].1),
                 patterns,
                 condition,
                 series,
@@ -326,6 +385,7 @@ fn server_errors(
             namespace,
             deployment,
             severity,
+            lifecycle: None,
             patterns: Vec::new(),
             condition: condition.clone(),
             series: *series,
@@ -335,6 +395,10 @@ fn server_errors(
 }
 
 impl ChangeGroup {
+    fn is_notable(&self) -> bool {
+        self.severity >= Severity::WARN || self.lifecycle.is_some()
+    }
+
     fn window_rows(&self) -> u64 {
         self.series[BASELINE_PARTS..].iter().sum()
     }
@@ -368,11 +432,8 @@ impl ChangeGroup {
     }
 
     fn query(&self, example: &Entry, template: &GroupTemplate) -> String {
-        let place = Workload {
-            namespace: example.namespace.clone(),
-            deployment: self.deployment.as_deref().unwrap_or_default().to_owned(),
-        }
-        .query();
+        let name = self.deployment.as_deref().unwrap_or_default();
+        let place = Workload::new(&example.namespace, name, NameSource::Deployment).query();
         if self.patterns.is_empty() {
             return format!("{place} ({})", self.condition);
         }

@@ -1,17 +1,18 @@
-//! Gathers the evidence from which `crate::changes` ranks suspects: row counts, a sample of entries, and the
-//! first entry of each new error.
+//! Gathers the evidence from which `crate::changes` ranks suspects: row counts, a sample of entries, and
+//! examples of each risen error.
 
 use super::groups::count_groups;
 use super::search::first_in;
-use super::{FoundRollout, QueryError, RowFilter, attribute_names, field_names};
+use super::{FoundRollout, Hit, QueryError, RowFilter, attribute_names, field_names, prefetch};
 use crate::changes::{
-    BASELINE_PARTS, ComparisonPeriods, Diagnosis, Evidence, EvidenceKind, FieldRole, NumberUnit, PARTS,
-    RisenErrors, Sample, SampleScope, Series, SteppedSample, Workload, diagnose, having,
+    BASELINE_PARTS, ComparisonPeriods, Diagnosis, Evidence, EvidenceKind, FieldRole, NameSource, NumberUnit,
+    PARTS, RisenErrors, Sample, SampleScope, Series, SteppedSample, Workload, diagnose, example_of, having,
 };
 use crate::executor::{execute, namespace_places};
 use crate::plan::Plan;
 use crate::plan::sample::SampleLines;
 use crate::view::{NamespaceView, StateReservation};
+use siltstone_core::Entry;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::TimeOrder;
@@ -22,7 +23,10 @@ const TRACE_FIELDS_MAX: usize = 4;
 const ATTRIBUTES_MAX: usize = 48;
 
 /// The approximate memory for a sampled line, with its texts and its analysis.
-const LINE_BYTES: u64 = 400;
+const LINE_BYTES: u64 = 450;
+
+/// This many of the first and of the last entries of risen errors are read for the callees that they name.
+const EXAMPLES: usize = 5;
 
 /// Counts the matching rows by time bucket.
 pub(crate) fn rows_by_time(
@@ -95,49 +99,55 @@ pub(crate) fn suspects(
         return Ok((Diagnosis::default(), true));
     };
     let (sample, is_complete) = sample(views, expr, periods, rows, &memory)?;
-    let findings = errors.into_iter().map(|errors| {
-        let first_ns = if errors.is_new { first_ns(views, expr, periods, &errors)? } else { None };
-        Ok(errors.into_finding(first_ns, &sample))
+    let hits = errors.iter().map(|errors| examples(views, expr, periods, errors));
+    let hits = hits.collect::<Result<Vec<_>, _>>()?;
+    prefetch(views, &hits.concat());
+    let read = |hit: &Hit| Ok::<Entry, QueryError>(hit.read(views)?.entry);
+    let findings = errors.into_iter().zip(hits).map(|(errors, hits)| {
+        Ok(errors.into_finding(&hits.iter().map(read).collect::<Result<Vec<_>, _>>()?, &sample))
     });
     let findings = findings.collect::<Result<_, QueryError>>()?;
     usage::check()?;
-    Ok((
-        diagnose(&sample, findings, &rollouts.iter().map(rollout_evidence).collect::<Vec<_>>(), limit),
-        is_complete,
-    ))
+    let rollouts = Vec::from_iter(rollouts.iter().map(rollout_evidence));
+    let (mut diagnosis, lines) = diagnose(&sample, findings, &rollouts, limit);
+    for (link, line) in diagnosis.chain.iter_mut().zip(lines).filter(|(link, _)| link.example.is_empty()) {
+        if let Some((namespace, Some(address))) = line.map(|line| (line.namespace, line.address)) {
+            link.example = example_of(&read(&Hit::new(namespace_places(views)(namespace)?, address, 0.0))?);
+        }
+    }
+    Ok((diagnosis, is_complete))
 }
 
-fn first_ns(
+fn examples(
     views: &[NamespaceView],
     expr: &Expr,
     periods: &ComparisonPeriods,
     errors: &RisenErrors,
-) -> Result<Option<i64>, QueryError> {
-    let Some(view) = views.iter().find(|view| view.name() == errors.workload.namespace) else {
-        return Ok(None);
-    };
-    let deployment =
-        having(Field::Deployment, Some(errors.workload.deployment.as_str()).filter(|name| !name.is_empty()));
+) -> Result<Vec<Hit>, QueryError> {
+    let place = views.iter().position(|view| view.name() == errors.workload.namespace);
+    let Some(place) = place.filter(|_| !errors.patterns.is_empty()) else { return Ok(Vec::new()) };
     let range = TimeRange {
         start_ns: periods.cut_ns(errors.parts().start),
         end_ns: periods.cut_ns(errors.parts().end),
     };
     let filter = RowFilter {
         expr: Expr::And(vec![
-            deployment,
+            errors.workload.condition(),
             Expr::MaskedPatterns(errors.typical_patterns.as_slice().into()),
             expr.clone(),
         ]),
         range,
     };
-    Ok(first_in(view, &filter.for_namespace(view.name()), TimeOrder::Oldest, 1)?
-        .first()
-        .map(|row| row.timestamp_ns))
+    let (view, mut hits) = (&views[place], Vec::new());
+    for order in [TimeOrder::Oldest, TimeOrder::Newest] {
+        let rows = first_in(view, &filter.for_namespace(view.name()), order, EXAMPLES)?;
+        hits.extend(rows.iter().map(|row| Hit::new(place, row.address, 0.0)));
+    }
+    Ok(hits)
 }
 
 fn rollout_evidence(FoundRollout { namespace, deployment, at_ns, rollout }: &FoundRollout) -> Evidence {
-    let (workload, to) =
-        (Workload { namespace: namespace.clone(), deployment: deployment.clone() }, &rollout.to);
+    let (workload, to) = (Workload::new(namespace, deployment, NameSource::Deployment), &rollout.to);
     let is_new_version = !to.version.is_empty() && to.version != rollout.from.version;
     let message = if is_new_version {
         format!("rolled out version {}", to.version)
@@ -156,5 +166,6 @@ fn rollout_evidence(FoundRollout { namespace, deployment, at_ns, rollout }: &Fou
         count: 0,
         caller: None,
         values: None,
+        example: String::new(),
     }
 }

@@ -1,4 +1,4 @@
-//! The environment variables and volumes that give indexers their OpenID Connect provider and audit log.
+//! The environment variables and volumes for the indexers' OpenID Connect provider, audit log and alerts.
 
 use super::pods::env;
 use crate::crd::{Audit, AuditLevel, Oidc, SearchClusterSpec};
@@ -7,6 +7,12 @@ use serde_json::{Value, json};
 /// Returns the environment variables of an indexer.
 pub(super) fn access_env(spec: &SearchClusterSpec) -> Vec<Value> {
     let settings = spec.oidc.iter().flat_map(oidc_settings).chain(spec.audit.iter().flat_map(audit_settings));
+    let settings = settings.chain(spec.alerts.iter().flat_map(|alerts| {
+        [
+            ("SILTSTONE_ALERTMANAGER", Some(alerts.alertmanager_urls.join(","))),
+            ("SILTSTONE_EXTERNAL_URL", alerts.external_url.clone()),
+        ]
+    }));
     // The kubelet would expand $(NAME) in a value, also to the object store's keys.
     settings.filter_map(|(name, value)| Some(env(name, value?.replace('$', "$$")))).collect()
 }

@@ -1,15 +1,17 @@
 //! What the controller needs to know about `LogIndex` and `ClusterLogIndex`. Pure.
 
+use super::resource::{ClusterResponse, Definition, INVALID, READY, WAITING, failure_of};
 use crate::crd::{ClusterLogIndex, Condition, LogIndex, LogIndexField, LogIndexFieldType, LogIndexStatus};
-use crate::indexer_call::IndexerCallError;
 use jiff::Timestamp;
+use kube::api::ObjectMeta;
 use kube::{Api, Client, Resource, ResourceExt};
+use prost::Message;
 use serde::de::DeserializeOwned;
-use siltstone_proto::v1::{IndexDefinition, IndexField, IndexStatus, PutIndexRequest};
+use siltstone_proto::peer::{DROP_INDEX_METHOD, PUT_INDEX_METHOD};
+use siltstone_proto::v1::{
+    DropIndexRequest, IndexDefinition, IndexField, IndexStatus, PutIndexRequest, PutIndexResponse,
+};
 use std::fmt::Debug;
-
-pub(super) const READY: &str = "Ready";
-pub(super) const INVALID: &str = "Invalid";
 
 /// A resource that defines a named index.
 pub(super) trait IndexResource:
@@ -35,6 +37,45 @@ pub(super) trait IndexResource:
             }),
             expected_id: None,
         }
+    }
+}
+
+impl<R: IndexResource> Definition for R {
+    const KIND: &'static str = <R as IndexResource>::KIND;
+    const FINALIZER: &'static str = "siltstone.dev/index";
+    type Response = IndexStatus;
+    type Status = LogIndexStatus;
+
+    fn api(&self, client: Client) -> Api<Self> {
+        IndexResource::api(self, client)
+    }
+
+    fn put(&self, _: Option<&ObjectMeta>) -> (&'static str, Vec<u8>) {
+        (PUT_INDEX_METHOD, self.request().encode_to_vec())
+    }
+
+    fn removal(&self) -> (&'static str, Vec<u8>) {
+        let request =
+            DropIndexRequest { name: self.name_any(), namespace: self.namespace().unwrap_or_default() };
+        (DROP_INDEX_METHOD, request.encode_to_vec())
+    }
+
+    fn decode(body: &[u8]) -> Option<IndexStatus> {
+        PutIndexResponse::decode(body).ok()?.index?.status
+    }
+
+    fn current_status(&self) -> Option<&LogIndexStatus> {
+        self.index_status()
+    }
+
+    fn next_status(
+        &self,
+        responses: &[ClusterResponse<IndexStatus>],
+        now: Timestamp,
+    ) -> (LogIndexStatus, bool) {
+        let status = status_of(self, responses, now);
+        let is_stable = [READY, INVALID].contains(&status.phase.as_str());
+        (status, is_stable)
     }
 }
 
@@ -94,13 +135,11 @@ fn wire_field(field: &LogIndexField) -> IndexField {
 
 /// Returns the status, given the name and the response of each cluster. It has no sizes or counts, which
 /// change with every write of logs.
-pub(super) fn status_of(
+fn status_of(
     index: &impl IndexResource,
-    responses: &[(String, Result<IndexStatus, IndexerCallError>)],
+    responses: &[ClusterResponse<IndexStatus>],
     now: Timestamp,
 ) -> LogIndexStatus {
-    let errors =
-        || responses.iter().filter_map(|(cluster, response)| Some((cluster, response.as_ref().err()?)));
     let sum = |count: fn(&IndexStatus) -> u64| {
         responses
             .iter()
@@ -109,18 +148,16 @@ pub(super) fn status_of(
             .sum::<u128>()
     };
     let (queued, examined) = (sum(|status| status.queued_entries), sum(|status| status.examined_entries));
-    let (phase, backfill_percent, message) =
-        match errors().max_by_key(|(_, error)| matches!(error, IndexerCallError::Invalid(_))) {
-            Some((_, IndexerCallError::Invalid(reason))) => (INVALID, None, reason.clone()),
-            Some((cluster, error)) => ("Waiting", None, format!("SearchCluster {cluster}: {error}")),
-            None if responses.is_empty() => ("Waiting", None, "there is no SearchCluster".to_owned()),
-            None if queued == 0 => (READY, Some(100), String::new()),
-            None => (
-                "Backfilling",
-                Some((examined * 100 / (queued + examined)) as i64),
-                "queries are complete, but slower".to_owned(),
-            ),
-        };
+    let (phase, backfill_percent, message) = match failure_of(responses) {
+        Some((phase, message)) => (phase, None, message),
+        None if responses.is_empty() => (WAITING, None, "there is no SearchCluster".to_owned()),
+        None if queued == 0 => (READY, Some(100), String::new()),
+        None => (
+            "Backfilling",
+            Some((examined * 100 / (queued + examined)) as i64),
+            "queries are complete, but slower".to_owned(),
+        ),
+    };
     let before = index.index_status().map_or(&[][..], |status| &status.conditions);
     let ready =
         Condition::new(READY, phase == READY, phase, message, index.meta().generation).after(before, now);
@@ -130,6 +167,7 @@ pub(super) fn status_of(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::indexer_call::IndexerCallError;
     use serde_json::json;
 
     fn log_index() -> LogIndex {
