@@ -174,8 +174,8 @@ fn one_page_of_the_id_filter_names_the_chunks_with_an_id() {
             assert!(chunks.contains(&ChunkId(row / CHUNK_ROWS)), "{row}");
             false_positives += chunks.len() - 1;
         }
-        // With 22 bits, 3,000 lookups among 30,000 ids are expected to have 21.
-        assert!(false_positives <= 35, "{false_positives}");
+        // With 1.8 million hashes, 3,000 lookups among 30,000 ids are expected to have up to 49.
+        assert!(false_positives <= 70, "{false_positives}");
         assert_eq!(chunks_with("0123abcd".to_owned()), (0..CHUNKS).map(ChunkId).collect::<Vec<_>>());
     }
 }
