@@ -140,11 +140,13 @@ fn version_3_stores_the_high_six_bytes_of_a_hash() {
 
 #[test]
 fn only_version_3_moves_many_scales_into_the_table() {
-    let scale = 0.171_875_f32;
+    // Version 3 keeps these bits, and other parts of a set do not resemble them.
+    let scale_of = |token: u16| f32::from_bits((0.123 + f32::from(token)).to_bits() & !0x1ff);
+    let scale = scale_of(0);
     for rows in [63, 64, 300] {
         let tokens = Vec::from_iter(0..rows);
         let rows_of_set =
-            tokens.chunks(1).map(|token| (u128::from(token[0]) << 96, token, scale + f32::from(token[0])));
+            tokens.chunks(1).map(|token| (u128::from(token[0]) << 96, token, scale_of(token[0])));
         let mut set = token_set(&Vec::from_iter(rows_of_set));
         set.hashes.iter_mut().for_each(|hash| *hash = hash.shortened());
         for version in [V2, V3] {
