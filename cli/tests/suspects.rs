@@ -1,7 +1,7 @@
 //! Suspects for one small system with a different fault in each namespace.
 
 use crate::support::indexers::Indexers;
-use crate::support::{Server, settle, spec};
+use crate::support::{Server, cli_with, settle, spec};
 use serde_json::json;
 use siltstone_proto::v1::{ChangesRequest, ChangesResponse, CountRequest, EvidenceKind, QuerySpec};
 
@@ -166,4 +166,29 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
     for fault in FAULTS {
         assert_eq!(changes(&indexers[0], fault).await, changes(&server, fault).await, "{fault}");
     }
+}
+
+#[tokio::test]
+async fn examples_are_failures_and_events_belong_to_their_workload() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(folder.path(), &[]);
+    let mut lines = String::new();
+    for number in 0..270 {
+        let mut log = |deployment: &str, severity: &str, body: &str| {
+            let line = json!({"timestamp_ms": START_MS + number * 1_000, "namespace": "app", "body": body,
+                "deployment": deployment, "pod": "web-5d8f7c9b64-x7k2p", "severity": severity});
+            lines += &format!("{line}\n");
+        };
+        log("web", "INFO", "responded with 200");
+        if FAULT_REQUESTS.contains(&number) {
+            log("web", "ERROR", "responded with 502");
+            log("", "WARN", "Back-off restarting failed container");
+        }
+    }
+    assert!(cli_with(&["import", "-"], Some(server.grpc), Some(lines.as_bytes())).status.success());
+    let suspects = changes(&server, "app").await.suspects;
+    let [web] = &suspects[..] else { panic!("{suspects:#?}") };
+    let errors = web.evidence.iter().find(|evidence| evidence.example.starts_with("responded")).unwrap();
+    assert_eq!((&*errors.example, errors.at_ns), ("responded with 502", (START_MS + 200_000) * MS));
+    assert!(web.evidence.iter().any(|evidence| evidence.kind() == EvidenceKind::Lifecycle), "{web:#?}");
 }

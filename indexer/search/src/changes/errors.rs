@@ -13,7 +13,7 @@ use siltstone_core::pattern::PatternHash;
 use siltstone_core::{Entry, Severity, SharedSort};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 pub(crate) const SERVER_ERRORS_TEXT: &str = "HTTP status 500, 502, 503 or 504";
 
@@ -202,6 +202,11 @@ impl RisenErrors {
         self.rise.surprise * if self.is_warning && self.lifecycle.is_none() { WARNING_WEIGHT } else { 1.0 }
     }
 
+    /// The severities of other entries with the same patterns, such as the successes in an access log.
+    pub(crate) fn excluded_severities(&self) -> Option<RangeInclusive<Severity>> {
+        self.lifecycle.is_none().then(|| Severity::TRACE..=Severity::from_number(Severity::WARN.number() - 1))
+    }
+
     /// The buckets in which they have risen.
     pub(crate) fn parts(&self) -> Range<usize> {
         self.rise.parts.clone()
@@ -210,6 +215,7 @@ impl RisenErrors {
     /// `entries` are some of their typical entries, beginning with the first.
     pub(crate) fn into_finding(self, entries: &[Entry], sample: &SteppedSample) -> Finding {
         let first_ns = entries.first().and_then(|first| first.timestamp_ns).filter(|_| self.is_new);
+        let excluded = self.excluded_severities();
         let (strength, periods) = (self.strength(), &sample.periods);
         let Self { workload, patterns, is_new, is_warning, rise, count, example, condition, .. } = self;
         let lines = sample.lines_of(&workload).filter(|line| {
@@ -219,6 +225,9 @@ impl RisenErrors {
                     entry.is_server_error
                 } else {
                     patterns.binary_search(&entry.pattern_hash()).is_ok()
+                        && !excluded
+                            .as_ref()
+                            .is_some_and(|range| range.contains(&Severity::from_number(entry.severity)))
                 }
         });
         let lines = lines.collect();

@@ -130,9 +130,11 @@ fn examples(
         start_ns: periods.cut_ns(errors.parts().start),
         end_ns: periods.cut_ns(errors.parts().end),
     };
+    let excluded = errors.excluded_severities().map(|range| Expr::Severity(*range.start(), *range.end()));
     let filter = RowFilter {
         expr: Expr::And(vec![
             errors.workload.condition(),
+            excluded.map_or(Expr::All, |excluded| Expr::Not(Box::new(excluded))),
             Expr::MaskedPatterns(errors.typical_patterns.as_slice().into()),
             expr.clone(),
         ]),
