@@ -157,7 +157,15 @@ pub(crate) fn risen_errors(
         }
     }
     new.into_values().for_each(|(members, bad)| add(members, rise_of(bad, true), true, None));
-    for ((.., lifecycle), members) in lifecycles {
+    for ((workload, _, lifecycle), members) in lifecycles {
+        // Each slow statement has its own pattern, so a database logs new ones all the time.
+        let alike =
+            groups.iter().filter(|group| group.lifecycle == Some(lifecycle) && group.workload == *workload);
+        let all: Series =
+            alike.fold([0; PARTS], |sum, group| std::array::from_fn(|part| sum[part] + group.series[part]));
+        if lifecycle == Lifecycle::Distress && rise_of(all, false).is_none() {
+            continue;
+        }
         let rise = lifecycle_rise(&members, lifecycle);
         add(members, rise, true, Some(lifecycle));
     }
@@ -297,6 +305,24 @@ mod tests {
         });
         let risen = &risen_errors(&groups, &[100; PARTS], &periods, "")[0];
         assert_eq!((risen.count, &risen.typical_patterns[..]), (71, &[1, 2].map(PatternHash)[..]));
+    }
+
+    #[test]
+    fn a_new_slow_statement_counts_only_if_slow_statements_have_risen() {
+        let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
+        let findings = |count: u64| {
+            let series = [[1; PARTS], std::array::from_fn(|part| count * u64::from(part == 30))];
+            let groups = [0, 1].map(|index| ErrorGroup {
+                workload: Workload::new("shop", "db", NameSource::Pod),
+                lifecycle: Some(Lifecycle::Distress),
+                severity: Severity::INFO,
+                patterns: vec![(PatternHash(index as u128), &b"slow query"[..])],
+                series: &series[index],
+                is_more_frequent: index == 1,
+            });
+            risen_errors(&groups, &[100; PARTS], &periods, "").len()
+        };
+        assert_eq!([1, 50].map(findings), [0, 1]);
     }
 
     #[test]
