@@ -11,6 +11,9 @@ use siltstone_core::Clock;
 use siltstone_proto::v1::{ChangesRequest, ChangesResponse, CountRequest, QuerySpec};
 use siltstone_query::{Expr, Field, Literal, Predicate};
 
+/// The limit of `ChangesResponse.suspects`.
+const SUSPECTS_MAX: usize = 10;
+
 #[derive(Args, Debug)]
 #[command(mut_args(for_changes))]
 pub(crate) struct ChangesArgs {
@@ -91,6 +94,12 @@ async fn gate(
     {
         let name = output::printable(suspect.deployment.as_bytes());
         return Err(Failure { message: format!("{name} is a suspect"), exit_code: 3 });
+    }
+    let is_listed = response.suspects.iter().any(|suspect| Some(&*suspect.deployment) == deployment);
+    if response.suspects.len() >= SUSPECTS_MAX && !is_listed {
+        return Err(Failure::failed(
+            "cannot assess the deployment: the list of suspects is full; select fewer namespaces",
+        ));
     }
     let condition = deployment.map(|name| {
         let named = Expr::Field(Field::Deployment, Predicate::Equals(Literal::bare(name.to_owned())));
