@@ -143,7 +143,7 @@ impl RuleWindow<'_> {
             ChangesParams { request, new_since_ns: Some(self.start_ns()), limit: 1, all_patterns: false };
         let result = self.engine.changes(&self.scope(), params).await?;
         let (info, response) = (result.info.clone(), wire_changes(result));
-        // The suspect is no label, because a change in the ranking would resolve the alert.
+        // The suspect is not a label, because a change in the ranking would resolve the alert.
         let first = response
             .suspects
             .first()

@@ -41,7 +41,7 @@ const VALID_NS: i64 = 240 * SECOND_NS;
 const RESEND_NS: i64 = 60 * SECOND_NS;
 const RETRY_NS: i64 = 10 * SECOND_NS;
 
-/// Leaves most query slots to users.
+/// Leaves at least half of the default query slots to users.
 const CONCURRENCY: usize = 8;
 const SLOT_WAIT: Duration = Duration::from_secs(60);
 

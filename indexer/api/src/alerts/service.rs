@@ -116,8 +116,18 @@ impl AlertsService {
         v1::AlertRuleStatus { rule: Some(rule.into_wire()), pending, firing, error, state: state.to_owned() }
     }
 
-    /// An unchanged rule is only read. A changed one keeps its alerts until its next evaluation.
+    /// Retries once, because the evaluator may store the rule's state concurrently.
     async fn put(&self, rule: v1::AlertRule, replace: bool) -> Result<v1::AlertRuleStatus, AlertError> {
+        match self.try_put(rule.clone(), replace).await {
+            Err(AlertError::Metadata(error)) if error.kind() == ErrorKind::Conflict => {
+                self.try_put(rule, replace).await
+            }
+            result => result,
+        }
+    }
+
+    /// An unchanged rule is only read. A changed one keeps its alerts until its next evaluation.
+    async fn try_put(&self, rule: v1::AlertRule, replace: bool) -> Result<v1::AlertRuleStatus, AlertError> {
         let Rule { namespace, name, definition } = Rule::new(rule)?;
         let (manifest, key) =
             (self.metadata.linearizable_manifest().await?, AlertRecord::key(&namespace, &name));
