@@ -276,13 +276,14 @@ async fn alerts_are_rare_in_a_quiet_week() {
             let rule = Some(AlertRule {
                 namespace,
                 name: "incident".to_owned(),
-                query: "*".to_owned(),
                 suspects: true,
                 ..Default::default()
             });
             let request =
                 TestAlertRuleRequest { rule, start_ns: (END_MS - 24 * HOUR_MS) * MS, end_ns: END_MS * MS };
-            for alert in client.test_alert_rule(request).await.unwrap().into_inner().alerts {
+            let replay = client.test_alert_rule(request).await.unwrap().into_inner();
+            assert_eq!(replay.evaluations, 24 * 60, "too slow: set SILTSTONE_PROGRAM to a release build");
+            for alert in replay.alerts {
                 let at_ms = alert.fired_ns / MS;
                 let incident =
                     incidents.iter().position(|one| (one.start_ms..one.end_ms + WINDOW_MS).contains(&at_ms));
@@ -322,7 +323,6 @@ async fn alerts_cost_of_a_thousand_rules() {
     let (_alertmanager, address) = crate::alerts::alertmanager(folder.path());
     let flags = format!("--listen 127.0.0.1:0 --listen-metrics 127.0.0.1:0 --alertmanager http://{address}");
     let server = Server::spawn(program().arg("dev").args(flags.split(' ')).arg("--data").arg(data));
-    // Not sealed, like the entries that rules usually read.
     import(&server, |out| generate(&config, out));
     let mut client = AlertsClient::connect(format!("http://{}", server.grpc)).await.unwrap();
     for (number, namespace) in (0..1_000).zip(namespaces(&server).await.into_iter().cycle()) {

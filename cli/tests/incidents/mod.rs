@@ -80,6 +80,6 @@ fn causes_are_named_behind_nginx() {
 
 #[test]
 fn causes_are_named_behind_haproxy() {
-    // The frozen database is named `mysql`, not `db`. The machine stalled during the release.
+    // The frozen database is named `mysql`, not `db`. An unrelated delay coincides with the release.
     assert_eq!(misses("hotel"), [vec!["database frozen", "harmless release"], vec![]]);
 }
