@@ -19,9 +19,6 @@ const VERSION_3: EnvelopeKind = EnvelopeKind { version: 3, ..VERSION_1 };
 
 const ZSTD_LEVEL: i32 = 3;
 
-/// The low bits of a scale do not compress, and change a similarity by less than the query's quantization.
-const SCALE_MASK: u32 = !0x1ff;
-
 /// Limits the allocation for the uncompressed row table: a row has a count, two lengths, a scale, and tokens
 /// that may each be new to the vocabulary.
 const TABLE_ROW_BYTES_MAX: usize = 20 + 6 * ROW_TOKENS_MAX;
@@ -130,7 +127,7 @@ impl PatternVectors {
         if !cuts.is_empty() {
             put_planes(
                 &mut table,
-                &Vec::from_iter(scales.drain(..).map(|scale| u64::from(scale.to_bits() & SCALE_MASK))),
+                &Vec::from_iter(scales.drain(..).map(|scale| u64::from(scale.to_bits()))),
                 4,
             );
         }

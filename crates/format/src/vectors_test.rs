@@ -140,8 +140,8 @@ fn version_3_stores_the_high_six_bytes_of_a_hash() {
 
 #[test]
 fn only_version_3_moves_many_scales_into_the_table() {
-    // Version 3 keeps these bits, and other parts of a set do not resemble them.
-    let scale_of = |token: u16| f32::from_bits((0.123 + f32::from(token)).to_bits() & !0x1ff);
+    // These have low bits, which every size of set must keep (RK-1).
+    let scale_of = |token: u16| 0.123 + f32::from(token);
     let scale = scale_of(0);
     for rows in [63, 64, 300] {
         let tokens = Vec::from_iter(0..rows);

@@ -7,6 +7,10 @@ use siltstone_format::vectors::{PatternVectors, TokenVector};
 use siltstone_runtime::models::ModelError;
 use std::time::Instant;
 
+/// The low bits of a scale do not compress, and change a similarity by less than the query's quantization.
+/// They are cleared here, because a merge must not change a score (RK-1).
+const SCALE_MASK: u32 = !0x1ff;
+
 /// Returns the vectors of all `patterns` as token rows.
 pub(super) fn token_rows(
     model: &dyn Embedder,
@@ -17,7 +21,7 @@ pub(super) fn token_rows(
     for (hash, bytes) in patterns {
         let start = tokens.len();
         let scale = factorizer.factorize(&pattern_text(bytes), &mut tokens);
-        rows.push((*hash, start..tokens.len(), scale));
+        rows.push((*hash, start..tokens.len(), f32::from_bits(scale.to_bits() & SCALE_MASK)));
     }
     let vectors = rows.into_iter().map(|(pattern, range, scale)| TokenVector {
         pattern,
