@@ -21,6 +21,9 @@ const SHARE_MIN: f64 = 0.1;
 /// A workload is silent if it has this many times fewer lines than expected, counting at least one.
 const SILENCE_FACTOR: f64 = 5.0;
 
+/// Calls that worked for this long after a rollout were not broken by it.
+const NEW_VERSION_NS: i64 = 600_000_000_000;
+
 /// Why a callee is blamed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum BlameReason {
@@ -110,13 +113,21 @@ pub(super) fn blames<'a>(
         Vec::from_iter(unexplained.filter_map(|symptom| attribution.failing_store(symptom, &blames)));
     blames.extend(coinciding);
     // A new version whose calls fail has more likely changed them, unless the callee also fails without it.
-    let is_new =
-        |blame: &Blame| rollout_before(rollouts, blame.caller(), Some(blame.symptom.onset)).is_some();
-    let confirmed =
-        BTreeSet::from_iter(blames.iter().filter(|blame| !is_new(blame)).map(Blame::callee).cloned());
+    let is_new = |workload: &Workload, blame: &Blame| {
+        let onset = blame.symptom.onset;
+        rollout_before(rollouts, workload, Some(onset))
+            .is_some_and(|rollout| onset.earliest_ns.saturating_sub(rollout.at_ns) <= NEW_VERSION_NS)
+    };
+    let confirmed = BTreeSet::from_iter(
+        blames.iter().filter(|blame| !is_new(blame.caller(), blame)).map(Blame::callee).cloned(),
+    );
     let is_down = |blame: &Blame| {
         let mut own = findings.iter().filter(|found| found.evidence.workload == *blame.callee());
-        own.any(|found| matches!(found.lifecycle, Some(Lifecycle::Crash | Lifecycle::Stop)))
+        // The callee's own rollout stops its old pods.
+        own.any(|found| {
+            found.lifecycle == Some(Lifecycle::Crash)
+                || found.lifecycle == Some(Lifecycle::Stop) && !is_new(blame.callee(), blame)
+        })
     };
     blames.retain(|blame| confirmed.contains(blame.callee()) || is_down(blame));
     blames

@@ -163,7 +163,8 @@ pub(crate) fn risen_errors(
             groups.iter().filter(|group| group.lifecycle == Some(lifecycle) && group.workload == *workload);
         let all: Series =
             alike.fold([0; PARTS], |sum, group| std::array::from_fn(|part| sum[part] + group.series[part]));
-        if lifecycle == Lifecycle::Distress && rise_of(all, false).is_none() {
+        let is_routine = all[..normal].iter().any(|count| *count > 0);
+        if lifecycle == Lifecycle::SlowStatement && is_routine && rise_of(all, false).is_none() {
             continue;
         }
         let rise = lifecycle_rise(&members, lifecycle);
@@ -212,7 +213,8 @@ impl RisenErrors {
 
     /// The severities of other entries with the same patterns, such as the successes in an access log.
     pub(crate) fn excluded_severities(&self) -> Option<RangeInclusive<Severity>> {
-        self.lifecycle.is_none().then(|| Severity::TRACE..=Severity::from_number(Severity::WARN.number() - 1))
+        let lowest = if self.is_warning { Severity::WARN } else { Severity::ERROR };
+        self.lifecycle.is_none().then(|| Severity::TRACE..=Severity::from_number(lowest.number() - 1))
     }
 
     /// The buckets in which they have risen.
@@ -225,20 +227,25 @@ impl RisenErrors {
         let first_ns = entries.first().and_then(|first| first.timestamp_ns).filter(|_| self.is_new);
         let excluded = self.excluded_severities();
         let (strength, periods) = (self.strength(), &sample.periods);
-        let Self { workload, patterns, is_new, is_warning, rise, count, example, condition, .. } = self;
-        let lines = sample.lines_of(&workload).filter(|line| {
-            let (part, entry) = (sample.lines[*line].part, &sample.lines[*line].entry);
-            rise.parts.contains(&part)
-                && if patterns.is_empty() {
-                    entry.is_server_error
-                } else {
-                    patterns.binary_search(&entry.pattern_hash()).is_ok()
-                        && !excluded
-                            .as_ref()
-                            .is_some_and(|range| range.contains(&Severity::from_number(entry.severity)))
-                }
-        });
-        let lines = lines.collect();
+        let Self { workload, patterns, is_new, is_warning, rise, count, example, mut condition, .. } = self;
+        let mut lines = Vec::from_iter(sample.lines_of(&workload).filter(|line| {
+            let entry = &sample.lines[*line].entry;
+            if patterns.is_empty() {
+                entry.is_server_error
+            } else {
+                patterns.binary_search(&entry.pattern_hash()).is_ok()
+            }
+        }));
+        if let Some(excluded) = excluded.filter(|_| !patterns.is_empty()) {
+            let all = lines.len();
+            lines.retain(|line| {
+                !excluded.contains(&Severity::from_number(sample.lines[*line].entry.severity))
+            });
+            if lines.len() < all {
+                condition += if is_warning { " severity>=warn" } else { " severity>=error" };
+            }
+        }
+        lines.retain(|line| rise.parts.contains(&sample.lines[*line].part));
         let noun = if is_warning { "warnings" } else { "errors" };
         let headline = match self.lifecycle {
             Some(lifecycle) if count == 1 => format!("1 line reports {}", lifecycle.description()),
@@ -310,11 +317,11 @@ mod tests {
     #[test]
     fn a_new_slow_statement_counts_only_if_slow_statements_have_risen() {
         let periods = ComparisonPeriods { baseline_ns: 0, start_ns: 24_000, end_ns: 48_000 };
-        let findings = |count: u64| {
-            let series = [[1; PARTS], std::array::from_fn(|part| count * u64::from(part == 30))];
+        let findings = |(usual, count): (u64, u64)| {
+            let series = [[usual; PARTS], std::array::from_fn(|part| count * u64::from(part == 30))];
             let groups = [0, 1].map(|index| ErrorGroup {
                 workload: Workload::new("shop", "db", NameSource::Pod),
-                lifecycle: Some(Lifecycle::Distress),
+                lifecycle: Some(Lifecycle::SlowStatement),
                 severity: Severity::INFO,
                 patterns: vec![(PatternHash(index as u128), &b"slow query"[..])],
                 series: &series[index],
@@ -322,7 +329,7 @@ mod tests {
             });
             risen_errors(&groups, &[100; PARTS], &periods, "").len()
         };
-        assert_eq!([1, 50].map(findings), [0, 1]);
+        assert_eq!([(1, 1), (1, 50), (0, 1)].map(findings), [0, 1, 1]);
     }
 
     #[test]

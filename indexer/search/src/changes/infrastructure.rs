@@ -12,6 +12,7 @@ pub(crate) enum Lifecycle {
     Crash,
     Stop,
     Distress,
+    SlowStatement,
     Start,
 }
 
@@ -45,6 +46,7 @@ impl Lifecycle {
             "crash" => Some(Self::Crash),
             "stop" => Some(Self::Stop),
             "distress" => Some(Self::Distress),
+            "slow" => Some(Self::SlowStatement),
             "start" => Some(Self::Start),
             _ => None,
         });
@@ -56,6 +58,7 @@ impl Lifecycle {
             Self::Crash => "a crash",
             Self::Stop => "a shutdown",
             Self::Distress => "contention or exhaustion",
+            Self::SlowStatement => "a slow statement",
             Self::Start => "a start",
         }
     }

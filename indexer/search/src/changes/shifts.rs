@@ -4,11 +4,11 @@
 use super::evidence::{
     Evidence, EvidenceKind, Finding, Onset, duration_text, excerpt, number_text, variants_query,
 };
-use super::periods::BASELINE_PARTS;
+use super::periods::{BASELINE_PARTS, WINDOW_PARTS};
 use super::sample::{NumberSource, NumberUnit};
 use super::shares::{EARLY_PARTS, Rise, Shares};
 use super::steps::SteppedSample;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use siltstone_core::SharedSort;
 use siltstone_query::{Expr, Field, Number, Predicate, QuantityRange};
 use std::collections::BTreeSet;
@@ -27,6 +27,8 @@ const VALUES_MIN: usize = 3;
 /// The size of a slowdown counts once for each further bucket in which it occurs, up to this many. One pause
 /// delays all concurrent requests.
 const REPEATS_MAX: usize = 2;
+
+const PATH_FIELDS: [&str; 5] = ["route", "http.route", "path", "url.path", "endpoint"];
 
 /// A sampled line and a number that belongs to it.
 pub(super) type Measurement = (usize, f64);
@@ -105,23 +107,39 @@ pub(super) fn first_ns(sample: &SteppedSample, lines: &[usize]) -> i64 {
 
 /// Reduces the path of a line to its first segment and its depth.
 fn request_kind(sample: &SteppedSample, line: usize) -> Option<(usize, Option<&str>, usize)> {
-    let (_, path) =
-        sample.lines[line].entry.tags.iter().find(|(name, _)| sample.sample.bytes(*name) == b"path")?;
+    let (_, path) = sample.lines[line]
+        .entry
+        .tags
+        .iter()
+        .find(|(name, _)| PATH_FIELDS.contains(&sample.sample.text(*name)))?;
     let mut segments = sample.sample.text(*path).split('?').next()?.split('/');
     let first = segments.nth(1).filter(|first| !first.contains(char::is_numeric));
     Some((sample.workload_of(line), first, segments.count()))
 }
 
+/// Returns a test for a new kind of request, such as a crawler's, which has no usual duration. If the kinds
+/// of a fifth of a server's requests have disappeared, its routes may have been renamed, and none is new.
+fn new_requests(sample: &SteppedSample) -> impl Fn(usize) -> bool {
+    let kinds = Vec::from_iter((0..sample.lines.len()).map(|line| request_kind(sample, line)));
+    let mut seen = FxHashMap::<_, (usize, bool)>::default();
+    for (kind, line) in kinds.iter().zip(&sample.lines).filter_map(|(kind, line)| Some(((*kind)?, line))) {
+        let (early, remains) = seen.entry(kind).or_default();
+        *early += usize::from(line.part < EARLY_PARTS);
+        *remains |= line.part >= BASELINE_PARTS + WINDOW_PARTS / 2;
+    }
+    seen.retain(|_, (early, _)| *early > 0);
+    let mut servers = vec![[0; 2]; sample.workloads.len()];
+    for ((workload, ..), (early, remains)) in &seen {
+        servers[*workload][usize::from(*remains)] += early;
+    }
+    let is_stable = |[gone, remaining]: [usize; 2]| 4 * gone < remaining;
+    move |line| kinds[line].is_some_and(|kind| is_stable(servers[kind.0]) && !seen.contains_key(&kind))
+}
+
 /// Compares each field within its deployment, and each duration in a text within its step.
 pub(super) fn number_findings(sample: &SteppedSample) -> Vec<Finding> {
     let mut series: FxHashMap<_, Vec<Measurement>> = FxHashMap::default();
-    let early = (0..sample.lines.len()).filter(|line| sample.lines[*line].part < EARLY_PARTS);
-    let kinds = FxHashSet::from_iter(early.filter_map(|line| request_kind(sample, line)));
-    let servers = FxHashSet::from_iter(kinds.iter().map(|(workload, ..)| *workload));
-    // A new kind of request, such as a crawler's, has no usual duration.
-    let is_new = |line| {
-        request_kind(sample, line).is_some_and(|kind| servers.contains(&kind.0) && !kinds.contains(&kind))
-    };
+    let is_new = new_requests(sample);
     for (index, line) in sample.lines.iter().enumerate().filter(|(index, _)| !is_new(*index)) {
         for number in
             line.entry.numbers.iter().filter(|number| number.value.is_finite() && number.value >= 0.0)
