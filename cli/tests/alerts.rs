@@ -133,6 +133,23 @@ fn a_stored_rule_survives_a_kill_and_is_replayed_with_its_pending_period() {
 }
 
 #[test]
+fn a_replay_has_at_most_a_hundred_alerts_at_once() {
+    let data = tempfile::tempdir().unwrap();
+    let server = Server::start(data.path(), &[]);
+    let lines = (0..120).map(|number| {
+        json!({"timestamp_ms": 1_767_225_630_000_i64, "namespace": "shop",
+            "pod": format!("p{number}"), "body": "a"})
+        .to_string()
+            + "\n"
+    });
+    cli_with(&["import", "-"], Some(server.grpc), Some(String::from_iter(lines).as_bytes()));
+    let test = "alert test many -n shop --since 2026-01-01T00:00 --until 2026-01-01T00:03 -o json";
+    let output = server.cli(&words(test, "* | stats count() by pod"));
+    assert_eq!(text(&output.stdout).lines().count(), 100);
+    assert!(text(&output.stderr).contains("more than 100 rows"), "{output:?}");
+}
+
+#[test]
 fn rules_follow_the_permissions_of_their_namespace() {
     let data = tempfile::tempdir().unwrap();
     let token = |user: &str| format!("{user:-<32}");

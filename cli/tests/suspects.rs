@@ -126,6 +126,12 @@ async fn each_fault_is_attributed_to_its_deployment_with_a_query_for_its_lines()
     }
     assert_eq!(count(&server, "pod", &changes(&server, "pod").await.suspects[0].fields[0].query).await, 90);
 
+    // The logs end soon after the errors.
+    let replay = "alert test -n crash --suspects --window 1m --baseline 3m -o json \
+        --since 2026-01-01T00:03 --until 2026-01-01T00:09";
+    let alert = server.ok(&Vec::from_iter(replay.split(' ')));
+    assert!(serde_json::from_str::<serde_json::Value>(&alert).unwrap()["resolved"].is_null(), "{alert}");
+
     let crash = changes(&server, "crash").await.suspects;
     assert!(
         crash[0].evidence.iter().any(|evidence| evidence.kind() == DeepestCall)

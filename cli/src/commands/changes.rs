@@ -92,8 +92,12 @@ async fn gate(
     if let Some(suspect) = suspects
         .find(|suspect| deployment.is_none_or(|name| name == suspect.deployment && !suspect.is_symptom))
     {
-        let name = output::printable(suspect.deployment.as_bytes());
-        return Err(Failure { message: format!("{name} is a suspect"), exit_code: 3 });
+        let [name, namespace] =
+            [&suspect.deployment, &suspect.namespace].map(|name| output::printable(name.as_bytes()));
+        return Err(Failure { message: format!("{name} in {namespace} is a suspect"), exit_code: 3 });
+    }
+    if response.suspects_incomplete {
+        return Err(Failure::failed("cannot assess slowdowns: the server lacks memory; retry later"));
     }
     let is_listed = response.suspects.iter().any(|suspect| Some(&*suspect.deployment) == deployment);
     if response.suspects.len() >= SUSPECTS_MAX && !is_listed {

@@ -1691,6 +1691,9 @@ pub struct ChangesResponse {
     /// The path from a symptom to the first suspect, with one link for each workload.
     #[prost(message, repeated, tag = "12")]
     pub chain: ::prost::alloc::vec::Vec<Evidence>,
+    /// Whether slowdowns and missing steps were skipped for lack of memory.
+    #[prost(bool, tag = "13")]
+    pub suspects_incomplete: bool,
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -158,7 +158,7 @@ pub(super) fn wire_values(result: QueryResponse<ValueCounts>) -> v1::CountByResp
 }
 
 pub(super) fn wire_changes(result: QueryResponse<Comparison>) -> v1::ChangesResponse {
-    let Comparison { periods, changes, rollouts, diagnosis } = result.found;
+    let Comparison { periods, changes, rollouts, diagnosis, is_complete } = result.found;
     v1::ChangesResponse {
         changes: changes.changes.into_iter().map(wire_change).collect(),
         changes_total: changes.changes_total,
@@ -171,6 +171,7 @@ pub(super) fn wire_changes(result: QueryResponse<Comparison>) -> v1::ChangesResp
         suspects: diagnosis.suspects.into_iter().map(crate::suspects::wire_suspect).collect(),
         shifts: diagnosis.shifts.into_iter().map(crate::suspects::wire_evidence).collect(),
         supports_suspects: true,
+        suspects_incomplete: !is_complete,
         chain: diagnosis.chain.into_iter().map(crate::suspects::wire_evidence).collect(),
     }
 }

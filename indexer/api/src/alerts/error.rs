@@ -24,6 +24,8 @@ pub enum AlertError {
     Timeout,
     #[error("the result has more than 10,000 rows; add a condition or remove a group key")]
     Truncated,
+    #[error("slowdowns were not examined: not enough memory")]
+    Incomplete,
     #[error("the indexer has lost contact with the metadata group, so its data may be outdated")]
     StaleView,
     #[error("failed to send alerts to Alertmanager: {0}")]
@@ -41,7 +43,7 @@ impl AlertError {
         match self {
             Self::Invalid(_) | Self::Destination(_) => ErrorKind::InvalidInput,
             Self::Exists | Self::FormerOwner => ErrorKind::Conflict,
-            Self::TooMany { .. } | Self::Timeout | Self::Truncated => ErrorKind::Exhausted,
+            Self::TooMany { .. } | Self::Timeout | Self::Truncated | Self::Incomplete => ErrorKind::Exhausted,
             Self::StaleView | Self::Delivery(_) => ErrorKind::Unavailable,
             Self::Search(error) => error.kind(),
             Self::Record(_) => ErrorKind::Internal,

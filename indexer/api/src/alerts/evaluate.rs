@@ -143,21 +143,27 @@ impl RuleWindow<'_> {
             ChangesParams { request, new_since_ns: Some(self.start_ns()), limit: 1, all_patterns: false };
         let result = self.engine.changes(&self.scope(), params).await?;
         let (info, response) = (result.info.clone(), wire_changes(result));
-        // The suspect is not a label, because a change in the ranking would resolve the alert.
-        let first = response
-            .suspects
-            .first()
-            .filter(|first| first.score >= SUSPECT_SCORE_MIN || before.values().any(|alert| alert.is_firing));
-        let row = first.map(|first| {
-            let annotations = [
+        let is_firing = before.values().any(|alert| alert.is_firing);
+        let annotations = match response.suspects.first() {
+            // The suspect is not a label, because a change in the ranking would resolve the alert.
+            Some(first) if first.score >= SUSPECT_SCORE_MIN || is_firing => vec![
                 ("suspect", first.deployment.clone()),
                 ("summary", suspects_summary(&response)),
                 ("description", explanation(&response)),
-            ];
-            let annotations = annotations.map(|(name, text)| (name.to_owned(), text)).into();
-            AlertRow { labels: self.rule.labels(), annotations, query }
-        });
-        Ok((Vec::from_iter(row), info))
+            ],
+            _ if response.suspects_incomplete => return Err(AlertError::Incomplete),
+            // A total outage is not a recovery.
+            _ if is_firing
+                && response.count == 0
+                && matches!(query.trim(), "" | "*")
+                && baseline_ns < DAY_NS =>
+            {
+                vec![("summary", "the namespace stopped logging during the incident".to_owned())]
+            }
+            _ => return Ok((Vec::new(), info)),
+        };
+        let annotations = annotations.into_iter().map(|(name, text)| (name.to_owned(), text)).collect();
+        Ok((vec![AlertRow { labels: self.rule.labels(), annotations, query }], info))
     }
 
     /// Adds the newest lines of some rows. An alert is sent even if that fails.
@@ -179,13 +185,15 @@ impl RuleWindow<'_> {
         }
     }
 
-    /// Returns the address of a row's entries in the web UI.
-    pub(super) fn link(&self, base_url: &str, row: &AlertRow) -> String {
+    /// Returns the address of a row's entries in the web UI. An incident is shown from its first window.
+    pub(super) fn link(&self, base_url: &str, row: &AlertRow, since_ns: i64) -> String {
+        let first =
+            Self { end_ns: self.rule.definition.baseline_ns.map_or(self.end_ns, |_| since_ns), ..*self };
         let parameters = [
             ("view", self.rule.definition.baseline_ns.map_or("lines", |_| "changes")),
             ("namespace", &self.rule.namespace),
             ("query", &row.query),
-            ("since", &time_text(self.start_ns(), 3)),
+            ("since", &time_text(first.start_ns(), 3)),
             ("until", &time_text(self.end_ns, 3)),
         ];
         let parameters = form_urlencoded::Serializer::new(String::new()).extend_pairs(parameters).finish();

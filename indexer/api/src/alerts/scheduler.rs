@@ -251,13 +251,14 @@ impl Scheduler {
         found.rows.retain(|row, _| record.active[row].is_firing);
         window.add_samples(&mut found.rows).await;
         let alerts = found.rows.into_iter().map(|(fingerprint, row)| {
-            let link = window.link(&self.base_url, &row);
+            let since_ns = record.active[&fingerprint].since_ns;
+            let link = window.link(&self.base_url, &row, since_ns);
             let alert = PostedAlert {
                 labels: row.labels,
                 annotations: Labels::from_iter(
                     row.annotations.into_iter().chain([("link".to_owned(), link.clone())]),
                 ),
-                starts_at: time_text(record.active[&fingerprint].since_ns, 3),
+                starts_at: time_text(since_ns, 3),
                 ends_at: String::new(),
                 generator_url: link,
             };

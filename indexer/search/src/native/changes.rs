@@ -33,6 +33,8 @@ pub struct Comparison {
     pub rollouts: Rollouts,
     /// Suspects and shifts. Empty with `all_patterns`.
     pub diagnosis: Diagnosis,
+    /// Whether there was enough memory to examine slowdowns and missing steps.
+    pub is_complete: bool,
 }
 
 impl SearchEngine {
@@ -109,7 +111,7 @@ impl SearchEngine {
                 let hint = hint.or(silent_ns.map(|last_ns| {
                     format!("nothing was logged in these namespaces after {}", time_text(last_ns))
                 }));
-                Ok((Comparison { periods, changes, rollouts, diagnosis }, [hint, incomplete]))
+                Ok((Comparison { periods, changes, rollouts, diagnosis, is_complete }, [hint, incomplete]))
             };
             let (QueryResponse { found: (mut found, hints), mut info }, _) =
                 self.query(&validated, compare, |(found, _)| found.changes.rows_total == 0).await?;
