@@ -198,3 +198,25 @@ async fn examples_are_failures_and_events_belong_to_their_workload() {
     assert_eq!((&*errors.example, errors.at_ns), ("responded with 502", (START_MS + 200_000) * MS));
     assert!(web.evidence.iter().any(|evidence| evidence.kind() == EvidenceKind::Lifecycle), "{web:#?}");
 }
+
+#[tokio::test]
+async fn a_slow_new_path_counts_only_if_it_replaces_a_frequent_one() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::start(folder.path(), &[]);
+    for (namespace, usual_paths) in [("renamed", 1), ("crawled", 20)] {
+        let lines = (0..270).map(|second: i64| {
+            let (path, ms) = match second {
+                _ if second % 2 == 0 => ("healthz".to_owned(), 1),
+                ..200 => ("a".repeat((1 + second / 2 % usual_paths) as usize), 10),
+                _ => ("new".to_owned(), 900),
+            };
+            let line = json!({"timestamp_ms": START_MS + second * 1_000, "namespace": namespace,
+                "deployment": "web", "body": format!("served route=/{path} duration_ms={ms}")});
+            format!("{line}\n")
+        });
+        cli_with(&["import", "-"], Some(server.grpc), Some(String::from_iter(lines).as_bytes()));
+        let ChangesResponse { shifts, count, .. } = changes(&server, namespace).await;
+        let is_slow = shifts.iter().any(|shift| shift.message.starts_with("duration_ms rose"));
+        assert_eq!((is_slow, count), (namespace == "renamed", 90), "{shifts:?}");
+    }
+}

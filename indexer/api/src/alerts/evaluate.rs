@@ -26,6 +26,8 @@ const VIEW_AGE_MAX: Duration = Duration::from_secs(10);
 
 /// A rule is evaluated 10,000 times a week, so it needs more evidence than a user who asks once.
 const SUSPECT_SCORE_MIN: f64 = 25.0;
+/// Two slow requests can reach that score, because every service that they pass through reports them.
+const AFFECTED_MIN: u64 = 5;
 
 /// Samples take a search for each alert.
 const SAMPLED_ALERTS_MAX: usize = 10;
@@ -142,11 +144,12 @@ impl RuleWindow<'_> {
         let params =
             ChangesParams { request, new_since_ns: Some(self.start_ns()), limit: 1, all_patterns: false };
         let result = self.engine.changes(&self.scope(), params).await?;
+        let is_repeated = result.found.diagnosis.affected >= AFFECTED_MIN;
         let (info, response) = (result.info.clone(), wire_changes(result));
         let is_firing = before.values().any(|alert| alert.is_firing);
         let annotations = match response.suspects.first() {
             // The suspect is not a label, because a change in the ranking would resolve the alert.
-            Some(first) if first.score >= SUSPECT_SCORE_MIN || is_firing => vec![
+            Some(first) if first.score >= SUSPECT_SCORE_MIN && is_repeated || is_firing => vec![
                 ("suspect", first.deployment.clone()),
                 ("summary", suspects_summary(&response)),
                 ("description", explanation(&response)),

@@ -28,6 +28,9 @@ const VALUES_MIN: usize = 3;
 /// delays all concurrent requests.
 const REPEATS_MAX: usize = 2;
 
+/// A kind of request has disappeared if this many were expected in the second half of the window.
+const EXPECTED_REQUESTS_MIN: f64 = 10.0;
+
 const PATH_FIELDS: [&str; 5] = ["route", "http.route", "path", "url.path", "endpoint"];
 
 /// A sampled line and a number that belongs to it.
@@ -128,9 +131,13 @@ fn new_requests(sample: &SteppedSample) -> impl Fn(usize) -> bool {
         *remains |= line.part >= BASELINE_PARTS + WINDOW_PARTS / 2;
     }
     seen.retain(|_, (early, _)| *early > 0);
+    let periods = &sample.periods;
+    let early_ns = periods.cut_ns(EARLY_PARTS) - periods.baseline_ns;
+    let ratio = (periods.end_ns - periods.start_ns) as f64 / 2.0 / early_ns.max(1) as f64;
     let mut servers = vec![[0; 2]; sample.workloads.len()];
     for ((workload, ..), (early, remains)) in &seen {
-        servers[*workload][usize::from(*remains)] += early;
+        let is_rare = *early as f64 * ratio < EXPECTED_REQUESTS_MIN;
+        servers[*workload][usize::from(*remains || is_rare)] += early;
     }
     let is_stable = |[gone, remaining]: [usize; 2]| 4 * gone < remaining;
     move |line| kinds[line].is_some_and(|kind| is_stable(servers[kind.0]) && !seen.contains_key(&kind))

@@ -71,6 +71,8 @@ pub struct Diagnosis {
     pub shifts: Vec<Evidence>,
     /// From a symptom to the first suspect, with one link for each workload.
     pub chain: Vec<Evidence>,
+    /// The most lines or requests in any strong finding other than warnings.
+    pub affected: u64,
 }
 
 struct Candidate<'a> {
@@ -306,7 +308,9 @@ pub(crate) fn diagnose<'a>(
         (Evidence { message: format!("{}{after}", link.headline), ..link.evidence.clone() }, typical)
     });
     let (chain, lines) = links.unzip();
-    (Diagnosis { suspects, shifts, chain }, lines)
+    let strong = findings.iter().filter(|found| !found.is_warning && found.strength >= STRONG);
+    let affected = strong.map(|found| found.evidence.count).max().unwrap_or(0);
+    (Diagnosis { suspects, shifts, chain, affected }, lines)
 }
 
 /// Walks back from the first suspect through the highest-ranking callers that blame it.
