@@ -1,8 +1,10 @@
 //! Unmodified log shippers configured for Loki or Elasticsearch. `xtask/scripts/test-tools.sh` installs them.
+//! The requests of other shippers are replayed from the directory `senders`.
 
 use crate::grafana::loki_request;
-use crate::support::{Process, Server, command, text, tool, wait_until};
+use crate::support::{Process, Server, command, post, rows, text, tool, wait_until};
 use serde_json::{Value, json};
+use siltstone_proto::v1::Order;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -206,4 +208,64 @@ fn rsyslog_sends_a_file_with_the_configuration_of_the_guide() {
         assert_eq!(rsyslog.status(), None, "rsyslog has ended");
         lines(&server, r#"{namespace="nodes"} | service_name="kernel" | detected_level="error""#) == written
     });
+}
+
+const PLAIN_LINE: &str = r#"ERROR card "visa" declined"#;
+const JSON_LINE: &str =
+    r#"{"level":"info","msg":"paid","took":1.50,"trace_id":"4bf92f3577b34da6a3ce929d0e0e4736"}"#;
+
+/// With `Merge_Log On`, Fluent Bit parses the line and adds the container runtime's time.
+const MERGED_BULK_LINE: &str = concat!(
+    r#"{"time":"2026-03-02T04:00:01.123456789Z","level":"info","msg":"paid","took":1.5,"#,
+    r#""trace_id":"4bf92f3577b34da6a3ce929d0e0e4736"}"#,
+);
+const MERGED_OTLP_LINE: &str = concat!(
+    r#"{"level":"info","msg":"paid","time":"2026-03-02T04:00:01.123456789Z","took":1.5,"#,
+    r#""trace_id":"4bf92f3577b34da6a3ce929d0e0e4736"}"#,
+);
+
+#[tokio::test]
+async fn the_requests_of_kubernetes_shippers_give_the_line_and_its_workload() {
+    let bulk = ("/_bulk", "application/x-ndjson");
+    let loki = ("/loki/api/v1/push", "application/json");
+    let otlp = ("/v1/logs", "application/x-protobuf");
+    for (file, (path, content_type), json_line) in [
+        ("recorded-fluent-bit-es.ndjson", bulk, JSON_LINE),
+        ("recorded-fluent-bit-es-merged.ndjson", bulk, MERGED_BULK_LINE),
+        ("recorded-fluent-bit-loki.json", loki, JSON_LINE),
+        ("recorded-fluent-bit-otlp.pb", otlp, JSON_LINE),
+        ("recorded-fluent-bit-otlp-merged.pb", otlp, MERGED_OTLP_LINE),
+        ("recorded-fluentd.ndjson", bulk, JSON_LINE),
+        ("derived-vector.ndjson", bulk, JSON_LINE),
+        ("derived-filebeat.ndjson", bulk, JSON_LINE),
+        ("derived-logstash.ndjson", bulk, JSON_LINE),
+    ] {
+        let directory = tempfile::tempdir().unwrap();
+        let server = Server::start(&directory.path().join("data"), &["--default-namespace", "nodes"]);
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/senders").join(file);
+        let header = format!("content-type: {content_type}\r\n");
+        let (status, response) = post(server.http, path, &header, &std::fs::read(fixture).unwrap());
+        // A shipper would retry or drop the records after any other response.
+        let response = text(&response);
+        assert!(matches!(status, 200 | 204), "{file}: {status} {response}");
+        assert!(!response.contains(r#""errors":true"#), "{file}: {response}");
+
+        let (mut search, shop) = (server.search().await, ["shop".to_owned()]);
+        let found = rows(&mut search, &shop, "*", Order::Oldest).await;
+        let bodies: Vec<String> = found.iter().map(|row| text(&row.body)).collect();
+        assert_eq!(bodies, [PLAIN_LINE, json_line], "{file}");
+        for row in &found {
+            assert_eq!(
+                [&row.namespace, &row.deployment, &row.pod, &row.container],
+                ["shop", "web", "web-7d9f8b6c5-x2x9k", "app"],
+                "{file}"
+            );
+        }
+        let trace = "trace_id:4bf92f3577b34da6a3ce929d0e0e4736";
+        assert_eq!(rows(&mut search, &shop, trace, Order::Oldest).await.len(), 1, "{file}");
+        if file.contains("fluent-bit") {
+            let kubelet = rows(&mut search, &["nodes".to_owned()], "MESSAGE:ready", Order::Oldest).await;
+            assert_eq!(kubelet.len(), 1, "{file}");
+        }
+    }
 }
