@@ -98,6 +98,15 @@ async fn only_a_conditional_put_sends_its_condition() {
 }
 
 #[tokio::test]
+async fn a_failed_precondition_without_an_object_is_not_taken_for_one() {
+    let store = store(GCS, |_| error_response("412 Precondition Failed", "", "PreconditionFailed"));
+    assert_eq!(
+        store.put_if_absent(&key("a"), Bytes::new()).await.unwrap_err().kind(),
+        ErrorKind::Unavailable
+    );
+}
+
+#[tokio::test]
 async fn a_missing_object_is_not_found_and_can_be_deleted() {
     for place in [GCS, AZURE] {
         let store = store(place, |_| error_response("404 Not Found", "", "BlobNotFound"));

@@ -4,6 +4,7 @@
 //! the endpoint or disable TLS checks.
 
 use super::faults::Location;
+use super::renewal::renewing;
 use super::transport::Transport;
 use crate::bucket::{CloudConfig, CloudProvider};
 use crate::error::StoreFault;
@@ -88,7 +89,9 @@ impl CloudClient {
             CloudProvider::Gcs => {
                 let builder =
                     google_credentials(config)?.with_bucket_name(&config.bucket).with_base_url(&base);
-                Self::Gcs(builder.with_retry(retry).with_http_connector(transport).build().map_err(invalid)?)
+                let builder = builder.with_retry(retry).with_http_connector(transport);
+                let credentials = renewing(builder.clone().build().map_err(invalid)?.credentials());
+                Self::Gcs(builder.with_credentials(credentials).build().map_err(invalid)?)
             }
             CloudProvider::Azure { account } => {
                 let container_url = format!("{base}/{}", config.bucket);
@@ -96,11 +99,9 @@ impl CloudClient {
                     .with_account(account)
                     .with_container_name(&config.bucket)
                     .with_endpoint(base);
-                let blobs = builder
-                    .with_retry(retry)
-                    .with_http_connector(transport.clone())
-                    .build()
-                    .map_err(invalid)?;
+                let builder = builder.with_retry(retry).with_http_connector(transport.clone());
+                let credentials = renewing(builder.clone().build().map_err(invalid)?.credentials());
+                let blobs = builder.with_credentials(credentials).build().map_err(invalid)?;
                 Self::Azure { blobs, transport, account: account.clone(), container_url }
             }
         })
@@ -120,7 +121,7 @@ impl CloudClient {
         }
     }
 
-    /// Obtains a token, if the credentials need one. The library caches and renews it.
+    /// Obtains a token, if the credentials need one.
     pub(super) async fn authenticate(&self) -> object_store::Result<()> {
         match self {
             Self::Gcs(objects) => objects.credentials().get_credential().await.map(drop),

@@ -7,6 +7,7 @@
 
 mod client;
 mod faults;
+mod renewal;
 mod transport;
 
 use crate::access::{OBJECT_BYTES, within};
@@ -114,7 +115,18 @@ impl CloudStore {
         let size = bytes.len() as u64;
         let write = async {
             let put = self.client.objects().put_opts(&path_of(key), bytes.into(), mode.into()).await;
-            put.map(drop).map_err(|error| self.location.fault(operation, &error))
+            match put.map_err(|error| self.location.fault(operation, &error)) {
+                // GCS returns the same status if a bucket's settings forbid the caller's kind of identity.
+                Err(StoreFault::AlreadyExists) if matches!(self.client, CloudClient::Gcs(_)) => {
+                    Err(match self.size(key).await {
+                        Ok(_) => StoreFault::AlreadyExists,
+                        Err(fault) => StoreFault::Unavailable {
+                            detail: format!("status 412, but no such object was found: {fault}"),
+                        },
+                    })
+                }
+                put => put.map(drop),
+            }
         };
         self.bounded(operation, key, size, write).await
     }
