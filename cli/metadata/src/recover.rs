@@ -78,14 +78,17 @@ async fn newer_state(
              restore the newest state instead"
                 .to_owned(),
         )),
-        Some((position, _)) if position > held.version => match load_backup(store, None).await {
-            Ok(newest) => Ok((newest.incarnation == held.incarnation).then_some(newest)),
-            Err(error) if error.kind().is_retryable() => Err(error.into()),
-            Err(error) => {
-                writeln!(out, "the store's newer state is not used: {error}")?;
-                Ok(None)
+        // A longer log with an earlier end has entries that were never committed.
+        Some((position, time_ms)) if position > held.version || time_ms > held.state_time_ms => {
+            match load_backup(store, None).await {
+                Ok(newest) => Ok((newest.incarnation == held.incarnation).then_some(newest)),
+                Err(error) if error.kind().is_retryable() => Err(error.into()),
+                Err(error) => {
+                    writeln!(out, "the store's newer state is not used: {error}")?;
+                    Ok(None)
+                }
             }
-        },
+        }
         _ => Ok(None),
     }
 }
