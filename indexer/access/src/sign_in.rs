@@ -15,6 +15,9 @@ pub trait SignIn: Send + Sync {
 
     /// Exchanges an authorization code for a verified token.
     async fn finish(&self, response: &AuthorizationResponse) -> Result<Session, AuthError>;
+
+    /// Returns the provider's issuer URL, at which other clients can sign in.
+    fn issuer(&self) -> &str;
 }
 
 /// A browser's request to sign in.

@@ -16,8 +16,9 @@ use tokio::task::JoinSet;
 use tonic::transport::server::Connected;
 
 /// A connection is closed if the headers of its next request do not arrive within this time, including when
-/// it is idle.
-const HEADERS_WAIT: Duration = Duration::from_secs(60);
+/// it is idle. It exceeds the 600 s of Google's load balancers, which would otherwise reuse a closed
+/// connection. A shorter time would not stop a caller from holding a connection with cheap requests.
+const HEADERS_WAIT: Duration = Duration::from_secs(620);
 
 /// Serves until `stop` becomes true, then waits for in-flight requests.
 pub(super) async fn serve(mut limiter: ConnectionLimiter, routes: Router, mut stop: watch::Receiver<bool>) {

@@ -7,7 +7,7 @@ use crate::audit;
 use crate::caller::AuthenticatedCaller;
 use crate::otlp::read_body;
 use axum::extract::{DefaultBodyLimit, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -48,12 +48,23 @@ pub(super) fn routes(authenticator: Arc<dyn Authenticator>) -> Router {
     let routes = Router::new()
         .route("/auth/v1/config", get(config))
         .route("/auth/v1/begin", post(begin))
+        .route("/.well-known/oauth-protected-resource/mcp", get(mcp_resource))
         .route(FINISH_PATH, post(finish));
     routes.layer(DefaultBodyLimit::max(BODY_BYTES_MAX)).with_state(authenticator)
 }
 
 async fn config(State(authenticator): State<Arc<dyn Authenticator>>) -> Response {
     uncached(json!({"oidc": authenticator.sign_in().is_some()}))
+}
+
+/// Tells MCP clients where to obtain a token. Source: RFC 9728.
+async fn mcp_resource(
+    State(authenticator): State<Arc<dyn Authenticator>>,
+    headers: HeaderMap,
+) -> Result<Response, SignInError> {
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let issuer = provider(authenticator.as_ref())?.issuer();
+    Ok(uncached(json!({"resource": format!("https://{host}/mcp"), "authorization_servers": [issuer]})))
 }
 
 async fn begin(

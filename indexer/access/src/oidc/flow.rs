@@ -55,6 +55,10 @@ impl SignIn for OidcAuthenticator {
         });
         Ok(Session { token, user, sign_out_url })
     }
+
+    fn issuer(&self) -> &str {
+        &self.config.issuer
+    }
 }
 
 impl OidcAuthenticator {
