@@ -212,6 +212,97 @@ spec:
                     - message: "must be five cron fields, such as 0 2 * * *"
                       rule: "self.matches('^ *([0-9*,/-]+ +){4}[0-9*,/-]+ *$')"
                 type: object
+              collector:
+                description: "OpenTelemetry Collector that the operator runs on every node, for pod logs, node logs and events. An\nempty object enables it. Default: none."
+                nullable: true
+                properties:
+                  excludeNamespaces:
+                    description: "Namespaces whose pod logs are not read. Default: none."
+                    items:
+                      maxLength: 63
+                      pattern: "^[a-z0-9*-]+$"
+                      type: string
+                    maxItems: 500
+                    nullable: true
+                    type: array
+                  image:
+                    description: "Container image, for example from a mirror. Default: the version of otel/opentelemetry-collector-k8s\nthat the operator was tested with, which changes when the operator is upgraded."
+                    maxLength: 500
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  nodeLogs:
+                    description: "Log files of the node, as globs relative to /var/log. Default: syslog, messages, kubelet.log,\nkube-proxy.log and containerd.log."
+                    items:
+                      maxLength: 200
+                      pattern: "^[A-Za-z0-9*_-]+([./][A-Za-z0-9*_-]+)*$"
+                      type: string
+                    maxItems: 50
+                    nullable: true
+                    type: array
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: "Labels that a node must have to run a collector. All taints are tolerated. Default: all Linux nodes."
+                    nullable: true
+                    type: object
+                  priorityClassName:
+                    description: "Name of the collectors' PriorityClass, which lets them start on a full node. Default: none."
+                    maxLength: 253
+                    nullable: true
+                    type: string
+                  resources:
+                    description: "Compute resources of each collector. Default: requests of 50m CPU and 100Mi of memory, and a memory\nlimit of 800Mi."
+                    nullable: true
+                    properties:
+                      limits:
+                        description: Maximum resources that the container can use. Caches are sized to fit the memory limit.
+                        nullable: true
+                        properties:
+                          cpu:
+                            description: "CPU in cores, such as 500m or 2."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            description: "Memory, such as 512Mi or 2Gi."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      requests:
+                        description: "Resources reserved on the node. If only a memory limit is specified, the memory request equals that\nlimit."
+                        nullable: true
+                        properties:
+                          cpu:
+                            description: "CPU in cores, such as 500m or 2."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          ephemeral-storage:
+                            description: "Space on the node's disk, such as 10Gi. Default: room for the disk cache; none for metadata members."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            description: "Memory, such as 512Mi or 2Gi."
+                            maxLength: 20
+                            nullable: true
+                            pattern: "^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                type: object
               costs:
                 description: Prices and team assignment for cost reports.
                 nullable: true
@@ -1116,7 +1207,7 @@ spec:
                     - message: "must be a whole number followed by Mi, Gi or Ti, such as 20Gi, or 0"
                       rule: "self.matches('^(0|[1-9][0-9]*(Mi|Gi|Ti))$')"
                   defaultNamespace:
-                    description: "Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:\nthey are rejected."
+                    description: "Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:\nkube-system with spec.collector; otherwise they are rejected."
                     maxLength: 63
                     nullable: true
                     type: string
@@ -2564,7 +2655,7 @@ spec:
                         description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                         maxLength: 20
                         nullable: true
-                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                         type: string
                       entriesPerSecond:
                         description: "Entries per second. Default: unlimited."
@@ -2593,7 +2684,7 @@ spec:
                             description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                             maxLength: 20
                             nullable: true
-                            pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             type: string
                           entriesPerSecond:
                             description: "Entries per second. Default: unlimited."
@@ -2618,7 +2709,7 @@ spec:
                             description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                             maxLength: 20
                             nullable: true
-                            pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                            pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                             type: string
                           entriesPerSecond:
                             description: "Entries per second. Default: unlimited."
@@ -2639,7 +2730,7 @@ spec:
                         description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
                         maxLength: 20
                         nullable: true
-                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                         type: string
                     type: object
                   node:
@@ -2650,7 +2741,7 @@ spec:
                         description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                         maxLength: 20
                         nullable: true
-                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                         type: string
                       entriesPerSecond:
                         description: "Entries per second. Default: unlimited."
@@ -2685,7 +2776,7 @@ spec:
                               description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                               maxLength: 20
                               nullable: true
-                              pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                              pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               type: string
                             entriesPerSecond:
                               description: "Entries per second. Default: unlimited."
@@ -2710,7 +2801,7 @@ spec:
                               description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                               maxLength: 20
                               nullable: true
-                              pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                              pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                               type: string
                             entriesPerSecond:
                               description: "Entries per second. Default: unlimited."
@@ -2731,7 +2822,7 @@ spec:
                           description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
                           maxLength: 20
                           nullable: true
-                          pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                          pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                           type: string
                       required:
                       - name
@@ -2749,6 +2840,8 @@ spec:
             x-kubernetes-validations:
             - message: "image and version are mutually exclusive: the image determines the version"
               rule: "!(has(self.image) && has(self.version))"
+            - message: "a collector reads the logs of all namespaces, so it requires namespaces.scope All"
+              rule: "!(has(self.collector) && has(self.namespaces) && has(self.namespaces.scope) && self.namespaces.scope == 'Own')"
           status:
             description: Observed state of the SearchCluster.
             nullable: true
@@ -2775,6 +2868,10 @@ spec:
                     description: Cron schedule in effect. Empty if scheduled backups are disabled.
                     type: string
                 type: object
+              collectors:
+                description: Ready and desired number of collectors. Absent if there are none.
+                nullable: true
+                type: string
               conditions:
                 default: []
                 description: "Ready is True when logs can be ingested and searched. Progressing is True while a change is in\nprogress and, with reason Done, after it has completed; it is False when a change has failed, is\nblocked, or has stalled for more than 10 minutes."
@@ -2975,11 +3072,66 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: LogNamespace configures log retention and write limits for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.
+        description: "LogNamespace configures log retention, write limits and ingest rules for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs."
         properties:
           spec:
             description: Log settings of this namespace.
             properties:
+              ingestRules:
+                description: "Rules that drop, sample or mask entries before they are stored. While one is invalid, the previous\nrules stay in effect. Default: none."
+                items:
+                  description: An ingest rule.
+                  properties:
+                    action:
+                      description: "Drop discards the matches of the query, Sample keeps a share of them, and Mask replaces values in\nthem."
+                      enum:
+                      - Drop
+                      - Sample
+                      - Mask
+                      type: string
+                    keepPercent:
+                      description: "Share that Sample keeps. Entries with the same trace id or request id are all kept, or none."
+                      format: double
+                      maximum: 100.0
+                      minimum: 0.0001
+                      nullable: true
+                      type: number
+                    name:
+                      description: "Name of the rule, which labels its counters."
+                      maxLength: 63
+                      pattern: "^[A-Za-z0-9._-]+$"
+                      type: string
+                    query:
+                      description: "A filter, such as `severity<info deployment:cart`. Default, only for Mask: all entries."
+                      maxLength: 4096
+                      nullable: true
+                      type: string
+                    regex:
+                      description: "Regular expression whose matches Mask replaces, or their groups if it has any."
+                      maxLength: 2048
+                      nullable: true
+                      type: string
+                    values:
+                      description: "Kinds of values that Mask replaces: Email, Card and Token."
+                      items:
+                        enum:
+                        - Email
+                        - Card
+                        - Token
+                        type: string
+                      maxItems: 3
+                      nullable: true
+                      type: array
+                  required:
+                  - action
+                  - name
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               retention:
                 description: "How long log entries are retained, such as 36h, 30d, 2w, 1y or forever. Older entries are deleted.\nDefault: the SearchCluster's retention."
                 maxLength: 10
@@ -3000,7 +3152,7 @@ spec:
                         description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                         maxLength: 20
                         nullable: true
-                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                         type: string
                       entriesPerSecond:
                         description: "Entries per second. Default: unlimited."
@@ -3025,7 +3177,7 @@ spec:
                         description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                         maxLength: 20
                         nullable: true
-                        pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                        pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                         type: string
                       entriesPerSecond:
                         description: "Entries per second. Default: unlimited."
@@ -3046,7 +3198,7 @@ spec:
                     description: "Size in the object store at which writes to a namespace are rejected, such as 500Gi."
                     maxLength: 20
                     nullable: true
-                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                     type: string
                 type: object
             type: object
@@ -3619,7 +3771,7 @@ spec:
                     description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                     maxLength: 20
                     nullable: true
-                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                     type: string
                   entriesPerSecond:
                     description: "Entries per second. Default: unlimited."
@@ -3815,7 +3967,7 @@ spec:
                     description: "Bytes of bodies, attributes and vectors per second, such as 5Mi. Default: unlimited."
                     maxLength: 20
                     nullable: true
-                    pattern: "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$"
+                    pattern: "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$"
                     type: string
                   entriesPerSecond:
                     description: "Entries per second. Default: unlimited."

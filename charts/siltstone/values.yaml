@@ -24,7 +24,7 @@ peopleRoles: true
 # Let the edit and admin roles, and any other that can update lognamespaces, delete log entries. If false, bind the ClusterRole siltstone-delete instead.
 editMayDelete: true
 
-# Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces.
+# Create a ValidatingAdmissionPolicy that lets only cluster administrators create a SearchCluster that serves all namespaces or has a collector. If false, the operator cannot run collectors.
 admissionPolicy: true
 
 # Create the cluster-wide objects with fixed names. Set this and crds.install to false in every release after the first.

@@ -107,6 +107,9 @@ pub(crate) enum Command {
     /// Limit the rate of writes per node, index, namespace or shard, and the storage of a namespace.
     #[command(subcommand)]
     WriteLimit(crate::commands::write_limit::WriteLimitCommand),
+    /// Drop, sample or mask entries before they are stored.
+    #[command(subcommand)]
+    IngestRule(crate::commands::ingest_rule::IngestRuleCommand),
     /// Delete the entries that match a query, or a whole namespace, and show when their bytes are purged.
     Delete(crate::commands::delete::DeleteArgs),
     /// Convert Loki alerting and recording rules to a Grafana provisioning file, and print it.

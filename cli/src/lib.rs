@@ -94,6 +94,7 @@ async fn run(command: Command, screen: &mut Screen) -> Result<(), Failure> {
         Command::Cost(args) => commands::cost::cost(&args, clock, screen).await,
         Command::Load(args) => commands::load::load(&args, clock, screen).await,
         Command::Index(command) => commands::index::index(command, screen).await,
+        Command::IngestRule(command) => commands::ingest_rule::ingest_rule(command, clock, screen).await,
         Command::Alert(command) => commands::alert::alert(command, clock, screen).await,
         Command::Retention(args) => commands::retention::retention(&args, screen).await,
         Command::WriteLimit(command) => commands::write_limit::write_limit(&command, screen).await,

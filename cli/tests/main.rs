@@ -29,6 +29,7 @@ mod import_files;
 mod in_doubt;
 mod incidents;
 mod index_kills;
+mod ingest_rules;
 mod isolation;
 mod kill;
 mod large_index;

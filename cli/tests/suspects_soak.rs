@@ -332,11 +332,9 @@ async fn alerts_cost_of_a_thousand_rules() {
         client.put_alert_rule(PutAlertRuleRequest { rule, replace: false }).await.unwrap();
     }
     let measure = || {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", server.process.id())).unwrap();
-        let ticks: f64 = stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap()).sum();
         let page = server.metrics();
         let count = page.lines().find_map(|line| line.split_once("alert_evaluations_total{result=\"ok\"} "));
-        (ticks / 100.0, count.unwrap().1.parse::<u64>().unwrap())
+        (server.cpu_seconds(), count.unwrap().1.parse::<u64>().unwrap())
     };
     tokio::time::sleep(Duration::from_secs(30)).await;
     let before = measure();

@@ -6,7 +6,7 @@
 # For EKS Pod Identity, remove serviceAccountAnnotations and associate the role with the service accounts logs-metadata and logs-indexer.
 apiVersion: v1
 kind: Namespace
-# The quickstart's collector mounts directories of the node. Remove the label if it does not run in this namespace.
+# The collector mounts directories of the node. Without spec.collector, remove the label.
 metadata: {name: obs, labels: {pod-security.kubernetes.io/enforce: privileged}}
 ---
 apiVersion: siltstone.dev/v1alpha1
@@ -23,10 +23,9 @@ spec:
     # A new EKS cluster has no default StorageClass. Install the EBS CSI driver, and name a class that `kubectl get storageclasses` lists.
     storageClassName: gp2
   retention: 30d
+  collector: {}
   indexers:
     replicas: 3
-    # Events of nodes have no namespace.
-    defaultNamespace: kube-system
     # Reserved on the node's disk, with some headroom. An EKS node has 20 GiB by default.
     cacheSize: 8Gi
     resources:

@@ -178,6 +178,7 @@ async fn run_here(args: OperatorArgs, out: &mut (dyn Write + Send)) -> Result<()
             clock: Arc::new(SystemClock),
             namespace: args.watch_namespace.clone(),
             kept: Default::default(),
+            rule_settings: Default::default(),
             written: Default::default(),
         };
         let context = Arc::new(context);

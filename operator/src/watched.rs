@@ -10,7 +10,7 @@ use crate::metrics::Metrics;
 use futures::StreamExt;
 use futures::channel::mpsc;
 use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{
     ConfigMap, Namespace, Node, NodeStatus, PersistentVolumeClaim, Pod, Service, ServiceAccount,
 };
@@ -44,6 +44,8 @@ pub(crate) struct WatchCaches {
     pub(crate) cluster_indexes: Option<Store<ClusterLogIndex>>,
     /// Only used for warnings, so not part of [`ready`](Self::ready) either.
     pub(crate) nodes: Store<Node>,
+    /// Nor is this: without it, an unchanged DaemonSet is merely applied again.
+    pub(crate) daemon_sets: Store<DaemonSet>,
     pub(crate) stateful_sets: Store<StatefulSet>,
     pub(crate) deployments: Store<Deployment>,
     pub(crate) pods: Store<Pod>,
@@ -104,6 +106,7 @@ impl WatchCaches {
             indexes,
             cluster_indexes,
             nodes: follower.nodes(),
+            daemon_sets: follower.follow(follower.api(), ours(), cluster_of),
             stateful_sets: follower.follow(follower.api(), ours(), cluster_of),
             deployments: follower.follow(follower.api(), ours(), cluster_of),
             pod_changed: pod_changed.clone(),

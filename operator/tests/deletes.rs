@@ -59,8 +59,8 @@ fn replace_shard(nodes: &Nodes, token: &str) -> Result<Output> {
     let directory = tempfile::tempdir().context("create a directory")?;
     let table = directory.path().join("shards.ndjson");
     std::fs::write(&table, SHARD)?;
-    let import = ["kubectl", "import", "shards", "--replace", "--strict", "-n", NAMESPACE, "--token", token];
-    let mut command = nodes.command(&images::program()?.to_string_lossy(), &import);
+    let import = ["import", "shards", "--replace", "--strict", "-n", NAMESPACE, "--token", token];
+    let mut command = nodes.command(&images::built("kubectl-siltstone"), &import);
     command.arg(table).output().context("start the import")
 }
 

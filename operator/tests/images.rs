@@ -2,6 +2,7 @@
 
 use crate::failure::{Context, Result, ensure};
 use crate::nodes::{Nodes, root, stdout_of};
+use siltstone_operator::COLLECTOR_IMAGE;
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -41,22 +42,25 @@ pub(crate) fn program() -> Result<PathBuf> {
     Ok(path)
 }
 
+/// Returns the path of a file that [`make`] has built, as the tutorial does.
+pub(crate) fn built(name: &str) -> String {
+    format!("{}/dist/{name}", env!("CARGO_TARGET_TMPDIR"))
+}
+
 /// Builds all images and loads them onto the nodes.
 pub(crate) fn make(nodes: &Nodes) -> Result<()> {
-    let folder = tempfile::tempdir().context("make a folder for images")?;
-    let archive = folder.path().join("siltstone.tar");
-    let mut build = Command::new(root().join("deploy/image/build"));
-    build.arg("--program").arg(program()?);
+    let mut build = nodes.command(&root().join("deploy/build").to_string_lossy(), &[]);
+    build.env("SILTSTONE_PROGRAM", program()?).env("SILTSTONE_DIST", built(""));
     for version in [OLD, NEW] {
         build.args(["--name", &format!("{NAME}:{version}")]);
     }
-    print!("{}", stdout_of(build.arg(&archive))?);
-    nodes.load(&archive)?;
+    print!("{}", stdout_of(&mut build)?);
+    nodes.load(built("siltstone-image.tar").as_ref())?;
     if !nodes.are_ours {
         nodes.load_programs(SHELL, &[])?;
     }
     let collector = stdout_of(&mut Command::new(root().join("operator/tests/collector/build")))?;
-    nodes.load_programs(&image_in_sample("otel/")?, &[&format!("{}:/otelcol-k8s", collector.trim())])?;
+    nodes.load_programs(COLLECTOR_IMAGE, &[&format!("{}:/otelcol-k8s", collector.trim())])?;
     let tools = stdout_of(Command::new("sh").arg(root().join("xtask/scripts/test-tools.sh")))?;
     let tool = |name: &str| {
         tools

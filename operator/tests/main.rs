@@ -8,6 +8,7 @@
 mod alerts;
 mod chaos;
 mod chart;
+mod collection;
 mod connection;
 mod costs;
 mod deletes;
@@ -16,6 +17,7 @@ mod failure;
 mod faults;
 mod images;
 mod indexes;
+mod lost_cluster;
 mod nodes;
 mod oracle;
 mod quickstart;
@@ -56,6 +58,9 @@ const CHAOS_PROGRESS: &str = "SILTSTONE_CHAOS_PROGRESS";
 /// upgrade.
 const UPGRADE: &str = "SILTSTONE_UPGRADE_SECONDS";
 
+/// Selects the test of restores (`cargo xtask soak kubernetes-restore`), and their number.
+const RESTORES: &str = "SILTSTONE_RESTORES";
+
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     if arguments.iter().any(|argument| argument == "--list") {
@@ -94,6 +99,9 @@ async fn run(nodes: &Nodes) -> Result<usize> {
     let variable = |name| std::env::var(name).ok();
     if let Some(seconds) = variable(UPGRADE) {
         return upgrade::run(nodes, Duration::from_secs(seconds.parse().context(UPGRADE)?)).await;
+    }
+    if let Some(rounds) = variable(RESTORES) {
+        return lost_cluster::run(nodes, rounds.parse().context(RESTORES)?).await;
     }
     let seed = variable(SOAK).map(|seed| seed.parse::<u64>()).transpose().context(SOAK)?;
     let hours = variable(CHAOS).map(|hours| hours.parse::<f64>()).transpose().context(CHAOS)?;

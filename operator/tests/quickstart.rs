@@ -46,8 +46,8 @@ impl Quickstart<'_> {
     /// Installs or upgrades the operator.
     pub(crate) fn helm(&self, verb: &str, version: &str, more: &[&str]) -> Result<()> {
         let (image, tag) = (format!("image.repository={}", images::NAME), format!("image.tag={version}"));
-        let arguments =
-            [verb, "siltstone", "charts/siltstone", "-n", OPERATOR_NAMESPACE, "--set", &image, "--set", &tag];
+        let chart = images::built("siltstone-chart.tgz");
+        let arguments = [verb, "siltstone", &chart, "-n", OPERATOR_NAMESPACE, "--set", &image, "--set", &tag];
         stdout_of(&mut self.nodes.command("helm", &[&arguments, more].concat())).map(drop)
     }
 

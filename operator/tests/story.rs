@@ -53,6 +53,9 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
 
     crate::indexes::check(nodes, &server).await?;
     reporter.report("a LogIndex and a ClusterLogIndex serve queries, and deleting one drops its index");
+    crate::collection::check(quickstart, &server).await?;
+    reporter
+        .report("the collector joins traces and reads node logs, and ingest rules mask and drop its lines");
     let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, Load::light()).await?;
 
     let since = Instant::now();
@@ -161,7 +164,7 @@ pub(crate) async fn begin<'n>(
     quickstart.helm("install", OLD, &["--create-namespace", "--set", "editMayDelete=false"])?;
     // Newly created CRDs may not be served yet.
     until("the quickstart is applied", LONG, async || {
-        nodes.kubectl(&["apply", "-f", "deploy/samples/quickstart.yaml"]).map(Some)
+        nodes.kubectl(&["apply", "-f", &images::built("quickstart.yaml")]).map(Some)
     })
     .await?;
     let client = nodes.client().await?;

@@ -13,8 +13,8 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// The release, which is also the tag of its image.
-const RELEASE: &str = "475c973";
+/// The commit of the release, which is also the tag of its image.
+const OLD_COMMIT: &str = "SILTSTONE_OLD_COMMIT";
 
 /// The binary of the release.
 const OLD_PROGRAM: &str = "SILTSTONE_OLD_PROGRAM";
@@ -27,15 +27,16 @@ pub(crate) async fn run(nodes: &Nodes, before: Duration) -> Result<usize> {
     ensure!(nodes.are_ours, "the upgrade test calls pods directly, so it needs a cluster of its own");
     let (mut reporter, files) = (ProgressReporter::new(), tempfile::tempdir()?);
     let quickstart = Quickstart { nodes, name: CLUSTER };
+    let release = &std::env::var(OLD_COMMIT).context(OLD_COMMIT)?;
     images::make(nodes)?;
-    install_release(quickstart, files.path()).await?;
+    install_release(quickstart, release, files.path()).await?;
     let server = std::sync::Arc::new(quickstart.server(&nodes.client().await?, files.path()).await?);
     let lines = all_real_lines("logs.jsonl.gz").unwrap_or_else(|| own_lines(200_000));
     let load = Load { request_entries: 50, lines, ..Load::light() };
     let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, load).await?;
     tokio::time::sleep(before).await;
     reporter.report(&format!(
-        "three members and three indexers of {RELEASE} have written: {}",
+        "three members and three indexers of {release} have written: {}",
         oracle.checkpoint().await?
     ));
 
@@ -45,7 +46,7 @@ pub(crate) async fn run(nodes: &Nodes, before: Duration) -> Result<usize> {
     quickstart.operator_acts(NEW).await?;
     // A fixed sleep of one reconciliation interval, because the test is that nothing happens.
     tokio::time::sleep(Duration::from_secs(35)).await;
-    quickstart.settled(3, RELEASE).await?;
+    quickstart.settled(3, release).await?;
     ensure!(quickstart.processes()? == processes, "the new operator restarted pods");
     reporter.report(&format!("the chart is upgraded, and no pod was restarted: {}", oracle.stopped(begun)));
 
@@ -80,17 +81,17 @@ pub(crate) async fn run(nodes: &Nodes, before: Duration) -> Result<usize> {
 }
 
 /// Installs the release with its own image script, chart and quickstart.
-async fn install_release(quickstart: Quickstart<'_>, files: &Path) -> Result<()> {
+async fn install_release(quickstart: Quickstart<'_>, release: &str, files: &Path) -> Result<()> {
     let (nodes, image) = (quickstart.nodes, files.join("release.tar"));
     let extract =
-        format!("set -o pipefail; git archive {RELEASE} Cargo.toml charts deploy | tar -x -C \"$0\"");
+        format!("set -o pipefail; git archive {release} Cargo.toml charts deploy | tar -x -C \"$0\"");
     stdout_of(Command::new("bash").args(["-c", &extract]).arg(files).current_dir(root()))?;
     let mut build = Command::new(files.join("deploy/image/build"));
     build.arg("--program").arg(std::env::var_os(OLD_PROGRAM).context(format!("{OLD_PROGRAM} is not set"))?);
-    stdout_of(build.args(["--name", &format!("{}:{RELEASE}", images::NAME)]).arg(&image))?;
+    stdout_of(build.args(["--name", &format!("{}:{release}", images::NAME)]).arg(&image))?;
     nodes.load(&image)?;
 
-    let values = format!("image.repository={},image.tag={RELEASE}", images::NAME);
+    let values = format!("image.repository={},image.tag={release}", images::NAME);
     let mut helm = nodes.command(
         "helm",
         &["install", "siltstone", "-n", OPERATOR_NAMESPACE, "--create-namespace", "--set", &values],
@@ -102,7 +103,7 @@ async fn install_release(quickstart: Quickstart<'_>, files: &Path) -> Result<()>
         nodes.kubectl(&["apply", "-f", &sample.to_string_lossy()]).map(Some)
     })
     .await?;
-    quickstart.settled(1, RELEASE).await?;
+    quickstart.settled(1, release).await?;
     quickstart.patch(&json!({"metadata": {"replicas": 3}, "indexers": {"replicas": 3}}))?;
-    quickstart.settled(3, RELEASE).await
+    quickstart.settled(3, release).await
 }

@@ -305,6 +305,36 @@ const SOAKS: &[Soak] = &[
     },
     Soak {
         name: "kubernetes-upgrade",
+        about: "upgrades the chart and the image of 38cc4de5 on real nodes under load",
+        kind: SoakKind::TestWithBothBinaries("38cc4de5"),
+        arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
+        variable: ("SILTSTONE_UPGRADE_SECONDS", "90"),
+    },
+    Soak {
+        name: "kubernetes-restore",
+        about: "destroys the Kubernetes cluster under load, and restores from the bucket into a new one",
+        kind: SoakKind::TestWithBinary,
+        arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
+        variable: ("SILTSTONE_RESTORES", "10"),
+    },
+    Soak {
+        name: "ingest-rules",
+        about: "compares the CPU time of ingest with ten rules and without",
+        kind: SoakKind::Test,
+        arguments: &[
+            "--package",
+            "siltstone",
+            "--test",
+            "integration",
+            "ingest_rules::cost",
+            "--",
+            "--ignored",
+            "--nocapture",
+        ],
+        variable: ("SILTSTONE_RULES_LINES", "2000000"),
+    },
+    Soak {
+        name: "kubernetes-upgrade-475c973",
         about: "upgrades the chart and the image of 475c973 on real nodes under load",
         kind: SoakKind::TestWithBothBinaries("475c973"),
         arguments: &["--package", "siltstone-operator", "--test", "kubernetes"],
@@ -392,7 +422,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<()> {
             if let SoakKind::TestWithOldBinary(commit) | SoakKind::TestWithBothBinaries(commit) = soak.kind {
                 let old = old_binary::find_or_build(commit)?;
                 print!("SILTSTONE_OLD_PROGRAM={} ", old.display());
-                command.env("SILTSTONE_OLD_PROGRAM", old);
+                command.env("SILTSTONE_OLD_PROGRAM", old).env("SILTSTONE_OLD_COMMIT", commit);
             }
             println!("{environment} cargo test --release {shown}");
             command

@@ -33,3 +33,8 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- define "siltstone.lease" -}}
 siltstone-operator{{ if not (include "siltstone.sharedRoles" .) }}-{{ .Release.Name }}{{ end }}
 {{- end }}
+
+{{/* Not empty if an admission policy restricts who may create collectors. Otherwise anyone who can edit a SearchCluster could read all logs. */}}
+{{- define "siltstone.collectors" -}}
+{{- if and (ne (toString .Values.admissionPolicy) "false") (include "siltstone.sharedRoles" .) }}true{{ end }}
+{{- end }}

@@ -16,6 +16,9 @@ spec:
     - name: wasAll
       expression: >-
         oldObject != null && !(has(oldObject.spec.namespaces) && has(oldObject.spec.namespaces.scope) && oldObject.spec.namespaces.scope == 'Own')
+    - name: hasNoNewCollector
+      expression: >-
+        !has(object.spec.collector) || oldObject != null && has(oldObject.spec.collector) && oldObject.spec.collector == object.spec.collector
   validations:
     - expression: >-
         variables.isOwn || variables.wasAll ||
@@ -25,6 +28,18 @@ spec:
       message: >-
         serving all namespaces requires permission to list namespaces and create subjectaccessreviews;
         set spec.namespaces.scope to Own, or ask a cluster administrator
+    # A collector runs as root with the logs of all pods, and has these permissions. An expression may make only two checks.
+    - expression: >-
+        variables.hasNoNewCollector ||
+        authorizer.group('').resource('pods').subresource('log').check('get').allowed() &&
+        authorizer.group('siltstone.dev').resource('lognamespaces').subresource('entries').check('create').allowed()
+      reason: Forbidden
+      message: adding or changing spec.collector requires permission to get pods/log and create lognamespaces/entries in all namespaces
+    - expression: >-
+        variables.hasNoNewCollector ||
+        authorizer.group('').resource('pods').check('list').allowed() && authorizer.group('').resource('events').check('list').allowed()
+      reason: Forbidden
+      message: adding or changing spec.collector requires permission to list pods and events in all namespaces
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

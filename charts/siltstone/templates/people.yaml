@@ -45,6 +45,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: siltstone-reach
+  # Clusters keep running after the chart is uninstalled.
+  annotations: {helm.sh/resource-policy: keep}
   labels: {{- include "siltstone.labels" . | nindent 4 }}
 rules:
   - {apiGroups: [siltstone.dev], resources: [searchclusters, searchbackups], verbs: [get, list]}

@@ -41,6 +41,7 @@ const GROUPS: [(&str, &[(&str, &str)]); 5] = [
             ("alert", "Manage and test alert rules"),
             ("retention", "Show or configure the retention period"),
             ("write-limit", "Manage write limits and storage quotas"),
+            ("ingest-rule", "Drop, sample or mask entries before they are stored"),
             ("index", "Manage named indexes"),
             ("model", "Manage the embedding models of semantic search"),
         ],

@@ -4,8 +4,8 @@
 //! Not handled here: connecting to the cluster and reading its status (`siltstone_operator::kubectl`).
 
 use super::{
-    alert, changes, cost, delete, export, fields, import, index, load, mcp, model, namespaces, query,
-    retention, shard, status, tail, trace, write_limit,
+    alert, changes, cost, delete, export, fields, import, index, ingest_rule, load, mcp, model, namespaces,
+    query, retention, shard, status, tail, trace, write_limit,
 };
 use crate::args::{
     Cli, Command, CountByArgs, ExplainArgs, ExportArgs, GroupedHelp, HistogramArgs, ModelCommand,
@@ -104,6 +104,9 @@ enum KubectlCommand {
     /// Manage write limits and storage quotas. The operator reverts changes to those that resources specify.
     #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
     WriteLimit(write_limit::WriteLimitCommand),
+    /// Drop, sample or mask entries before they are stored. A LogNamespace can also define these rules.
+    #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
+    IngestRule(ingest_rule::IngestRuleCommand),
     /// Manage the embedding models used for semantic search.
     #[command(subcommand, mut_subcommands(|command| command.mut_args(keep_namespace)))]
     Model(ModelCommand),
@@ -208,6 +211,7 @@ pub(crate) async fn kubectl(
         KubectlCommand::Shard(command) => shard::shard(&command).await,
         KubectlCommand::Retention(args) => retention::retention(&args, screen).await,
         KubectlCommand::WriteLimit(command) => write_limit::write_limit(&command, screen).await,
+        KubectlCommand::IngestRule(command) => ingest_rule::ingest_rule(command, clock, screen).await,
         KubectlCommand::Model(command) => model::model(&command, screen).await,
         KubectlCommand::Load(args) => load::load(&args, clock, screen).await,
         KubectlCommand::Web(args) => web(&args, screen).await,
@@ -272,6 +276,7 @@ impl KubectlCommand {
             },
             Self::Shard(shard::ShardCommand::Get(args)) => &mut args.server,
             Self::Retention(args) => &mut args.server,
+            Self::IngestRule(command) => command.server_mut(),
             Self::WriteLimit(command) => command.server_mut(),
             Self::Model(ModelCommand::List(args)) => &mut args.server,
             Self::Model(ModelCommand::Add(args)) => &mut args.server,

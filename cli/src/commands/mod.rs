@@ -15,6 +15,7 @@ pub(crate) mod fields;
 pub(crate) mod import;
 pub(crate) mod index;
 pub(crate) mod indexer;
+pub(crate) mod ingest_rule;
 #[cfg(feature = "kubernetes")]
 pub(crate) mod kubectl;
 pub(crate) mod load;

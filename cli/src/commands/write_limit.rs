@@ -213,15 +213,8 @@ fn print_limits(limits: &[WriteLimit], output: Output, screen: &mut Screen) -> R
             "level,namespace,index,owner,entries_per_s,bytes_per_s,policy,storage_bytes,stored_bytes";
         return screen.records(output, columns, limits.iter().map(json_of));
     }
-    let head = ["LEVEL", "NAMESPACE", "INDEX", "OWNER", "ENTRIES/S", "BYTES/S", "POLICY", "QUOTA", "USED"]
-        .map(str::to_owned);
-    let rows: Vec<_> = std::iter::once(head).chain(limits.iter().map(row_of)).collect();
-    let widths: [usize; 9] =
-        std::array::from_fn(|column| rows.iter().map(|row| row[column].len()).max().unwrap_or_default());
-    rows.iter().try_for_each(|row| {
-        let cells: Vec<_> = row.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}")).collect();
-        screen.line(cells.join("  ").trim_end())
-    })
+    let head = ["LEVEL", "NAMESPACE", "INDEX", "OWNER", "ENTRIES/S", "BYTES/S", "POLICY", "QUOTA", "USED"];
+    screen.table(head, limits.iter().map(row_of))
 }
 
 fn row_of(limit: &WriteLimit) -> [String; 9] {

@@ -74,6 +74,22 @@ impl Screen {
         self.bytes(b"\n")
     }
 
+    /// Prints rows in left-aligned columns.
+    pub(crate) fn table<const N: usize>(
+        &mut self,
+        head: [&str; N],
+        rows: impl Iterator<Item = [String; N]>,
+    ) -> Result<(), Failure> {
+        let rows = rows.map(|row| row.map(|cell| printable(cell.as_bytes())));
+        let rows = Vec::from_iter(std::iter::once(head.map(str::to_owned)).chain(rows));
+        let width = |column: usize| rows.iter().map(|row| text::width_of(&row[column])).max().unwrap_or(0);
+        let widths: [usize; N] = std::array::from_fn(width);
+        rows.iter().try_for_each(|row| {
+            let cells = Vec::from_iter(row.iter().zip(widths).map(|(cell, width)| text::padded(cell, width)));
+            self.line(cells.join("  ").trim_end())
+        })
+    }
+
     pub(crate) fn json(&mut self, value: &serde_json::Value) -> Result<(), Failure> {
         self.line(&value.to_string())
     }

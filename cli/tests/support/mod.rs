@@ -104,6 +104,12 @@ impl Server {
         self.process.kill();
     }
 
+    /// Returns the CPU time that the process has used. Requires Linux.
+    pub(crate) fn cpu_seconds(&self) -> f64 {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.process.id())).unwrap();
+        stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap()).sum::<f64>() / 100.0
+    }
+
     /// Returns the metrics page of a server that was started with `--listen-metrics`.
     pub(crate) fn metrics(&self) -> String {
         get(self.process.address("metrics="), "/metrics")

@@ -100,20 +100,14 @@ fn the_collector_loses_nothing_over_grpc_and_http() {
 
 #[test]
 #[ignore = "needs tools/otelcol"]
-fn quickstart_exporter_delays_only_the_limited_namespace_and_counts_what_exceeds_its_backlog() {
+fn managed_collector_delays_only_the_limited_namespace_and_counts_what_exceeds_its_backlog() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(&dir.path().join("data"), &FLAGS);
     server.ok(&words("write-limit set namespace -n slow --entries-per-s 1"));
     assert!(passes(&server, ("slow", "web"), ""));
 
-    let sample = include_str!("../../../deploy/samples/quickstart.yaml").split("\n---\n");
-    let config_map: Value = sample
-        .filter(|document| document.contains("collector.yaml: |"))
-        .find_map(|document| serde_saphyr::from_str(document).ok())
-        .unwrap();
-    let quickstart: Value =
-        serde_saphyr::from_str(config_map["data"]["collector.yaml"].as_str().unwrap()).unwrap();
-    let mut exporter = quickstart["exporters"]["otlp_grpc"].clone();
+    let config = include_str!("../../../operator/src/cluster/build/collector.yaml");
+    let mut exporter = serde_saphyr::from_str::<Value>(config).unwrap()["exporters"]["otlp_grpc"].take();
     exporter.as_object_mut().unwrap().remove("auth");
     (exporter["endpoint"], exporter["tls"]) = (json!(server.grpc.to_string()), json!({"insecure": true}));
     assert!(exporter["sending_queue"]["num_consumers"].as_u64() > Some(800), "the most deferred requests");

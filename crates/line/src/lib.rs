@@ -25,6 +25,7 @@ pub mod plain;
 mod prefix;
 mod proxy;
 mod reader;
+pub mod request;
 mod scanner;
 pub mod severity;
 pub mod timestamp;

@@ -304,6 +304,9 @@ pub struct WriteResponse {
     /// The accepted entries, by namespace.
     #[prost(message, repeated, tag = "6")]
     pub accepted_parts: ::prost::alloc::vec::Vec<AcceptedPart>,
+    /// The number of entries that ingest rules discarded.
+    #[prost(uint64, tag = "7")]
+    pub dropped: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AcceptedPart {
@@ -6278,6 +6281,643 @@ pub mod alerts_server {
     /// Generated gRPC service name
     pub const SERVICE_NAME: &str = "siltstone.v1.Alerts";
     impl<T> tonic::server::NamedService for AlertsServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IngestRule {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Up to 63 letters, digits and characters of "-\_.".
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// A filter. Default, only for a mask: all entries.
+    #[prost(string, tag = "3")]
+    pub query: ::prost::alloc::string::String,
+    /// drop, sample or mask.
+    #[prost(string, tag = "4")]
+    pub action: ::prost::alloc::string::String,
+    /// The share of requests that a sample keeps, from 0.0001 to 100.
+    #[prost(double, optional, tag = "5")]
+    pub keep_percent: ::core::option::Option<f64>,
+    /// What a mask replaces: any of email, card and token.
+    #[prost(string, repeated, tag = "6")]
+    pub values: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// A mask also replaces the matches of this regular expression, or their groups if it has any.
+    #[prost(string, tag = "7")]
+    pub regex: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct IngestRuleStatus {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<IngestRule>,
+    /// LogNamespace or API. Only the latter can be changed here.
+    #[prost(string, tag = "2")]
+    pub source: ::prost::alloc::string::String,
+    /// The entries that the running indexers have discarded or masked since the rule last changed.
+    #[prost(uint64, tag = "3")]
+    pub entries: u64,
+    /// The bytes of their bodies and attributes or, for a mask, of the masked values.
+    #[prost(uint64, tag = "4")]
+    pub bytes: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PutIngestRuleRequest {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<IngestRule>,
+    /// Otherwise a different rule with this name causes ALREADY_EXISTS.
+    #[prost(bool, tag = "2")]
+    pub replace: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteIngestRuleRequest {
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteIngestRuleResponse {
+    /// False if there was no such rule.
+    #[prost(bool, tag = "1")]
+    pub deleted: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListIngestRulesRequest {
+    /// Default: all.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListIngestRulesResponse {
+    #[prost(message, repeated, tag = "1")]
+    pub rules: ::prost::alloc::vec::Vec<IngestRuleStatus>,
+    /// About missing counts.
+    #[prost(string, repeated, tag = "2")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TestIngestRuleRequest {
+    #[prost(message, optional, tag = "1")]
+    pub rule: ::core::option::Option<IngestRule>,
+    /// Entries from this time on.
+    #[prost(int64, optional, tag = "2")]
+    pub start_ns: ::core::option::Option<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TestIngestRuleResponse {
+    /// The entries that were read, and the bytes of their bodies and attributes.
+    #[prost(uint64, tag = "1")]
+    pub examined_entries: u64,
+    #[prost(uint64, tag = "2")]
+    pub examined_bytes: u64,
+    /// As in IngestRuleStatus.
+    #[prost(uint64, tag = "3")]
+    pub entries: u64,
+    #[prost(uint64, tag = "4")]
+    pub bytes: u64,
+    /// The start of the newest bodies that would be discarded, or as they would be stored after masking.
+    #[prost(string, repeated, tag = "5")]
+    pub examples: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// About the query, and about entries that were not read.
+    #[prost(string, repeated, tag = "6")]
+    pub hints: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// Generated client implementations.
+pub mod ingest_rules_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Rules that drop, sample or mask the entries of a namespace before they are stored.
+    #[derive(Debug, Clone)]
+    pub struct IngestRulesClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl IngestRulesClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> IngestRulesClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> IngestRulesClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            IngestRulesClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Creates or replaces a rule. Requires permission to administer its namespace.
+        pub async fn put_ingest_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PutIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IngestRuleStatus>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.IngestRules/PutIngestRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.IngestRules", "PutIngestRule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes a rule. Requires permission to administer its namespace.
+        pub async fn delete_ingest_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteIngestRuleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.IngestRules/DeleteIngestRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.IngestRules", "DeleteIngestRule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the rules of the namespaces that the caller may read or administer.
+        pub async fn list_ingest_rules(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListIngestRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListIngestRulesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.IngestRules/ListIngestRules",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.IngestRules", "ListIngestRules"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Applies a rule to stored entries without changing them. Requires permission to read the namespace.
+        pub async fn test_ingest_rule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TestIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestIngestRuleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/siltstone.v1.IngestRules/TestIngestRule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("siltstone.v1.IngestRules", "TestIngestRule"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod ingest_rules_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with IngestRulesServer.
+    #[async_trait]
+    pub trait IngestRules: std::marker::Send + std::marker::Sync + 'static {
+        /// Creates or replaces a rule. Requires permission to administer its namespace.
+        async fn put_ingest_rule(
+            &self,
+            request: tonic::Request<super::PutIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::IngestRuleStatus>,
+            tonic::Status,
+        >;
+        /// Deletes a rule. Requires permission to administer its namespace.
+        async fn delete_ingest_rule(
+            &self,
+            request: tonic::Request<super::DeleteIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteIngestRuleResponse>,
+            tonic::Status,
+        >;
+        /// Lists the rules of the namespaces that the caller may read or administer.
+        async fn list_ingest_rules(
+            &self,
+            request: tonic::Request<super::ListIngestRulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListIngestRulesResponse>,
+            tonic::Status,
+        >;
+        /// Applies a rule to stored entries without changing them. Requires permission to read the namespace.
+        async fn test_ingest_rule(
+            &self,
+            request: tonic::Request<super::TestIngestRuleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TestIngestRuleResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Rules that drop, sample or mask the entries of a namespace before they are stored.
+    #[derive(Debug)]
+    pub struct IngestRulesServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> IngestRulesServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for IngestRulesServer<T>
+    where
+        T: IngestRules,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/siltstone.v1.IngestRules/PutIngestRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct PutIngestRuleSvc<T: IngestRules>(pub Arc<T>);
+                    impl<
+                        T: IngestRules,
+                    > tonic::server::UnaryService<super::PutIngestRuleRequest>
+                    for PutIngestRuleSvc<T> {
+                        type Response = super::IngestRuleStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PutIngestRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as IngestRules>::put_ingest_rule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PutIngestRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.IngestRules/DeleteIngestRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteIngestRuleSvc<T: IngestRules>(pub Arc<T>);
+                    impl<
+                        T: IngestRules,
+                    > tonic::server::UnaryService<super::DeleteIngestRuleRequest>
+                    for DeleteIngestRuleSvc<T> {
+                        type Response = super::DeleteIngestRuleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteIngestRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as IngestRules>::delete_ingest_rule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteIngestRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.IngestRules/ListIngestRules" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListIngestRulesSvc<T: IngestRules>(pub Arc<T>);
+                    impl<
+                        T: IngestRules,
+                    > tonic::server::UnaryService<super::ListIngestRulesRequest>
+                    for ListIngestRulesSvc<T> {
+                        type Response = super::ListIngestRulesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListIngestRulesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as IngestRules>::list_ingest_rules(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListIngestRulesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/siltstone.v1.IngestRules/TestIngestRule" => {
+                    #[allow(non_camel_case_types)]
+                    struct TestIngestRuleSvc<T: IngestRules>(pub Arc<T>);
+                    impl<
+                        T: IngestRules,
+                    > tonic::server::UnaryService<super::TestIngestRuleRequest>
+                    for TestIngestRuleSvc<T> {
+                        type Response = super::TestIngestRuleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TestIngestRuleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as IngestRules>::test_ingest_rule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TestIngestRuleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for IngestRulesServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "siltstone.v1.IngestRules";
+    impl<T> tonic::server::NamedService for IngestRulesServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

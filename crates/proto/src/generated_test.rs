@@ -23,7 +23,7 @@ fn generated_code_matches_proto_files() {
 }
 
 fn generate(folder: &Path) {
-    let api = ["common", "ingest", "search", "admin", "costs", "alerts"]
+    let api = ["common", "ingest", "search", "admin", "costs", "alerts", "ingest_rules"]
         .map(|name| format!("siltstone/v1/{name}.proto"));
     let metadata = ["peers", "group"].map(|name| format!("siltstone/metadata/v1/{name}.proto"));
     compile(&api, &[".siltstone.v1.LogEntry.body"], folder, Some("siltstone.bin"));

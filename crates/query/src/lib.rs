@@ -23,7 +23,7 @@ mod number;
 pub mod parse;
 pub mod pipeline;
 mod pipeline_text;
-mod predicate;
+pub mod predicate;
 mod quantity;
 mod question;
 mod repeated;

@@ -1,20 +1,14 @@
-//! Finds the id of the request that an entry belongs to, and builds the query for all entries with that id.
+//! Builds the query for all entries of a request.
 
+use siltstone_line::request::{
+    DISTINCTIVE_BYTES, IdField, UNPADDED_DIGITS_MIN, id_in_value, is_hex, request_id,
+};
 use siltstone_proto::v1::{Row, value::Kind};
 use std::collections::BTreeSet;
 use std::fmt;
 
-const ID_BYTES_MAX: usize = 128;
-
-/// An id of this length is unlikely to occur by chance, so it is searched anywhere in a line. A shorter one
-/// is searched only in fields.
-const DISTINCTIVE_BYTES: usize = 16;
-
 /// The digits of a 64-bit and a 128-bit trace id.
 const PADDED_DIGITS: [usize; 2] = [16, 32];
-
-/// Some tracers omit leading zeros. A random 64-bit id almost never loses more than four.
-const UNPADDED_DIGITS_MIN: usize = 12;
 
 /// Searched even if the server does not list them, because its list of fields may be incomplete.
 const USUAL_FIELDS: [&str; 4] = ["trace_id", "traceId", "trace.id", "request_id"];
@@ -26,98 +20,26 @@ const FIELDS_MAX: usize = 64;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TraceId(String);
 
-/// The kinds of fields that hold an id, in order of precedence.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum IdField {
-    Trace,
-    /// A propagation header, whose value has the trace id among other parts.
-    Header,
-    Request,
-}
-
-impl IdField {
-    /// Ignores case, separators and prefixes, so that `mdc.traceId` and `X-B3-TraceId` are both recognized.
-    fn of(name: &str) -> Option<Self> {
-        let letters: String = name
-            .chars()
-            .filter(char::is_ascii_alphanumeric)
-            .map(|letter| letter.to_ascii_lowercase())
-            .collect();
-        let ends_in = |endings: &[&str]| endings.iter().any(|ending| letters.ends_with(ending));
-        if ends_in(&["traceparent", "ubertraceid", "amzntraceid", "googleapiscomtrace"]) {
-            Some(Self::Header)
-        } else if ends_in(&["traceid"]) || letters == "trace" || name == "@tr" {
-            Some(Self::Trace)
-        } else {
-            ends_in(&["requestid", "reqid", "correlationid"]).then_some(Self::Request)
-        }
-    }
-}
-
 impl TraceId {
     /// Reads what a user pasted: an id, a propagation header's value, or a whole log line.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::of_row(&Row { body: text.as_bytes().to_vec(), ..Row::default() })
-            .or_else(|| Self::of_value(text.trim()))
+            .or_else(|| id_in_value(text.trim()).map(|id| Self(id.to_owned())))
     }
 
-    /// Returns the id in an entry's attributes, the fields of its body or its text. A trace id takes
-    /// precedence over a request id.
+    /// Returns the id of a row's request.
     #[must_use]
     pub fn of_row(row: &Row) -> Option<Self> {
-        let attributes =
-            row.attributes.iter().filter_map(|attribute| match attribute.value.as_ref()?.kind.as_ref()? {
-                Kind::StringValue(text) => Some((IdField::of(&attribute.name)?, Self::of_value(text)?)),
-                Kind::IntValue(number) => {
-                    Some((IdField::of(&attribute.name)?, Self::of_value(&number.to_string())?))
-                }
-                Kind::DoubleValue(_) | Kind::BoolValue(_) => None,
-            });
-        let fields = siltstone_line::fields(&row.body).into_iter();
-        let fields = fields
-            .filter_map(|(name, value)| Some((IdField::of(&name)?, Self::of_value(&value.to_string())?)));
-        let all = attributes.chain(fields).chain(Self::in_text(&row.body).map(|id| (IdField::Header, id)));
-        // Loggers write zeros or a word such as "none" outside a request.
-        let is_set = |id: &Self| {
-            id.0.bytes().any(|byte| byte.is_ascii_digit())
-                && id.0.bytes().any(|byte| !matches!(byte, b'0' | b'-'))
-        };
-        all.filter(|(_, id)| is_set(id)).min_by_key(|(field, _)| *field).map(|(_, id)| id)
-    }
-
-    fn of_value(value: &str) -> Option<Self> {
-        let id = without_header(value);
-        let is_valid = id.len() <= ID_BYTES_MAX
-            && id.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:/+=".contains(&byte))
-            && id.bytes().any(|byte| byte.is_ascii_alphanumeric());
-        is_valid.then(|| Self(id.to_owned()))
-    }
-
-    /// Finds `TraceID: ID`, `(trace=ID)` and the like in unstructured text.
-    fn in_text(body: &[u8]) -> Option<Self> {
-        const WORD: &[u8] = b"trace";
-        let ends = body
-            .windows(WORD.len())
-            .enumerate()
-            .filter(|(_, word)| word.eq_ignore_ascii_case(WORD))
-            .map(|(at, _)| at + WORD.len());
-        ends.filter_map(|end| body.get(end..)).find_map(|rest| {
-            let has = |suffix: &&str| {
-                rest.get(..suffix.len()).is_some_and(|start| start.eq_ignore_ascii_case(suffix.as_bytes()))
+        let attributes = Vec::from_iter(row.attributes.iter().filter_map(|attribute| {
+            let value = match attribute.value.as_ref()?.kind.as_ref()? {
+                Kind::StringValue(text) => siltstone_core::Value::Str(text.clone()),
+                Kind::IntValue(number) => siltstone_core::Value::Int(*number),
+                Kind::DoubleValue(_) | Kind::BoolValue(_) => return None,
             };
-            let rest = rest.get(
-                ["id", "_id", "-id", ".id", " id", "parent"].into_iter().find(has).map_or(0, str::len)..,
-            )?;
-            let separators = rest.iter().take(4).take_while(|byte| b"\"':= [".contains(byte)).count();
-            let word = rest
-                .get(separators..)?
-                .iter()
-                .take(ID_BYTES_MAX)
-                .take_while(|byte| byte.is_ascii_alphanumeric() || **byte == b'-');
-            let id = Self::of_value(&word.map(|byte| char::from(*byte)).collect::<String>())?;
-            (separators > 0 && id.0.len() >= DISTINCTIVE_BYTES && id.0.split('-').all(is_hex)).then_some(id)
-        })
+            Some((attribute.name.as_str(), value))
+        }));
+        request_id(&row.body, attributes.iter().map(|(name, value)| (*name, value))).map(Self)
     }
 
     /// Builds the query for the entries with this id. `fields` are the field names that the server lists for
@@ -164,24 +86,6 @@ impl fmt::Display for TraceId {
 
 fn is_decimal(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn is_hex(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())
-}
-
-/// Returns the trace id within a header of W3C Trace Context, Jaeger, AWS X-Ray or Google Cloud Trace, or
-/// else the whole value.
-fn without_header(value: &str) -> &str {
-    let parts = |separator| value.splitn(5, separator).collect::<Vec<_>>();
-    match (parts('-').as_slice(), parts(':').as_slice()) {
-        ([version, id, span, _], _) if (version.len(), id.len(), span.len()) == (2, 32, 16) => id,
-        (_, [id, span, _, _]) if id.len() >= UNPADDED_DIGITS_MIN && is_hex(id) && is_hex(span) => id,
-        _ => {
-            let root = value.splitn(8, ';').find_map(|part| part.strip_prefix("Root="));
-            root.or_else(|| Some(value.split_once("/traces/")?.1)).unwrap_or(value)
-        }
-    }
 }
 
 #[cfg(test)]

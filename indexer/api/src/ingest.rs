@@ -247,6 +247,7 @@ fn response_of(receipt: &WriteReceipt) -> WriteResponse {
         commit_token: receipt.token.map_or_else(String::new, |token| token.to_string()),
         accepted: receipt.accepted,
         duplicates: receipt.duplicates,
+        dropped: receipt.dropped,
         refused: receipt.rejections.len() as u64,
         refusals: rejections.collect(),
         accepted_parts: receipt.parts.iter().map(wire_part).collect(),

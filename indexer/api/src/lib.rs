@@ -24,6 +24,7 @@ mod health;
 mod http1;
 mod indexes;
 mod ingest;
+mod ingest_rules;
 mod logql_search;
 mod loki;
 mod meter;
@@ -67,6 +68,7 @@ use connection_limiter::{ConnectionLimiter, FirstBytesTimeout};
 use costs::CostsService;
 use futures::future::BoxFuture;
 use ingest::{IngestRoutes, IngestService};
+use ingest_rules::IngestRulesService;
 use loki::Loki;
 use meter::{RequestMeter, measure};
 use missing_role::MissingRoleService;
@@ -77,6 +79,7 @@ use siltstone_core::{Clock, ErrorKind};
 use siltstone_proto::v1::admin_server::AdminServer;
 use siltstone_proto::v1::alerts_server::AlertsServer;
 use siltstone_proto::v1::costs_server::CostsServer;
+use siltstone_proto::v1::ingest_rules_server::IngestRulesServer;
 use siltstone_proto::v1::ingest_server::IngestServer;
 use siltstone_proto::v1::search_server::SearchServer;
 use siltstone_runtime::roles::Role;
@@ -329,6 +332,12 @@ fn services(
         stop: stop.clone(),
     });
     let search = SearchService { engine: engine.clone(), authenticator: authenticator.clone(), stop };
+    ingest_rules::serve_counts(backend);
+    let rules = IngestRulesService {
+        backend: backend.clone(),
+        engine: engine.clone(),
+        authenticator: authenticator.clone(),
+    };
     let admin = AdminService {
         backend: backend.clone(),
         engine,
@@ -341,7 +350,9 @@ fn services(
         metadata: metadata.clone(),
         authenticator: authenticator.clone(),
     };
-    let routes = Routes::new(AdminServer::new(admin)).add_service(CostsServer::new(costs));
+    let routes = Routes::new(AdminServer::new(admin))
+        .add_service(CostsServer::new(costs))
+        .add_service(IngestRulesServer::new(rules));
     let routes = match backend.roles.check(Role::Search) {
         Ok(()) => routes.add_service(SearchServer::new(search)),
         Err(reason) => routes.add_service(MissingRoleService::<SearchServer<SearchService>>::new(&reason)),

@@ -9,6 +9,7 @@ use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::alerts_client::AlertsClient;
 use siltstone_proto::v1::costs_client::CostsClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
+use siltstone_proto::v1::ingest_rules_client::IngestRulesClient;
 use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::{WriteRequest, WriteResponse};
 use siltstone_tls::Authorities;
@@ -155,6 +156,12 @@ impl Client {
     ) -> BoxFuture<'static, Result<Response<WriteResponse>, Status>> {
         let (mut ingest, request) = (self.ingest(), request.clone());
         Box::pin(async move { ingest.write(request).await })
+    }
+
+    /// Returns the client for ingest rules.
+    #[must_use]
+    pub fn ingest_rules(&self) -> IngestRulesClient<AuthorizedChannel> {
+        IngestRulesClient::with_interceptor(self.channel.clone(), self.authorization.clone())
     }
 
     /// Returns the client for alert rules.

@@ -4,6 +4,8 @@
 
 use super::rejection::{RejectReason, RejectedEntry, shown};
 use super::truncate::fit;
+use crate::error::IngestError;
+use crate::rules::RequestRules;
 use rustc_hash::FxHashSet;
 use siltstone_core::entry::{ID_ATTRIBUTE, SHARD_URI_ATTRIBUTE};
 use siltstone_core::{
@@ -93,25 +95,32 @@ impl From<Entry> for IncomingEntry {
     }
 }
 
-/// Splits a request's entries into accepted ones, with their positions, and rejected ones. Both keep their
-/// order.
-#[must_use]
+/// The accepted entries of a request, with their positions, and the rejected ones. Both keep their order.
+pub(crate) type AdmittedAndRejected = (Vec<(usize, AdmittedEntry)>, Vec<RejectedEntry>);
+
+/// Entries that a rule discards are in neither list.
 pub(crate) fn admit<I>(
     permissions: &WritePermissions,
+    rules: &mut RequestRules<'_>,
     arrivals: I,
     arrived_ns: i64,
-) -> (Vec<(usize, AdmittedEntry)>, Vec<RejectedEntry>)
+) -> Result<AdmittedAndRejected, IngestError>
 where
     I: IntoIterator<Item = IncomingEntry>,
 {
     let arrivals = arrivals.into_iter();
     let mut admitted = Vec::with_capacity(arrivals.size_hint().0);
     let mut rejections = Vec::new();
-    for (index, IncomingEntry { mut entry, observed_ns, id }) in arrivals.enumerate() {
-        if let Some(reason) = rejection_reason(permissions, &entry, &id) {
-            rejections.push(RejectedEntry::new(index, &entry, reason));
+    for (index, mut arrival) in arrivals.enumerate() {
+        if let Some(reason) = rejection_reason(permissions, &arrival.entry, &arrival.id) {
+            rejections.push(RejectedEntry::new(index, &arrival.entry, reason));
             continue;
         }
+        // Before truncation, which could leave a part of a value that no mask recognizes.
+        if !rules.keeps(&mut arrival, arrived_ns.wrapping_add(index as i64))? {
+            continue;
+        }
+        let IncomingEntry { mut entry, observed_ns, id } = arrival;
         keep_last_of_each_name(&mut entry.attributes);
         fit(&mut entry);
         let has_id = !id.is_empty();
@@ -123,7 +132,7 @@ where
         let (timestamp_ns, flags) = stamp(entry.timestamp_ns, observed_ns, arrived_ns);
         admitted.push((index, AdmittedEntry { entry, timestamp_ns, flags, has_id }));
     }
-    (admitted, rejections)
+    Ok((admitted, rejections))
 }
 
 fn rejection_reason(permissions: &WritePermissions, entry: &Entry, id: &str) -> Option<RejectReason> {
@@ -204,13 +213,22 @@ mod tests {
         }
     }
 
+    fn without_rules(
+        scope: &WritePermissions,
+        arrivals: impl IntoIterator<Item = IncomingEntry>,
+        arrived_ns: i64,
+    ) -> AdmittedAndRejected {
+        let cache = Default::default();
+        super::admit(scope, &mut RequestRules::new(&cache, Default::default()), arrivals, arrived_ns).unwrap()
+    }
+
     fn admit(
         scope: &WritePermissions,
         entries: Vec<Entry>,
         arrived_ns: i64,
     ) -> (Vec<AdmittedEntry>, Vec<RejectedEntry>) {
         let (admitted, rejections) =
-            super::admit(scope, entries.into_iter().map(IncomingEntry::from), arrived_ns);
+            without_rules(scope, entries.into_iter().map(IncomingEntry::from), arrived_ns);
         (admitted.into_iter().map(|(_, admitted)| admitted).collect(), rejections)
     }
 
@@ -221,7 +239,7 @@ mod tests {
             id: id.to_owned(),
             ..Entry { attributes: attributes.clone(), ..entry("shop") }.into()
         };
-        let (admitted, _) = super::admit(&scope(), [arrival("a"), arrival("")], 9);
+        let (admitted, _) = without_rules(&scope(), [arrival("a"), arrival("")], 9);
         assert_eq!((admitted[0].1.entry.attributes.len(), attributes.len()), (2, 1));
         assert_eq!(admitted[1].1.entry.attributes.as_ptr(), attributes.as_ptr());
     }
@@ -263,7 +281,7 @@ mod tests {
             ..entry("shop")
         };
         let rejected = |scope: &WritePermissions, id: &str| {
-            super::admit(scope, [IncomingEntry { id: id.to_owned(), ..shard.clone().into() }], 9).1.len()
+            without_rules(scope, [IncomingEntry { id: id.to_owned(), ..shard.clone().into() }], 9).1.len()
         };
         assert_eq!(
             [rejected(&writer, "s3://logs/a"), rejected(&writer, "a"), rejected(&scope(), "s3://logs/a")],

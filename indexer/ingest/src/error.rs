@@ -144,6 +144,17 @@ pub enum IngestError {
         /// The limit.
         chunks_max: usize,
     },
+    /// Storing the entries without their rules could store values that must be masked.
+    #[error(
+        "write failed: cannot use the ingest rules of namespace {namespace:?}: {cause}; upgrade this \
+         indexer, or replace the rules"
+    )]
+    UnusableRules {
+        /// The namespace.
+        namespace: String,
+        /// The underlying error.
+        cause: String,
+    },
     /// The entries with the same ids could not be found.
     #[error("write failed: cannot look up ids in namespace {namespace:?}: {cause}")]
     Lookup {
@@ -189,7 +200,9 @@ impl IngestError {
             Self::Restarted { kind, .. } | Self::Lookup { kind, .. } => *kind,
             Self::OutcomeUnknown { .. } | Self::MaybeWritten { .. } => ErrorKind::Unknown,
             Self::Task(error) => error.kind(),
-            Self::WriterFailed | Self::Slow | Self::Busy => ErrorKind::Unavailable,
+            Self::WriterFailed | Self::Slow | Self::Busy | Self::UnusableRules { .. } => {
+                ErrorKind::Unavailable
+            }
             Self::Limited(_) => ErrorKind::Throttled,
             Self::TooFarBehind { .. } => ErrorKind::Conflict,
             Self::Key { .. }

@@ -1,10 +1,10 @@
 //! The write path. Entries are validated, routed by namespace, appended to open chunks, flushed as batches,
 //! committed and acknowledged.
 //!
-//! The flow is `admit` → `limits` → `router` (→ `forward`, to another member) → `inbox` → `append` → `flush`
-//! and `push`, the last three driven by `writer`. `updates` finds the rows that entries with ids replace.
-//! Services call [`Ingest`]. Not handled here: client wire formats (`siltstone-api`) and sealing
-//! (`siltstone-jobs`).
+//! The flow is `admit` (with `rules`) → `limits` → `router` (→ `forward`, to another member) → `inbox` →
+//! `append` → `flush` and `push`, the last three driven by `writer`. `updates` finds the rows that entries
+//! with ids replace. Services call [`Ingest`]. Not handled here: client wire formats (`siltstone-api`) and
+//! sealing (`siltstone-jobs`).
 
 mod admit;
 mod append;
@@ -18,12 +18,14 @@ mod inbox;
 mod limits;
 mod memory;
 mod metrics;
+mod name_labels;
 mod pending_writes;
 mod placement;
 mod push;
 mod receipt;
 mod rejection;
 mod router;
+mod rules;
 mod service;
 mod truncate;
 mod updates;
@@ -39,6 +41,7 @@ pub use placement::writer_of;
 pub use push::receive_slices;
 pub use receipt::{AcceptedPart, WriteReceipt};
 pub use rejection::{RejectReason, RejectedEntry};
+pub use rules::RuleCount;
 pub use service::REQUEST_BYTES_MAX;
 pub use service::{Ingest, IngestConfig, RequestKey, WriteOptions};
 pub use updates::{FoundRows, RowFinder};

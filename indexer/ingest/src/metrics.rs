@@ -2,12 +2,14 @@
 
 use crate::error::IngestError;
 use crate::limits::LimitMetrics;
+use crate::name_labels::NameLabels;
 use crate::receipt::WriteReceipt;
 use crate::rejection::RejectedEntry;
 use prometheus::core::Collector;
 use prometheus::{Histogram, HistogramOpts, IntCounter, IntCounterVec, Opts};
-use siltstone_format::manifest::Manifest;
+use siltstone_format::manifest::{IngestRule, Manifest};
 use siltstone_metrics::MetricFamily;
+use siltstone_rules::RuleEffect;
 use siltstone_runtime::metrics::{PREFIX, SECONDS};
 use std::time::Duration;
 
@@ -22,6 +24,9 @@ pub struct IngestMetrics {
     maybe_written: IntCounter,
     flush_seconds: Histogram,
     flush_failures: IntCounter,
+    rule_entries: IntCounterVec,
+    rule_bytes: IntCounterVec,
+    pub(crate) rule_names: NameLabels,
     pub(crate) limits: LimitMetrics,
 }
 
@@ -49,8 +54,17 @@ impl Default for IngestMetrics {
         for reason in ["not_allowed", "write_limit", "storage_quota"] {
             rejections.with_label_values(&[reason]);
         }
+        let by_rule = |name, help| {
+            let counters = IntCounterVec::new(named(name, help), &["action", "rule"])
+                .expect("its name and labels are constants");
+            counters.with_label_values(&["drop", ""]);
+            counters
+        };
         Self {
             forwards,
+            rule_entries: by_rule("ingest_rule_entries_total", "Entries that a rule discarded or masked."),
+            rule_bytes: by_rule("ingest_rule_bytes_total", "Bytes that a rule discarded or masked."),
+            rule_names: NameLabels::default(),
             limits: LimitMetrics::default(),
             maybe_written: counter(
                 "uncertain_writes_total",
@@ -93,6 +107,13 @@ impl IngestMetrics {
         }
     }
 
+    pub(crate) fn count_rule(&self, namespace: &str, rule: &IngestRule, effect: RuleEffect) {
+        let name = format!("{namespace}/{}", rule.name);
+        let labels = [rule.action.as_str(), self.rule_names.label(&name)];
+        self.rule_entries.with_label_values(&labels).inc_by(effect.entries);
+        self.rule_bytes.with_label_values(&labels).inc_by(effect.bytes);
+    }
+
     /// Records the result of a forward.
     pub(crate) fn forwarded(&self, result: &str) {
         self.forwards.with_label_values(&[result]).inc();
@@ -106,7 +127,9 @@ impl IngestMetrics {
 
     pub fn collect(&self, manifest: &Manifest) -> Vec<MetricFamily> {
         let counters =
-            [&self.results, &self.rejections, &self.forwards].into_iter().flat_map(Collector::collect);
+            [&self.results, &self.rejections, &self.forwards, &self.rule_entries, &self.rule_bytes]
+                .into_iter()
+                .flat_map(Collector::collect);
         let more = [&self.body_bytes, &self.flush_failures, &self.maybe_written]
             .into_iter()
             .flat_map(Collector::collect);

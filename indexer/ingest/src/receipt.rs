@@ -12,6 +12,8 @@ pub struct WriteReceipt {
     pub accepted: u64,
     /// The number of entries already stored by an earlier copy of the request.
     pub duplicates: u64,
+    /// The number of entries that ingest rules discarded.
+    pub dropped: u64,
     /// The rejected entries, in request order.
     pub rejections: Vec<RejectedEntry>,
     /// The accepted entries by namespace.

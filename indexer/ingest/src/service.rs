@@ -18,6 +18,7 @@ use super::writer::{COMMAND_BYTES, WriteOutcome, Writer, WriterConfig, WriterPar
 use crate::limits::LimitError;
 use crate::memory::WriteMemory;
 use crate::metrics::IngestMetrics;
+use crate::rules::{RequestRules, RuleCache, RuleCount};
 use rustc_hash::{FxHashMap, FxHashSet};
 use siltstone_core::{BatchId, Clock, CommitToken, Entry, EntryVector, ErrorKind, NamespaceId, SharedSort};
 use siltstone_format::command::{ClientKey, NAME_LEN_MAX, Rejection};
@@ -103,6 +104,7 @@ struct Inner {
     clock: Arc<dyn Clock>,
     inbox: Arc<WriterInbox>,
     router: WriteRouter,
+    rules: RuleCache,
     counters: Arc<IngestMetrics>,
     usage: UsageTracker,
     /// The key of a batch that is never committed.
@@ -212,7 +214,8 @@ impl Ingest {
         };
         let router = WriteRouter::new(inbox.clone(), forwarder, counters.clone());
         if usage.metric_namespaces_max() == 0 {
-            counters.limits.hide_names();
+            counters.limits.names.hide();
+            counters.rule_names.hide();
         }
         Ok(Self {
             inner: Arc::new(Inner {
@@ -221,6 +224,7 @@ impl Ingest {
                 clock,
                 inbox,
                 router,
+                rules: RuleCache::default(),
                 counters: counters.clone(),
                 usage: usage.clone(),
                 spare_key,
@@ -294,7 +298,9 @@ impl Ingest {
         }
         self.inner.inbox.check(key.is_some())?;
         let until = key.is_none().then(|| Instant::now() + self.inner.inbox.response_timeout);
-        let (admitted, mut rejections) = admit(permissions, arrivals, self.inner.clock.now_ns());
+        let mut rules = RequestRules::new(&self.inner.rules, self.inner.metadata.manifest());
+        let (admitted, mut rejections) = admit(permissions, &mut rules, arrivals, self.inner.clock.now_ns())?;
+        let dropped = rules.finish(&self.inner.counters);
         let is_in_order = key.as_ref().is_none_or(|key| key.is_in_order);
         let key = key.map(|key| ClientKey {
             principal: permissions.writes.principal().0.clone(),
@@ -315,6 +321,7 @@ impl Ingest {
                 token: known.as_ref().map(|known| known.token),
                 accepted: 0,
                 duplicates: known.map_or(0, |known| known.duplicates),
+                dropped,
                 rejections,
                 parts: Vec::new(),
             });
@@ -353,9 +360,16 @@ impl Ingest {
             token: Some(written.token),
             accepted: written.accepted,
             duplicates,
+            dropped,
             rejections,
             parts,
         })
+    }
+
+    /// Returns the effects of a namespace's ingest rules on the requests that this member received.
+    #[must_use]
+    pub fn rule_counts(&self, namespace: &str) -> Vec<RuleCount> {
+        self.inner.rules.counts(namespace)
     }
 
     /// A key that is never committed, for probing whether the store accepts writes.

@@ -1,13 +1,13 @@
 //! The values of one field in the rows of one chunk, dictionary-encoded. Rows are numbered by their index in
 //! the chunk, without gaps.
 
-use crate::predicate::{
-    has_matching_element, is_matching, is_number_matching, is_text_matching, verbatim_text,
-};
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use siltstone_core::Value;
 use siltstone_core::bitmap::{Block, Run};
+use siltstone_query::predicate::{
+    has_matching_element, is_matching, is_number_matching, is_text_matching, verbatim_text,
+};
 use siltstone_query::{Datum, Number, Predicate};
 use std::hash::BuildHasher;
 

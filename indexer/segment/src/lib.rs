@@ -25,7 +25,6 @@ mod pattern_tokens;
 mod patterns;
 mod phrase_finder;
 mod postings;
-mod predicate;
 mod query;
 mod rank;
 mod reader;
@@ -48,7 +47,6 @@ pub use leaf::{
 };
 pub use merge::merge;
 pub use named::{BuiltIndexSegment, IndexLeaf, IndexMapping, IndexSegmentBuilder, WordSearch};
-pub use predicate::{is_matching as is_value_matching, parents as array_parents};
 pub use rank::words_bound;
 pub use reader::{ChunkSummary, PageRequest, Segment, SegmentReader, required_id};
 pub use scan::scan_matches;

@@ -367,7 +367,7 @@ fn stop_words_do_not_count_and_are_not_highlighted() {
     let found = siltstone_query::highlight(
         &index.highlight_expr(&parse("the refunds decline"), body),
         body,
-        siltstone_segment::is_value_matching,
+        siltstone_query::predicate::is_matching,
     );
     assert_eq!(found.into_iter().map(|range| &LINES[0][range]).collect::<Vec<_>>(), ["refund", "declined"]);
 }

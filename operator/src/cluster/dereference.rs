@@ -346,6 +346,7 @@ fn parts_of(watched: &WatchCaches, names: &ResourceNames) -> BTreeMap<(Kind, Str
     let mut parts = BTreeMap::new();
     add_parts(&mut parts, &watched.services, names, Kind::Service);
     add_parts(&mut parts, &watched.accounts, names, Kind::ServiceAccount);
+    add_parts(&mut parts, &watched.daemon_sets, names, Kind::DaemonSet);
     add_parts(&mut parts, &watched.budgets, names, Kind::PodDisruptionBudget);
     add_parts(&mut parts, &watched.ingresses, names, Kind::Ingress);
     add_parts(&mut parts, &watched.network_policies, names, Kind::NetworkPolicy);

@@ -58,6 +58,8 @@ pub enum Component {
     Restore,
     /// Copies backups to another bucket.
     BackupCopy,
+    /// Reads the logs of a node.
+    Collector,
 }
 
 impl Component {
@@ -77,6 +79,7 @@ impl Component {
             Self::Gpu => "gpu",
             Self::Restore => "restore",
             Self::BackupCopy => "backup-copy",
+            Self::Collector => "collector",
         }
     }
 }

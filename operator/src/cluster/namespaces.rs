@@ -1,5 +1,5 @@
-//! Applies owners, retention and write limits to clusters, and reports the result in each LogNamespace's
-//! status.
+//! Applies owners, retention, limits and ingest rules to clusters, and reports the result in each
+//! LogNamespace's status.
 
 use super::apply::kube_error_text;
 use super::dereference::ClusterObservation;
@@ -20,7 +20,8 @@ use kube::api::{Patch, PatchParams};
 use kube::runtime::reflector::Store;
 use kube::{Api, CustomResourceExt, ResourceExt};
 use serde_json::json;
-use siltstone_format::manifest::{RetentionError, SEPARATE_DELETE_KEY, StorageVersion};
+use siltstone_format::manifest::{RetentionError, RuleSource, SEPARATE_DELETE_KEY, StorageVersion};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How long applied settings are assumed to be current. The CLI can change them.
@@ -72,15 +73,29 @@ fn desired(
         .state_filter(|namespace| cluster.serves(namespace.metadata.name.as_deref()));
     let index_limits = index_limits(cluster, watched);
     // Older clusters can neither rename logs nor check owners.
-    let can_rename = seen
-        .responses
-        .values()
-        .any(|response| response.command_version >= u32::from(StorageVersion::V2.command_version()));
+    let supports = |version: StorageVersion| {
+        seen.responses
+            .values()
+            .any(|response| response.command_version >= u32::from(version.command_version()))
+    };
+    let can_rename = supports(StorageVersion::V2);
+    let (mut rules, mut invalid_rules) = (Settings::new(), BTreeMap::new());
+    for namespace in &log_namespaces {
+        let name = namespace.namespace().unwrap_or_default();
+        match context.rule_settings.get(namespace) {
+            Some(Ok(value)) => drop(rules.insert(RuleSource::Resource.key(&name), value)),
+            Some(Err(error)) => drop(invalid_rules.insert(name, error)),
+            None => {}
+        }
+    }
     Ok(DesiredSettings {
+        invalid_rules,
+        supports_rules: supports(StorageVersion::V3),
         has_index_limits: index_limits.is_some(),
         settings: wanted(cluster, &log_namespaces)?
             .into_iter()
             .chain(index_limits.unwrap_or_default())
+            .chain(rules)
             .chain(context.platform.separates_deletes.then(|| (SEPARATE_DELETE_KEY.to_owned(), vec![1])))
             .collect(),
         namespaces: namespaces
@@ -128,7 +143,7 @@ async fn apply(
         retention::apply(&seen.members, client, &desired, &mut missing_since, now).await
     };
     let failure =
-        applied.await.err().map(|error| format!("failed to set retention and write limits: {error}"));
+        applied.await.err().map(|error| format!("failed to set retention, limits and rules: {error}"));
     let removals = missing_since.values().map(|since| since.saturating_add(REMOVAL_DELAY));
     let until = removals.chain([now.saturating_add(KEPT)]).flatten().min().unwrap_or(now);
     let applied = AppliedSettings { desired, until, missing_since, failure: failure.clone() };
@@ -197,6 +212,20 @@ fn condition_of(
         } else {
             condition(false, "Waiting", format!("waiting for {}", title(cluster)))
         };
+    }
+    if let Some(error) = serving().find_map(|(_, applied)| applied.as_ref()?.desired.invalid_rules.get(&name))
+    {
+        return condition(
+            false,
+            "InvalidRules",
+            format!("{}; the previous rules apply, or else the valid masks", error.reason),
+        );
+    }
+    let has_rules = namespace.spec.ingest_rules.as_ref().is_some_and(|rules| !rules.is_empty());
+    let is_old = |applied: &Arc<AppliedSettings>| has_rules && !applied.desired.supports_rules;
+    if let Some((cluster, _)) = serving().find(|(_, applied)| applied.as_ref().is_some_and(is_old)) {
+        let message = format!("{} may ignore ingest rules until it has storage version 3", title(cluster));
+        return condition(false, "Waiting", message);
     }
     let requested = namespace.spec.retention.as_deref().and_then(|text| read(text).ok());
     let bounded = serving().find_map(|(cluster, _)| {

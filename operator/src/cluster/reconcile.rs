@@ -3,11 +3,11 @@
 use super::act::StepExecutor;
 use super::apply::{Writer, kube_error_text};
 use super::backups::backups_state;
-use super::build::{Kind, Object, parts, policies};
+use super::build::{Kind, Object, collector, parts, policies};
 use super::certify::{Certified, certify};
 use super::dereference::{ClusterObservation, dereference, is_starting_on_node, members};
 use super::diagnose::{EventCache, diagnose};
-use super::names::{MANAGER, ResourceNames};
+use super::names::{Component, MANAGER, ResourceNames};
 use super::namespaces::{AppliedSettings, sync_settings};
 use super::obsolete::{MemberObjects, obsolete};
 use super::plan::{ReconcileStep, next_step};
@@ -23,6 +23,7 @@ use crate::watched::{WatchCaches, of_cluster};
 use jiff::{SignedDuration, Timestamp};
 use kube::api::{Patch, PatchParams};
 use kube::runtime::controller::Action;
+use kube::runtime::reflector::ObjectRef;
 use kube::{Api, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::json;
@@ -50,8 +51,8 @@ const STILL: SignedDuration = SignedDuration::from_mins(1);
 /// How long the certificate is cached while a pod is pending.
 const DOUBTED: SignedDuration = SignedDuration::from_secs(15);
 
-/// Users may have written their own objects of these kinds, under the cluster's name.
-const OPTIONAL_KINDS: [Kind; 2] = [Kind::Ingress, Kind::NetworkPolicy];
+/// Users may have written their own objects of these kinds, under the same names.
+const OPTIONAL_KINDS: [Kind; 3] = [Kind::DaemonSet, Kind::Ingress, Kind::NetworkPolicy];
 
 /// The state shared by all reconciliations.
 pub(crate) struct Context {
@@ -67,6 +68,7 @@ pub(crate) struct Context {
     /// The Kubernetes namespace to manage, or `None` for all.
     pub(crate) namespace: Option<String>,
     pub(crate) kept: Mutex<HashMap<ResourceNames, ClusterCache>>,
+    pub(crate) rule_settings: super::ingest_rules::RuleSettings,
     /// The last status written for each LogNamespace, by Kubernetes namespace, with the resource version that
     /// it replaced.
     pub(crate) written: Mutex<HashMap<String, (Option<String>, LogNamespaceStatus)>>,
@@ -287,15 +289,17 @@ pub(crate) async fn reconcile(
         failures: &failures,
         counts: context.counts(&names, &seen),
     };
-    let mut status = SearchClusterStatus {
+    let status = SearchClusterStatus {
         gpu_pool: gpu_pool.summary,
         backups,
+        collectors: super::collector::summary(&context.watched, &names, context.now(), &mut warnings),
         ..status(&cluster, &outcome, context.now())
     };
+    let mut status = with_warnings(status, warnings);
     if matches!(step, ReconcileStep::Rest) {
         super::rejected_writes::report(&context, &names, &mut status.message).await;
     }
-    write_status(&cluster, &names, &context, with_warnings(status, warnings)).await?;
+    write_status(&cluster, &names, &context, status).await?;
     Ok(Action::requeue(match step {
         _ if !failures.is_empty() => AFTER_FAILURE,
         _ if has_deleted || is_backing_up => WHILE_WAITING,
@@ -331,18 +335,25 @@ async fn write_parts(
     failures: &mut Vec<String>,
 ) {
     let members = seen.observed.members.values().filter(|member| member.workload.is_some()).count();
-    let desired = [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
+    let mut desired =
+        [parts(cluster), policies(cluster, members, &context.platform.operator_namespace)].concat();
+    let authority =
+        context.watched.config_maps.get(&ObjectRef::new(&names.authority()).within(&names.namespace));
+    let authority = authority.as_ref().and_then(|map| map.data.as_ref());
+    desired.extend(collector(cluster, authority.filter(|_| !cluster.spec.is_hibernated())));
     for kind in OPTIONAL_KINDS {
+        let name = match kind {
+            Kind::DaemonSet => names.of_component(Component::Collector),
+            _ => names.cluster.clone(),
+        };
         // An object without a digest was written by a user.
-        let is_written =
-            seen.parts.get(&(kind, names.cluster.clone())).is_some_and(|digest| !digest.is_empty());
+        let is_written = seen.parts.get(&(kind, name.clone())).is_some_and(|digest| !digest.is_empty());
         if is_written && desired.iter().all(|part| part.kind != kind) {
-            failures.extend(
-                context.writer.delete(names, kind, &names.cluster).await.err().map(|error| error.to_string()),
-            );
+            failures
+                .extend(context.writer.delete(names, kind, &name).await.err().map(|error| error.to_string()));
         }
     }
-    // The binding of another `namespaces.scope`.
+    // The binding of another `namespaces.scope`, or of a removed collector.
     for (kind, name) in seen
         .parts
         .keys()

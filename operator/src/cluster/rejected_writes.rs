@@ -33,7 +33,8 @@ const MESSAGES: [(&str, &str); 3] = [
     ),
 ];
 
-/// Adds a line to the status message for each of these reasons that any indexer has recently reported.
+/// Appends to the status message, whose own problems are more severe, each of these reasons that any indexer
+/// has recently reported.
 pub(super) async fn report(context: &Context, names: &ResourceNames, message: &mut String) {
     let Ok(Ok(body)) =
         tokio::time::timeout(TIMEOUT, call_indexer(context, names, REJECTIONS_METHOD, Vec::new(), TIMEOUT))
@@ -54,7 +55,7 @@ fn append(message: &mut String, rejected: &[RefusedEntries], now_ms: i64) {
             .iter()
             .any(|rejected| rejected.reason == reason && rejected.last_at_ms > now_ms - RECENT_MS)
         {
-            *message = if message.is_empty() { text.to_owned() } else { format!("{text}; {message}") };
+            *message = if message.is_empty() { text.to_owned() } else { format!("{message}; {text}") };
         }
     }
 }

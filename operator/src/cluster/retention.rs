@@ -1,5 +1,5 @@
 //! Stores retention as settings in the metadata group: the SearchCluster's default and bounds, and each
-//! LogNamespace's override. Write limits are applied together with it.
+//! LogNamespace's override. Write limits and ingest rules are applied together with it.
 //!
 //! Removing a retention might delete entries. The operator therefore marks its own settings and preserves all
 //! others, and it preserves the retention of a Kubernetes namespace that was deleted.
@@ -7,6 +7,7 @@
 //! Not handled here: removing expired entries, which the indexers do.
 
 use super::apply::kube_error_text;
+use super::ingest_rules::InvalidRules;
 use super::write_limits;
 use crate::crd::{LogNamespace, SearchCluster};
 use crate::kubernetes_namespace;
@@ -15,7 +16,7 @@ use kube::{Client, ResourceExt};
 use siltstone_access::kubernetes::KubernetesNamespace;
 use siltstone_format::manifest::{
     LimitLevel, LimitTarget, RETENTION_BOUND_KEYS, RETENTION_KEY_PREFIX, Retention, RetentionBounds,
-    RetentionError, SEPARATE_DELETE_KEY, WRITE_LIMIT_KEY_PREFIX, retention_key,
+    RetentionError, RuleSource, SEPARATE_DELETE_KEY, WRITE_LIMIT_KEY_PREFIX, retention_key,
 };
 use siltstone_metadata_client::admin::{AdminError, GroupAdmin, Setting};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +29,10 @@ pub(super) const NOTED: &str = "kubernetes/";
 /// operator wrote it.
 const MARKED: &[u8] = &[1];
 
-/// How long a retention outlives its LogNamespace. Helm, Argo CD and `kubectl delete -f` can delete it before
-/// its Kubernetes namespace.
+const RULES_PREFIX: &str = RuleSource::Resource.key_prefix();
+
+/// How long a retention or a rule outlives its LogNamespace. Helm, Argo CD and `kubectl delete -f` can delete
+/// it before its Kubernetes namespace.
 pub(super) const REMOVAL_DELAY: SignedDuration = SignedDuration::from_mins(10);
 
 /// Values by key.
@@ -46,6 +49,10 @@ pub(super) struct DesiredSettings {
     pub(super) namespaces: BTreeMap<String, KubernetesNamespace>,
     /// The UID and generation of the LogNamespace in each of them that has one.
     pub(super) versions: BTreeMap<String, (Option<String>, Option<i64>)>,
+    /// The namespaces with invalid ingest rules. Their stored rules are kept, so that masks stay on.
+    pub(super) invalid_rules: BTreeMap<String, InvalidRules>,
+    /// Whether all indexers apply ingest rules.
+    pub(super) supports_rules: bool,
     /// The only namespace whose resources are considered, if there is such a restriction.
     pub(super) only: Option<String>,
     /// Whether the index resources have been listed. Until then, their limits are unknown rather than absent.
@@ -107,9 +114,10 @@ pub(super) fn wanted(
     Ok(settings)
 }
 
-/// Returns the namespace whose retention or marker has this key.
+/// Returns the namespace whose retention, ingest rules or marker has this key.
 fn namespace_of(key: &str) -> Option<&str> {
-    key.strip_prefix(NOTED).unwrap_or(key).strip_prefix(RETENTION_KEY_PREFIX).filter(|name| !name.is_empty())
+    let key = key.strip_prefix(NOTED).unwrap_or(key);
+    key.strip_prefix(RETENTION_KEY_PREFIX).or(key.strip_prefix(RULES_PREFIX)).filter(|name| !name.is_empty())
 }
 
 /// Returns the changes from the current settings and markers to the desired ones; `None` removes a setting.
@@ -131,16 +139,24 @@ fn changes(
     // A marker is written before its setting and removed after it, so a crash in between never leaves an
     // unmanaged setting. The default is set after the overrides. It would otherwise apply to a namespace
     // until that namespace's longer retention is set.
-    let put =
-        desired.settings.keys().map(marker).chain(desired.settings.clone().into_iter().rev()).filter(is_new);
+    let first_masks = desired.invalid_rules.iter().filter_map(|(name, invalid)| {
+        let key = Some(RuleSource::Resource.key(name)).filter(|key| !known.contains_key(key.as_str()))?;
+        Some((key, invalid.valid_masks.clone()?))
+    });
+    let settings: Settings = desired.settings.clone().into_iter().chain(first_masks).collect();
+    let put = settings.keys().map(marker).chain(settings.clone().into_iter().rev()).filter(is_new);
 
     let missing_before = std::mem::take(missing_since);
     let mut may_remove = |key: &str, marker: &[u8]| match (namespace_of(key), LimitTarget::from_key(key)) {
         (Some(name), _) => {
+            // The rules of a deleted namespace mask its backlog, and its successor's first entries.
+            let is_rules = key.starts_with(RULES_PREFIX);
             let is_alive = |namespace: &KubernetesNamespace| {
-                !namespace.is_terminating && [MARKED, namespace.uid.as_bytes()].contains(&marker)
+                !namespace.is_terminating
+                    && (is_rules || [MARKED, namespace.uid.as_bytes()].contains(&marker))
             };
-            if desired.only.as_ref().is_some_and(|only| only != name)
+            if is_rules && desired.invalid_rules.contains_key(name)
+                || desired.only.as_ref().is_some_and(|only| only != name)
                 || !desired.namespaces.get(name).is_some_and(is_alive)
             {
                 return false;
@@ -185,7 +201,7 @@ pub(super) async fn apply(
     now: Timestamp,
 ) -> Result<(), SettingsError> {
     let mut known = Vec::new();
-    for prefix in [RETENTION_KEY_PREFIX, WRITE_LIMIT_KEY_PREFIX, SEPARATE_DELETE_KEY, NOTED]
+    for prefix in [RETENTION_KEY_PREFIX, RULES_PREFIX, WRITE_LIMIT_KEY_PREFIX, SEPARATE_DELETE_KEY, NOTED]
         .into_iter()
         .chain(RETENTION_BOUND_KEYS)
     {

@@ -49,6 +49,26 @@ fn removed(known: &[Setting], desired: &DesiredSettings) -> [Vec<String>; 2] {
 }
 
 #[test]
+fn ingest_rules_outlast_a_mistake_and_their_namespace_but_not_its_successor() {
+    let known = [marker("ik/shop", b"one"), setting("ik/shop", 1)];
+    let invalid_rules =
+        [("shop".to_owned(), InvalidRules { valid_masks: Some(vec![7]), ..InvalidRules::default() })].into();
+    let invalid = DesiredSettings { invalid_rules, ..with_shop("one", false) };
+    let written = |known: &[Setting]| changes(known, &invalid, &mut MissingSince::new(), START).pop();
+    assert_eq!([written(&[]), written(&known)], [Some(("ik/shop".to_owned(), Some(vec![7]))), None]);
+    let (none, rules) = (Vec::<String>::new(), vec!["ik/shop".to_owned()]);
+    for (desired, expected) in [
+        (invalid.clone(), &none),
+        (with_shop("one", true), &none),
+        (DesiredSettings::default(), &none),
+        (with_shop("one", false), &rules),
+        (with_shop("two", false), &rules),
+    ] {
+        assert_eq!(&removed(&known, &desired)[1], expected, "{desired:?}");
+    }
+}
+
+#[test]
 fn markers_come_first_and_the_default_last() {
     let desired = DesiredSettings {
         settings: wanted_of(&Value::Null, &[("shop", Some("7d")), ("web", None)]),

@@ -83,10 +83,7 @@ impl SpecDigests {
             embedder: spec.has_embedder(),
             cache_size: spec.indexers.as_ref().and_then(|indexers| indexers.cache_size.as_deref()),
             purge_deadline: spec.indexers.as_ref().and_then(|indexers| indexers.purge_deadline.as_deref()),
-            default_namespace: spec
-                .indexers
-                .as_ref()
-                .and_then(|indexers| indexers.default_namespace.as_deref()),
+            default_namespace: spec.default_namespace(),
             tenant_namespaces: spec
                 .indexers
                 .as_ref()

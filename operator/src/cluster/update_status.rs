@@ -73,6 +73,7 @@ pub(crate) fn status(
             super::names::ResourceNames::of(cluster).selector_text(super::names::Component::Indexer),
         ),
         embedders: ready_pods(observed.embedder.as_ref(), cluster.spec.embedder_replicas()),
+        collectors: None,
         gpu_pool: before.gpu_pool.clone(),
         backups: before.backups.clone(),
         warnings: Vec::new(),

@@ -148,7 +148,7 @@ mod tests {
         let limits = json!({
             "node": {"entriesPerSecond": 9000, "policy": "Reject"},
             "defaultIndex": {"bytesPerSecond": "2Mi"},
-            "defaults": {"shard": {"entriesPerSecond": 50}, "storageQuota": "1G"},
+            "defaults": {"shard": {"entriesPerSecond": 50}, "storageQuota": "1.5G"},
             "overrides": [{"name": "shop", "namespace": {"entriesPerSecond": 100}}],
         });
         let cluster = json!({"apiVersion": "siltstone.dev/v1alpha1", "kind": "SearchCluster",
@@ -174,7 +174,7 @@ mod tests {
             ("wT/shop", 700, 0, "retry"),
             ("wi/ default", 0, 2 << 20, "retry"),
             ("wn/", 9_000, 0, "reject"),
-            ("wq/", 0, 1_000_000_000, "retry"),
+            ("wq/", 0, 1_500_000_000, "retry"),
             ("ws/", 50, 0, "retry"),
             ("wt/shop", 100, 0, "retry"),
         ];

@@ -1,11 +1,12 @@
-//! `LogNamespace`: the log retention and write limits of one Kubernetes namespace.
+//! `LogNamespace`: the retention, write limits and ingest rules of one Kubernetes namespace.
 
 use super::{Condition, NamespaceWriteLimits};
 use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Log settings of this namespace.
-#[derive(CustomResource, KubeSchema, Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(CustomResource, KubeSchema, Clone, PartialEq, Debug, Serialize, Deserialize)]
 #[kube(
     group = "siltstone.dev",
     version = "v1alpha1",
@@ -15,7 +16,7 @@ use serde::{Deserialize, Serialize};
     namespaced,
     status = "LogNamespaceStatus",
     derive = "PartialEq",
-    doc = "LogNamespace configures log retention and write limits for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.",
+    doc = "LogNamespace configures log retention, write limits and ingest rules for one Kubernetes namespace. It must be named default. Permission to create lognamespaces/entries in a namespace allows writing its logs.",
     annotation("helm.sh/resource-policy", "keep"),
     validation = Rule::new("self.metadata.name == 'default'").message("the name must be default: a namespace has only one LogNamespace"),
     printcolumn(name = "Retention", type_ = "string", json_path = ".spec.retention"),
@@ -37,6 +38,56 @@ pub struct LogNamespaceSpec {
     /// SearchCluster. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub write_limits: Option<NamespaceWriteLimits>,
+    /// Rules that drop, sample or mask entries before they are stored. While one is invalid, the previous
+    /// rules stay in effect. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".to_owned()]))]
+    pub ingest_rules: Option<Vec<LogNamespaceRule>>,
+}
+
+/// An ingest rule.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct LogNamespaceRule {
+    /// Name of the rule, which labels its counters.
+    #[schemars(length(max = 63), regex(pattern = "^[A-Za-z0-9._-]+$"))]
+    pub name: String,
+    /// Drop discards the matches of the query, Sample keeps a share of them, and Mask replaces values in
+    /// them.
+    pub action: LogRuleAction,
+    /// A filter, such as `severity<info deployment:cart`. Default, only for Mask: all entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub query: Option<String>,
+    /// Share that Sample keeps. Entries with the same trace id or request id are all kept, or none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0.0001, max = 100))]
+    pub keep_percent: Option<f64>,
+    /// Kinds of values that Mask replaces: Email, Card and Token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 3))]
+    pub values: Option<Vec<MaskedKind>>,
+    /// Regular expression whose matches Mask replaces, or their groups if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 2048))]
+    pub regex: Option<String>,
+}
+
+#[allow(missing_docs, reason = "a doc comment would replace the field descriptions in the schema")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub enum LogRuleAction {
+    Drop,
+    Sample,
+    Mask,
+}
+
+#[allow(missing_docs, reason = "a doc comment would replace the field descriptions in the schema")]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub enum MaskedKind {
+    Email,
+    Card,
+    Token,
 }
 
 /// Observed state of the LogNamespace.

@@ -11,6 +11,7 @@
 
 mod access;
 mod backups;
+mod collector;
 mod common;
 mod cost_report;
 mod gpu_pool;
@@ -32,6 +33,7 @@ mod crd_test;
 
 pub use access::{Audit, AuditLevel, Oidc};
 pub use backups::{Backups, BackupsState, RestoreFrom};
+pub use collector::Collector;
 pub(crate) use common::resources_or;
 pub use common::{Amount, Amounts, Condition, DeletionPolicy, Resources};
 pub use cost_report::{CostLine, CostReport, CostReportSpec, CostReportStatus, Costs, Price, PriceList};
@@ -41,7 +43,9 @@ pub use log_index::{
     ClusterLogIndex, ClusterLogIndexSpec, LogIndex, LogIndexField, LogIndexFieldType, LogIndexSpec,
     LogIndexStatus,
 };
-pub use log_namespace::{LogNamespace, LogNamespaceSpec, LogNamespaceStatus};
+pub use log_namespace::{
+    LogNamespace, LogNamespaceRule, LogNamespaceSpec, LogNamespaceStatus, LogRuleAction, MaskedKind,
+};
 pub use namespaces::{NamespaceScope, NamespaceSettings};
 pub use network::{IngressOptions, NetworkPolicyOptions, ServiceOptions};
 pub use pod_template::{EnvVar, KubernetesObject, PodTemplate, PodUser, PodVolume, Sidecar, VolumeMount};

@@ -48,7 +48,8 @@ use std::collections::BTreeMap;
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    validation = Rule::new("!(has(self.image) && has(self.version))").message("image and version are mutually exclusive: the image determines the version")
+    validation = Rule::new("!(has(self.image) && has(self.version))").message("image and version are mutually exclusive: the image determines the version"),
+    validation = Rule::new("!(has(self.collector) && has(self.namespaces) && has(self.namespaces.scope) && self.namespaces.scope == 'Own')").message("a collector reads the logs of all namespaces, so it requires namespaces.scope All")
 )]
 pub struct SearchClusterSpec {
     /// Siltstone version, as a tag in the operator's image repository, such as 0.2.0. Mutually exclusive with
@@ -74,6 +75,10 @@ pub struct SearchClusterSpec {
     /// Embedders: optional dedicated pods that compute vectors for semantic search, instead of the indexers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<Embedders>,
+    /// OpenTelemetry Collector that the operator runs on every node, for pod logs, node logs and events. An
+    /// empty object enables it. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collector: Option<super::Collector>,
     /// GPU workers that run expensive vector searches during peak hours, within a budget. Default: no GPU
     /// pool.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -204,7 +209,7 @@ pub struct Indexers {
     #[x_kube(validation = Rule::new("self.matches('^(2[5-9]|[3-9][0-9]|[1-9][0-9][0-9]+)h$')").message("must be at least 25h, in whole hours"))]
     pub purge_deadline: Option<String>,
     /// Namespace for OTLP, Loki and Elasticsearch records that have no valid one, such as node logs. Default:
-    /// they are rejected.
+    /// kube-system with spec.collector; otherwise they are rejected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     #[x_kube(validation = Rule::new("self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')").message("must be the name of a namespace"))]

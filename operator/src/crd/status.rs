@@ -55,6 +55,9 @@ pub struct SearchClusterStatus {
     /// Ready and desired number of embedders. Absent if there are none in the spec.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub embedders: Option<String>,
+    /// Ready and desired number of collectors. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collectors: Option<String>,
     /// Current state of the GPU pool, and until when it lasts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gpu_pool: Option<String>,

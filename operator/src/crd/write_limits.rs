@@ -4,7 +4,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-const SIZE_PATTERN: &str = "^[1-9][0-9]*(k|M|G|T|Ki|Mi|Gi|Ti)?$";
+const SIZE_PATTERN: &str = "^[1-9][0-9]*([.][0-9]+)?(k|M|G|T|Ki|Mi|Gi|Ti)?$";
 
 // What happens to a request that exceeds a limit.
 #[allow(missing_docs, reason = "a doc comment would replace the field descriptions in the schema")]

@@ -65,7 +65,7 @@ impl Definition for LogAlert {
         let worst = statuses.max_by_key(|status| (!status.error.is_empty(), status.firing, status.pending));
         let (phase, message) = failure_of(responses)
             .or_else(|| worst.map(|status| (status.state.as_str(), status.error.clone())))
-            .unwrap_or_else(|| (WAITING, "no SearchCluster has spec.alerts".to_owned()));
+            .unwrap_or_else(|| (WAITING, "no running SearchCluster has spec.alerts".to_owned()));
         let before = self.status.as_ref().map_or(&[][..], |status| &status.conditions);
         let ready = Condition::new(READY, message.is_empty(), phase, message, self.metadata.generation)
             .after(before, now);

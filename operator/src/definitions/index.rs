@@ -150,7 +150,7 @@ fn status_of(
     let (queued, examined) = (sum(|status| status.queued_entries), sum(|status| status.examined_entries));
     let (phase, backfill_percent, message) = match failure_of(responses) {
         Some((phase, message)) => (phase, None, message),
-        None if responses.is_empty() => (WAITING, None, "there is no SearchCluster".to_owned()),
+        None if responses.is_empty() => (WAITING, None, "no SearchCluster is running".to_owned()),
         None if queued == 0 => (READY, Some(100), String::new()),
         None => (
             "Backfilling",

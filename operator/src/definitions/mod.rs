@@ -10,7 +10,7 @@ mod resource;
 
 use crate::cluster::names::{MANAGER, ResourceNames};
 use crate::cluster::{Context, kube_error_text};
-use crate::crd::{ClusterLogIndex, LogAlert, LogIndex};
+use crate::crd::{ClusterLogIndex, LogAlert, LogIndex, SearchCluster};
 use crate::indexer_call::{IndexerCallError, call_indexer};
 use futures::future::join_all;
 use futures::{FutureExt, StreamExt};
@@ -113,7 +113,8 @@ async fn reconcile<R: Definition>(resource: &R, context: &Context) -> kube::Resu
         .namespace()
         .and_then(|name| context.watched.kubernetes_namespaces.get(&ObjectRef::new(&name)));
     let call = resource.put(namespace.as_ref().map(|namespace| &namespace.metadata));
-    let responses = call_clusters(resource, context, call).await;
+    // A hibernated cluster gets its definitions when it wakes.
+    let responses = call_clusters(resource, context, call, |cluster| !cluster.spec.is_hibernated()).await;
     let responses: Vec<_> =
         responses.into_iter().map(|(cluster, response)| (cluster, response.and_then(decode))).collect();
     let (status, is_stable) = resource.next_status(&responses, context.now());
@@ -136,7 +137,7 @@ async fn remove<R: Definition>(
     waited: SignedDuration,
 ) -> kube::Result<Action> {
     let (kind, name, namespace) = (R::KIND, resource.name_any(), resource.namespace());
-    for (cluster, response) in call_clusters(resource, context, resource.removal()).await {
+    for (cluster, response) in call_clusters(resource, context, resource.removal(), |_| true).await {
         let Err(error) = response else { continue };
         if waited < REMOVAL_MAX {
             tracing::warn!(%error, cluster, kind, name, "failed to remove a definition; retrying");
@@ -155,6 +156,7 @@ async fn call_clusters<R: Definition>(
     resource: &R,
     context: &Context,
     (method, body): (&str, Vec<u8>),
+    is_called: fn(&SearchCluster) -> bool,
 ) -> Vec<ClusterResponse<Vec<u8>>> {
     let body = body.as_slice();
     let clusters = context
@@ -162,7 +164,8 @@ async fn call_clusters<R: Definition>(
         .clusters
         .state()
         .into_iter()
-        .filter(|cluster| cluster.metadata.deletion_timestamp.is_none() && R::is_used_by(cluster));
+        .filter(|cluster| cluster.metadata.deletion_timestamp.is_none() && R::is_used_by(cluster))
+        .filter(|cluster| is_called(cluster));
     let calls = clusters.filter(|cluster| cluster.serves(resource.meta().namespace.as_deref())).map(
         |cluster| async move {
             let names = ResourceNames::of(&cluster);

@@ -1,4 +1,4 @@
-// The OpenTelemetry collector with the parts that deploy/samples/quickstart.yaml names and OTLP over HTTP, for the tests.
+// The OpenTelemetry collector with the parts that operator/src/cluster/build/collector.yaml names and OTLP over HTTP, for the tests.
 // Users take the official image otel/opentelemetry-collector-k8s of the same version, which has these parts and many more.
 package main
 

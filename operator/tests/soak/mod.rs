@@ -3,7 +3,6 @@
 
 mod embedders;
 mod gpu_pool;
-mod lost_cluster;
 mod mistakes;
 mod namespaces;
 mod neighbours;
@@ -41,14 +40,13 @@ const ROLL: (f64, f64) = (1.0, 0.0);
 type SoakScenario = for<'s> fn(&'s mut Soak<'_>) -> LocalBoxFuture<'s, Result<()>>;
 
 /// Each scenario begins and ends with three metadata members and one indexer.
-const PARTS: [(&str, SoakScenario); 24] = [
+const PARTS: [(&str, SoakScenario); 23] = [
     ("sizes", |soak| Box::pin(soak.sizes())),
     ("metadata-pods", |soak| Box::pin(soak.metadata_pods())),
     ("indexer-pod", |soak| Box::pin(soak.indexer_pod())),
     ("roll", |soak| Box::pin(soak.roll())),
     ("store", |soak| Box::pin(soak.store())),
     ("lost-volumes", |soak| Box::pin(soak.lost_volumes())),
-    ("lost-cluster", |soak| Box::pin(soak.lost_cluster())),
     ("growth", |soak| Box::pin(soak.growth())),
     ("deletion", |soak| Box::pin(soak.deletion())),
     ("namespaces", |soak| Box::pin(soak.namespaces())),
@@ -437,14 +435,7 @@ impl Soak<'_> {
     async fn rest(&mut self) -> Result<()> {
         self.oracle.hold(true);
         // While logs arrive, the amounts in the status are refreshed every ten minutes.
-        self.quickstart.nodes.kubectl(&[
-            "delete",
-            "daemonset",
-            "collector",
-            "-n",
-            NAMESPACE,
-            "--cascade=foreground",
-        ])?;
+        self.quickstart.patch(&json!({"collector": null}))?;
         self.quickstart.settled(self.members, self.version).await?;
         // The status is final a minute after the last entry, and the operator reconciles twice a minute.
         tokio::time::sleep(Duration::from_secs(130)).await;

@@ -5,7 +5,7 @@ use super::Soak;
 use crate::connection::Server;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{SHELL, program};
-use crate::nodes::{Nodes, root, stdout_of};
+use crate::nodes::{Nodes, stdout_of};
 use crate::quickstart::{NAMESPACE, OPERATOR};
 use crate::users::{ADMINISTER, READ, WRITE, somebody};
 use crate::wait::{LONG, until};
@@ -18,7 +18,7 @@ use siltstone_proto::v1::{
 use std::collections::BTreeMap;
 use tonic::Code;
 
-const SAMPLE: &str = "deploy/samples/quickstart.yaml";
+const COLLECTOR_ROLE: &str = "siltstone-managed-collector";
 const FORBIDDEN: &str = "lacks permission to create lognamespaces/entries";
 const OLD_ENTRIES: u64 = 3_000;
 
@@ -80,6 +80,22 @@ pub(super) async fn team(nodes: &Nodes, server: &Server, namespace: &str) -> Res
     until("the team connects", LONG, async || server.connect(&token).await.map(Some)).await
 }
 
+/// Replaces the verb that lets the collector write.
+fn set_collector_verb(nodes: &Nodes, verb: &str) -> Result<()> {
+    let patch = json!([{"op": "replace", "path": "/rules/0/verbs", "value": [verb]}]).to_string();
+    nodes
+        .kubectl(&[
+            "patch",
+            "clusterrole",
+            COLLECTOR_ROLE,
+            "--type=json",
+            "--field-manager=helm",
+            "-p",
+            &patch,
+        ])
+        .map(drop)
+}
+
 /// Waits for a line that the sample pod logs after this call, and checks that no earlier one is missing.
 async fn collector_catches_up(nodes: &Nodes, admin: &Client) -> Result<()> {
     let newest = nodes.kubectl(&["logs", "deployment/checkout", "-n", "shop", "--tail=1"])?;
@@ -132,14 +148,7 @@ impl Soak<'_> {
                 .await?;
 
         // The collector is forbidden during the next steps, because a change of permissions takes a minute.
-        nodes.kubectl(&[
-            "patch",
-            "clusterrole",
-            "siltstone-collector",
-            "--type=json",
-            "-p",
-            r#"[{"op": "remove", "path": "/rules/0"}]"#,
-        ])?;
+        set_collector_verb(nodes, "get")?;
         let outcome = self.deleted_namespaces(&server, &admin).await.context("deleted namespaces");
         self.note(outcome);
         let outcome = self.forbidden_collector().await.context("a forbidden collector");
@@ -278,7 +287,7 @@ impl Soak<'_> {
             Ok(Some(()))
         })
         .await;
-        nodes.kubectl(&["apply", "-f", SAMPLE, "-l", "app.kubernetes.io/name=collector"])?;
+        set_collector_verb(nodes, "create")?;
         reported?;
         self.reporter.report("the status and the plugin report a collector without permission");
         Ok(())
@@ -388,26 +397,9 @@ impl Soak<'_> {
         Ok(())
     }
 
-    /// Gives the collector the exporter settings for several indexers from the documentation, and cuts the
-    /// power of an indexer's node.
+    /// Cuts the power of an indexer's node, which the collector may be connected to.
     async fn lost_indexer(&mut self, admin: &Client) -> Result<()> {
         let (quickstart, nodes) = (self.quickstart, self.quickstart.nodes);
-        let headless = "endpoint: dns:///logs-indexer.obs.svc:7070\n        balancer_name: round_robin";
-        let file = tempfile::NamedTempFile::new()?;
-        std::fs::write(
-            &file,
-            std::fs::read_to_string(root().join(SAMPLE))?.replace("endpoint: logs.obs.svc:7070", headless),
-        )?;
-        nodes.kubectl(&[
-            "apply",
-            "-f",
-            &file.path().to_string_lossy(),
-            "-l",
-            "app.kubernetes.io/name=collector",
-        ])?;
-        let restart =
-            || nodes.kubectl(&["delete", "pods", "-n", NAMESPACE, "-l", "app.kubernetes.io/name=collector"]);
-        restart()?;
         collector_catches_up(nodes, admin).await?;
 
         let of_pod =
@@ -424,11 +416,8 @@ impl Soak<'_> {
         let since = std::time::Instant::now();
         let caught_up = collector_catches_up(nodes, admin).await.map(|()| since.elapsed());
         nodes.bring_back()?;
-        self.reporter.report(&format!(
-            "with the headless Service, new lines arrived {:.1} s after the loss of {node}",
-            caught_up?.as_secs_f64()
-        ));
-        nodes.kubectl(&["apply", "-f", SAMPLE, "-l", "app.kubernetes.io/name=collector"])?;
-        restart().map(drop)
+        self.reporter
+            .report(&format!("new lines arrived {:.1} s after the loss of {node}", caught_up?.as_secs_f64()));
+        Ok(())
     }
 }

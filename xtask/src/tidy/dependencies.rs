@@ -27,7 +27,7 @@ const CLIENTS: [&str; 5] = [
 ];
 
 /// Pure or blocking crates: the caller chooses the thread.
-const SYNC_CRATES: [&str; 12] = [
+const SYNC_CRATES: [&str; 13] = [
     "siltstone-core",
     "siltstone-cost",
     "siltstone-disk",
@@ -37,6 +37,7 @@ const SYNC_CRATES: [&str; 12] = [
     "siltstone-loggen",
     "siltstone-logql",
     "siltstone-query",
+    "siltstone-rules",
     "siltstone-segment",
     "siltstone-vector",
     "siltstone-wal",

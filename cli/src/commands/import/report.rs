@@ -59,6 +59,9 @@ pub(super) fn report(
             counted(sent.duplicates, "entry was", "entries were")
         ))?;
     }
+    if sent.dropped > 0 {
+        screen.line(&format!("ingest rules discarded {}", counted(sent.dropped, "entry", "entries")))?;
+    }
     if sent.timestamps_observed > 0 {
         let what = counted(sent.timestamps_observed, "imported entry had", "imported entries had");
         screen.line(&format!("{what} no readable timestamp; the ingestion time was used instead"))?;
@@ -262,7 +265,7 @@ fn json_of(outcome: &ImportOutcome, failure: Option<&Failure>, elapsed: Duration
     let sum = |count: fn(&SourceSummary) -> u64| outcome.sum(count);
     let mut object = json!({
         "accepted": sent.accepted, "duplicates": sent.duplicates, "refused": outcome.rejected_count(),
-        "refused_by_reason": outcome.reasons(),
+        "refused_by_reason": outcome.reasons(), "dropped": sent.dropped,
         "body_bytes": sent.body_bytes, "elapsed_s": elapsed.as_secs_f64(), "commit_token": sent.token,
         "namespaces": sent.namespaces.keys().collect::<Vec<_>>(),
         "accepted_by_namespace": sent.namespaces,

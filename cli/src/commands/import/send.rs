@@ -62,6 +62,8 @@ pub(crate) struct SourceResult {
 pub(crate) struct WriteTotals {
     pub accepted: u64,
     pub duplicates: u64,
+    /// Discarded by ingest rules.
+    pub dropped: u64,
     /// For each reason, the count and the server's message for the first rejection.
     pub rejected: BTreeMap<String, (u64, String)>,
     /// The number of accepted entries in each namespace.
@@ -80,14 +82,15 @@ impl WriteTotals {
         self.rejected.values().map(|(count, _)| count).sum()
     }
 
-    /// Returns the number of entries that are now stored, including duplicates.
+    /// Returns the number of entries that are now stored, including duplicates, or that rules discarded.
     pub(super) const fn taken(&self) -> u64 {
-        self.accepted + self.duplicates
+        self.accepted + self.duplicates + self.dropped
     }
 
     fn take(&mut self, response: WriteResponse) -> u64 {
         self.accepted += response.accepted;
         self.duplicates += response.duplicates;
+        self.dropped += response.dropped;
         for (reason, count) in rejection_counts(&response) {
             let first = response.refusals.iter().find(|rejection| rejection.reason == reason);
             self.rejected
@@ -102,13 +105,14 @@ impl WriteTotals {
         }
         self.token =
             newest(self.token.take(), (!response.commit_token.is_empty()).then_some(response.commit_token));
-        response.accepted + response.duplicates + response.refused
+        response.accepted + response.duplicates + response.dropped + response.refused
     }
 
     /// Adds the totals of another source.
     pub(super) fn add(&mut self, other: Self) {
         self.accepted += other.accepted;
         self.duplicates += other.duplicates;
+        self.dropped += other.dropped;
         self.body_bytes += other.body_bytes;
         self.timestamps_observed += other.timestamps_observed;
         for (namespace, entries) in other.namespaces {

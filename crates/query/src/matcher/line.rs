@@ -58,6 +58,17 @@ impl LineRegex {
         self.0.regex.find_iter(line).map(|found| found.range())
     }
 
+    /// Returns the ranges of the groups of each match in a line, or the match itself if no group took part.
+    pub fn groups_iter<'a>(&'a self, line: &'a [u8]) -> impl Iterator<Item = Vec<Range<usize>>> + 'a {
+        // Most lines have no match, and testing for one allocates nothing.
+        let matches = self.is_match(line).then(|| self.0.regex.captures_iter(line));
+        matches.into_iter().flatten().map(|captures| {
+            let mut groups = Vec::from_iter(captures.iter().flatten().map(|span| span.range()));
+            groups.drain(..usize::from(groups.len() > 1));
+            groups
+        })
+    }
+
     /// Returns the name of each group, if it has one.
     pub(crate) fn group_names(&self) -> impl Iterator<Item = Option<&str>> {
         self.0.regex.group_info().pattern_names(PatternID::ZERO)

@@ -44,6 +44,7 @@ impl Retryability {
             Some(
                 ("Search", _)
                 | ("Alerts", "ListAlertRules" | "TestAlertRule")
+                | ("IngestRules", "ListIngestRules" | "TestIngestRule")
                 | ("Costs", "GetCosts")
                 | ("Admin", "ListWriteLimits")
                 | ("Ingest", "GetReadPositions" | "GetProducer")

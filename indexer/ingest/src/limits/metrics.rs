@@ -1,28 +1,19 @@
 //! Metrics of write limits and storage quotas.
 
-use parking_lot::Mutex;
+use crate::name_labels::{NameLabels, OTHER_TARGETS, TARGETS_MAX};
 use prometheus::core::Collector;
 use prometheus::{CounterVec, GaugeVec, IntCounter, IntCounterVec, Opts};
-use rustc_hash::FxHashSet;
 use siltstone_core::SharedSort;
 use siltstone_format::manifest::{LimitLevel, LimitTarget, Manifest};
 use siltstone_metrics::MetricFamily;
 use siltstone_runtime::metrics::PREFIX;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-/// The maximum number of namespaces and indexes that get their own series.
-const TARGETS_MAX: usize = 200;
-
-/// Not a valid name of a namespace.
-const OTHER_TARGETS: &str = "(other)";
 
 pub(crate) struct LimitMetrics {
     rejected: IntCounterVec,
     held_seconds: CounterVec,
     pub(super) fallbacks: IntCounter,
-    targets: Mutex<FxHashSet<String>>,
-    hides_names: AtomicBool,
+    pub(crate) names: NameLabels,
 }
 
 fn named(name: &str, help: &str) -> Opts {
@@ -47,8 +38,7 @@ impl Default for LimitMetrics {
             held_seconds: CounterVec::new(held_seconds, &["level", "target"])
                 .expect("its name and labels are constants"),
             fallbacks: IntCounter::with_opts(fallbacks).expect("its name is a constant"),
-            targets: Mutex::default(),
-            hides_names: AtomicBool::new(false),
+            names: NameLabels::default(),
         };
         // A metric family without a sample is not exported.
         metrics.rejected.with_label_values(&[LimitLevel::Node.as_str(), ""]);
@@ -58,11 +48,6 @@ impl Default for LimitMetrics {
 }
 
 impl LimitMetrics {
-    /// Reports all namespaces and indexes as one target.
-    pub(crate) fn hide_names(&self) {
-        self.hides_names.store(true, Ordering::Relaxed);
-    }
-
     pub(super) fn rejected(&self, target: &LimitTarget) {
         self.rejected.with_label_values(&self.labels(target)).inc();
     }
@@ -73,17 +58,11 @@ impl LimitMetrics {
 
     fn labels<'a>(&self, target: &'a LimitTarget) -> [&'a str; 2] {
         let name = if target.level == LimitLevel::Index { &target.index } else { &target.namespace };
-        if self.hides_names.load(Ordering::Relaxed) && !name.is_empty() {
-            return [target.level.as_str(), OTHER_TARGETS];
-        }
-        let mut targets = self.targets.lock();
-        let has_series =
-            targets.contains(name) || targets.len() < TARGETS_MAX && targets.insert(name.clone());
-        [target.level.as_str(), if has_series { name } else { OTHER_TARGETS }]
+        [target.level.as_str(), self.names.label(name)]
     }
 
     pub(crate) fn collect(&self, manifest: &Manifest) -> Vec<MetricFamily> {
-        let ratios = quota_ratios(manifest, self.hides_names.load(Ordering::Relaxed));
+        let ratios = quota_ratios(manifest, self.names.are_hidden());
         [self.rejected.collect(), self.held_seconds.collect(), self.fallbacks.collect(), ratios.collect()]
             .concat()
     }

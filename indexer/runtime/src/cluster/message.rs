@@ -55,6 +55,8 @@ pub enum PeerMethod {
     WaitForCommit,
     /// Counts a request against the write limits.
     AdmitWrite,
+    /// Returns the counters of ingest rules.
+    RuleCounts,
 }
 
 impl PeerMethod {
@@ -79,6 +81,7 @@ impl PeerMethod {
             Self::VectorSearch => "vector_search",
             Self::WaitForCommit => "wait_for_commit",
             Self::AdmitWrite => "admit_write",
+            Self::RuleCounts => "rule_counts",
         }
     }
 }

@@ -8,8 +8,9 @@ use crate::plan::logql::labels::{StreamInterner, label_name};
 use crate::query::FoundRow;
 use siltstone_core::Value;
 use siltstone_logql::{Entry, LogLine, LogQuery};
+use siltstone_query::predicate::is_matching;
 use siltstone_query::{TimeRange, highlight};
-use siltstone_segment::{RowPosition, TimeOrder, is_value_matching};
+use siltstone_segment::{RowPosition, TimeOrder};
 use std::collections::BTreeMap;
 
 /// Selects one page of a log query's rows.
@@ -45,7 +46,7 @@ impl LogQlContext {
                 output.line.len().saturating_sub(input.line.len()) + output.parsed.memory_bytes();
             apply(&mut row.entry, &input, output);
             if selection.highlight {
-                row.highlights = highlight(&narrowed.expr, &row.entry.body, is_value_matching);
+                row.highlights = highlight(&narrowed.expr, &row.entry.body, is_matching);
             }
             bytes += (size.bytes_of)(&row);
             has_more = rows.len() == limit || (bytes > size.bytes_max && !rows.is_empty());

@@ -62,7 +62,7 @@ impl FoundRow {
         self.highlights = siltstone_query::highlight(
             analyzed.as_ref().unwrap_or(expr),
             &self.entry.body,
-            siltstone_segment::is_value_matching,
+            siltstone_query::predicate::is_matching,
         );
         Ok(())
     }

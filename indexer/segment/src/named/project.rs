@@ -6,7 +6,6 @@ use super::mapping::IndexMapping;
 use crate::column::{Column, intersection};
 use crate::error::SegmentError;
 use crate::leaf::StoredColumn;
-use crate::predicate::parents;
 use crate::scan::column_of_rows;
 use rustc_hash::FxHashMap;
 use siltstone_core::analyze::{tokens, tokens_of_row};
@@ -16,6 +15,7 @@ use siltstone_format::manifest::{BODY_FIELD, FieldCounts, FieldKind};
 use siltstone_format::rows::ROWS_BYTES_MAX;
 use siltstone_format::{AttributeColumn, AttributeValues, EntryRef, Rows, RowsBuilder, TagColumn};
 use siltstone_query::Number;
+use siltstone_query::predicate::parents;
 use std::collections::BTreeMap;
 
 /// Returns the names of the projected attributes for a field's attribute and for its field in the body. The

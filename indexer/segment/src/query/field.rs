@@ -3,8 +3,8 @@
 use crate::dictionary::{Dictionary, KeyEntry};
 use crate::error::SegmentError;
 use crate::key;
-use crate::predicate::{has_matching_element, is_matching, is_whole_text_matching, parents};
 use siltstone_core::Severity;
+use siltstone_query::predicate::{has_matching_element, is_matching, is_whole_text_matching, parents};
 use siltstone_query::{Field, Literal, Number, Predicate};
 use std::cmp::Ordering;
 use std::ops::{Bound, RangeInclusive};

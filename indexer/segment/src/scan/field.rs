@@ -1,13 +1,15 @@
 //! Predicates on tags, attributes and body fields.
 
 use crate::pattern_tokens::is_slot_token;
-use crate::predicate::{has_matching_element, is_matching, is_text_matching, parents, verbatim_text};
 use memchr::memmem;
 use siltstone_core::Value;
 use siltstone_core::analyze::has_context;
 use siltstone_core::bitmap::Block;
 use siltstone_format::{AttributeColumn, AttributeValues, Rows, TagColumn};
 use siltstone_line::{FieldName, FieldTemplate, PatternField};
+use siltstone_query::predicate::{
+    has_matching_element, is_matching, is_text_matching, parents, verbatim_text,
+};
 use siltstone_query::{Field, Predicate};
 
 /// Returns the rows of `among` whose field matches.

@@ -115,9 +115,9 @@ pub enum MembershipError {
     },
     /// The new member is unreachable.
     #[error(
-        "failed to add metadata member {id} at {address}: it does not respond there; start it on an empty \
-         directory: siltstone metadata serve --join --id {id}. If it is already running, the leader's log \
-         output shows why it is unreachable"
+        "failed to add metadata member {id} at {address}: it does not respond there, and may still be \
+         starting. Without the operator, start it on an empty directory: siltstone metadata serve --join \
+         --id {id}. If it is already running, the leader's log output shows why it is unreachable"
     )]
     Silent {
         /// The member id.

@@ -1,4 +1,4 @@
-//! The RBAC bindings that let indexers check tokens and permissions with the API server.
+//! RBAC bindings. Those of indexers let them check tokens and permissions with the API server.
 
 use super::{Kind, Object};
 use crate::cluster::names::{Component, NAMESPACE, ResourceNames, unowned_annotations};
@@ -15,19 +15,7 @@ const TOKEN_REVIEWER_ROLE: &str = "siltstone-token-reviewer";
 /// learns nothing about other namespaces.
 pub(super) fn bindings(cluster: &SearchCluster) -> Vec<Object> {
     let names = ResourceNames::of(cluster);
-    let account = names.of_component(Component::Indexer);
-    let binding = |kind: Kind, name: String, role: &str| {
-        let mut body = json!({
-            "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role },
-            "subjects": [{ "kind": "ServiceAccount", "name": account, "namespace": names.namespace }],
-        });
-        if !kind.is_namespaced() {
-            // A namespaced object cannot own it, so it is found by these labels after the cluster is deleted.
-            body["metadata"] =
-                json!({ "labels": { NAMESPACE: names.namespace }, "annotations": unowned_annotations() });
-        }
-        Object::plain(cluster, Component::Indexer, kind, name, body)
-    };
+    let binding = |kind, name, role| binding(cluster, Component::Indexer, kind, name, role);
     if !cluster.is_confined() {
         return vec![binding(Kind::ClusterRoleBinding, names.binding(), INDEXER_ROLE)];
     }
@@ -35,4 +23,26 @@ pub(super) fn bindings(cluster: &SearchCluster) -> Vec<Object> {
     let tokens =
         binding(Kind::ClusterRoleBinding, format!("{}:tokens", names.binding()), TOKEN_REVIEWER_ROLE);
     vec![tokens, binding(Kind::RoleBinding, names.binding(), INDEXER_ROLE)]
+}
+
+/// Binds a ClusterRole to the ServiceAccount of a component.
+pub(super) fn binding(
+    cluster: &SearchCluster,
+    component: Component,
+    kind: Kind,
+    name: String,
+    role: &str,
+) -> Object {
+    let names = ResourceNames::of(cluster);
+    let account = names.of_component(component);
+    let mut body = json!({
+        "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": role },
+        "subjects": [{ "kind": "ServiceAccount", "name": account, "namespace": names.namespace }],
+    });
+    if !kind.is_namespaced() {
+        // A namespaced object cannot own it, so it is found by these labels after the cluster is deleted.
+        body["metadata"] =
+            json!({ "labels": { NAMESPACE: names.namespace }, "annotations": unowned_annotations() });
+    }
+    Object::plain(cluster, component, kind, name, body)
 }

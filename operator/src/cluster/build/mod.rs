@@ -6,6 +6,7 @@
 mod access;
 mod backup_copy;
 mod bindings;
+mod collector;
 mod gpu;
 mod metadata;
 mod overrides;
@@ -23,6 +24,8 @@ mod build_test;
 mod settings_test;
 
 pub(crate) use backup_copy::backup_copy;
+pub use collector::COLLECTOR_IMAGE;
+pub(crate) use collector::collector;
 pub(crate) use gpu::{gpu_worker, gpu_worker_name};
 pub(crate) use metadata::{KnownVolume, member, start};
 pub(crate) use parts::parts;
@@ -33,7 +36,7 @@ pub(crate) use stateless::{embedder, indexer};
 use super::names::{CHANGED_AT, Component, ResourceNames, SPEC_DIGEST};
 use super::spec_digests::digest;
 use crate::crd::SearchCluster;
-use k8s_openapi::api::apps::v1::{Deployment, StatefulSet};
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::{Ingress, NetworkPolicy};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -56,6 +59,7 @@ pub(crate) const PEER_PORT: u16 = 7073;
 pub(crate) enum Kind {
     ClusterRoleBinding,
     ConfigMap,
+    DaemonSet,
     Deployment,
     Ingress,
     NetworkPolicy,
@@ -76,6 +80,7 @@ impl Kind {
         match self {
             Self::ClusterRoleBinding => ApiResource::erase::<ClusterRoleBinding>(&()),
             Self::ConfigMap => ApiResource::erase::<ConfigMap>(&()),
+            Self::DaemonSet => ApiResource::erase::<DaemonSet>(&()),
             Self::Deployment => ApiResource::erase::<Deployment>(&()),
             Self::Ingress => ApiResource::erase::<Ingress>(&()),
             Self::NetworkPolicy => ApiResource::erase::<NetworkPolicy>(&()),

@@ -56,6 +56,10 @@ fn network_policy(
             "app.kubernetes.io/component": "operator" } },
     });
     let mut rules: Vec<Value> = vec![json!({ "from": [{ "podSelector": own_pods }, operator] })];
+    rules.extend(cluster.collector().map(|_| {
+        let collectors = json!({ "podSelector": { "matchLabels": names.selector(Component::Collector) } });
+        json!({ "from": [collectors], "ports": [{ "port": GRPC_PORT }] })
+    }));
     for (sources, ports) in [
         (&options.clients, [GRPC_PORT, HTTP_PORT]),
         (&options.monitoring, [METRICS_PORT, MEMBER_METRICS_PORT]),

@@ -40,14 +40,11 @@ pub(crate) fn indexer(cluster: &SearchCluster, members: &[u64], image: &str, spe
     {
         variables.push(env("SILTSTONE_PURGE_DEADLINE", deadline));
     }
+    variables.extend(cluster.spec.default_namespace().map(|name| env("SILTSTONE_DEFAULT_NAMESPACE", name)));
     if let Some(indexers) = &cluster.spec.indexers {
-        variables
-            .extend(indexers.default_namespace.as_ref().map(|name| env("SILTSTONE_DEFAULT_NAMESPACE", name)));
         variables.extend(
             (indexers.tenant_namespaces == Some(true)).then(|| env("SILTSTONE_TENANT_NAMESPACES", "true")),
         );
-    }
-    if let Some(indexers) = &cluster.spec.indexers {
         variables.extend(indexers.logql_series.map(|max| env("SILTSTONE_LOGQL_SERIES", max.to_string())));
         variables.extend(indexers.logql_lines.map(|max| env("SILTSTONE_LOGQL_LINES", max.to_string())));
     }

@@ -1,13 +1,13 @@
 //! The values of the group key `each(FIELD)`.
 
 use siltstone_line::json_elements;
+use siltstone_query::predicate::parents;
 use siltstone_query::{Datum, EntryField};
-use siltstone_segment::array_parents;
 use std::borrow::Cow;
 
 /// Returns the names of the arrays whose objects may have a field, each with the name of the member.
 pub(super) fn parents_of(field: &EntryField) -> impl Iterator<Item = (&str, &str)> {
-    array_parents(if let EntryField::Named(name) = field { name } else { "" })
+    parents(if let EntryField::Named(name) = field { name } else { "" })
 }
 
 /// Returns the distinct elements in the values of a field and of its parents, or one null if there are none.

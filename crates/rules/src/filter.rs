@@ -1,0 +1,156 @@
+//! Evaluates a query on one entry that is not stored yet, with the result that a search would have.
+
+use crate::folded::{FoldedEntry, RequiredText};
+use siltstone_core::analyze::{AttributeTextPolicy, tokens, unescaped};
+use siltstone_core::pattern::{PatternHash, Split, split};
+use siltstone_core::{Entry, Value};
+use siltstone_line::{is_access_field, is_timing_field, pattern_of_line};
+use siltstone_query::predicate::{has_matching_element, is_matching, parents, verbatim_text};
+use siltstone_query::{Expr, Field, ParseOptions, Predicate, Text, parse};
+
+/// An expression whose clauses know which text they require.
+pub(crate) enum Filter {
+    And(Vec<Filter>),
+    Or(Vec<Filter>),
+    Not(Box<Filter>),
+    Clause(Expr, Vec<RequiredText>),
+}
+
+impl Filter {
+    /// Returns the reason if the query cannot be the filter of a rule.
+    pub(crate) fn parse(namespace: &str, text: &str) -> Result<Self, String> {
+        let query = parse(text, &ParseOptions { now_ns: 0 }).map_err(|error| error.to_string())?;
+        let has_time = query.expr.clauses().iter().any(|clause| matches!(clause, Expr::Time(_)));
+        if !query.is_only_filter() || query.near.is_some() || has_time {
+            return Err("the query must be a filter without stages, subqueries, near: or times".to_owned());
+        }
+        Ok(Self::of(&query.expr.fold_namespace(namespace)))
+    }
+
+    fn of(expr: &Expr) -> Self {
+        let parts = |parts: &[Expr]| {
+            let mut parts = Vec::from_iter(parts.iter().map(Self::of));
+            parts.sort_by_key(|part| !matches!(part, Self::Clause(_, required) if required.is_empty()));
+            parts
+        };
+        match expr {
+            Expr::And(all) => Self::And(parts(all)),
+            Expr::Or(any) => Self::Or(parts(any)),
+            Expr::Not(part) => Self::Not(Box::new(Self::of(part))),
+            Expr::Boost(part, _) => Self::of(part),
+            clause => Self::Clause(clause.clone(), required_by(clause)),
+        }
+    }
+
+    pub(crate) fn is_match(&self, entry: &Entry, folded: &FoldedEntry) -> bool {
+        match self {
+            Self::And(parts) => parts.iter().all(|part| part.is_match(entry, folded)),
+            Self::Or(parts) => parts.iter().any(|part| part.is_match(entry, folded)),
+            Self::Not(part) => !part.is_match(entry, folded),
+            Self::Clause(clause, required) => {
+                // Wildcards and fuzzy words ignore accents.
+                let is_unknown = !folded.is_ascii && matches!(clause, Expr::Text(Text::Matching(_)));
+                (is_unknown || required.iter().all(|text| folded.may_contain(text)))
+                    && is_clause_match(clause, entry)
+            }
+        }
+    }
+}
+
+fn required_by(clause: &Expr) -> Vec<RequiredText> {
+    let one = |text: &str| RequiredText::any_of([text]);
+    match clause {
+        Expr::Text(Text::Term(word) | Text::Prefix(word)) => vec![one(word)],
+        Expr::Text(Text::Phrase(words)) => words.iter().map(|word| one(word)).collect(),
+        Expr::Text(Text::Matching(matcher)) => {
+            vec![one(str::from_utf8(matcher.required_text()).unwrap_or(""))]
+        }
+        Expr::Text(Text::Span(_)) => vec![RequiredText::default()],
+        Expr::Contains(needle) => vec![one(&needle.text)],
+        Expr::Regex(regex) => vec![RequiredText::any_of(regex.required().iter().map(|needle| &*needle.text))],
+        Expr::Field(Field::Attribute(name), predicate)
+        | Expr::FieldOrWords(Field::Attribute(name), predicate) => {
+            let value = if let Predicate::Prefix(prefix) = predicate { Some(&**prefix) } else { None };
+            let is_positional = is_access_field(name) || is_timing_field(name);
+            let texts = [value.or_else(|| verbatim_text(predicate)), (!is_positional).then_some(name)];
+            texts.map(|text| one(text.unwrap_or_default())).into()
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn is_clause_match(clause: &Expr, entry: &Entry) -> bool {
+    let body = entry.body.as_slice();
+    match clause {
+        Expr::All => true,
+        Expr::Severity(first, last) => (first.number()..=last.number()).contains(&entry.severity.number()),
+        Expr::Text(text) => {
+            has_text(body, text)
+                || text.may_span_escapes() && unescaped(body).is_some_and(|body| has_text(&body, text))
+                || has_prose(entry, None, text)
+        }
+        Expr::Contains(needle) => {
+            let fold = |text: &str| match needle.ignores_case {
+                true => text.replace('ſ', "s").replace('\u{212a}', "k").to_ascii_lowercase(),
+                false => text.to_owned(),
+            };
+            body.utf8_chunks().any(|part| fold(part.valid()).contains(&fold(&needle.text)))
+        }
+        Expr::Regex(regex) => regex.is_match(body),
+        Expr::FieldOrWords(field @ Field::Attribute(name), predicate) => {
+            has_field(entry, field, predicate)
+                || predicate.words().is_some_and(|text| has_prose(entry, Some(name), &text))
+        }
+        Expr::Field(field, predicate) | Expr::FieldOrWords(field, predicate) => {
+            has_field(entry, field, predicate)
+        }
+        Expr::Patterns(hashes) => {
+            let mut unmasked = Split::default();
+            split(body, &mut unmasked);
+            hashes.contains(&PatternHash::of(unmasked.pattern())) || hashes.contains(&pattern_of_line(body).0)
+        }
+        // The others are rejected, folded away or not clauses.
+        _ => false,
+    }
+}
+
+fn has_text(value: &[u8], text: &Text) -> bool {
+    // The words are joined, with a space on both sides of each.
+    let mut words = String::with_capacity(value.len() + 2) + " ";
+    tokens(value, &mut String::new(), |word, _| words.extend([word, " "]));
+    let mut each = words.split_ascii_whitespace();
+    match text {
+        Text::Term(term) => words.contains(&format!(" {term} ")),
+        Text::Prefix(prefix) => words.contains(&format!(" {prefix}")),
+        Text::Phrase(phrase) => words.contains(&format!(" {} ", phrase.join(" "))),
+        Text::Matching(matcher) => each.any(|word| matcher.is_match(word)),
+        Text::Span(span) => !span.find(&Vec::from_iter(each.map(str::to_owned))).is_empty(),
+    }
+}
+
+/// Whether an attribute with prose, or the one with this name, contains the words.
+fn has_prose(entry: &Entry, only: Option<&str>, text: &Text) -> bool {
+    entry.attributes.iter().filter(|(name, _)| only.is_none_or(|only| only == name)).any(|(name, value)| {
+        matches!(value, Value::Str(value) if AttributeTextPolicy::of(name).has(value)
+            && has_text(value.as_bytes(), text))
+    })
+}
+
+fn has_field(entry: &Entry, field: &Field, predicate: &Predicate) -> bool {
+    let is_tag_match = |tag: &str| !tag.is_empty() && predicate.matches_text(tag);
+    let name = match field {
+        Field::Deployment => return is_tag_match(&entry.deployment),
+        Field::Pod => return is_tag_match(&entry.pod),
+        Field::Container => return is_tag_match(&entry.container),
+        Field::Attribute(name) => name,
+    };
+    std::iter::once((name.as_str(), "")).chain(parents(name)).any(|(name, member)| {
+        let accepts = |value: &Value| match value {
+            _ if member.is_empty() => is_matching(value, predicate),
+            Value::Str(array) => has_matching_element(array, member, predicate),
+            _ => false,
+        };
+        entry.attributes.iter().any(|(own, value)| own == name && accepts(value))
+            || siltstone_line::field(&entry.body, name).is_some_and(|value| accepts(&value))
+    })
+}

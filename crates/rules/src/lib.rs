@@ -1,0 +1,17 @@
+//! Ingest rules: validates them (`definition`), and applies them to one entry at a time (`apply`). A rule
+//! selects entries with a `filter`, and then drops them, samples them or masks their `sensitive` values.
+//!
+//! Not handled here: storing and counting (`siltstone-ingest`).
+
+mod apply;
+mod definition;
+mod filter;
+mod folded;
+mod mask;
+mod sensitive;
+
+#[cfg(test)]
+mod rules_test;
+
+pub use apply::{RuleEffect, RuleRun, RuleSet, text_bytes};
+pub use definition::{RuleDefinition, RuleError, encode_rules};

@@ -1,0 +1,163 @@
+use super::*;
+use proptest::prelude::*;
+use siltstone_core::{Entry, Value};
+use siltstone_format::manifest::{IngestRule, MaskedValue, RuleAction};
+
+fn rule(query: &str, action: RuleAction) -> IngestRule {
+    IngestRule { name: "test".to_owned(), query: query.to_owned(), action }
+}
+
+fn entry(body: &str) -> Entry {
+    Entry { body: body.into(), ..Entry::default() }
+}
+
+fn all_masks() -> RuleSet {
+    let regex = MaskedValue::Regex(r"ssn=(\d+)|DE\d{20}".to_owned());
+    let values = vec![MaskedValue::Email, MaskedValue::Card, MaskedValue::Token, regex];
+    RuleSet::new("shop", &[rule("*", RuleAction::Mask(values))]).unwrap()
+}
+
+fn masked(rules: &RuleSet, body: &str) -> String {
+    let mut entry = entry(body);
+    assert!(RuleRun::new(rules).keeps(rules, &mut entry, &mut String::new(), 0));
+    String::from_utf8(entry.body).unwrap()
+}
+
+#[test]
+fn values_are_masked_in_their_usual_spellings() {
+    let rules = all_masks();
+    for (body, expected) in [
+        ("mail to Ann.O'Lee+x@Mail.example.co.uk.", "mail to [email]."),
+        ("'a@b.de','jörg@müller.de'", "'[email]','[email]'"),
+        (r#"{"m":"hi\nann@b.de \u003cbob@b.de\u003e"}"#, r#"{"m":"hi\n[email] \u003c[email]\u003e"}"#),
+        ("GET /u?to=ann%40b.de&x=1", "GET /u?to=[email]&x=1"),
+        ("paid 4111111111111111, 4111 1111 1111 1111 123", "paid [card], [card] 123"),
+        ("12 3782-822463-10005 5555555555554444", "12 [card] [card]"),
+        (r#"{"card":4111111111111111,"m":"\n4111111111111111"}"#, r#"{"card":"[card]","m":"\n[card]"}"#),
+        ("\x1b[32m4111111111111111\x1b[0m", "\x1b[32m[card]\x1b[0m"),
+        ("Authorization: Basic YW5uOnB3 ok", "Authorization: Basic [token] ok"),
+        ("sent bearer abcdefgh12345678.", "sent bearer [token]"),
+        ("map[Authorization:[Bearer abc]] x", "map[Authorization:[Bearer [token] x"),
+        ("jwt eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiIxIn0.c2ln, AKIAIOSFODNN7EXAMPLE/s3", "jwt [token], [token]/s3"),
+        (
+            r#"{"db_password": "a \"b\\","apiKey":7,"n":1}"#,
+            r#"{"db_password": "[token]","apiKey":"[token]","n":1}"#,
+        ),
+        (r#"{"body":"{\"secret\":\"a\\\"b\",\"n\":1}"}"#, r#"{"body":"{\"secret\":\"[token]\",\"n\":1}"}"#),
+        ("?access_token=a,b&page=2 X-Api-Key: k1", "?access_token=[token]&page=2 X-Api-Key: [token]"),
+        ("redis://:p@ss@cache:6379/0", "redis://:[token]@cache:6379/0"),
+        ("ssn=123 DE89370400440532013000", "ssn=[masked] [masked]"),
+        ("password=ann@b.de&1 x", "password=[token] x"),
+        (r"jos\u00e9@m\u00fcller.de 请联系ann@b.de获取", "[email] 请联系[email]获取"),
+        (
+            "\x1b[36mpassword\x1b[0m=a \x1b[36msecret=\x1b[0mb",
+            "\x1b[36mpassword\x1b[0m=[token] \x1b[36msecret=\x1b[0m[token]",
+        ),
+        (
+            r"\u001b[3mtoken\u001b[0m\u001b[2m=\u001b[0ma",
+            r"\u001b[3mtoken\u001b[0m\u001b[2m=\u001b[0m[token]",
+        ),
+        ("\x1b[38;5;208m4111111111111111", "\x1b[38;5;208m[card]"),
+        (r#"SecretAccessKey: Some("a") api.key=b"#, r#"SecretAccessKey: Some("[token]") api.key=[token]"#),
+        (r#"{"cards":[1, 4111111111111111]}"#, r#"{"cards":[1, "[card]"]}"#),
+    ] {
+        assert_eq!(masked(&rules, body), expected);
+    }
+}
+
+#[test]
+fn similar_values_are_kept() {
+    let rules = all_masks();
+    for body in [
+        "pulled nginx@sha256:4111111111111111ab and left-pad@1.3.0 for root@localhost",
+        "at 1772424141000 4111111111111112 0.4111111111111111 id-a4111111111111111",
+        "2026-03-02 04:02:21 41111111-1111-1111-1111-111111111111",
+        r#"{"tokens":5,"cache_key":"a","token":null,"secret":{"name":"tls"}}"#,
+        r#"{"url":"/login?token=","m":"enter password: "}"#,
+        "the bearer of a token in asia-southeast1-production http://cart:80/a@b",
+    ] {
+        assert_eq!(masked(&rules, body), body);
+    }
+}
+
+#[test]
+fn attributes_and_ids_are_masked_and_counted_once() {
+    let text = |text: &str| Value::Str(text.to_owned());
+    let attributes = |pairs: [(&str, Value); 4]| pairs.map(|(name, value)| (name.to_owned(), value)).to_vec();
+    let uri = ("shard.uri", text("s3://logs/a@b.de"));
+    let sent = [
+        ("http.Authorization", text("a b")),
+        ("pan", Value::Int(4_111_111_111_111_111)),
+        ("by.a@b.de", Value::Bool(true)),
+        uri.clone(),
+    ];
+    let (rules, mut ids) = (all_masks(), ["a@b.de", "c@b.de", "s3://logs/a@b.de"].map(str::to_owned));
+    let mut run = RuleRun::new(&rules);
+    for id in &mut ids {
+        let mut entry = Entry {
+            attributes: attributes(sent.clone()).into(),
+            pod: "4111111111111111".to_owned(),
+            ..entry("paid")
+        };
+        run.keeps(&rules, &mut entry, id, 0);
+        let stored = [
+            ("http.Authorization", text("[token]")),
+            ("pan", text("[card]")),
+            ("[email]", Value::Bool(true)),
+            uri.clone(),
+        ];
+        assert_eq!((&*entry.attributes, &*entry.pod), (&attributes(stored), "[card]"));
+    }
+    assert!(ids[0].starts_with("masked-") && ids[0] != ids[1] && ids[2] == "s3://logs/a@b.de", "{ids:?}");
+    assert_eq!(run.effects, [RuleEffect { entries: 3, bytes: 3 * (3 + 2 * 16 + 9) + 2 * 6 }]);
+}
+
+#[test]
+fn samples_keep_requests_whole_and_within_larger_samples() {
+    let kept = |share: u32, line: &dyn Fn(u64) -> String| {
+        let rules = RuleSet::new("shop", &[rule("*", RuleAction::Sample(share))]).unwrap();
+        let mut run = RuleRun::new(&rules);
+        let keeps = |id: &u64| run.keeps(&rules, &mut entry(&line(*id)), &mut String::new(), *id as i64);
+        Vec::from_iter((1..5_000).filter(keeps))
+    };
+    let tenth = kept(100_000, &|id| format!(r#"{{"msg":"paid","trace_id":"1a{id:030x}"}}"#));
+    assert_eq!(tenth, kept(100_000, &|id| format!("traceparent: 00-1A{id:030X}-00aa11bb22cc33dd-01")));
+    let half = kept(500_000, &|id| format!("level=info traceId=1a{id:030x}"));
+    assert!(tenth.iter().all(|id| half.contains(id)) && (430..570).contains(&tenth.len()));
+    assert!((430..570).contains(&kept(100_000, &|_| "heartbeat".to_owned()).len()));
+}
+
+#[test]
+fn invalid_rules_are_rejected_with_their_reason() {
+    for (action, query, keep_percent, regex, reason) in [
+        ("drop", "", None, "", "needs a query"),
+        ("drop", "a | stats count()", None, "", "without stages"),
+        ("drop", "timestamp>now-1h", None, "", "times"),
+        ("drop", "(a", None, "", "invalid ingest rule \"r\""),
+        ("drop", "a", None, "b", "only a query"),
+        ("sample", "a", Some(f64::NAN), "", "percentage"),
+        ("sample", "a", Some(101.0), "", "percentage"),
+        ("mask", "", None, "", "values"),
+        ("mask", "", None, "(", "regular expression"),
+    ] {
+        let [name, action, query, regex] = ["r", action, query, regex].map(str::to_owned);
+        let definition = RuleDefinition { name, query, action, keep_percent, values: Vec::new(), regex };
+        let error = IngestRule::try_from(definition).and_then(|rule| encode_rules(&[rule])).unwrap_err();
+        assert!(error.to_string().contains(reason), "{error}");
+    }
+    assert_eq!(encode_rules(&vec![rule("a", RuleAction::Drop); 33]), Err(RuleError::TooMany));
+}
+
+const NOISE: &str =
+    r#"(token|password|_key|bearer |://|eyj|%40|\\u00|\x1b\[|0m|4111|1111|[ a1é@%:=\\"'.\x00-]){0,24}"#;
+
+proptest! {
+    #[test]
+    fn no_value_survives_in_any_surroundings(before in NOISE, after in NOISE) {
+        static RULES: std::sync::LazyLock<RuleSet> = std::sync::LazyLock::new(all_masks);
+        for value in ["zoe@example.org", "5555555555554444", "ghp_0123456789abcdefghijklmnopqrstuvwxyz"] {
+            let stored = masked(&RULES, &format!("{before}; {value}; {after}"));
+            prop_assert!(!stored.contains(value), "{stored}");
+        }
+    }
+}

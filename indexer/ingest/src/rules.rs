@@ -1,0 +1,127 @@
+//! Applies the ingest rules in the manifest to the entries of a request, and counts their effects. The member
+//! that receives a request does this, so a masked value reaches neither another member nor the store.
+
+use crate::admit::IncomingEntry;
+use crate::error::IngestError;
+use crate::metrics::IngestMetrics;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use siltstone_core::CommitIndex;
+use siltstone_format::manifest::{IngestRule, Manifest, RuleSource, original_namespace};
+use siltstone_rules::{RuleEffect, RuleRun, RuleSet};
+use std::sync::Arc;
+
+/// The effect of a rule on one member, since the rule last changed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RuleCount {
+    /// Where the rule is defined.
+    pub source: RuleSource,
+    /// The rule.
+    pub rule: IngestRule,
+    /// Retried entries count again.
+    pub effect: RuleEffect,
+}
+
+struct NamespaceRules {
+    name: String,
+    /// When the setting of each source last changed.
+    versions: [Option<CommitIndex>; 2],
+    set: RuleSet,
+    counts: Mutex<Vec<RuleCount>>,
+}
+
+/// The compiled rules of the namespaces that were written to.
+#[derive(Default)]
+pub(crate) struct RuleCache(Mutex<FxHashMap<String, Arc<NamespaceRules>>>);
+
+impl RuleCache {
+    pub(crate) fn counts(&self, namespace: &str) -> Vec<RuleCount> {
+        self.0.lock().get(namespace).map(|rules| rules.counts.lock().clone()).unwrap_or_default()
+    }
+
+    fn get(&self, manifest: &Manifest, name: &str) -> Result<Option<Arc<NamespaceRules>>, IngestError> {
+        let settings = RuleSource::ALL.map(|source| manifest.ingest_rules(source, name));
+        let versions = settings.map(|setting| setting.map(|setting| setting.changed_at));
+        if versions == [None; 2] {
+            self.0.lock().remove(name);
+            return Ok(None);
+        }
+        if let Some(known) = self.0.lock().get(name).filter(|known| known.versions == versions) {
+            return Ok(Some(known.clone()));
+        }
+        let unusable = |cause: String| IngestError::UnusableRules { namespace: name.to_owned(), cause };
+        let (before, mut counts) = (self.counts(name), Vec::new());
+        for (source, setting) in RuleSource::ALL.into_iter().zip(settings) {
+            let rules = setting.map(|setting| IngestRule::decode_all(&setting.value)).transpose();
+            for rule in rules.map_err(|error| unusable(error.to_string()))?.into_iter().flatten() {
+                let known = before.iter().find(|count| count.source == source && count.rule == rule);
+                counts.push(RuleCount {
+                    source,
+                    rule,
+                    effect: known.map(|count| count.effect).unwrap_or_default(),
+                });
+            }
+        }
+        let rules = Vec::from_iter(counts.iter().map(|count| count.rule.clone()));
+        let set = RuleSet::new(name, &rules).map_err(|error| unusable(error.to_string()))?;
+        let new = Arc::new(NamespaceRules { name: name.to_owned(), versions, set, counts: counts.into() });
+        let mut all = self.0.lock();
+        all.retain(|name, _| {
+            RuleSource::ALL.iter().any(|source| manifest.ingest_rules(*source, name).is_some())
+        });
+        // A concurrent request may have compiled them too, and both must count in one place.
+        let known = all.get(name).filter(|known| known.versions == versions).cloned().unwrap_or(new);
+        all.insert(name.to_owned(), known.clone());
+        Ok(Some(known))
+    }
+}
+
+/// The rules for one request.
+pub(crate) struct RequestRules<'a> {
+    cache: &'a RuleCache,
+    manifest: Manifest,
+    has_rules: bool,
+    runs: FxHashMap<String, Option<(Arc<NamespaceRules>, RuleRun)>>,
+    dropped: u64,
+}
+
+impl<'a> RequestRules<'a> {
+    pub(crate) fn new(cache: &'a RuleCache, manifest: Manifest) -> Self {
+        let has_rules = manifest.namespaces_with_rules().next().is_some();
+        Self { cache, manifest, has_rules, runs: FxHashMap::default(), dropped: 0 }
+    }
+
+    /// Returns whether an entry is kept, and masks it. `salt` differs between entries.
+    pub(crate) fn keeps(&mut self, arrival: &mut IncomingEntry, salt: i64) -> Result<bool, IngestError> {
+        if !self.has_rules {
+            return Ok(true);
+        }
+        let IncomingEntry { entry, observed_ns, id } = arrival;
+        if !self.runs.contains_key(&entry.namespace) {
+            // The backlog of a deleted namespace must be masked too.
+            let rules = self.cache.get(&self.manifest, original_namespace(&entry.namespace))?;
+            self.runs.insert(
+                entry.namespace.clone(),
+                rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set))),
+            );
+        }
+        let Some(Some((rules, run))) = self.runs.get_mut(&entry.namespace) else { return Ok(true) };
+        let is_kept = run.keeps(&rules.set, entry, id, observed_ns.unwrap_or(salt));
+        self.dropped += u64::from(!is_kept);
+        Ok(is_kept)
+    }
+
+    /// Adds the effects to the counters, and returns the number of discarded entries.
+    pub(crate) fn finish(self, metrics: &IngestMetrics) -> u64 {
+        for (rules, run) in self.runs.into_values().flatten() {
+            for (count, effect) in rules.counts.lock().iter_mut().zip(run.effects) {
+                count.effect.entries += effect.entries;
+                count.effect.bytes += effect.bytes;
+                if effect.entries > 0 {
+                    metrics.count_rule(&rules.name, &count.rule, effect);
+                }
+            }
+        }
+        self.dropped
+    }
+}
