@@ -3,17 +3,24 @@
 
 use crate::definition::RuleError;
 use crate::filter::Filter;
-use crate::folded::FoldedEntry;
+use crate::folded::{FoldedEntry, Prefilter};
 use crate::mask::{EntryMasks, Mask};
+use memchr::memmem::Finder;
 use siltstone_core::{Entry, Value};
 use siltstone_format::manifest::{IngestRule, RuleAction};
+use std::sync::LazyLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+/// The name of every field with the id of a request contains one of these.
+static ID_MARKS: LazyLock<[Finder<'static>; 4]> =
+    LazyLock::new(|| ["trace", "req", "correlation", "@tr"].map(Finder::new));
 
 /// Compiled rules.
 pub struct RuleSet {
     /// The position of each rule that discards entries, and how many of a million it keeps.
     samples: Vec<(usize, Filter, u32)>,
     masks: Vec<(usize, Filter, Vec<Mask>)>,
+    prefilter: Prefilter,
 }
 
 /// What a rule has discarded or masked.
@@ -28,20 +35,23 @@ pub struct RuleEffect {
 impl RuleSet {
     /// Compiles the rules of a namespace.
     pub fn new(namespace: &str, rules: &[IngestRule]) -> Result<Self, RuleError> {
-        let mut set = Self { samples: Vec::new(), masks: Vec::new() };
+        let (mut samples, mut masks) = (Vec::new(), Vec::<(_, _, Vec<Mask>)>::new());
         for (at, IngestRule { name, query, action }) in rules.iter().enumerate() {
             let filter =
                 Filter::parse(namespace, query).map_err(|reason| RuleError::invalid(name, reason))?;
             match action {
-                RuleAction::Drop => set.samples.push((at, filter, 0)),
-                RuleAction::Sample(kept) => set.samples.push((at, filter, *kept)),
+                RuleAction::Drop => samples.push((at, filter, 0)),
+                RuleAction::Sample(kept) => samples.push((at, filter, *kept)),
                 RuleAction::Mask(values) => {
-                    let masks: Result<_, _> = values.iter().map(Mask::new).collect();
-                    set.masks.push((at, filter, masks.map_err(|error| RuleError::invalid(name, error))?));
+                    let own: Result<_, _> = values.iter().map(Mask::new).collect();
+                    masks.push((at, filter, own.map_err(|error| RuleError::invalid(name, error))?));
                 }
             }
         }
-        Ok(set)
+        let filters = samples.iter().map(|rule| &rule.1).chain(masks.iter().map(|rule| &rule.1));
+        let of_masks = masks.iter().flat_map(|rule| &rule.2).map(Mask::required);
+        let prefilter = Prefilter::new(&Vec::from_iter(filters.flat_map(Filter::required).chain(of_masks)));
+        Ok(Self { samples, masks, prefilter })
     }
 }
 
@@ -64,11 +74,11 @@ impl RuleRun {
     /// sampled by `salt`, which must differ between them.
     pub fn keeps(&mut self, rules: &RuleSet, entry: &mut Entry, id: &mut String, salt: i64) -> bool {
         let Self { effects, folded } = self;
-        folded.fill(entry, id);
+        folded.fill(entry, id, &rules.prefilter);
         let mut point = None;
         for (at, filter, kept) in &rules.samples {
             if filter.is_match(entry, folded)
-                && (*kept == 0 || *point.get_or_insert_with(|| sample_point(entry, salt)) >= *kept)
+                && (*kept == 0 || *point.get_or_insert_with(|| sample_point(entry, folded, salt)) >= *kept)
             {
                 effects[*at].entries += 1;
                 effects[*at].bytes += text_bytes(entry);
@@ -96,9 +106,17 @@ impl RuleRun {
 
 /// Returns a number below a million that depends only on the entry's request. All rules, namespaces and
 /// versions must agree on it, so that a request that a smaller sample keeps is in every larger one.
-fn sample_point(entry: &Entry, salt: i64) -> u32 {
+fn sample_point(entry: &Entry, folded: &FoldedEntry, salt: i64) -> u32 {
+    // Parsing every field would cost more than all other work of the rules.
+    let may_name_id = |lower: &[u8]| ID_MARKS.iter().any(|mark| mark.find(lower).is_some());
+    let body = if may_name_id(&folded.text[..entry.body.len()]) { &entry.body[..] } else { &[] };
+    let is_id_name = |name: &str| {
+        let end = |len: usize| name.get(name.len().saturating_sub(len)..).unwrap_or_default();
+        ["id", "trace", "parent", "@tr"].iter().any(|word| end(word.len()).eq_ignore_ascii_case(word))
+    };
     let attributes = entry.attributes.iter().map(|(name, value)| (name.as_str(), value));
-    let hash = match siltstone_line::request::request_id(&entry.body, attributes) {
+    let attributes = attributes.filter(|(name, _)| is_id_name(name));
+    let hash = match siltstone_line::request::request_id(body, attributes) {
         // Tracers differ in case and padding.
         Some(id) => xxh3_64(id.trim_start_matches('0').to_ascii_lowercase().as_bytes()),
         None => {

@@ -42,19 +42,38 @@ impl Filter {
         }
     }
 
+    /// Returns the texts that each clause requires.
+    pub(crate) fn required(&self) -> Vec<&[RequiredText]> {
+        match self {
+            Self::And(parts) | Self::Or(parts) => parts.iter().flat_map(Self::required).collect(),
+            Self::Not(part) => part.required(),
+            Self::Clause(_, required) => vec![required],
+        }
+    }
+
+    /// Most clauses are decided in less time than a call takes.
+    #[inline(always)]
     pub(crate) fn is_match(&self, entry: &Entry, folded: &FoldedEntry) -> bool {
         match self {
-            Self::And(parts) => parts.iter().all(|part| part.is_match(entry, folded)),
-            Self::Or(parts) => parts.iter().any(|part| part.is_match(entry, folded)),
-            Self::Not(part) => !part.is_match(entry, folded),
+            Self::Clause(Expr::All, _) => true,
+            Self::Clause(Expr::Severity(first, last), _) => {
+                (first.number()..=last.number()).contains(&entry.severity.number())
+            }
             Self::Clause(clause, required) => {
                 // Wildcards and fuzzy words ignore accents.
                 let is_unknown = !folded.is_ascii && matches!(clause, Expr::Text(Text::Matching(_)));
-                (is_unknown || required.iter().all(|text| folded.may_contain(text)))
-                    && is_clause_match(clause, entry)
+                (is_unknown || folded.may_contain(required)) && is_clause_match(clause, entry)
             }
+            Self::And(parts) => !has_part(parts, false, entry, folded),
+            Self::Or(parts) => has_part(parts, true, entry, folded),
+            Self::Not(part) => has_part(std::slice::from_ref(part), false, entry, folded),
         }
     }
+}
+
+/// Whether one of the filters has this result.
+fn has_part(parts: &[Filter], is_match: bool, entry: &Entry, folded: &FoldedEntry) -> bool {
+    parts.iter().any(|part| part.is_match(entry, folded) == is_match)
 }
 
 fn required_by(clause: &Expr) -> Vec<RequiredText> {
@@ -79,11 +98,10 @@ fn required_by(clause: &Expr) -> Vec<RequiredText> {
     }
 }
 
+#[inline(never)]
 fn is_clause_match(clause: &Expr, entry: &Entry) -> bool {
     let body = entry.body.as_slice();
     match clause {
-        Expr::All => true,
-        Expr::Severity(first, last) => (first.number()..=last.number()).contains(&entry.severity.number()),
         Expr::Text(text) => {
             has_text(body, text)
                 || text.may_span_escapes() && unescaped(body).is_some_and(|body| has_text(&body, text))
@@ -109,7 +127,7 @@ fn is_clause_match(clause: &Expr, entry: &Entry) -> bool {
             split(body, &mut unmasked);
             hashes.contains(&PatternHash::of(unmasked.pattern())) || hashes.contains(&pattern_of_line(body).0)
         }
-        // The others are rejected, folded away or not clauses.
+        // The others are rejected, folded away, decided by the caller or not clauses.
         _ => false,
     }
 }

@@ -1,5 +1,6 @@
 //! All text of an entry in lower case, so that one substring search rules out most entries for a rule.
 
+use aho_corasick::{AhoCorasick, MatchKind};
 use memchr::memmem::Finder;
 use siltstone_core::{Entry, Value};
 use std::io::Write;
@@ -12,10 +13,12 @@ pub(crate) struct FoldedEntry {
     pub(crate) is_ascii: bool,
     /// Whether a word may appear in another spelling: with an escape, or a letter such as the Kelvin sign.
     has_other_spellings: bool,
+    /// Whether it contains none of the [`Prefilter`]'s texts.
+    is_ruled_out: bool,
 }
 
 impl FoldedEntry {
-    pub(crate) fn fill(&mut self, entry: &Entry, id: &str) {
+    pub(crate) fn fill(&mut self, entry: &Entry, id: &str, prefilter: &Prefilter) {
         let text = &mut self.text;
         text.clear();
         text.extend_from_slice(&entry.body);
@@ -33,7 +36,13 @@ impl FoldedEntry {
             text.push(0);
             text.extend_from_slice(other.as_bytes());
         }
-        text.make_ascii_lowercase();
+        // With whole vectors, the loops over the text need no scalar ends.
+        text.resize(text.len().next_multiple_of(32), 0);
+        let (mut bits, mut has_escape) = (0_u8, false);
+        for byte in text.iter_mut() {
+            (bits, has_escape) = (bits | *byte, has_escape | (*byte == b'\\'));
+            byte.make_ascii_lowercase();
+        }
         let is_ascii_letter = |at: usize| match text[at..] {
             [b'\\', b'u', b'0', b'0', b'3', digit, ..] => digit.is_ascii_digit(),
             [b'\\', b'u', b'0', b'0', high, ..] => matches!(high, b'4'..=b'7'),
@@ -43,16 +52,32 @@ impl FoldedEntry {
             _ => false,
         };
         let escapes = || memchr::memchr_iter(b'\\', text);
-        self.is_ascii = text.is_ascii() && !escapes().any(|at| text.get(at + 1) == Some(&b'u'));
+        self.is_ascii =
+            bits.is_ascii() && !(has_escape && escapes().any(|at| text.get(at + 1) == Some(&b'u')));
         self.has_other_spellings = !self.is_ascii
             && escapes().chain(memchr::memchr3_iter(0xc4, 0xc5, 0xe2, text)).any(is_ascii_letter);
+        self.is_ruled_out = prefilter.0.as_ref().is_some_and(|texts| !texts.is_match(&text));
     }
 
-    /// Returns `false` only if the entry certainly lacks the text.
-    pub(crate) fn may_contain(&self, required: &RequiredText) -> bool {
-        required.0.is_empty()
-            || self.has_other_spellings
-            || required.0.iter().any(|finder| finder.find(&self.text).is_some())
+    /// Returns `false` only if the entry certainly lacks one of the texts, which the prefilter must know.
+    #[inline]
+    pub(crate) fn may_contain(&self, all: &[RequiredText]) -> bool {
+        let has = |any: &RequiredText| any.0.iter().any(|finder| finder.find(&self.text).is_some());
+        self.has_other_spellings || all.iter().all(|any| any.0.is_empty() || !self.is_ruled_out && has(any))
+    }
+}
+
+/// Finds in one pass whether an entry has a text that any clause or mask requires.
+pub(crate) struct Prefilter(Option<AhoCorasick>);
+
+impl Prefilter {
+    /// Takes the texts of each clause and mask. The first known one is enough to rule it out.
+    pub(crate) fn new(required: &[&[RequiredText]]) -> Self {
+        let firsts = required.iter().filter_map(|all| all.iter().find(|any| !any.0.is_empty()));
+        let texts = Vec::from_iter(firsts.flat_map(|any| &any.0).map(Finder::needle));
+        let build = || AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(&texts).ok();
+        // A few separate searches are faster.
+        Self((texts.len() > 4).then(build).flatten())
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) enum Mask {
     Email,
     Card,
     Token,
-    Regex(LineRegex, RequiredText),
+    Regex(LineRegex, [RequiredText; 1]),
 }
 
 impl Mask {
@@ -28,9 +28,13 @@ impl Mask {
             MaskedValue::Regex(pattern) => {
                 let regex = LineRegex::new(pattern)?;
                 let required = RequiredText::any_of(regex.required().iter().map(|needle| &*needle.text));
-                Self::Regex(regex, required)
+                Self::Regex(regex, [required])
             }
         })
+    }
+
+    pub(crate) fn required(&self) -> &[RequiredText] {
+        if let Self::Regex(_, required) = self { required } else { &[] }
     }
 
     /// Returns `false` only if no text of the entry has a value.

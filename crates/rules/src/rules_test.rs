@@ -66,6 +66,16 @@ fn values_are_masked_in_their_usual_spellings() {
 }
 
 #[test]
+fn cards_are_found_at_every_offset() {
+    let rules = all_masks();
+    for card in ["4222222222222", "4222 222 222 222", "3782-822463-10005", "4111 1111 1111 1111"] {
+        for before in (0..130).map(|len| ".".repeat(len)) {
+            assert_eq!(masked(&rules, &format!("{before}{card}")), format!("{before}[card]"));
+        }
+    }
+}
+
+#[test]
 fn similar_values_are_kept() {
     let rules = all_masks();
     for body in [
@@ -122,6 +132,9 @@ fn samples_keep_requests_whole_and_within_larger_samples() {
     };
     let tenth = kept(100_000, &|id| format!(r#"{{"msg":"paid","trace_id":"1a{id:030x}"}}"#));
     assert_eq!(tenth, kept(100_000, &|id| format!("traceparent: 00-1A{id:030X}-00aa11bb22cc33dd-01")));
+    for name in ["X-Request-ID", "reqId", "correlation_id", "@tr"] {
+        assert_eq!(tenth, kept(100_000, &|id| format!(r#"{{"{name}":"1a{id:030x}"}}"#)), "{name}");
+    }
     let half = kept(500_000, &|id| format!("level=info traceId=1a{id:030x}"));
     assert!(tenth.iter().all(|id| half.contains(id)) && (430..570).contains(&tenth.len()));
     assert!((430..570).contains(&kept(100_000, &|_| "heartbeat".to_owned()).len()));

@@ -2,6 +2,8 @@
 //! escapes of JSON and URLs, so that replacing them leaves a line's fields readable.
 
 use aho_corasick::{AhoCorasick, MatchKind};
+use memchr::memmem::Finder;
+use siltstone_core::bytes::{ByteClass, DIGITS};
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -14,10 +16,9 @@ const SECRET_NAMES: [&str; 6] = ["password", "passwd", "passphrase", "secret", "
 /// The words before `key` that make it a secret.
 const SECRET_KEYS: [&str; 4] = ["api", "access", "secret", "private"];
 
-/// The starts of JSON Web Tokens and of the keys of AWS, GitHub, GitLab, Google, Slack and Stripe, each with
-/// the least length of the whole token.
-const TOKEN_STARTS: [(&str, usize); 14] = [
-    ("eyj", 30),
+/// The starts of the keys of AWS, GitHub, GitLab, Google, Slack and Stripe, each with the least length of the
+/// whole token.
+const TOKEN_STARTS: [(&str, usize); 13] = [
     ("akia", 20),
     ("asia", 20),
     ("ghp_", 30),
@@ -36,11 +37,17 @@ const TOKEN_STARTS: [(&str, usize); 14] = [
 /// A shorter word after "bearer" is prose.
 const BEARER_BYTES_MIN: usize = 16;
 
+/// The least length of a JSON Web Token.
+const JWT_BYTES_MIN: usize = 30;
+
+/// Each has at least four bytes, because a shorter one makes the search for all twice as slow.
 static TOKEN_MARKS: LazyLock<AhoCorasick> = LazyLock::new(|| {
-    let marks =
-        TOKEN_STARTS.map(|(start, _)| start).into_iter().chain(SECRET_NAMES).chain(["key", "bearer ", "://"]);
+    let others = ["bearer ", "_key", "-key", ".key", "ikey", "skey", "tkey", "ekey"];
+    let marks = TOKEN_STARTS.map(|(start, _)| start).into_iter().chain(SECRET_NAMES).chain(others);
     AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(marks).expect("a few short constants")
 });
+
+static JWT_START: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("eyj"));
 
 fn run_len(text: &[u8], is_part: impl Fn(u8) -> bool) -> usize {
     text.iter().take_while(|byte| is_part(**byte)).count()
@@ -129,24 +136,33 @@ pub(crate) fn emails(text: &[u8], found: OnValue<'_>) {
     }
 }
 
-/// The digits of the shortest and of the longest card number.
-const CARD_DIGITS_MIN: usize = 13;
+/// The digits of the longest card number.
 const CARD_DIGITS_MAX: usize = 19;
 
 pub(crate) fn cards(text: &[u8], found: OnValue<'_>) {
-    let is_part = |byte: u8| byte.is_ascii_digit() || byte == b' ' || byte == b'-';
-    let mut at = 0;
-    while let Some(window) = text.get(at..at + CARD_DIGITS_MIN) {
-        // Most of a text is skipped, because a number has to fill the window.
-        if let Some(last) = window.iter().rposition(|byte| !is_part(*byte)) {
-            at += last + 1;
-            continue;
+    let mut floor = 0;
+    let triples = |mask: u64| mask & mask >> 1 & mask >> 2;
+    // A number starts with 12 digits or separators, by which the blocks of 64 bytes overlap.
+    for block in (0..text.len()).step_by(52) {
+        // Unlike a date, it starts with four digits, any byte, and three digits.
+        let digits = triples(DIGITS.mask(text, block));
+        let mut starts = digits & digits >> 1 & digits >> 5;
+        if starts != 0 {
+            let parts = triples(ByteClass([*b"09", *b"  ", *b"--"]).mask(text, block));
+            starts &= parts >> 3 & parts >> 7 & parts >> 9;
         }
-        let is_fraction = matches!(text[..at], [.., b'0'..=b'9', b'.']);
-        let is_start = matches!(window[0], b'2'..=b'6') && !is_fraction && is_word_start(text, at);
-        let len = if is_start { card_len(&text[at..]) } else { None };
-        len.into_iter().for_each(|len| found(at..at + len));
-        at += len.unwrap_or(1);
+        while starts != 0 {
+            let at = block + starts.trailing_zeros() as usize;
+            starts &= starts - 1;
+            if at >= floor
+                && is_word_start(text, at)
+                && !matches!(text[..at], [.., b'0'..=b'9', b'.'])
+                && let Some(len) = card_len(&text[at..])
+            {
+                floor = at + len;
+                found(at..floor);
+            }
+        }
     }
 }
 
@@ -212,7 +228,6 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
             (_, Some(_)) => None,
             (b"bearer ", _) => Some(end..end + run_len(&text[end..], is_token))
                 .filter(|token| token.len() >= BEARER_BYTES_MIN),
-            (b"://", _) => url_password(text, end),
             _ if !is_secret_name(&text[..end]) => None,
             _ if text.get(end) == Some(&0) => Some(end..end + 1),
             _ => value_after(text, end),
@@ -220,6 +235,18 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
         let value = value.filter(|value| !value.is_empty());
         at = value.as_ref().map_or(end, |value| value.end);
         value.into_iter().for_each(&mut *found);
+    }
+    let mut floor = 0;
+    for start in JWT_START.find_iter(text) {
+        if start >= floor && is_word_start(text, start) {
+            floor = start + run_len(&text[start..], is_token);
+            if floor - start >= JWT_BYTES_MIN {
+                found(start..floor);
+            }
+        }
+    }
+    if memchr::memchr(b'@', text).is_some() {
+        memchr::memmem::find_iter(text, "://").filter_map(|at| url_password(text, at + 3)).for_each(found);
     }
 }
 
