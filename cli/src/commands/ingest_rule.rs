@@ -8,7 +8,6 @@ use crate::output::{Screen, grouped, printable};
 use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
 use siltstone_core::Clock;
-use siltstone_core::units::write_bytes;
 use siltstone_proto::v1::{self, IngestRule, IngestRuleStatus, TestIngestRuleResponse};
 use tonic::{Code, Status};
 
@@ -164,7 +163,7 @@ fn print_rules(screen: &mut Screen, output: Output, rules: Vec<IngestRuleStatus>
             let regex = (!regex.is_empty()).then(|| format!("/{regex}/"));
             let action =
                 Vec::from_iter([action].into_iter().chain(kept).chain(values).chain(regex)).join(" ");
-            let (entries, bytes) = (grouped(status.entries), write_bytes(status.bytes));
+            let (entries, bytes) = (grouped(status.entries), grouped(status.bytes));
             [format!("{namespace}/{name}"), status.source, entries, bytes, action, query]
         });
     screen.table(["RULE", "SOURCE", "ENTRIES", "BYTES", "ACTION", "QUERY"], rows)
@@ -186,13 +185,13 @@ fn print_dry_run(
     }
     let share = |part: u64, whole: u64| 100.0 * part as f64 / whole.max(1) as f64;
     screen.line(&format!(
-        "would {} {} of {} entries ({:.1}%), and {} of their {} of text ({:.1}%)",
+        "would {} {} of {} entries ({:.1}%), and {} of their {} bytes of text ({:.1}%)",
         if action == "mask" { "mask values in" } else { "discard" },
         grouped(*entries),
         grouped(*examined_entries),
         share(*entries, *examined_entries),
-        write_bytes(*bytes),
-        write_bytes(*examined_bytes),
+        grouped(*bytes),
+        grouped(*examined_bytes),
         share(*bytes, *examined_bytes),
     ))?;
     examples.iter().try_for_each(|example| screen.line(&format!("  {}", printable(example.as_bytes()))))
