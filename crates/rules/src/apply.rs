@@ -11,9 +11,9 @@ use siltstone_format::manifest::{IngestRule, RuleAction};
 use std::sync::LazyLock;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-/// The name of every field with the id of a request contains one of these.
-static ID_MARKS: LazyLock<[Finder<'static>; 4]> =
-    LazyLock::new(|| ["trace", "req", "correlation", "@tr"].map(Finder::new));
+/// A line with the id of a request contains one of these. Access logs have the id without a name.
+static ID_MARKS: LazyLock<[Finder<'static>; 5]> =
+    LazyLock::new(|| ["trace", "req", "correlation", "@tr", "] \""].map(Finder::new));
 
 /// Compiled rules.
 pub struct RuleSet {
@@ -111,6 +111,7 @@ fn sample_point(entry: &Entry, folded: &FoldedEntry, salt: i64) -> u32 {
     let may_name_id = |lower: &[u8]| ID_MARKS.iter().any(|mark| mark.find(lower).is_some());
     let body = if may_name_id(&folded.text[..entry.body.len()]) { &entry.body[..] } else { &[] };
     let is_id_name = |name: &str| {
+        let name = name.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());
         let end = |len: usize| name.get(name.len().saturating_sub(len)..).unwrap_or_default();
         ["id", "trace", "parent", "@tr"].iter().any(|word| end(word.len()).eq_ignore_ascii_case(word))
     };

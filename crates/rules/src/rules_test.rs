@@ -46,6 +46,8 @@ fn values_are_masked_in_their_usual_spellings() {
         (r#"{"body":"{\"secret\":\"a\\\"b\",\"n\":1}"}"#, r#"{"body":"{\"secret\":\"[token]\",\"n\":1}"}"#),
         ("?access_token=a,b&page=2 X-Api-Key: k1", "?access_token=[token]&page=2 X-Api-Key: [token]"),
         ("redis://:p@ss@cache:6379/0", "redis://:[token]@cache:6379/0"),
+        ("secretKey=a accessKey=b privateKey=c", "secretKey=[token] accessKey=[token] privateKey=[token]"),
+        ("https://ci-token:a@h/r,password: b", "https://ci-token:[token]@h/r,password: [token]"),
         ("ssn=123 DE89370400440532013000", "ssn=[masked] [masked]"),
         ("password=ann@b.de&1 x", "password=[token] x"),
         (r"jos\u00e9@m\u00fcller.de 请联系ann@b.de获取", "[email] 请联系[email]获取"),
@@ -135,6 +137,9 @@ fn samples_keep_requests_whole_and_within_larger_samples() {
     for name in ["X-Request-ID", "reqId", "correlation_id", "@tr"] {
         assert_eq!(tenth, kept(100_000, &|id| format!(r#"{{"{name}":"1a{id:030x}"}}"#)), "{name}");
     }
+    let access = r#"10.0.0.1 - - [02/Mar/2026:04:02:21 +0000] "GET / HTTP/1.1" 200 12 "-" "curl/8" 80 0.003"#;
+    let upstream = "[shop-cart-80] [] 10.1.0.5:80 12 0.003 200";
+    assert_eq!(tenth, kept(100_000, &|id| format!("{access} {upstream} 1a{id:030x}")));
     let half = kept(500_000, &|id| format!("level=info traceId=1a{id:030x}"));
     assert!(tenth.iter().all(|id| half.contains(id)) && (430..570).contains(&tenth.len()));
     assert!((430..570).contains(&kept(100_000, &|_| "heartbeat".to_owned()).len()));

@@ -16,9 +16,10 @@ const SECRET_NAMES: [&str; 6] = ["password", "passwd", "passphrase", "secret", "
 /// The words before `key` that make it a secret.
 const SECRET_KEYS: [&str; 4] = ["api", "access", "secret", "private"];
 
-/// The starts of the keys of AWS, GitHub, GitLab, Google, Slack and Stripe, each with the least length of the
-/// whole token.
-const TOKEN_STARTS: [(&str, usize); 13] = [
+/// The starts of JSON Web Tokens and of the keys of AWS, GitHub, GitLab, Google, Slack and Stripe, each with
+/// the least length of the whole token.
+const TOKEN_STARTS: [(&str, usize); 14] = [
+    ("eyj", 30),
     ("akia", 20),
     ("asia", 20),
     ("ghp_", 30),
@@ -37,17 +38,19 @@ const TOKEN_STARTS: [(&str, usize); 13] = [
 /// A shorter word after "bearer" is prose.
 const BEARER_BYTES_MIN: usize = 16;
 
-/// The least length of a JSON Web Token.
-const JWT_BYTES_MIN: usize = 30;
+static TOKEN_MARKS: LazyLock<AhoCorasick> = LazyLock::new(|| marks(0, &["key", "://"]));
 
-/// Each has at least four bytes, because a shorter one makes the search for all twice as slow.
-static TOKEN_MARKS: LazyLock<AhoCorasick> = LazyLock::new(|| {
-    let others = ["bearer ", "_key", "-key", ".key", "ikey", "skey", "tkey", "ekey"];
-    let marks = TOKEN_STARTS.map(|(start, _)| start).into_iter().chain(SECRET_NAMES).chain(others);
-    AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(marks).expect("a few short constants")
-});
+/// The marks of at least four bytes, which are faster to find. Every secret name with "key" has one.
+static LONG_MARKS: LazyLock<AhoCorasick> =
+    LazyLock::new(|| marks(4, &["_key", "-key", ".key", "ikey", "skey", "tkey", "ekey"]));
 
 static JWT_START: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("eyj"));
+
+fn marks(len_min: usize, others: &[&'static str]) -> AhoCorasick {
+    let starts = TOKEN_STARTS.map(|(start, _)| start).into_iter().filter(|start| start.len() >= len_min);
+    let marks = starts.chain(SECRET_NAMES).chain(["bearer "]).chain(others.iter().copied());
+    AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(marks).expect("a few short constants")
+}
 
 fn run_len(text: &[u8], is_part: impl Fn(u8) -> bool) -> usize {
     text.iter().take_while(|byte| is_part(**byte)).count()
@@ -215,6 +218,9 @@ pub(crate) fn is_secret_name(name: &[u8]) -> bool {
 /// A secret name before a NUL is reported too, because the value of an attribute follows it.
 pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.+/=~".contains(&byte);
+    if !LONG_MARKS.is_match(text) && JWT_START.find(text).is_none() && memchr::memchr(b'@', text).is_none() {
+        return;
+    }
     let mut at = 0;
     while let Some(mark) = TOKEN_MARKS.find(aho_corasick::Input::new(text).range(at..)) {
         let (start, end) = (mark.start(), mark.end());
@@ -228,6 +234,7 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
             (_, Some(_)) => None,
             (b"bearer ", _) => Some(end..end + run_len(&text[end..], is_token))
                 .filter(|token| token.len() >= BEARER_BYTES_MIN),
+            (b"://", _) => url_password(text, end),
             _ if !is_secret_name(&text[..end]) => None,
             _ if text.get(end) == Some(&0) => Some(end..end + 1),
             _ => value_after(text, end),
@@ -235,18 +242,6 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
         let value = value.filter(|value| !value.is_empty());
         at = value.as_ref().map_or(end, |value| value.end);
         value.into_iter().for_each(&mut *found);
-    }
-    let mut floor = 0;
-    for start in JWT_START.find_iter(text) {
-        if start >= floor && is_word_start(text, start) {
-            floor = start + run_len(&text[start..], is_token);
-            if floor - start >= JWT_BYTES_MIN {
-                found(start..floor);
-            }
-        }
-    }
-    if memchr::memchr(b'@', text).is_some() {
-        memchr::memmem::find_iter(text, "://").filter_map(|at| url_password(text, at + 3)).for_each(found);
     }
 }
 
