@@ -62,14 +62,20 @@ use std::ops::Range;
 /// Nested objects are flattened with dotted names. If a name occurs more than once, the last value wins.
 #[must_use]
 pub fn fields(line: &[u8]) -> Vec<(String, Value)> {
+    fields_where(line, &|_| true)
+}
+
+/// Like [`fields`], for the names that `is_wanted` accepts.
+fn fields_where(line: &[u8], is_wanted: &dyn Fn(&str) -> bool) -> Vec<(String, Value)> {
     let line = &*colored::uncolored(line);
     let mut name = String::new();
     let named = collect(line, |keys, value, form| {
         let is_named = form.name_of(keys.iter().map(|key| &line[key.clone()]), &mut name);
-        if is_named { Some((name.clone(), form.value(&line[value])?)) } else { None }
+        if is_named && is_wanted(&name) { Some((name.clone(), form.value(&line[value])?)) } else { None }
     });
     access::places(line)
         .chain(timings::places(line))
+        .filter(|(name, _)| is_wanted(name))
         .filter_map(|(name, place)| Some((name.to_owned(), ValueSyntax::Positional.value(&line[place])?)))
         .chain(named)
         .collect()

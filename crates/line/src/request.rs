@@ -1,6 +1,8 @@
 //! Finds the id of the request that an entry belongs to: a trace id, request id or correlation id.
 
+use memchr::memmem::Finder;
 use siltstone_core::Value;
+use std::sync::LazyLock;
 
 const ID_BYTES_MAX: usize = 128;
 
@@ -26,20 +28,28 @@ impl IdField {
     /// Ignores case, separators and prefixes, so that `mdc.traceId` and `X-B3-TraceId` are both recognized.
     #[must_use]
     pub fn of(name: &str) -> Option<Self> {
-        let letters: String = name
-            .chars()
-            .filter(char::is_ascii_alphanumeric)
-            .map(|letter| letter.to_ascii_lowercase())
-            .collect();
-        let ends_in = |endings: &[&str]| endings.iter().any(|ending| letters.ends_with(ending));
+        let reversed =
+            name.bytes().rev().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase());
+        let ends_in = |endings: &[&str]| {
+            endings.iter().any(|end| reversed.clone().take(end.len()).eq(end.bytes().rev()))
+        };
         if ends_in(&["traceparent", "ubertraceid", "amzntraceid", "googleapiscomtrace"]) {
             Some(Self::Header)
-        } else if ends_in(&["traceid"]) || letters == "trace" || name == "@tr" {
+        } else if ends_in(&["traceid"]) || reversed.clone().eq("trace".bytes().rev()) || name == "@tr" {
             Some(Self::Trace)
         } else {
             ends_in(&["requestid", "reqid", "correlationid"]).then_some(Self::Request)
         }
     }
+}
+
+/// Whether a line in lower case has a part of a name in [`IdField::of`], or is an access log, whose id has no
+/// name. This costs much less than [`request_id`].
+#[must_use]
+pub fn may_have_id(lower: &[u8]) -> bool {
+    static MARKS: LazyLock<[Finder<'static>; 5]> =
+        LazyLock::new(|| ["trace", "req", "correlation", "@tr", "] \""].map(Finder::new));
+    MARKS.iter().any(|mark| mark.find(lower).is_some())
 }
 
 /// Returns the id in an entry's attributes, the fields of its body or its text. A trace id takes precedence
@@ -48,7 +58,8 @@ pub fn request_id<'a>(body: &[u8], attributes: impl Iterator<Item = (&'a str, &'
     let id_of =
         |name: &str, value: &Value| Some((IdField::of(name)?, id_in_value(&value.to_string())?.to_owned()));
     let attributes = attributes.filter(|(_, value)| matches!(value, Value::Str(_) | Value::Int(_)));
-    let fields = crate::fields(body).into_iter().filter_map(|(name, value)| id_of(&name, &value));
+    let fields = crate::fields_where(body, &|name| IdField::of(name).is_some());
+    let fields = fields.into_iter().filter_map(|(name, value)| id_of(&name, &value));
     let all = attributes.filter_map(|(name, value)| id_of(name, value)).chain(fields);
     let all = all.chain(id_in_text(body).map(|id| (IdField::Header, id)));
     // Loggers write zeros or a word such as "none" outside a request.
@@ -72,12 +83,9 @@ pub fn id_in_value(value: &str) -> Option<&str> {
 /// Finds `TraceID: ID`, `(trace=ID)` and the like in unstructured text.
 fn id_in_text(body: &[u8]) -> Option<String> {
     const WORD: &[u8] = b"trace";
-    let ends = body
-        .windows(WORD.len())
-        .enumerate()
-        .filter(|(_, word)| word.eq_ignore_ascii_case(WORD))
-        .map(|(at, _)| at + WORD.len());
-    ends.filter_map(|end| body.get(end..)).find_map(|rest| {
+    let words =
+        memchr::memchr2_iter(b't', b'T', body).filter_map(|at| body[at..].split_at_checked(WORD.len()));
+    words.filter(|(word, _)| word.eq_ignore_ascii_case(WORD)).find_map(|(_, rest)| {
         let has = |suffix: &&str| {
             rest.get(..suffix.len()).is_some_and(|start| start.eq_ignore_ascii_case(suffix.as_bytes()))
         };
