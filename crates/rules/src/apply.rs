@@ -5,15 +5,10 @@ use crate::definition::RuleError;
 use crate::filter::Filter;
 use crate::folded::{FoldedEntry, Prefilter};
 use crate::mask::{EntryMasks, Mask};
-use memchr::memmem::Finder;
 use siltstone_core::{Entry, Value};
 use siltstone_format::manifest::{IngestRule, RuleAction};
-use std::sync::LazyLock;
+use siltstone_line::request::{may_have_id, request_id};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
-
-/// A line with the id of a request contains one of these. Access logs have the id without a name.
-static ID_MARKS: LazyLock<[Finder<'static>; 5]> =
-    LazyLock::new(|| ["trace", "req", "correlation", "@tr", "] \""].map(Finder::new));
 
 /// Compiled rules.
 pub struct RuleSet {
@@ -36,21 +31,20 @@ impl RuleSet {
     /// Compiles the rules of a namespace.
     pub fn new(namespace: &str, rules: &[IngestRule]) -> Result<Self, RuleError> {
         let (mut samples, mut masks) = (Vec::new(), Vec::<(_, _, Vec<Mask>)>::new());
+        let mut prefilter = Prefilter::default();
         for (at, IngestRule { name, query, action }) in rules.iter().enumerate() {
-            let filter =
-                Filter::parse(namespace, query).map_err(|reason| RuleError::invalid(name, reason))?;
+            let filter = Filter::parse(namespace, query, &mut prefilter)
+                .map_err(|reason| RuleError::invalid(name, reason))?;
             match action {
                 RuleAction::Drop => samples.push((at, filter, 0)),
                 RuleAction::Sample(kept) => samples.push((at, filter, *kept)),
                 RuleAction::Mask(values) => {
-                    let own: Result<_, _> = values.iter().map(Mask::new).collect();
+                    let own: Result<_, _> =
+                        values.iter().map(|value| Mask::new(value, &mut prefilter)).collect();
                     masks.push((at, filter, own.map_err(|error| RuleError::invalid(name, error))?));
                 }
             }
         }
-        let filters = samples.iter().map(|rule| &rule.1).chain(masks.iter().map(|rule| &rule.1));
-        let of_masks = masks.iter().flat_map(|rule| &rule.2).map(Mask::required);
-        let prefilter = Prefilter::new(&Vec::from_iter(filters.flat_map(Filter::required).chain(of_masks)));
         Ok(Self { samples, masks, prefilter })
     }
 }
@@ -107,17 +101,8 @@ impl RuleRun {
 /// Returns a number below a million that depends only on the entry's request. All rules, namespaces and
 /// versions must agree on it, so that a request that a smaller sample keeps is in every larger one.
 fn sample_point(entry: &Entry, folded: &FoldedEntry, salt: i64) -> u32 {
-    // Parsing every field would cost more than all other work of the rules.
-    let may_name_id = |lower: &[u8]| ID_MARKS.iter().any(|mark| mark.find(lower).is_some());
-    let body = if may_name_id(&folded.text[..entry.body.len()]) { &entry.body[..] } else { &[] };
-    let is_id_name = |name: &str| {
-        let name = name.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());
-        let end = |len: usize| name.get(name.len().saturating_sub(len)..).unwrap_or_default();
-        ["id", "trace", "parent", "@tr"].iter().any(|word| end(word.len()).eq_ignore_ascii_case(word))
-    };
-    let attributes = entry.attributes.iter().map(|(name, value)| (name.as_str(), value));
-    let attributes = attributes.filter(|(name, _)| is_id_name(name));
-    let hash = match siltstone_line::request::request_id(body, attributes) {
+    let body = if may_have_id(&folded.text[..entry.body.len()]) { &entry.body[..] } else { &[] };
+    let hash = match request_id(body, entry.attributes.iter().map(|(name, value)| (name.as_str(), value))) {
         // Tracers differ in case and padding.
         Some(id) => xxh3_64(id.trim_start_matches('0').to_ascii_lowercase().as_bytes()),
         None => {

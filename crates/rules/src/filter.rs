@@ -1,6 +1,6 @@
 //! Evaluates a query on one entry that is not stored yet, with the result that a search would have.
 
-use crate::folded::{FoldedEntry, RequiredText};
+use crate::folded::{FoldedEntry, Prefilter, RequiredText, RequiredTexts};
 use siltstone_core::analyze::{AttributeTextPolicy, tokens, unescaped};
 use siltstone_core::pattern::{PatternHash, Split, split};
 use siltstone_core::{Entry, Value};
@@ -13,41 +13,32 @@ pub(crate) enum Filter {
     And(Vec<Filter>),
     Or(Vec<Filter>),
     Not(Box<Filter>),
-    Clause(Expr, Vec<RequiredText>),
+    Clause(Expr, RequiredTexts),
 }
 
 impl Filter {
     /// Returns the reason if the query cannot be the filter of a rule.
-    pub(crate) fn parse(namespace: &str, text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(namespace: &str, text: &str, prefilter: &mut Prefilter) -> Result<Self, String> {
         let query = parse(text, &ParseOptions { now_ns: 0 }).map_err(|error| error.to_string())?;
         let has_time = query.expr.clauses().iter().any(|clause| matches!(clause, Expr::Time(_)));
         if !query.is_only_filter() || query.near.is_some() || has_time {
             return Err("the query must be a filter without stages, subqueries, near: or times".to_owned());
         }
-        Ok(Self::of(&query.expr.fold_namespace(namespace)))
+        Ok(Self::of(&query.expr.fold_namespace(namespace), prefilter))
     }
 
-    fn of(expr: &Expr) -> Self {
-        let parts = |parts: &[Expr]| {
-            let mut parts = Vec::from_iter(parts.iter().map(Self::of));
-            parts.sort_by_key(|part| !matches!(part, Self::Clause(_, required) if required.is_empty()));
+    fn of(expr: &Expr, prefilter: &mut Prefilter) -> Self {
+        let mut parts = |parts: &[Expr]| {
+            let mut parts = Vec::from_iter(parts.iter().map(|part| Self::of(part, prefilter)));
+            parts.sort_by_key(|part| !matches!(part, Self::Clause(_, required) if required.all.is_empty()));
             parts
         };
         match expr {
             Expr::And(all) => Self::And(parts(all)),
             Expr::Or(any) => Self::Or(parts(any)),
-            Expr::Not(part) => Self::Not(Box::new(Self::of(part))),
-            Expr::Boost(part, _) => Self::of(part),
-            clause => Self::Clause(clause.clone(), required_by(clause)),
-        }
-    }
-
-    /// Returns the texts that each clause requires.
-    pub(crate) fn required(&self) -> Vec<&[RequiredText]> {
-        match self {
-            Self::And(parts) | Self::Or(parts) => parts.iter().flat_map(Self::required).collect(),
-            Self::Not(part) => part.required(),
-            Self::Clause(_, required) => vec![required],
+            Expr::Not(part) => Self::Not(Box::new(Self::of(part, prefilter))),
+            Expr::Boost(part, _) => Self::of(part, prefilter),
+            clause => Self::Clause(clause.clone(), prefilter.require(required_by(clause))),
         }
     }
 
@@ -84,7 +75,6 @@ fn required_by(clause: &Expr) -> Vec<RequiredText> {
         Expr::Text(Text::Matching(matcher)) => {
             vec![one(str::from_utf8(matcher.required_text()).unwrap_or(""))]
         }
-        Expr::Text(Text::Span(_)) => vec![RequiredText::default()],
         Expr::Contains(needle) => vec![one(&needle.text)],
         Expr::Regex(regex) => vec![RequiredText::any_of(regex.required().iter().map(|needle| &*needle.text))],
         Expr::Field(Field::Attribute(name), predicate)

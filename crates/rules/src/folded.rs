@@ -1,6 +1,6 @@
 //! All text of an entry in lower case, so that one substring search rules out most entries for a rule.
 
-use aho_corasick::{AhoCorasick, MatchKind};
+use crate::fingerprints::{FINGERPRINT_BYTES, Fingerprints};
 use memchr::memmem::Finder;
 use siltstone_core::{Entry, Value};
 use std::io::Write;
@@ -13,8 +13,8 @@ pub(crate) struct FoldedEntry {
     pub(crate) is_ascii: bool,
     /// Whether a word may appear in another spelling: with an escape, or a letter such as the Kelvin sign.
     has_other_spellings: bool,
-    /// Whether it contains none of the [`Prefilter`]'s texts.
-    is_ruled_out: bool,
+    /// A bit for each group of the [`Prefilter`] that it may contain.
+    pub(crate) groups: u64,
 }
 
 impl FoldedEntry {
@@ -36,8 +36,9 @@ impl FoldedEntry {
             text.push(0);
             text.extend_from_slice(other.as_bytes());
         }
-        // With whole vectors, the loops over the text need no scalar ends.
-        text.resize(text.len().next_multiple_of(32), 0);
+        // With whole vectors, the loops over the text need no scalar ends. A fingerprint can start at the
+        // last byte.
+        text.resize((text.len() + FINGERPRINT_BYTES - 1).next_multiple_of(32), 0);
         let (mut bits, mut has_escape) = (0_u8, false);
         for byte in text.iter_mut() {
             (bits, has_escape) = (bits | *byte, has_escape | (*byte == b'\\'));
@@ -56,33 +57,59 @@ impl FoldedEntry {
             bits.is_ascii() && !(has_escape && escapes().any(|at| text.get(at + 1) == Some(&b'u')));
         self.has_other_spellings = !self.is_ascii
             && escapes().chain(memchr::memchr3_iter(0xc4, 0xc5, 0xe2, text)).any(is_ascii_letter);
-        self.is_ruled_out = prefilter.0.as_ref().is_some_and(|texts| !texts.is_match(&text));
+        self.groups = prefilter.tables.iter().rfold(0, |all, table| all << 8 | u64::from(table.find(text)));
     }
 
-    /// Returns `false` only if the entry certainly lacks one of the texts, which the prefilter must know.
+    /// Returns `false` only if the entry certainly lacks one of the texts.
     #[inline]
-    pub(crate) fn may_contain(&self, all: &[RequiredText]) -> bool {
+    pub(crate) fn may_contain(&self, required: &RequiredTexts) -> bool {
         let has = |any: &RequiredText| any.0.iter().any(|finder| finder.find(&self.text).is_some());
-        self.has_other_spellings || all.iter().all(|any| any.0.is_empty() || !self.is_ruled_out && has(any))
+        required.all.is_empty()
+            || self.has_other_spellings
+            || self.groups & required.groups != 0 && required.all.iter().all(has)
     }
 }
 
-/// Finds in one pass whether an entry has a text that any clause or mask requires.
-pub(crate) struct Prefilter(Option<AhoCorasick>);
+/// Finds which clauses and masks an entry may concern, faster than a search for each.
+#[derive(Default)]
+pub(crate) struct Prefilter {
+    groups: Vec<Vec<Vec<u8>>>,
+    tables: Vec<Fingerprints>,
+}
 
 impl Prefilter {
-    /// Takes the texts of each clause and mask. The first known one is enough to rule it out.
-    pub(crate) fn new(required: &[&[RequiredText]]) -> Self {
-        let firsts = required.iter().filter_map(|all| all.iter().find(|any| !any.0.is_empty()));
-        let texts = Vec::from_iter(firsts.flat_map(|any| &any.0).map(Finder::needle));
-        let build = || AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(&texts).ok();
-        // A few separate searches are faster.
-        Self((texts.len() > 4).then(build).flatten())
+    /// Returns the bit that is set if an entry contains one of the texts. The more they differ, the more
+    /// often it is set otherwise too.
+    pub(crate) fn add_group(&mut self, texts: &[impl AsRef<[u8]>]) -> u64 {
+        let texts = Vec::from_iter(texts.iter().map(|text| text.as_ref().to_vec()));
+        // Further groups share the bits.
+        let known = self.groups.iter().position(|known| *known == texts);
+        let bit = known.unwrap_or(self.groups.len()) % u64::BITS as usize;
+        if known.is_none() {
+            self.tables.resize(self.tables.len().max(bit / 8 + 1), Fingerprints::default());
+            texts.iter().for_each(|text| self.tables[bit / 8].insert(bit % 8, text));
+            self.groups.push(texts);
+        }
+        1 << bit
     }
+
+    /// Adds the first known text, which is enough to rule out most entries.
+    pub(crate) fn require(&mut self, mut all: Vec<RequiredText>) -> RequiredTexts {
+        all.retain(|any| !any.0.is_empty());
+        let first = all.iter().take(1).flat_map(|any| &any.0);
+        let groups = first.fold(0, |groups, text| groups | self.add_group(&[text.needle()]));
+        RequiredTexts { all, groups }
+    }
+}
+
+/// The texts that every match of a clause or a regular expression contains.
+pub(crate) struct RequiredTexts {
+    pub(crate) all: Vec<RequiredText>,
+    /// The [`Prefilter`]'s bits for the first.
+    groups: u64,
 }
 
 /// Alternatives, one of which every matching entry contains. Empty if none are known.
-#[derive(Default)]
 pub(crate) struct RequiredText(Vec<Finder<'static>>);
 
 impl RequiredText {

@@ -6,6 +6,7 @@
 mod apply;
 mod definition;
 mod filter;
+mod fingerprints;
 mod folded;
 mod mask;
 mod sensitive;

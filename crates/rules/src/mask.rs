@@ -1,6 +1,6 @@
 //! Replaces the values that masks find in the texts of an entry.
 
-use crate::folded::{FoldedEntry, RequiredText};
+use crate::folded::{FoldedEntry, Prefilter, RequiredText, RequiredTexts};
 use crate::sensitive::{self, OnValue};
 use siltstone_core::entry::SHARD_URI_ATTRIBUTE;
 use siltstone_core::{Entry, Value};
@@ -11,36 +11,34 @@ use std::ops::Range;
 /// Finding each match can take as long as reading the text. After this many, the rest of it is masked.
 const REGEX_MATCHES_MAX: usize = 1_000;
 
-/// A compiled [`MaskedValue`].
+/// A compiled [`MaskedValue`]. The numbers are the [`Prefilter`]'s bits for its marks.
 pub(crate) enum Mask {
-    Email,
+    Email(u64),
     Card,
-    Token,
-    Regex(LineRegex, [RequiredText; 1]),
+    Token(u64),
+    Regex(LineRegex, RequiredTexts),
 }
 
 impl Mask {
-    pub(crate) fn new(value: &MaskedValue) -> Result<Self, MatcherError> {
+    pub(crate) fn new(value: &MaskedValue, prefilter: &mut Prefilter) -> Result<Self, MatcherError> {
+        let mut add = |marks: &[&[&str]]| marks.iter().fold(0, |all, group| all | prefilter.add_group(group));
         Ok(match value {
-            MaskedValue::Email => Self::Email,
+            MaskedValue::Email => Self::Email(add(&sensitive::EMAIL_MARKS)),
             MaskedValue::Card => Self::Card,
-            MaskedValue::Token => Self::Token,
+            MaskedValue::Token => Self::Token(add(&sensitive::TOKEN_MARKS)),
             MaskedValue::Regex(pattern) => {
                 let regex = LineRegex::new(pattern)?;
                 let required = RequiredText::any_of(regex.required().iter().map(|needle| &*needle.text));
-                Self::Regex(regex, [required])
+                Self::Regex(regex, prefilter.require(vec![required]))
             }
         })
-    }
-
-    pub(crate) fn required(&self) -> &[RequiredText] {
-        if let Self::Regex(_, required) = self { required } else { &[] }
     }
 
     /// Returns `false` only if no text of the entry has a value.
     pub(crate) fn may_apply(&self, folded: &FoldedEntry) -> bool {
         match self {
             Self::Regex(_, required) => folded.may_contain(required),
+            Self::Email(groups) | Self::Token(groups) if folded.groups & groups == 0 => false,
             _ => {
                 let mut is_found = false;
                 self.find(&[], &folded.text, &mut |_| is_found = true);
@@ -52,9 +50,9 @@ impl Mask {
     /// `lower` is the text in lower case.
     fn find(&self, text: &[u8], lower: &[u8], found: OnValue<'_>) {
         match self {
-            Self::Email => sensitive::emails(lower, found),
+            Self::Email(_) => sensitive::emails(lower, found),
             Self::Card => sensitive::cards(lower, found),
-            Self::Token => sensitive::tokens(lower, found),
+            Self::Token(_) => sensitive::tokens(lower, found),
             Self::Regex(regex, _) => {
                 for (count, groups) in regex.groups_iter(text).enumerate() {
                     if let Some(first) = groups.first().filter(|_| count >= REGEX_MATCHES_MAX) {
@@ -68,9 +66,9 @@ impl Mask {
 
     const fn placeholder(&self) -> &'static str {
         match self {
-            Self::Email => "[email]",
+            Self::Email(_) => "[email]",
             Self::Card => "[card]",
-            Self::Token => "[token]",
+            Self::Token(_) => "[token]",
             Self::Regex(..) => "[masked]",
         }
     }
@@ -132,7 +130,8 @@ impl EntryMasks<'_> {
         for &(rule, mask) in self.masks {
             let mut add =
                 |range: Range<usize>| values.extend((!range.is_empty()).then_some((range, rule, mask)));
-            if matches!(mask, Mask::Token) && sensitive::is_secret_name(name.to_ascii_lowercase().as_bytes())
+            if matches!(mask, Mask::Token(_))
+                && sensitive::is_secret_name(name.to_ascii_lowercase().as_bytes())
             {
                 add(0..text.len());
             }

@@ -146,6 +146,16 @@ fn samples_keep_requests_whole_and_within_larger_samples() {
 }
 
 #[test]
+fn every_word_of_a_long_query_is_found_at_the_end_of_an_entry() {
+    let words = Vec::from_iter((0..100).map(|number| format!("w{number}")));
+    let rules = RuleSet::new("shop", &[rule(&words.join(" OR "), RuleAction::Drop)]).unwrap();
+    let keeps = |body: &str| RuleRun::new(&rules).keeps(&rules, &mut entry(body), &mut String::new(), 0);
+    for (number, word) in words.iter().enumerate() {
+        assert!(!keeps(&format!("{}{word}", " ".repeat(number))) && keeps(&format!("{word}x")), "{word}");
+    }
+}
+
+#[test]
 fn invalid_rules_are_rejected_with_their_reason() {
     for (action, query, keep_percent, regex, reason) in [
         ("drop", "", None, "", "needs a query"),

@@ -2,7 +2,6 @@
 //! escapes of JSON and URLs, so that replacing them leaves a line's fields readable.
 
 use aho_corasick::{AhoCorasick, MatchKind};
-use memchr::memmem::Finder;
 use siltstone_core::bytes::{ByteClass, DIGITS};
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -38,19 +37,28 @@ const TOKEN_STARTS: [(&str, usize); 14] = [
 /// A shorter word after "bearer" is prose.
 const BEARER_BYTES_MIN: usize = 16;
 
-static TOKEN_MARKS: LazyLock<AhoCorasick> = LazyLock::new(|| marks(0, &["key", "://"]));
+/// A text with an address contains one of these.
+pub(crate) const EMAIL_MARKS: [&[&str]; 2] = [&["@"], &["%40"]];
 
-/// The marks of at least four bytes, which are faster to find. Every secret name with "key" has one.
-static LONG_MARKS: LazyLock<AhoCorasick> =
-    LazyLock::new(|| marks(4, &["_key", "-key", ".key", "ikey", "skey", "tkey", "ekey"]));
+/// A text with a token contains one of these. Combining the letters of a group gives no common word.
+pub(crate) const TOKEN_MARKS: [&[&str]; 9] = [
+    &["@"],
+    &["pass"],
+    &["secr", "toke"],
+    &["oriz", "bear"],
+    &["_key", "-key", ".key", "ikey", "skey", "tkey", "ekey"],
+    &["eyj", "xox"],
+    &["akia", "asia", "aiza"],
+    &["ghp_", "gho_", "ghs_", "ghu_", "glpa"],
+    &["b_pa", "k_li"],
+];
 
-static JWT_START: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("eyj"));
-
-fn marks(len_min: usize, others: &[&'static str]) -> AhoCorasick {
-    let starts = TOKEN_STARTS.map(|(start, _)| start).into_iter().filter(|start| start.len() >= len_min);
-    let marks = starts.chain(SECRET_NAMES).chain(["bearer "]).chain(others.iter().copied());
-    AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(marks).expect("a few short constants")
-}
+/// Finds the starts of tokens and the words before them.
+static TOKEN_WORDS: LazyLock<AhoCorasick> = LazyLock::new(|| {
+    let starts = TOKEN_STARTS.map(|(start, _)| start).into_iter();
+    let words = starts.chain(SECRET_NAMES).chain(["bearer ", "key", "://"]);
+    AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(words).expect("a few short constants")
+});
 
 fn run_len(text: &[u8], is_part: impl Fn(u8) -> bool) -> usize {
     text.iter().take_while(|byte| is_part(**byte)).count()
@@ -218,11 +226,8 @@ pub(crate) fn is_secret_name(name: &[u8]) -> bool {
 /// A secret name before a NUL is reported too, because the value of an attribute follows it.
 pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.+/=~".contains(&byte);
-    if !LONG_MARKS.is_match(text) && JWT_START.find(text).is_none() && memchr::memchr(b'@', text).is_none() {
-        return;
-    }
     let mut at = 0;
-    while let Some(mark) = TOKEN_MARKS.find(aho_corasick::Input::new(text).range(at..)) {
+    while let Some(mark) = TOKEN_WORDS.find(aho_corasick::Input::new(text).range(at..)) {
         let (start, end) = (mark.start(), mark.end());
         let value = match (&text[start..end], TOKEN_STARTS.get(mark.pattern().as_usize())) {
             (prefix, Some(&(_, len_min))) if is_word_start(text, start) => {
@@ -299,4 +304,19 @@ fn value_after(text: &[u8], mut at: usize) -> Option<Range<usize>> {
     };
     let value = start..start + run_len(&text[start..], |byte| byte > b' ' && !ends.contains(&byte));
     (!matches!(&text[value.clone()], b"null" | b"true" | b"false")).then_some(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_of_token_has_a_mark() {
+        let keys =
+            SECRET_KEYS.iter().flat_map(|kind| ["", "_", "-", "."].map(|sign| format!("{kind}{sign}key")));
+        let others = TOKEN_STARTS.map(|(start, _)| start).into_iter().chain(SECRET_NAMES).chain(["bearer "]);
+        for word in others.map(str::to_owned).chain(keys) {
+            assert!(TOKEN_MARKS.concat().iter().any(|mark| word.contains(mark)), "{word}");
+        }
+    }
 }

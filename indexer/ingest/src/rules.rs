@@ -97,15 +97,16 @@ impl<'a> RequestRules<'a> {
             return Ok(true);
         }
         let IncomingEntry { entry, observed_ns, id } = arrival;
-        if !self.runs.contains_key(&entry.namespace) {
-            // The backlog of a deleted namespace must be masked too.
-            let rules = self.cache.get(&self.manifest, original_namespace(&entry.namespace))?;
-            self.runs.insert(
-                entry.namespace.clone(),
-                rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set))),
-            );
-        }
-        let Some(Some((rules, run))) = self.runs.get_mut(&entry.namespace) else { return Ok(true) };
+        let run = match self.runs.get_mut(&entry.namespace) {
+            Some(run) => run,
+            None => {
+                // The backlog of a deleted namespace must be masked too.
+                let rules = self.cache.get(&self.manifest, original_namespace(&entry.namespace))?;
+                let run = rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set)));
+                self.runs.entry(entry.namespace.clone()).or_insert(run)
+            }
+        };
+        let Some((rules, run)) = run else { return Ok(true) };
         let is_kept = run.keeps(&rules.set, entry, id, observed_ns.unwrap_or(salt));
         self.dropped += u64::from(!is_kept);
         Ok(is_kept)

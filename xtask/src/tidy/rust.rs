@@ -21,13 +21,17 @@ const ASYNC_DIRECTORIES: [&str; 11] = [
 ];
 
 /// Where `unsafe` is allowed, and why.
-const UNSAFE_PATHS: [(&str, &str); 7] = [
+const UNSAFE_PATHS: [(&str, &str); 8] = [
     (
         "crates/core/src/bytes/kernel.rs",
         "SIMD, with a scalar equivalent and a property test that compares them",
     ),
     (
         "crates/core/src/bitmap/kernels/",
+        "SIMD, with a scalar equivalent and a property test that compares them",
+    ),
+    (
+        "crates/rules/src/fingerprints.rs",
         "SIMD, with a scalar equivalent and a property test that compares them",
     ),
     ("indexer/vector/src/kernels/", "SIMD, with a scalar equivalent and a property test that compares them"),
