@@ -115,12 +115,16 @@ async fn a_masked_value_is_in_no_file_and_no_log() {
                 .success()
         );
     }
+    let swapped =
+        r#"{"streams":[{"stream":{"namespace":"shop"},"values":[["zqkwvxjyhgfp@example.org","1"]]}]}"#;
+    let head = "content-type: application/json\r\n";
+    assert_eq!(post(server.http, "/loki/api/v1/push", head, swapped.as_bytes()).0, 400);
     settle(&server).await;
     server.ok(&["search", "-n", "shop,bank", "mail"]);
     server.kill();
     let is_stored =
         |word: &str| command("grep").args(["-rqa", word]).arg(dir.path()).status().unwrap().success();
-    assert_eq!(["zqkwvxjyhgfp", "bdmrtuncslio"].map(is_stored), [false, true]);
+    assert_eq!(["zqkwvxjyhgfp", "bdmrtuncslio", "request_malformed"].map(is_stored), [false, true, true]);
 }
 
 #[test]

@@ -15,6 +15,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The reason for a request that cannot be parsed.
+pub(super) const MALFORMED: &str = "request_malformed";
+
 /// The maximum number of distinct combinations of reason and source.
 const KEPT_MAX: usize = 200;
 
@@ -149,6 +152,8 @@ impl RejectionLog {
     fn add(&self, now_ms: i64, new: RefusedEntries) {
         if let Some((count, new)) = self.kept.lock().add(new, now_ms) {
             let RefusedEntries { reason, namespace, principal, user_agent, deployment, message, .. } = new;
+            // The message can quote the request, to which no mask was applied.
+            let message = if reason == MALFORMED { "see `siltstone status` for the cause" } else { &message };
             tracing::warn!(
                 reason,
                 count,

@@ -7,6 +7,7 @@
 //! Sources: OTLP specification 1.x, "Failures", "OTLP/gRPC Throttling" and "OTLP/HTTP Throttling";
 //! googleapis, `google/rpc/status.proto` and `google/rpc/error_details.proto`.
 
+use crate::rejection_log::MALFORMED;
 use crate::status::log_failure;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
@@ -144,7 +145,7 @@ impl RequestFailure {
             StatusCode::PAYLOAD_TOO_LARGE => Some("request_too_large"),
             StatusCode::UNAUTHORIZED => Some("request_unauthenticated"),
             StatusCode::NOT_IMPLEMENTED | StatusCode::UNSUPPORTED_MEDIA_TYPE => Some("request_unsupported"),
-            _ => Some("request_malformed"),
+            _ => Some(MALFORMED),
         }
     }
 
