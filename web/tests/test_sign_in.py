@@ -179,6 +179,12 @@ def test_every_api_accepts_the_tokens_of_the_provider_and_of_kubernetes(
     )
 
 
+def test_mcp_clients_are_directed_to_the_provider(first: Server, provider: Provider) -> None:
+    metadata = first.send("/.well-known/oauth-protected-resource/mcp", None, headers={"host": "logs.example"})
+    expected = {"resource": "https://logs.example/mcp", "authorization_servers": [provider.issuer]}
+    assert metadata == (200, expected)
+
+
 def test_a_rotated_key_replaces_the_old_one_without_a_restart(first: Server, provider: Provider) -> None:
     old = provider.token()
     assert first.status(COUNT, old) == 200
