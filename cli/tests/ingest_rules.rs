@@ -119,12 +119,17 @@ async fn a_masked_value_is_in_no_file_and_no_log() {
         r#"{"streams":[{"stream":{"namespace":"shop"},"values":[["zqkwvxjyhgfp@example.org","1"]]}]}"#;
     let head = "content-type: application/json\r\n";
     assert_eq!(post(server.http, "/loki/api/v1/push", head, swapped.as_bytes()).0, 400);
+    let tags = json!({"namespace_name": "shop", "labels": {"app": "zqkwvxjyhgfp@example.org"}});
+    let long_id = json!({"create": {"_id": "x".repeat(3_000)}});
+    let bulk = format!("{long_id}\n{}\n", json!({"message": "m", "kubernetes": tags}));
+    post(server.http, "/logs/_bulk", head, bulk.as_bytes());
     settle(&server).await;
     server.ok(&["search", "-n", "shop,bank", "mail"]);
     server.kill();
     let is_stored =
         |word: &str| command("grep").args(["-rqa", word]).arg(dir.path()).status().unwrap().success();
-    assert_eq!(["zqkwvxjyhgfp", "bdmrtuncslio", "request_malformed"].map(is_stored), [false, true, true]);
+    assert!(["bdmrtuncslio", "request_malformed", "id_too_long"].into_iter().all(is_stored));
+    assert!(!is_stored("zqkwvxjyhgfp"));
 }
 
 #[test]

@@ -91,7 +91,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(2_000))]
 
         #[test]
-        fn kernels_agree_with_a_search_of_windows(groups in prop::array::uniform8(text(6)), line in text(140)) {
+        fn kernels_agree_with_a_plain_search(groups in prop::array::uniform8(text(6)), line in text(140)) {
             let (mut fingerprints, mut expected) = (Fingerprints::default(), 0);
             for (group, text) in groups.iter().enumerate() {
                 fingerprints.insert(group, text);

@@ -70,7 +70,7 @@ impl FoldedEntry {
     }
 }
 
-/// Finds which clauses and masks an entry may concern, faster than a search for each.
+/// Finds which clauses and masks an entry may match, faster than a search for each.
 #[derive(Default)]
 pub(crate) struct Prefilter {
     groups: Vec<Vec<Vec<u8>>>,
@@ -78,8 +78,8 @@ pub(crate) struct Prefilter {
 }
 
 impl Prefilter {
-    /// Returns the bit that is set if an entry contains one of the texts. The more they differ, the more
-    /// often it is set otherwise too.
+    /// Returns the bit that is set if an entry contains one of the texts. Dissimilar texts cause more false
+    /// positives.
     pub(crate) fn add_group(&mut self, texts: &[impl AsRef<[u8]>]) -> u64 {
         let texts = Vec::from_iter(texts.iter().map(|text| text.as_ref().to_vec()));
         // Further groups share the bits.

@@ -48,6 +48,9 @@ fn values_are_masked_in_their_usual_spellings() {
         ("redis://:p@ss@cache:6379/0", "redis://:[token]@cache:6379/0"),
         ("secretKey=a accessKey=b privateKey=c", "secretKey=[token] accessKey=[token] privateKey=[token]"),
         ("https://ci-token:a@h/r,password: b", "https://ci-token:[token]@h/r,password: [token]"),
+        ("https://ghp_0123456789abcdefghijklmnopqrstuvwxyz:x@h/r", "https://[token]:[token]@h/r"),
+        ("sqlserver://db:1433;password=p@ss x", "sqlserver://db:[token] x"),
+        ("https://h?access_token=a&t=12:00&by=b@c", "https://h?access_token=[token]&t=12:[token]@c"),
         ("ssn=123 DE89370400440532013000", "ssn=[masked] [masked]"),
         ("password=ann@b.de&1 x", "password=[token] x"),
         (r"jos\u00e9@m\u00fcller.de 请联系ann@b.de获取", "[email] 请联系[email]获取"),
@@ -146,12 +149,22 @@ fn samples_keep_requests_whole_and_within_larger_samples() {
 }
 
 #[test]
-fn every_word_of_a_long_query_is_found_at_the_end_of_an_entry() {
+fn every_word_of_a_long_query_is_found() {
     let words = Vec::from_iter((0..100).map(|number| format!("w{number}")));
     let rules = RuleSet::new("shop", &[rule(&words.join(" OR "), RuleAction::Drop)]).unwrap();
     let keeps = |body: &str| RuleRun::new(&rules).keeps(&rules, &mut entry(body), &mut String::new(), 0);
     for (number, word) in words.iter().enumerate() {
         assert!(!keeps(&format!("{}{word}", " ".repeat(number))) && keeps(&format!("{word}x")), "{word}");
+    }
+}
+
+#[test]
+fn a_short_value_is_found_at_the_end_of_an_id_of_any_length() {
+    let mask = RuleAction::Mask(vec![MaskedValue::Regex("zq".to_owned())]);
+    let rules = RuleSet::new("shop", &[rule("*", mask)]).unwrap();
+    for mut id in (0..64).map(|len| " ".repeat(len) + "zq") {
+        RuleRun::new(&rules).keeps(&rules, &mut entry(""), &mut id, 0);
+        assert!(id.starts_with("masked-"), "{id}");
     }
 }
 

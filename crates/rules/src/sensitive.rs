@@ -16,7 +16,7 @@ const SECRET_NAMES: [&str; 6] = ["password", "passwd", "passphrase", "secret", "
 const SECRET_KEYS: [&str; 4] = ["api", "access", "secret", "private"];
 
 /// The starts of JSON Web Tokens and of the keys of AWS, GitHub, GitLab, Google, Slack and Stripe, each with
-/// the least length of the whole token.
+/// the minimum length of the whole token.
 const TOKEN_STARTS: [(&str, usize); 14] = [
     ("eyj", 30),
     ("akia", 20),
@@ -226,7 +226,7 @@ pub(crate) fn is_secret_name(name: &[u8]) -> bool {
 /// A secret name before a NUL is reported too, because the value of an attribute follows it.
 pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.+/=~".contains(&byte);
-    let mut at = 0;
+    let (mut at, mut user_end) = (0, 0);
     while let Some(mark) = TOKEN_WORDS.find(aho_corasick::Input::new(text).range(at..)) {
         let (start, end) = (mark.start(), mark.end());
         let value = match (&text[start..end], TOKEN_STARTS.get(mark.pattern().as_usize())) {
@@ -239,8 +239,15 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
             (_, Some(_)) => None,
             (b"bearer ", _) => Some(end..end + run_len(&text[end..], is_token))
                 .filter(|token| token.len() >= BEARER_BYTES_MIN),
-            (b"://", _) => url_password(text, end),
-            _ if !is_secret_name(&text[..end]) => None,
+            // The search continues in the URL, whose user can be a token too.
+            (b"://", _) => {
+                if let Some(password) = url_password(text, end).filter(|password| !password.is_empty()) {
+                    user_end = password.start - 1;
+                    found(password);
+                }
+                None
+            }
+            _ if end == user_end || !is_secret_name(&text[..end]) => None,
             _ if text.get(end) == Some(&0) => Some(end..end + 1),
             _ => value_after(text, end),
         };

@@ -113,6 +113,10 @@ where
     let mut rejections = Vec::new();
     for (index, mut arrival) in arrivals.enumerate() {
         if let Some(reason) = rejection_reason(permissions, &arrival.entry, &arrival.id) {
+            // Rejections are logged with their deployment, which is not masked yet.
+            if rules.apply_to(&arrival.entry.namespace) {
+                arrival.entry.deployment.clear();
+            }
             rejections.push(RejectedEntry::new(index, &arrival.entry, reason));
             continue;
         }

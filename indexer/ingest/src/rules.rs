@@ -66,14 +66,16 @@ impl RuleCache {
         let set = RuleSet::new(name, &rules).map_err(|error| unusable(error.to_string()))?;
         let new = Arc::new(NamespaceRules { name: name.to_owned(), versions, set, counts: counts.into() });
         let mut all = self.0.lock();
-        all.retain(|name, _| {
-            RuleSource::ALL.iter().any(|source| manifest.ingest_rules(*source, name).is_some())
-        });
+        all.retain(|name, _| has_rules(manifest, name));
         // A concurrent request may have compiled them too, and both must count in one place.
         let known = all.get(name).filter(|known| known.versions == versions).cloned().unwrap_or(new);
         all.insert(name.to_owned(), known.clone());
         Ok(Some(known))
     }
+}
+
+fn has_rules(manifest: &Manifest, namespace: &str) -> bool {
+    RuleSource::ALL.iter().any(|source| manifest.ingest_rules(*source, namespace).is_some())
 }
 
 /// The rules for one request.
@@ -89,6 +91,10 @@ impl<'a> RequestRules<'a> {
     pub(crate) fn new(cache: &'a RuleCache, manifest: Manifest) -> Self {
         let has_rules = manifest.namespaces_with_rules().next().is_some();
         Self { cache, manifest, has_rules, runs: FxHashMap::default(), dropped: 0 }
+    }
+
+    pub(crate) fn apply_to(&self, namespace: &str) -> bool {
+        has_rules(&self.manifest, original_namespace(namespace))
     }
 
     /// Returns whether an entry is kept, and masks it. `salt` differs between entries.
