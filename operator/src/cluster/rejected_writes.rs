@@ -20,16 +20,18 @@ const RECENT_MS: i64 = 5 * 60_000;
 const MESSAGES: [(&str, &str); 3] = [
     (
         "write_limit",
-        "writes were rejected in the last 5 minutes by a rate limit; `siltstone status` names the namespace",
+        "writes were rejected in the last 5 minutes by a rate limit; `kubectl siltstone server-status` \
+         names the namespace",
     ),
     (
         "storage_quota",
-        "writes were rejected in the last 5 minutes by a storage quota; `siltstone status` names the namespace",
+        "writes were rejected in the last 5 minutes by a storage quota; `kubectl siltstone server-status` \
+         names the namespace",
     ),
     (
         "not_allowed",
         "writes were rejected in the last 5 minutes because a sender lacks permission to create \
-         lognamespaces/entries; `siltstone status` and the indexers' logs name the sender",
+         lognamespaces/entries; `kubectl siltstone server-status` and the indexers' logs name the sender",
     ),
 ];
 
@@ -65,15 +67,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_recent_rejections_by_permissions_and_limits_are_reported() {
+    fn only_recent_rejections_by_permissions_and_limits_are_appended() {
         let reported = |reason: &str, now_ms| {
-            let mut message = String::new();
+            let mut message = "no quorum".to_owned();
             append(
                 &mut message,
                 &[RefusedEntries { reason: reason.to_owned(), ..RefusedEntries::default() }],
                 now_ms,
             );
-            !message.is_empty()
+            message.starts_with("no quorum; writes were rejected")
         };
         assert_eq!(
             [
