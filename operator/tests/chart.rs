@@ -63,6 +63,8 @@ pub(crate) fn check(nodes: &Nodes) -> Result<()> {
         !openshift.contains("runAsUser") && openshift.contains("SILTSTONE_ASSIGNED_USER_IDS"),
         "the chart sets a user ID on OpenShift"
     );
+    let reach = openshift.split("\n---").find(|object| object.contains("\n  name: siltstone-reach\n"));
+    ensure!(reach.is_some_and(|role| role.contains("policy: keep")), "uninstalling removes siltstone-reach");
     let second = render(&["--set=sharedRoles=false,watchNamespace=team"])?;
     let shared = second.lines().find(|line| line.starts_with("  name: siltstone-"));
     ensure!(
@@ -88,6 +90,8 @@ pub(crate) fn check_samples(nodes: &Nodes) -> Result<()> {
     for name in SAMPLES {
         let sample = std::fs::read_to_string(root().join("deploy/samples").join(name))
             .context(format!("read {name}"))?;
+        let has_label = sample.contains("pod-security.kubernetes.io/enforce: privileged");
+        ensure!(has_label || name != "s3.yaml", "{name} removes the label that the collector needs");
         // Use a different namespace than the quickstart's cluster, whose bucket is immutable.
         let sample = ["obs", "payments"].iter().fold(sample, |sample, namespace| {
             sample.replace(&format!("namespace: {namespace}}}"), &format!("namespace: {SAMPLES_NAMESPACE}}}"))

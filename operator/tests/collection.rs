@@ -6,7 +6,8 @@ use crate::images::SHELL;
 use crate::quickstart::{CLUSTER, NAMESPACE, Quickstart};
 use crate::users::{READ, somebody};
 use crate::wait::{LONG, until};
-use serde_json::json;
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
 use siltstone_client::Client;
 use siltstone_proto::v1::{Order, QuerySpec, SearchRequest};
 
@@ -43,8 +44,19 @@ pub(crate) async fn check(quickstart: Quickstart<'_>, server: &Server) -> Result
     finds(&reader, "mail", "severity>=error", &[EXCEPTION, PANIC]).await?;
     let token = somebody(nodes, &nodes.client().await?, "reader", "kube-system", &[READ]).await?;
     let node_lines = "deployment:node k8s.node.name:*";
-    finds(&server.connect(&token).await?, "kube-system", node_lines, &["kernel: link is up"; 3]).await?;
+    let of_nodes = server.connect(&token).await?;
+    finds(&of_nodes, "kube-system", node_lines, &["kernel: link is up"; 3]).await?;
     nodes.kubectl(&["delete", "deployment/mailer", "-n", "mail"])?;
+    // The collector skips events from before its election.
+    let time = format!("{:.0}", Timestamp::now() + SignedDuration::from_mins(5));
+    let event = |namespace: &str, object: Value| {
+        json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "full", "namespace": namespace},
+            "involvedObject": object, "type": "Warning", "message": "volume is full", "lastTimestamp": time})
+    };
+    let pod = json!({"kind": "Pod", "name": "gone", "namespace": "mail"});
+    nodes.apply(&json!([event("mail", pod), event("default", json!({"kind": "Node", "name": "gone"}))]))?;
+    finds(&reader, "mail", "pod:gone", &["volume is full"]).await?;
+    finds(&of_nodes, "kube-system", "\"volume is full\"", &["volume is full"]).await?;
     let are_ready = async || {
         let collectors = quickstart.status("collectors")?;
         Ok(collectors.split_once('/').filter(|(ready, desired)| ready == desired).map(drop))

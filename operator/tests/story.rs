@@ -54,8 +54,7 @@ pub(crate) async fn run(nodes: &Nodes) -> Result<usize> {
     crate::indexes::check(nodes, &server).await?;
     reporter.report("a LogIndex and a ClusterLogIndex serve queries, and deleting one drops its index");
     crate::collection::check(quickstart, &server).await?;
-    reporter
-        .report("the collector joins traces and reads node logs, and ingest rules mask and drop its lines");
+    reporter.report("the collector sends traces, node logs and events, and ingest rules apply to its lines");
     let oracle = Oracle::start(nodes, &quickstart.every_pod(&server).await?, Load::light()).await?;
 
     let since = Instant::now();

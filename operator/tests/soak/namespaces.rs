@@ -6,7 +6,7 @@ use crate::connection::Server;
 use crate::failure::{Context, Result, ensure, fail};
 use crate::images::{SHELL, program};
 use crate::nodes::{Nodes, stdout_of};
-use crate::quickstart::{NAMESPACE, OPERATOR};
+use crate::quickstart::{CLUSTER, NAMESPACE, OPERATOR, Quickstart};
 use crate::users::{ADMINISTER, READ, WRITE, somebody};
 use crate::wait::{LONG, until};
 use serde_json::{Value, json};
@@ -96,6 +96,17 @@ fn set_collector_verb(nodes: &Nodes, verb: &str) -> Result<()> {
         .map(drop)
 }
 
+async fn roll_collectors(quickstart: Quickstart<'_>) -> Result<()> {
+    let set = format!("daemonset/{CLUSTER}-collector");
+    quickstart.patch(&json!({"collector": {"excludeNamespaces": ["unused"]}}))?;
+    until("the operator updates the collector", LONG, async || {
+        let found = quickstart.nodes.kubectl(&["get", &set, "-n", NAMESPACE, "-o", "json"])?;
+        Ok(found.contains("/unused_").then_some(()))
+    })
+    .await?;
+    quickstart.nodes.kubectl(&["rollout", "status", &set, "-n", NAMESPACE, "--timeout=240s"]).map(drop)
+}
+
 /// Waits for a line that the sample pod logs after this call, and checks that no earlier one is missing.
 async fn collector_catches_up(nodes: &Nodes, admin: &Client) -> Result<()> {
     let newest = nodes.kubectl(&["logs", "deployment/checkout", "-n", "shop", "--tail=1"])?;
@@ -112,6 +123,7 @@ async fn collector_catches_up(nodes: &Nodes, admin: &Client) -> Result<()> {
         let missing = (1..=last)
             .find(|number| !rows.iter().any(|row| row.body == format!("order {number} was paid").as_bytes()));
         ensure!(missing.is_none(), "order {missing:?} is missing");
+        ensure!(rows.iter().all(|row| row.deployment == "checkout"), "an order lacks its deployment");
         Ok(Some(()))
     })
     .await
@@ -287,8 +299,10 @@ impl Soak<'_> {
             Ok(Some(()))
         })
         .await;
+        // The rejected lines are now only in the queues, and the new pods start with a backlog.
+        let rolled = roll_collectors(quickstart).await;
         set_collector_verb(nodes, "create")?;
-        reported?;
+        reported.and(rolled)?;
         self.reporter.report("the status and the plugin report a collector without permission");
         Ok(())
     }
@@ -391,8 +405,8 @@ impl Soak<'_> {
             counts(admin, "platform", &format!("k8s.pod.label.app:tax {query}"), Ok(expected)).await?;
         }
         self.reporter.report(
-            "the collector lost no line while it was forbidden, joins a traceback, and keeps severities and \
-             labels",
+            "the collector lost no line while it was forbidden and replaced, joins a traceback, and keeps \
+             severities and labels",
         );
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Tests the settings for pods, networking and scaling. An admission policy takes the place of OpenShift, by
 //! assigning a user ID to pods that have none.
 
+use super::namespaces::resource;
 use super::{ROLL, Soak};
 use crate::failure::{Context, Result, ensure};
 use crate::images::{OLD, SHELL};
@@ -265,6 +266,10 @@ impl Soak<'_> {
             "Hibernated Hibernated",
         )
         .await?;
+        let fields = json!({"fields": [{"name": "body", "type": "Text"}]});
+        cluster.nodes.apply(&json!([resource("LogIndex", "awake", NAMESPACE, &fields)]))?;
+        prints(cluster, "get logindex awake -o jsonpath={.status.phase}", "Ready").await?;
+        kubectl(cluster, "delete logindex awake --wait=false")?;
         cluster.patch(&json!({"hibernated": null}))?;
         cluster.settled(1, OLD).await?;
         ensure!(cluster.status("metadata.incarnation")? == incarnation, "a new group was bootstrapped");

@@ -302,6 +302,11 @@ mod tests {
     }
 
     #[test]
+    fn a_missing_token_names_the_limit_of_fluent_bit() {
+        assert!(RequestFailure::from(AuthError::NoToken).message().contains("Fluent Bit"));
+    }
+
+    #[test]
     fn transient_failures_are_retryable_and_permanent_ones_not() {
         let ours: [fn() -> RequestFailure; 7] = [
             || {
