@@ -30,7 +30,7 @@ impl Filter {
     fn of(expr: &Expr, prefilter: &mut Prefilter) -> Self {
         let mut parts = |parts: &[Expr]| {
             let mut parts = Vec::from_iter(parts.iter().map(|part| Self::of(part, prefilter)));
-            parts.sort_by_key(|part| !matches!(part, Self::Clause(_, required) if required.all.is_empty()));
+            parts.sort_by_key(Self::reads_text);
             parts
         };
         match expr {
@@ -39,6 +39,16 @@ impl Filter {
             Expr::Not(part) => Self::Not(Box::new(Self::of(part, prefilter))),
             Expr::Boost(part, _) => Self::of(part, prefilter),
             clause => Self::Clause(clause.clone(), prefilter.require(required_by(clause))),
+        }
+    }
+
+    /// Severities and tags are tested first, because they cost less.
+    fn reads_text(&self) -> bool {
+        match self {
+            Self::Clause(Expr::Field(field, _) | Expr::FieldOrWords(field, _), _) => {
+                matches!(field, Field::Attribute(_))
+            }
+            other => !matches!(other, Self::Clause(Expr::Severity(..), _)),
         }
     }
 

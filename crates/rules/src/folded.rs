@@ -104,7 +104,7 @@ impl Prefilter {
 
 /// The texts that every match of a clause or a regular expression contains.
 pub(crate) struct RequiredTexts {
-    pub(crate) all: Vec<RequiredText>,
+    all: Vec<RequiredText>,
     /// The [`Prefilter`]'s bits for the first.
     groups: u64,
 }

@@ -15,7 +15,7 @@ const REGEX_MATCHES_MAX: usize = 1_000;
 pub(crate) enum Mask {
     Email(u64),
     Card,
-    Token(u64),
+    Token { any: u64, url: u64 },
     Regex(LineRegex, RequiredTexts),
 }
 
@@ -25,7 +25,9 @@ impl Mask {
         Ok(match value {
             MaskedValue::Email => Self::Email(add(&sensitive::EMAIL_MARKS)),
             MaskedValue::Card => Self::Card,
-            MaskedValue::Token => Self::Token(add(&sensitive::TOKEN_MARKS)),
+            MaskedValue::Token => {
+                Self::Token { any: add(&sensitive::TOKEN_MARKS), url: add(&sensitive::URL_MARKS) }
+            }
             MaskedValue::Regex(pattern) => {
                 let regex = LineRegex::new(pattern)?;
                 let required = RequiredText::any_of(regex.required().iter().map(|needle| &*needle.text));
@@ -38,7 +40,8 @@ impl Mask {
     pub(crate) fn may_apply(&self, folded: &FoldedEntry) -> bool {
         match self {
             Self::Regex(_, required) => folded.may_contain(required),
-            Self::Email(groups) | Self::Token(groups) if folded.groups & groups == 0 => false,
+            Self::Email(any) if folded.groups & any == 0 => false,
+            Self::Token { any, url } if folded.groups & any == 0 && folded.groups & url != *url => false,
             _ => {
                 let mut is_found = false;
                 self.find(&[], &folded.text, &mut |_| is_found = true);
@@ -52,7 +55,7 @@ impl Mask {
         match self {
             Self::Email(_) => sensitive::emails(lower, found),
             Self::Card => sensitive::cards(lower, found),
-            Self::Token(_) => sensitive::tokens(lower, found),
+            Self::Token { .. } => sensitive::tokens(lower, found),
             Self::Regex(regex, _) => {
                 for (count, groups) in regex.groups_iter(text).enumerate() {
                     if let Some(first) = groups.first().filter(|_| count >= REGEX_MATCHES_MAX) {
@@ -68,7 +71,7 @@ impl Mask {
         match self {
             Self::Email(_) => "[email]",
             Self::Card => "[card]",
-            Self::Token(_) => "[token]",
+            Self::Token { .. } => "[token]",
             Self::Regex(..) => "[masked]",
         }
     }
@@ -130,7 +133,7 @@ impl EntryMasks<'_> {
         for &(rule, mask) in self.masks {
             let mut add =
                 |range: Range<usize>| values.extend((!range.is_empty()).then_some((range, rule, mask)));
-            if matches!(mask, Mask::Token(_))
+            if matches!(mask, Mask::Token { .. })
                 && sensitive::is_secret_name(name.to_ascii_lowercase().as_bytes())
             {
                 add(0..text.len());

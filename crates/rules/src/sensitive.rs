@@ -40,9 +40,11 @@ const BEARER_BYTES_MIN: usize = 16;
 /// A text with an address contains one of these.
 pub(crate) const EMAIL_MARKS: [&[&str]; 2] = [&["@"], &["%40"]];
 
-/// A text with a token contains one of these. Combining the letters of a group gives no common word.
-pub(crate) const TOKEN_MARKS: [&[&str]; 9] = [
-    &["@"],
+/// A URL with a password contains all of these.
+pub(crate) const URL_MARKS: [&[&str]; 2] = [&["@"], &["://"]];
+
+/// A text with any other token contains one of these. Combining the letters of a group gives no common word.
+pub(crate) const TOKEN_MARKS: [&[&str]; 8] = [
     &["pass"],
     &["secr", "toke"],
     &["oriz", "bear"],
@@ -104,11 +106,11 @@ fn is_word_start(text: &[u8], at: usize) -> bool {
         || before.strip_suffix(b"m").and_then(last_other) == Some(b'[')
 }
 
-/// Returns the length of the character of an address at the start of a text, or 0. Accented, Greek and
+/// Returns the length of the character of a host name at the start of a text, or 0. Accented, Greek and
 /// Cyrillic letters count, also as JSON escapes. Other scripts have no spaces around an address.
-fn letter_len(text: &[u8], signs: &[u8]) -> usize {
+fn letter_len(text: &[u8]) -> usize {
     match text {
-        [byte, ..] if byte.is_ascii_alphanumeric() || signs.contains(byte) => 1,
+        [b'a'..=b'z' | b'0'..=b'9' | b'.' | b'-', ..] => 1,
         [0xc3..=0xdf, 0x80..=0xbf, ..] => 2,
         [b'\\', b'u', b'0', b'0', b'c'..=b'f', ..] | [b'\\', b'u', b'0', b'1'..=b'7', ..] => escape_len(text),
         _ => 0,
@@ -125,17 +127,20 @@ pub(crate) fn emails(text: &[u8], found: OnValue<'_>) {
             _ => continue,
         };
         let mut start = at;
-        let is_letter =
-            |end: usize, len: usize| len <= end - floor && letter_len(&text[end - len..], b"._+-%'") == len;
-        while let Some(len) = [6, 2, 1].into_iter().find(|len| is_letter(start, *len)) {
-            start -= len;
+        loop {
+            start -= match text[floor..start] {
+                [.., b'\\', _, _, _, _, _] if letter_len(&text[start - 6..]) == 6 => 6,
+                [.., 0xc3..=0xdf, 0x80..=0xbf] => 2,
+                [.., b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'+' | b'-' | b'%' | b'\''] => 1,
+                _ => break,
+            };
         }
         if start > floor {
             start += escape_len(&text[start - 1..]).saturating_sub(1);
         }
         start += run_len(&text[start.min(at)..at], |byte| byte == b'\'');
         let mut end = host;
-        while let len @ 1.. = letter_len(&text[end..], b".-") {
+        while let len @ 1.. = letter_len(&text[end..]) {
             end += len;
         }
         end -= text[host..end].iter().rev().take_while(|byte| b".-".contains(byte)).count();
