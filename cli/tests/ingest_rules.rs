@@ -4,6 +4,8 @@ use crate::support::indexers::Indexers;
 use crate::support::{SILTSTONE, Server, cli_with, command, dev, post, settle, text, wait_until};
 use serde_json::{Value, json};
 use siltstone_loggen::{Config, Generator};
+use siltstone_testkit::{all_real_lines, write_ndjson};
+use std::collections::BTreeSet;
 use std::path::Path;
 
 const END_MS: i64 = 1_780_272_000_000;
@@ -165,11 +167,27 @@ fn only_administrators_change_rules_and_only_readers_test_them() {
     }
 }
 
-/// The rules discard few entries, so that the savings do not hide their cost.
 #[tokio::test]
 #[ignore = "a measurement: cargo xtask soak ingest-rules"]
 async fn cost() {
     const TURNS: u64 = 20;
+    let dir = tempfile::tempdir().unwrap();
+    let of_turn = std::env::var("SILTSTONE_RULES_LINES").unwrap().parse::<u64>().unwrap() / TURNS;
+    let files = Vec::from_iter((0..TURNS).map(|turn| generated(dir.path(), turn, of_turn)));
+    let namespaces = Generator::new(&Config::day(0, 20_000, END_MS)).map(|entry| entry.namespace);
+    compare_cost("generated", namespaces.collect(), &files).await;
+
+    let Some(real) = all_real_lines("logs.jsonl.gz") else { return println!("real lines: not found") };
+    let mut repeated = real.iter().cloned().cycle();
+    for file in &files {
+        let lines = Vec::from_iter(repeated.by_ref().take(of_turn as usize));
+        std::fs::write(file, write_ndjson(&lines)).unwrap();
+    }
+    compare_cost("real", real.iter().map(|line| &*line.namespace).collect(), &files).await;
+}
+
+/// The rules discard few entries, so that the savings do not hide their cost.
+async fn compare_cost(name: &str, namespaces: BTreeSet<&str>, files: &[String]) {
     const RULES: [&[&str]; 10] = [
         &["probes", "path:/healthz OR route:/healthz", "--drop"],
         &["agent", "\"kube-probe\"", "--drop"],
@@ -182,31 +200,31 @@ async fn cost() {
         &["tokens", "--mask", "token"],
         &["accounts", "--mask-regex", "iban=([A-Z]{2}[0-9]{20})"],
     ];
-    let lines: u64 = std::env::var("SILTSTONE_RULES_LINES").unwrap().parse().unwrap();
     let (dir, program) = (tempfile::tempdir().unwrap(), std::env::var_os("SILTSTONE_PROGRAM"));
     let program = || command(program.clone().unwrap_or(SILTSTONE.into()));
     let servers = ["plain", "rules"].map(|name| {
         Server::spawn(program().args(["dev", "--listen", "127.0.0.1:0", "--data"]).arg(dir.path().join(name)))
     });
-    let namespaces = Generator::new(&Config::day(0, 20_000, END_MS)).map(|entry| entry.namespace);
-    for namespace in std::collections::BTreeSet::from_iter(namespaces) {
+    for namespace in namespaces {
         RULES.iter().for_each(|rule| create(&servers[1], namespace, rule));
     }
-    let (before, mut dropped) = (servers.each_ref().map(Server::cpu_seconds), 0);
-    for turn in 0..TURNS {
-        let file = generated(dir.path(), turn, lines / TURNS);
-        for server in [turn % 2, 1 - turn % 2].map(|at| &servers[at as usize]) {
-            let import = ["import", "--json", "--server", &server.grpc.to_string(), &file];
+    let (before, mut accepted, mut dropped) = (servers.each_ref().map(Server::cpu_seconds), 0, 0);
+    for (turn, file) in files.iter().enumerate() {
+        for server in [turn % 2, 1 - turn % 2].map(|at| &servers[at]) {
+            let import = ["import", "--json", "--server", &server.grpc.to_string(), file];
             let report: Value =
                 serde_json::from_slice(&program().args(import).output().unwrap().stdout).unwrap();
+            accepted += report["accepted"].as_u64().unwrap();
             dropped += report["dropped"].as_u64().unwrap();
         }
-        std::fs::remove_file(file).unwrap();
     }
     tokio::join!(settle(&servers[0]), settle(&servers[1]));
     let [plain, rules] = [0, 1].map(|at| servers[at].cpu_seconds() - before[at]);
-    print!("{}", servers[1].ok(&["ingest-rule", "list", "-n", "shop"]));
-    println!("{plain:.1} CPU s without rules, {rules:.1} s with ten: {:.3} times as much", rules / plain);
-    assert!(dropped < lines / 50, "the rules discarded {dropped} entries");
-    println!("they discarded {dropped} of {lines} entries");
+    let lines = (accepted + dropped) / 2;
+    println!(
+        "{name} lines: {plain:.1} CPU s without rules, {rules:.1} s with ten: {:.3} times",
+        rules / plain
+    );
+    println!("the rules discarded {dropped} of {lines} entries");
+    assert!(dropped < lines / 50);
 }
