@@ -51,6 +51,8 @@ fn values_are_masked_in_their_usual_spellings() {
         ("https://ghp_0123456789abcdefghijklmnopqrstuvwxyz:x@h/r", "https://[token]:[token]@h/r"),
         ("sqlserver://db:1433;password=p@ss x", "sqlserver://db:[token] x"),
         ("https://h?access_token=a&t=12:00&by=b@c", "https://h?access_token=[token]&t=12:[token]@c"),
+        ("{url:redis://cache,password:p@ss} x", "{url:redis://cache,password:[token] x"),
+        ("?token=https://u:p&word@h", "?token=[token]@h"),
         ("ssn=123 DE89370400440532013000", "ssn=[masked] [masked]"),
         ("password=ann@b.de&1 x", "password=[token] x"),
         (r"jos\u00e9@m\u00fcller.de 请联系ann@b.de获取", "[email] 请联系[email]获取"),
@@ -160,9 +162,9 @@ fn every_word_of_a_long_query_is_found() {
 
 #[test]
 fn a_short_value_is_found_at_the_end_of_an_id_of_any_length() {
-    let mask = RuleAction::Mask(vec![MaskedValue::Regex("zq".to_owned())]);
+    let mask = RuleAction::Mask(vec![MaskedValue::Regex("zqx".to_owned())]);
     let rules = RuleSet::new("shop", &[rule("*", mask)]).unwrap();
-    for mut id in (0..64).map(|len| " ".repeat(len) + "zq") {
+    for mut id in (0..64).map(|len| " ".repeat(len) + "zqx") {
         RuleRun::new(&rules).keeps(&rules, &mut entry(""), &mut id, 0);
         assert!(id.starts_with("masked-"), "{id}");
     }

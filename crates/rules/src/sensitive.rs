@@ -58,7 +58,7 @@ pub(crate) const TOKEN_MARKS: [&[&str]; 8] = [
 /// Finds the starts of tokens and the words before them.
 static TOKEN_WORDS: LazyLock<AhoCorasick> = LazyLock::new(|| {
     let starts = TOKEN_STARTS.map(|(start, _)| start).into_iter();
-    let words = starts.chain(SECRET_NAMES).chain(["bearer ", "key", "://"]);
+    let words = starts.chain(SECRET_NAMES).chain(["bearer ", "key"]);
     AhoCorasick::builder().match_kind(MatchKind::LeftmostFirst).build(words).expect("a few short constants")
 });
 
@@ -231,7 +231,10 @@ pub(crate) fn is_secret_name(name: &[u8]) -> bool {
 /// A secret name before a NUL is reported too, because the value of an attribute follows it.
 pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
     let is_token = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.+/=~".contains(&byte);
-    let (mut at, mut user_end) = (0, 0);
+    // A URL can be the value of a secret name, and its user can be a token, so these are separate searches.
+    let urls = memchr::memchr_iter(b':', text).filter(|at| text[*at..].starts_with(b"://"));
+    urls.filter_map(|at| url_password(text, at + "://".len())).for_each(&mut *found);
+    let mut at = 0;
     while let Some(mark) = TOKEN_WORDS.find(aho_corasick::Input::new(text).range(at..)) {
         let (start, end) = (mark.start(), mark.end());
         let value = match (&text[start..end], TOKEN_STARTS.get(mark.pattern().as_usize())) {
@@ -244,15 +247,7 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
             (_, Some(_)) => None,
             (b"bearer ", _) => Some(end..end + run_len(&text[end..], is_token))
                 .filter(|token| token.len() >= BEARER_BYTES_MIN),
-            // The search continues in the URL, whose user can be a token too.
-            (b"://", _) => {
-                if let Some(password) = url_password(text, end).filter(|password| !password.is_empty()) {
-                    user_end = password.start - 1;
-                    found(password);
-                }
-                None
-            }
-            _ if end == user_end || !is_secret_name(&text[..end]) => None,
+            _ if !is_secret_name(&text[..end]) || is_url_user(text, end) => None,
             _ if text.get(end) == Some(&0) => Some(end..end + 1),
             _ => value_after(text, end),
         };
@@ -260,6 +255,23 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
         at = value.as_ref().map_or(end, |value| value.end);
         value.into_iter().for_each(&mut *found);
     }
+}
+
+/// Whether the name that ends at `end` is the user before a URL's password.
+fn is_url_user(text: &[u8], end: usize) -> bool {
+    let start = end - name_len(&text[..end]);
+    text[..start].ends_with(b"://")
+        && text.get(end) == Some(&b':')
+        && url_password(text, start).is_some_and(|password| !password.is_empty())
+}
+
+/// Returns the length of the name at the end of a text, up to 64.
+fn name_len(text: &[u8]) -> usize {
+    text.iter()
+        .rev()
+        .take(64)
+        .take_while(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(byte))
+        .count()
 }
 
 /// Returns the password in the `USER:PASSWORD@` that starts at `at`.
@@ -307,9 +319,7 @@ fn value_after(text: &[u8], mut at: usize) -> Option<Range<usize>> {
     let schemes = ["bearer ", "basic ", "token ", "apikey ", "negotiate ", "ntlm "];
     let start =
         at + schemes.into_iter().find(|word| text[at..].starts_with(word.as_bytes())).map_or(0, str::len);
-    let before_name =
-        name.iter().rev().take(64).find(|byte| !byte.is_ascii_alphanumeric() && !b"_-.".contains(byte));
-    let ends: &[u8] = match before_name {
+    let ends: &[u8] = match name[..name.len() - name_len(name)].last() {
         _ if is_quoted_name => b"\"\\,}]{",
         Some(b'?' | b'&') => b"\"\\&",
         _ => b"\"\\",

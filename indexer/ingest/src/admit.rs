@@ -114,7 +114,7 @@ where
     for (index, mut arrival) in arrivals.enumerate() {
         if let Some(reason) = rejection_reason(permissions, &arrival.entry, &arrival.id) {
             // Rejections are logged with their deployment, which is not masked yet.
-            if rules.apply_to(&arrival.entry.namespace) {
+            if rules.has_rules_for(&arrival.entry.namespace) {
                 arrival.entry.deployment.clear();
             }
             rejections.push(RejectedEntry::new(index, &arrival.entry, reason));

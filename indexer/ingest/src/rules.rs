@@ -93,7 +93,7 @@ impl<'a> RequestRules<'a> {
         Self { cache, manifest, has_rules, runs: FxHashMap::default(), dropped: 0 }
     }
 
-    pub(crate) fn apply_to(&self, namespace: &str) -> bool {
+    pub(crate) fn has_rules_for(&self, namespace: &str) -> bool {
         has_rules(&self.manifest, original_namespace(namespace))
     }
 

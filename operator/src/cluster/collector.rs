@@ -22,9 +22,9 @@ pub(super) fn summary(
     // A DaemonSet whose pods are rejected may never get its counts.
     if (ready < desired || ready == 0) && now.duration_since(created) > STARTUP {
         let (name, namespace) = (names.of_component(Component::Collector), &names.namespace);
-        let hint = match status.current_number_scheduled {
-            0 => ". Its namespace must have the Pod Security level privileged",
-            _ => "",
+        let hint = match status.current_number_scheduled < desired.max(1) {
+            true => ". Its namespace must have the Pod Security level privileged",
+            false => "",
         };
         warnings.push(format!(
             "some nodes have no ready collector; see kubectl describe daemonset {name} -n {namespace}{hint}"
