@@ -1,14 +1,14 @@
 //! What the managed collector sends, who may configure it, and the ingest rules of a LogNamespace.
 
 use crate::connection::Server;
-use crate::failure::{Result, ensure};
+use crate::failure::{Context, Result, ensure};
 use crate::images::SHELL;
 use crate::quickstart::{CLUSTER, NAMESPACE, Quickstart};
 use crate::users::{READ, somebody};
 use crate::wait::{LONG, until};
-use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use siltstone_client::Client;
+use siltstone_core::{Clock, SystemClock};
 use siltstone_proto::v1::{Order, QuerySpec, SearchRequest};
 
 const PANIC: &str =
@@ -48,7 +48,8 @@ pub(crate) async fn check(quickstart: Quickstart<'_>, server: &Server) -> Result
     finds(&of_nodes, "kube-system", node_lines, &["kernel: link is up"; 3]).await?;
     nodes.kubectl(&["delete", "deployment/mailer", "-n", "mail"])?;
     // The collector skips events from before its election.
-    let time = format!("{:.0}", Timestamp::now() + SignedDuration::from_mins(5));
+    let time = jiff::Timestamp::from_second(SystemClock.now_ms() / 1_000 + 300).context("read the time")?;
+    let time = time.to_string();
     let event = |namespace: &str, object: Value| {
         json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": "full", "namespace": namespace},
             "involvedObject": object, "type": "Warning", "message": "volume is full", "lastTimestamp": time})
