@@ -43,7 +43,7 @@ pub(crate) const EMAIL_MARKS: [&[&str]; 2] = [&["@"], &["%40"]];
 /// A URL with a password contains all of these.
 pub(crate) const URL_MARKS: [&[&str]; 2] = [&["@"], &["://"]];
 
-/// A text with any other token contains one of these. Combining the letters of a group gives no common word.
+/// A text with any other token contains one of these. The letters of a group rarely combine to other words.
 pub(crate) const TOKEN_MARKS: [&[&str]; 8] = [
     &["pass"],
     &["secr", "toke"],
