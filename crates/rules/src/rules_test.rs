@@ -53,6 +53,7 @@ fn values_are_masked_in_their_usual_spellings() {
         ("https://h?access_token=a&t=12:00&by=b@c", "https://h?access_token=[token]&t=12:[token]@c"),
         ("{url:redis://cache,password:p@ss} x", "{url:redis://cache,password:[token] x"),
         ("?token=https://u:p&word@h", "?token=[token]@h"),
+        ("token=a,password: b c", "token=[token] [token] c"),
         ("ssn=123 DE89370400440532013000", "ssn=[masked] [masked]"),
         ("password=ann@b.de&1 x", "password=[token] x"),
         (r"jos\u00e9@m\u00fcller.de 请联系ann@b.de获取", "[email] 请联系[email]获取"),

@@ -253,6 +253,10 @@ pub(crate) fn tokens(text: &[u8], found: OnValue<'_>) {
         };
         let value = value.filter(|value| !value.is_empty());
         at = value.as_ref().map_or(end, |value| value.end);
+        // An unquoted value can end with the name of the next one, as in `token=a,password: b`.
+        if matches!(text[at - 1..], [b':' | b'=', b' ', ..]) {
+            at = end.max(at - 1 - name_len(&text[..at - 1]));
+        }
         value.into_iter().for_each(&mut *found);
     }
 }
