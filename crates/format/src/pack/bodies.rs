@@ -45,10 +45,11 @@ pub struct ChunkBodies {
 }
 
 /// A piece of a column: uncompressed in the head, or a compressed block.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Piece {
-    is_block: bool,
-    range: Range<usize>,
+    start: u32,
+    /// Its length times 2, plus 1 for a block.
+    code: u32,
 }
 
 #[derive(Debug, Default)]
@@ -60,7 +61,7 @@ pub(super) struct StoredColumn {
     pub(super) variable_bytes_max: usize,
     /// The codes, the patterns and the streams.
     pieces: [Piece; 2 + STREAMS],
-    patterns: OnceLock<PatternList>,
+    patterns: OnceLock<Box<PatternList>>,
     pattern_ids: OnceLock<Vec<u16>>,
     values: OnceLock<Box<TextList>>,
     codes: OnceLock<Vec<u16>>,
@@ -159,7 +160,7 @@ impl ChunkBodies {
         let skeletons = StoredColumn {
             variable_bytes_max: usize::MAX,
             values: Box::new(TextList::open(&patterns, &ids, streams, &|| Ok(Vec::new()))?).into(),
-            patterns: patterns.into(),
+            patterns: Box::new(patterns).into(),
             pattern_ids: ids.into(),
             codes: Vec::from_iter(0..rows as u16).into(),
             ..StoredColumn::default()
@@ -331,9 +332,10 @@ impl ChunkBodies {
     }
 
     fn piece(&self, piece: &Piece) -> Result<Vec<u8>, DecodeError> {
-        match piece.is_block {
-            true => decompress(BLOCK, &self.blocks[piece.range.clone()]),
-            false => Ok(self.head[self.pieces_at..][piece.range.clone()].to_vec()),
+        let (start, length) = (piece.start as usize, piece.code as usize >> 1);
+        match piece.code & 1 {
+            1 => decompress(BLOCK, &self.blocks[start..][..length]),
+            _ => Ok(self.head[self.pieces_at + start..][..length].to_vec()),
         }
     }
 
@@ -344,10 +346,11 @@ impl ChunkBodies {
 
     pub(super) fn patterns(&self, number: Option<u16>) -> Result<&PatternList, DecodeError> {
         let column = self.column(number);
-        decoded(&column.patterns, || match self.piece(&column.pieces[1])? {
+        let open = || match self.piece(&column.pieces[1])? {
             piece if self.has_typed_values() => PatternList::open_front_coded(&piece, column.distinct),
             piece => PatternList::open(piece, column.distinct),
-        })
+        };
+        Ok(decoded(&column.patterns, || open().map(Box::new))?)
     }
 
     fn pattern_ids(&self, number: Option<u16>) -> Result<&Vec<u16>, DecodeError> {
@@ -607,13 +610,17 @@ impl DirectoryReader<'_> {
         (0..count).map(field).try_for_each(|field| field.map(|field| layout.push(field))).map(|()| layout)
     }
 
+    #[inline]
     fn piece(&mut self) -> Result<Piece, DecodeError> {
-        let code = self.reader.varint_u32()? as usize;
-        let used = &mut self.used[code & 1];
-        *used += code >> 1;
-        Ok(Piece { is_block: code & 1 == 1, range: *used - (code >> 1)..*used })
+        let code = self.reader.varint_u32()?;
+        let used = &mut self.used[code as usize & 1];
+        // The caller compares the totals with the block's size, which has 32 bits.
+        let start = *used as u32;
+        *used += code as usize >> 1;
+        Ok(Piece { start, code })
     }
 
+    #[inline(always)]
     fn column(&mut self, flags: u8) -> Result<StoredColumn, DecodeError> {
         let (distinct, variable_bytes_max) =
             (self.reader.varint_max(self.rows)?, self.reader.varint_max(ROWS_BYTES_MAX)?);
