@@ -1,6 +1,7 @@
 //! The values of one field in the rows of one chunk, dictionary-encoded. Rows are numbered by their index in
 //! the chunk, without gaps.
 
+use crate::decimal::Decimal;
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use siltstone_core::Value;
@@ -310,11 +311,11 @@ impl ColumnBuilder {
 
     /// Like [`add`](Self::add), without looking for an equal value.
     pub(crate) fn add_new(&mut self, kind: ValueKind, text: &str) -> u16 {
-        let number = short_decimal(text).unwrap_or_else(|| match Number::from_text(text) {
-            Some(Number::Int(int)) => int as f64,
-            Some(Number::Float(float)) => float,
-            None => f64::NAN,
-        });
+        let has_digit_first = text.starts_with(|first: char| first.is_ascii_digit());
+        let number = match has_digit_first.then(|| Decimal::at(text.as_bytes(), 0..text.len())).flatten() {
+            Some(decimal) => decimal.number,
+            None => Number::from_text(text).map_or(f64::NAN, Number::to_float),
+        };
         self.push(kind, text, number)
     }
 
@@ -329,6 +330,7 @@ impl ColumnBuilder {
         self.column.numbers.reserve_exact(values);
     }
 
+    #[inline]
     pub(crate) fn push(&mut self, kind: ValueKind, text: &str, number: f64) -> u16 {
         let column = &mut self.column;
         column.text.push_str(text);
@@ -369,26 +371,6 @@ impl ColumnBuilder {
         column.text.shrink_to_fit();
         column
     }
-}
-
-/// Parses up to 15 digits with an optional point. They and the power of ten are exact floats, so their
-/// quotient is correctly rounded.
-fn short_decimal(text: &str) -> Option<f64> {
-    let (mut digits, mut divisor, mut has_point) = (0_u64, 1_u64, false);
-    if text.len() > 15 || !text.as_bytes().first()?.is_ascii_digit() {
-        return None;
-    }
-    for byte in text.bytes() {
-        match byte {
-            b'0'..=b'9' => {
-                (digits, divisor) =
-                    (digits * 10 + u64::from(byte - b'0'), if has_point { divisor * 10 } else { 1 })
-            }
-            b'.' if !has_point => has_point = true,
-            _ => return None,
-        }
-    }
-    Some(digits as f64 / divisor as f64)
 }
 
 /// Returns the rows whose codes are accepted. Testing into bytes first lets the compiler vectorize the
@@ -435,17 +417,4 @@ pub fn union(left: &Block, right: &Block) -> Block {
 #[must_use]
 pub fn difference(left: &Block, right: &Block) -> Block {
     Block(std::array::from_fn(|word| left.0[word] & !right.0[word]))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    proptest! {
-        #[test]
-        fn a_short_decimal_is_parsed_like_any_other(text in "[0-9]{1,9}\\.?[0-9]{0,5}") {
-            prop_assert_eq!(short_decimal(&text), text.parse().ok());
-        }
-    }
 }

@@ -4,15 +4,13 @@
 //! Not handled here: extractors (`extract`).
 
 use crate::column::{Column, ColumnBuilder, ValueKind};
+use crate::decimal::Decimal;
 use rustc_hash::FxHashMap;
 use siltstone_core::Value;
 use siltstone_core::bitmap::Block;
 use siltstone_format::pack::{ChunkBodies, ColumnValues, FieldStorage, VALUE_MARKER, ValuePlace};
 use siltstone_format::{DecodeError, Rows};
 use siltstone_line::{FieldTemplate, ValueSyntax};
-
-/// A decimal with at most this many digits is the shortest form of its float.
-const FLOAT_DIGITS_MAX: usize = 15;
 
 /// Where the rows of a pattern have a field.
 #[derive(Clone, Copy)]
@@ -122,13 +120,15 @@ fn uniform_column(values: &ColumnValues<'_>, syntax: ValueSyntax, rows: usize) -
     let mut builder = ColumnBuilder::new(0);
     builder.reserve_text(bytes.len());
     builder.reserve(ranges.len());
-    let kind_of = |text| {
-        if syntax == ValueSyntax::JsonBare { canonical_kind(syntax, text) } else { Some(ValueKind::Text) }
-    };
+    let is_bare = syntax == ValueSyntax::JsonBare;
     let added = ranges.into_iter().map(|range| {
-        match plain.get(range.clone()).and_then(|text| Some((kind_of(text)?, text))) {
-            Some((kind, text)) => builder.add_new(kind, text),
-            None => add_stored(&mut builder, syntax, &bytes[range]),
+        match (Decimal::at(&bytes, range.clone()), plain.get(range.clone())) {
+            (Some(Decimal { kind, number, printed_bytes }), Some(text)) if is_bare => {
+                builder.push(kind, &text[..printed_bytes], number)
+            }
+            (Some(decimal), Some(text)) => builder.push(ValueKind::Text, text, decimal.number),
+            (None, Some(text)) if !is_bare => builder.add_new(ValueKind::Text, text),
+            _ => add_stored(&mut builder, syntax, &bytes[range]),
         }
     });
     let codes = Vec::from_iter([0].into_iter().chain(added));
@@ -143,7 +143,7 @@ fn is_in_json_skeleton(bodies: &ChunkBodies, row: usize, name: &str) -> bool {
 }
 
 fn add_stored(builder: &mut ColumnBuilder, syntax: ValueSyntax, text: &[u8]) -> u16 {
-    match str::from_utf8(text).ok().and_then(|text| Some((canonical_kind(syntax, text)?, text))) {
+    match canonical(syntax, text) {
         Some((kind, text)) => builder.add_new(kind, text),
         None => syntax.value(text).map_or(0, |value| builder.add_value(&value)),
     }
@@ -166,7 +166,7 @@ pub(crate) fn field_column(variables: &Rows, places: &[Option<FieldPlace<'_>>], 
                 else {
                     continue;
                 };
-                match str::from_utf8(&text).ok().and_then(|text| Some((canonical_kind(form, text)?, text))) {
+                match canonical(form, &text) {
                     Some((kind, text)) => builder.add(kind, text),
                     None => form.value(&text).map_or(0, |value| builder.add_value(&value)),
                 }
@@ -177,36 +177,14 @@ pub(crate) fn field_column(variables: &Rows, places: &[Option<FieldPlace<'_>>], 
     builder.finish()
 }
 
-/// Returns the type of a value that is written in its canonical form, which saves parsing it and printing it
-/// again.
-fn canonical_kind(form: ValueSyntax, text: &str) -> Option<ValueKind> {
-    if form != ValueSyntax::JsonBare {
-        return (!text.contains('\\')).then_some(ValueKind::Text);
-    }
-    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let is_whole = |part: &str| is_digits(part) && (part == "0" || !part.starts_with('0'));
-    match text.bytes().position(|byte| byte == b'.').map(|at| (&text[..at], &text[at + 1..])) {
-        _ if text.len() > FLOAT_DIGITS_MAX => None,
-        None => is_whole(text).then_some(ValueKind::Int),
-        Some((whole, fraction)) => {
-            (is_whole(whole) && is_digits(fraction) && !fraction.ends_with('0')).then_some(ValueKind::Float)
+/// Returns the type and the canonical form of a value that differs from that form by at most trailing zeros,
+/// which saves parsing it and printing it again.
+fn canonical(form: ValueSyntax, text: &[u8]) -> Option<(ValueKind, &str)> {
+    let (kind, length) = match form {
+        ValueSyntax::JsonBare => {
+            Decimal::at(text, 0..text.len()).map(|found| (found.kind, found.printed_bytes))?
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use proptest::prelude::*;
-
-    proptest! {
-        #[test]
-        fn a_canonical_number_prints_as_it_is_written(text in "-?[0-9]{0,12}\\.?[0-9]{0,8}") {
-            if let Some(kind) = canonical_kind(ValueSyntax::JsonBare, &text) {
-                let value = ValueSyntax::JsonBare.value(text.as_bytes()).unwrap();
-                prop_assert_eq!(value.to_string(), text);
-                prop_assert_eq!(kind == ValueKind::Int, matches!(value, Value::Int(_)));
-            }
-        }
-    }
+        _ => (!text.contains(&b'\\')).then_some((ValueKind::Text, text.len()))?,
+    };
+    Some((kind, str::from_utf8(&text[..length]).ok()?))
 }

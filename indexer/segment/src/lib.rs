@@ -7,6 +7,7 @@
 
 mod build;
 mod column;
+mod decimal;
 mod dictionary;
 mod error;
 mod extract;
