@@ -5,10 +5,10 @@ use crate::common::ranges::RangeSource;
 use crate::common::{Formats, Memory};
 use siltstone_core::ChunkId;
 use siltstone_format::pack::StoredChunk;
-use siltstone_query::{Expr, LineRegex, Needle, Text};
+use siltstone_query::{Expr, Field, LineRegex, Literal, Needle, Predicate, Text};
 use siltstone_segment::{
-    ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, SegmentBytes, SegmentLeaf, SegmentReader, merge,
-    required_id,
+    ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, ScanRequest, SegmentBytes, SegmentLeaf,
+    SegmentReader, StoredColumn, merge, required_id,
 };
 use std::sync::{Arc, LazyLock, Mutex};
 
@@ -34,7 +34,8 @@ fn term(term: String) -> Expr {
 
 static LARGE: LazyLock<(Memory, SegmentBytes)> = LazyLock::new(|| {
     let row = |row: u64| {
-        let body = format!("trace {} of {} in 0123abcd", id(row), user(row)).into_bytes();
+        let fields = format!("a={} b={} c={}", row % 2, row % 3, row % 6);
+        let body = format!("trace {} of {} in 0123abcd {fields}", id(row), user(row)).into_bytes();
         Row { body, timestamp_ns: row as i64, severity: 9, tags: ["", "", ""], attributes: Vec::new() }
     };
     let chunk = |id: u64| ChunkOfEntries {
@@ -145,6 +146,23 @@ fn a_regular_expression_reads_only_the_chunks_that_a_substring_leaves() {
         assert_eq!(leaf.count(&expr).unwrap(), chunks.len() as u64, "{expr}");
         assert_eq!(*fetcher.1.lock().unwrap(), chunks, "{expr}");
     }
+}
+
+#[test]
+fn a_scan_reads_a_chunk_once_for_all_conditions_and_columns() {
+    let is_one =
+        |name: &str| Expr::Field(Field::Attribute(name.to_owned()), Predicate::Equals(Literal::bare("1")));
+    let expr = Expr::And(vec![term("trace".to_owned()), is_one("a"), is_one("b")]);
+    let (fetcher, mut rows) = (Arc::new(RecordingFetcher::default()), 0);
+    let leaf = SegmentLeaf::new(RangeSource::new(LARGE.1.clone()).open().unwrap(), fetcher.clone());
+    let scanned = leaf.scan(&ScanRequest::of(&expr), &mut |batch| {
+        let column = batch.column(&StoredColumn::InBody("c".to_owned()))?;
+        assert!(batch.matches().iter().all(|row| column.text(column.code(row)) == Some("1")));
+        rows += u64::from(batch.matches().count());
+        Ok(true)
+    });
+    assert_eq!((scanned.ok(), rows), (Some(()), CHUNKS * CHUNK_ROWS / 6));
+    assert_eq!(*fetcher.0.lock().unwrap(), Vec::from_iter(0..CHUNKS));
 }
 
 #[test]

@@ -4,12 +4,12 @@
 //!
 //! Not handled here: attributes (`field`), and words within a value.
 
+use super::columns::SegmentColumns;
 use super::plan::{Node, NodeKind};
 use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::column::union;
 use crate::dictionary::RowsRef;
 use crate::error::SegmentError;
-use crate::fetch::ChunkAccess;
 use crate::postings::TokenRows;
 use crate::source::Derived;
 use siltstone_core::bitmap::{Block, RowSetBuilder};
@@ -17,7 +17,6 @@ use siltstone_format::pack::NumberBounds;
 use siltstone_line::FieldName;
 use siltstone_query::predicate::{parents, verbatim_text};
 use siltstone_query::{Expr, Field, Number, Predicate};
-use std::cell::OnceCell;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -26,11 +25,18 @@ use std::sync::Arc;
 pub(crate) struct BodyMatch<'e> {
     name: Arc<str>,
     predicate: &'e Predicate,
-    /// The chunks that may have a match.
+    bounds: Option<NumberBounds>,
+    /// The fields that may be arrays of objects with this field, and its name in those objects.
+    parents: Vec<(Arc<str>, &'e str)>,
+    /// The chunks that may have a match, ascending.
     chunks: Vec<u32>,
 }
 
 impl BodyMatch<'_> {
+    pub(super) fn may_match(&self, chunk: u32) -> bool {
+        self.chunks.binary_search(&chunk).is_ok()
+    }
+
     /// Describes the plan for users.
     pub(super) fn explain(&self, expr: &Expr) -> String {
         format!("match {expr} in bodies: read the field's column in {} chunks", self.chunks.len())
@@ -42,10 +48,11 @@ impl<'e> Evaluator<'_> {
     pub(super) fn or_in_body(
         &self,
         found: Node<'e>,
-        field: &Field,
+        field: &'e Field,
         predicate: &'e Predicate,
     ) -> Result<Node<'e>, SegmentError> {
         let Field::Attribute(name) = field else { return Ok(found) };
+        let parents = parents(name).map(|(parent, member)| (parent.into(), member)).collect();
         let (expr, name) = (found.expr, Arc::<str>::from(name.as_str()));
         let mut chunks = (*self.chunks_with_name(&name)?).clone();
         if let Some(text) = verbatim_text(predicate).filter(|_| !chunks.is_empty()) {
@@ -59,7 +66,7 @@ impl<'e> Evaluator<'_> {
             });
         }
         let rows = self.rows_in(&chunks);
-        let body = BodyMatch { name, predicate, chunks };
+        let body = BodyMatch { name, predicate, bounds: bounds_of(predicate), parents, chunks };
         if rows == 0 {
             return Ok(found);
         }
@@ -127,24 +134,9 @@ impl<'e> Evaluator<'_> {
         wanted: &BodyMatch<'_>,
         limits: RowRestriction<'_>,
     ) -> Result<MatchSet, SegmentError> {
-        let (bounds, mut out) = (bounds_of(wanted.predicate), RowSetBuilder::new());
-        let parents: Vec<(Arc<str>, &str)> =
-            parents(&wanted.name).map(|(parent, member)| (parent.into(), member)).collect();
+        let mut out = RowSetBuilder::new();
         for chunk in wanted.chunks.iter().copied().filter(|chunk| self.is_wanted(*chunk, limits)) {
-            let fetched = OnceCell::new();
-            let stored = || match fetched.get() {
-                Some(stored) => Ok(Arc::clone(stored)),
-                None => self
-                    .stored(chunk, ChunkAccess::Columns)
-                    .map(|stored| Arc::clone(fetched.get_or_init(|| stored))),
-            };
-            let column = |name| self.body_column_within(name, chunk, bounds, &stored);
-            let mut rows =
-                column(&wanted.name)?.map_or(Block::EMPTY, |column| column.matching(wanted.predicate));
-            for (parent, member) in &parents {
-                rows = column(parent)?
-                    .map_or(rows, |column| union(&rows, &column.matching_member(member, wanted.predicate)));
-            }
+            let rows = SegmentColumns::new(*self, 1).matching_rows(wanted, chunk)?;
             if rows == Block::EMPTY {
                 continue;
             }
@@ -152,6 +144,20 @@ impl<'e> Evaluator<'_> {
                 .map_err(|_| SegmentError::corrupt("chunks", "chunks are not in ascending order"))?;
         }
         Ok(MatchSet::of_rows(out.finish(), self.reader))
+    }
+}
+
+impl SegmentColumns<'_> {
+    /// Returns the matching rows of a chunk, by their index.
+    pub(super) fn matching_rows(&self, wanted: &BodyMatch<'_>, chunk: u32) -> Result<Block, SegmentError> {
+        let column =
+            |name| self.evaluator.body_column_within(name, chunk, wanted.bounds, &|| self.stored(chunk));
+        let mut rows = column(&wanted.name)?.map_or(Block::EMPTY, |column| column.matching(wanted.predicate));
+        for (parent, member) in &wanted.parents {
+            rows = column(parent)?
+                .map_or(rows, |column| union(&rows, &column.matching_member(member, wanted.predicate)));
+        }
+        Ok(rows)
     }
 }
 

@@ -34,7 +34,7 @@ const VALUES_PER_CHUNK: usize = CHUNK_ROWS_MAX / 2;
 
 /// The columns that one scan has opened.
 pub(super) struct SegmentColumns<'a> {
-    evaluator: Evaluator<'a>,
+    pub(super) evaluator: Evaluator<'a>,
     values_max: usize,
     opened: RefCell<Vec<(StoredColumn, OpenedColumn<'a>)>>,
     /// The chunk that was read last, which serves all its columns.
@@ -148,7 +148,7 @@ impl<'a> SegmentColumns<'a> {
             .map_err(SegmentError::of_chunk(stored.entry().chunk))
     }
 
-    fn stored(&self, ordinal: u32) -> Result<Arc<StoredChunk>, SegmentError> {
+    pub(super) fn stored(&self, ordinal: u32) -> Result<Arc<StoredChunk>, SegmentError> {
         match &mut *self.last.borrow_mut() {
             Some((last, stored)) if *last == ordinal => Ok(Arc::clone(stored)),
             last => Ok(Arc::clone(

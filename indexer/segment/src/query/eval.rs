@@ -172,7 +172,11 @@ impl Evaluator<'_> {
     }
 
     /// The parts are ordered by cardinality, with exclusions last.
-    fn eval_and(&self, parts: &[Node<'_>], limits: RowRestriction<'_>) -> Result<MatchSet, SegmentError> {
+    pub(super) fn eval_and<'n, 'e: 'n>(
+        &self,
+        parts: impl IntoIterator<Item = &'n Node<'e>>,
+        limits: RowRestriction<'_>,
+    ) -> Result<MatchSet, SegmentError> {
         let mut found: Option<MatchSet> = None;
         for part in parts {
             let Some(so_far) = &found else {

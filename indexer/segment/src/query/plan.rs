@@ -310,6 +310,30 @@ impl<'e> Node<'e> {
         Self { expr, kind: if rows == 0 { NodeKind::Nothing } else { kind(candidates) }, rows, is_exact }
     }
 
+    /// Splits a conjunction into its conditions on body fields and its other parts, if those are lookups.
+    /// Otherwise returns the whole node, so that the conditions narrow the work of the other parts.
+    pub(super) fn split_bodies(&self) -> (Vec<&BodyMatch<'e>>, Vec<&Self>) {
+        let (mut bodies, mut rest) = (Vec::new(), Vec::new());
+        for part in if let NodeKind::And(parts) = &self.kind { parts } else { std::slice::from_ref(self) } {
+            match &part.kind {
+                NodeKind::Body(body) => bodies.push(body),
+                _ if part.is_lookup() => rest.push(part),
+                _ => return (Vec::new(), vec![self]),
+            }
+        }
+        (bodies, rest)
+    }
+
+    /// Returns whether evaluation only combines postings and sets of patterns.
+    fn is_lookup(&self) -> bool {
+        match &self.kind {
+            NodeKind::All | NodeKind::Keys(_) | NodeKind::Patterns(_) | NodeKind::Found(_) => true,
+            NodeKind::Substring(..) | NodeKind::MaskedPhrase(..) => self.is_exact,
+            NodeKind::Or(parts) => parts.iter().all(Node::is_lookup),
+            _ => false,
+        }
+    }
+
     /// Returns whether evaluation reads row values, which costs more than any lookup in the segment.
     pub(super) fn reads_values(&self) -> bool {
         match &self.kind {

@@ -46,29 +46,46 @@ impl Evaluator<'_> {
     ) -> Result<(), SegmentError> {
         // Time is applied per chunk, which keeps whole patterns in the matches instead of expanding them to
         // rows.
-        let (ordinals, (expr, range)) = (self.chunks_to_scan(request), request.expr.split_time());
+        let (mut ordinals, (expr, range)) = (self.chunks_to_scan(request), request.expr.split_time());
         let node = self.plan(&expr)?;
+        // Conditions on body fields are applied per chunk too, so that one read serves them and the visitor.
+        let (bodies, parts) = node.split_bodies();
+        let columns = SegmentColumns::new(*self, ordinals.len());
+        ordinals.retain(|ordinal| bodies.iter().all(|body| body.may_match(*ordinal)));
         let window_max = if node.reads_values() { WINDOW_CHUNKS_MAX } else { usize::MAX };
         let mut window =
             if request.order.is_some() && node.reads_values() { FIRST_WINDOW_CHUNKS } else { window_max };
-        let (columns, mut is_chosen, mut rest) =
-            (SegmentColumns::new(*self, ordinals.len()), Vec::new(), ordinals.as_slice());
+        let (mut is_chosen, mut rest) = (Vec::new(), ordinals.as_slice());
         while node.rows > 0 && !rest.is_empty() {
             let (now, later) = rest.split_at(window.min(rest.len()));
             (rest, window) = (later, window.saturating_mul(WINDOW_FACTOR).min(window_max));
             let mut is_wanted = vec![false; self.reader.chunks().len()];
             now.iter().for_each(|ordinal| is_wanted[*ordinal as usize] = true);
             node.reset();
-            let found = Evaluator { chunks: Some(&is_wanted), ..*self }.eval(&node, RowRestriction::All)?;
+            let found = Evaluator { chunks: Some(&is_wanted), ..*self }
+                .eval_and(parts.iter().copied(), RowRestriction::All)?;
             let is_all = found.patterns.len() == self.reader.patterns.len();
             for ordinal in now.iter().copied().filter(|_| !found.is_empty()) {
                 let (chunk, all) =
                     (self.reader.chunks()[ordinal as usize], self.reader.layout.chunks.block(ordinal));
-                let Some(offsets) =
-                    (if is_all { Some(all) } else { self.block_of(&found, ordinal, &mut is_chosen)? })
-                else {
+                let is_candidate =
+                    is_all || bodies.is_empty() || self.is_wanted(ordinal, RowRestriction::Found(&found));
+                let mut offsets = if is_candidate { all } else { Block::EMPTY };
+                for body in &bodies {
+                    if !offsets.is_empty() {
+                        offsets = intersection(
+                            &offsets,
+                            &self.offsets_of(ordinal, &columns.matching_rows(body, ordinal)?),
+                        );
+                    }
+                }
+                if !is_all && !offsets.is_empty() {
+                    let of_parts = self.block_of(&found, ordinal, &mut is_chosen)?;
+                    offsets = of_parts.map_or(Block::EMPTY, |of_parts| intersection(&offsets, &of_parts));
+                }
+                if offsets.is_empty() {
                     continue;
-                };
+                }
                 let in_range = if range.covers((chunk.first_ns, chunk.last_ns)) {
                     all
                 } else {
