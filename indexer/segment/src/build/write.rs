@@ -46,7 +46,7 @@ pub(crate) struct SegmentParts<'a> {
 impl SegmentWriter {
     pub(crate) fn new(version: u32) -> Self {
         let mut writer = Self::default();
-        writer.dictionary.has_parts = version > POSITIONS_VERSION;
+        writer.dictionary.is_version_4 = version > POSITIONS_VERSION;
         writer
     }
 

@@ -38,6 +38,7 @@ fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
 /// Returns the dictionary and its page count.
 fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>) -> (Dictionary, usize) {
     let mut writer = DictionaryWriter::default();
+    writer.is_version_4 = entries.len().is_multiple_of(2);
     entries.iter().for_each(|(key, entry)| writer.push(key, entry));
     let ((block, keys), mut table, mut tables) =
         (writer.finish(), Vec::new(), <[PageTable; BLOCKS]>::default());

@@ -2,6 +2,7 @@
 
 use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORDS_ONE, WordsRef};
 use crate::error::SegmentError;
+use crate::key;
 use crate::wire::{
     Cursor, DICTIONARY_LEVEL, PAGE_BYTES, PagedBlock, compress, compress_at, put_bytes, put_varint,
 };
@@ -9,8 +10,8 @@ use crate::wire::{
 /// Writes the dictionary block.
 #[derive(Default)]
 pub(crate) struct DictionaryWriter {
-    /// Whether each column of a page has its own entropy tables.
-    pub(crate) has_parts: bool,
+    /// Whether the first pages are smaller, and each column of a page has its own entropy tables.
+    pub(crate) is_version_4: bool,
     page_keys: Vec<PageKey>,
     block: PagedBlock,
     /// The current page.
@@ -47,7 +48,7 @@ impl DictionaryWriter {
     /// key order, so only their lengths and the offset of the first in each block are written.
     pub(crate) fn push(&mut self, key: &[u8], entry: &KeyEntry) {
         debug_assert!(self.last_key.as_slice() < key || self.count == 0, "keys ascend");
-        if self.keys.len() + self.single_rows.len() * 4 + self.numbers.len() >= PAGE_BYTES {
+        if self.keys.len() + self.single_rows.len() * 4 + self.numbers.len() >= self.page_bytes(key) {
             self.flush();
         }
         if self.count == 0 {
@@ -66,6 +67,15 @@ impl DictionaryWriter {
         self.last_key.clear();
         self.last_key.extend_from_slice(key);
         self.count += 1;
+    }
+
+    /// Most segments are small, and a lookup decompresses a page of each, so pages grow with the dictionary.
+    /// The keys of fields are read in ranges, which would then take more requests.
+    fn page_bytes(&self, next_key: &[u8]) -> usize {
+        match self.is_version_4 && next_key.first() != Some(&key::FIELD) {
+            true => (self.block.bytes.len() / 8).clamp(PAGE_BYTES / 4, PAGE_BYTES),
+            false => PAGE_BYTES,
+        }
     }
 
     /// Writes the block's start offsets in the keys, single rows, numbers and slots columns, relative to the
@@ -147,7 +157,7 @@ impl DictionaryWriter {
         self.single_rows.clear();
         self.block_start = [0; 4];
         let stored =
-            if self.has_parts { compress_at(DICTIONARY_LEVEL, &page, &cuts) } else { compress(&page) };
+            if self.is_version_4 { compress_at(DICTIONARY_LEVEL, &page, &cuts) } else { compress(&page) };
         self.block.push(page.len(), &stored);
         self.page_keys.push(PageKey { first_key: self.first_key.as_slice().into(), base: self.page_base });
         self.count = 0;
