@@ -35,6 +35,10 @@ impl NumberRows {
 pub(crate) struct NumberPosting(pub(crate) Vec<(u32, Arc<NumberRows>)>);
 
 impl NumberPosting {
+    pub(crate) fn memory_bytes(&self) -> usize {
+        self.0.iter().map(|(_, found)| found.memory_bytes()).sum()
+    }
+
     pub(crate) fn of_chunk(&self, ordinal: u32) -> Option<&Arc<NumberRows>> {
         self.0.binary_search_by_key(&ordinal, |(other, _)| *other).ok().map(|at| &self.0[at].1)
     }

@@ -80,8 +80,9 @@ impl Evaluator<'_> {
                 };
                 posting.extend(found.filter(|found| !found.rows.is_empty()).map(|found| (ordinal, found)));
             }
-            let bytes = posting.iter().map(|(_, found)| found.memory_bytes()).sum::<usize>();
-            Ok((NumberPosting(posting), bytes + token.len()))
+            let posting = NumberPosting(posting);
+            let bytes = posting.memory_bytes();
+            Ok((posting, bytes + token.len()))
         };
         (self.reader.is_masked() && is_number(token.as_bytes()))
             .then(|| segment.file.cached(Derived::Number(token.into()), find))

@@ -15,7 +15,6 @@ mod terms;
 
 use super::Evaluator;
 use crate::error::SegmentError;
-use crate::ids::is_number;
 use crate::leaf::{BatchVisitor, Ranking, RowPosition, ScanRequest, ScoredRow, TimeOrder, first_by_time};
 use crate::rank::{Bm25, TopKHeap};
 use crate::scan::RowText;
@@ -29,8 +28,8 @@ use terms::{RankedFilter, VariableTerm, WordFrequencies};
 /// MiB, the matches are scanned instead.
 const TABLE_ENTRIES_MAX: usize = 16 << 20;
 
-/// The same for the postings of numbers, which take about 400 bytes for each number and chunk.
-const NUMBER_CHUNKS_MAX: usize = 1 << 17;
+/// The same for the postings of numbers.
+const NUMBERS_BYTES_MAX: usize = 64 << 20;
 
 /// Rows that may be among the best. The greatest is visited first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,7 +73,7 @@ impl Evaluator<'_> {
                 |batch| Ok(*batch.matches()),
             )?));
         }
-        if !self.can_hold_numbers(ranking.terms.terms()) {
+        if !self.can_hold_numbers(ranking.terms.terms())? {
             return self.top_k_by_scan(expr, ranking);
         }
         let filter = RankedFilter::new(*self, expr, ranking.terms.terms())?;
@@ -102,10 +101,17 @@ impl Evaluator<'_> {
         Ok(ranker.top.into_sorted())
     }
 
-    /// Whether the postings of the numbers among some terms may be in memory together.
-    fn can_hold_numbers(&self, terms: &[impl AsRef<str>]) -> bool {
-        let numbers = terms.iter().filter(|term| is_number(term.as_ref().as_bytes())).count();
-        !self.reader.is_masked() || numbers * self.reader.chunks().len() <= NUMBER_CHUNKS_MAX
+    /// Whether the postings of the numbers among some terms may be in memory together. They are built and
+    /// cached, because their size depends on how often rows repeat them.
+    fn can_hold_numbers(&self, terms: &[impl AsRef<str>]) -> Result<bool, SegmentError> {
+        let mut bytes = 0;
+        for term in terms {
+            bytes += self.number(term.as_ref())?.map_or(0, |posting| posting.memory_bytes());
+            if bytes > NUMBERS_BYTES_MAX {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Reads and scores every match, one chunk at a time.

@@ -91,7 +91,7 @@ impl RankedFilter {
             .filter(|part| !is_indexed(part))
             .map(|part| TermFilter::of(part, &mut terms))
             .collect::<Option<Vec<_>>>();
-        if !evaluator.can_hold_numbers(&terms) {
+        if by_terms.is_some() && !evaluator.can_hold_numbers(&terms)? {
             by_terms = None;
         }
         for term in &terms {
