@@ -8,7 +8,7 @@ use super::descriptors::unhex;
 use super::fixtures::unpack;
 use super::http;
 use crate::support::Process;
-use crate::support::{rows, wait_until};
+use crate::support::{count, rows, wait_until};
 use serde_json::Value as Json;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
@@ -21,8 +21,12 @@ use std::time::Instant;
 use tempfile::TempDir;
 use tonic::transport::Channel;
 
-/// The number of words and phrases to sample.
-const QUERIES: usize = 160;
+/// The number of queries to sample: words and phrases, substrings, and conditions on body fields.
+const QUERIES: [usize; 3] = [160, 40, 60];
+
+/// These names refer to parts of an entry that the fresh import omits.
+const BUILT_IN_FIELDS: [&str; 8] =
+    ["level", "severity", "time", "timestamp", "namespace", "deployment", "pod", "container"];
 
 /// The number of queries between two checks of the rebuild's progress.
 const QUERIES_DURING: usize = 8;
@@ -61,16 +65,38 @@ fn entries(dir: &Path) -> Vec<LogEntry> {
     exported.lines().enumerate().map(entry).filter(is_covered).collect()
 }
 
-/// An evenly spaced sample of the words and two-word phrases in the entries.
+/// Evenly spaced samples of the words, two-word phrases, substrings and field values in the entries.
 fn queries(entries: &[LogEntry]) -> Vec<String> {
-    let mut all = BTreeSet::new();
+    let [mut texts, mut substrings, mut fields] = [const { BTreeSet::new() }; 3];
+    let is_plain =
+        |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" ./_-".contains(&byte));
     for entry in entries {
         let words = siltstone_testkit::words(&entry.body);
-        all.extend(words.iter().map(|word| format!("\"{word}\"")));
-        all.extend(words.windows(2).map(|pair| format!("\"{}\"", pair.join(" "))));
+        texts.extend(words.iter().map(|word| format!("\"{word}\"")));
+        texts.extend(words.windows(2).map(|pair| format!("\"{}\"", pair.join(" "))));
+        let parts = entry.body.chunks_exact(9).filter_map(|part| str::from_utf8(part).ok());
+        substrings.extend(parts.filter(|part| is_plain(part)).map(|part| format!("contains(\"{part}\")")));
+        for (name, value) in siltstone_line::fields(&entry.body) {
+            let (name, text) = (&*name, value.to_string());
+            if name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
+                && !BUILT_IN_FIELDS.contains(&name)
+                && is_plain(&text)
+                && !text.is_empty()
+            {
+                fields.insert(if text.parse::<u32>().is_ok() {
+                    format!("{name}>={text}")
+                } else {
+                    format!("{name}:\"{text}\"")
+                });
+            }
+        }
     }
-    let step = (all.len() / QUERIES).max(1);
-    all.into_iter().step_by(step).collect()
+    let sample = |(all, count): (BTreeSet<String>, usize)| {
+        assert!(all.len() >= count, "too few queries: {all:?}");
+        let step = all.len() / count;
+        all.into_iter().step_by(step)
+    };
+    [texts, substrings, fields].into_iter().zip(QUERIES).flat_map(sample).collect()
 }
 
 /// Searches a fixed set of namespaces on one server.
@@ -86,9 +112,10 @@ impl Searcher {
         Self { search, namespaces: namespaces.into_iter().collect() }
     }
 
-    /// The namespace, body and score (in thousandths) of every match.
+    /// The namespace, body and score (in thousandths) of every match. The count must agree.
     async fn find(&mut self, query: &str) -> Vec<(String, Vec<u8>, i64)> {
         let found = rows(&mut self.search, &self.namespaces, query, Order::Best).await;
+        assert_eq!(count(&mut self.search, &self.namespaces, query).await, found.len() as u64, "{query}");
         let mut found: Vec<_> = found
             .into_iter()
             .map(|row| (row.namespace, row.body, (row.score * 1_000.0).round() as i64))
@@ -137,12 +164,10 @@ pub async fn matches_fresh_import(binary: &Binary, release: &Path) {
     let mut searcher = Searcher::new(&server, &entries).await;
     let mut expected = Vec::with_capacity(queries.len());
     for query in &queries {
-        expected.push(searcher.find(query).await);
+        let found = searcher.find(query).await;
+        assert!(!found.is_empty(), "{query} must match in a fresh import");
+        expected.push(found);
     }
-    assert!(
-        expected.iter().all(|found| !found.is_empty()),
-        "every sampled word must match in a fresh import"
-    );
     drop(server);
 
     let server = binary.dev(dir.path(), &["--rebuild-chunks-max", "0"]);
