@@ -10,6 +10,7 @@ use super::http;
 use crate::support::Process;
 use crate::support::{count, rows, wait_until};
 use serde_json::Value as Json;
+use siltstone_core::Value as FieldValue;
 use siltstone_proto::v1::admin_client::AdminClient;
 use siltstone_proto::v1::ingest_client::IngestClient;
 use siltstone_proto::v1::search_client::SearchClient;
@@ -77,18 +78,15 @@ fn queries(entries: &[LogEntry]) -> Vec<String> {
         let parts = entry.body.chunks_exact(9).filter_map(|part| str::from_utf8(part).ok());
         substrings.extend(parts.filter(|part| is_plain(part)).map(|part| format!("contains(\"{part}\")")));
         for (name, value) in siltstone_line::fields(&entry.body) {
-            let (name, text) = (&*name, value.to_string());
-            if name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_')
-                && !BUILT_IN_FIELDS.contains(&name)
-                && is_plain(&text)
-                && !text.is_empty()
-            {
-                fields.insert(if text.parse::<u32>().is_ok() {
-                    format!("{name}>={text}")
-                } else {
-                    format!("{name}:\"{text}\"")
-                });
-            }
+            let is_simple = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+            fields.extend(match value {
+                _ if !is_simple || BUILT_IN_FIELDS.contains(&name.as_str()) => None,
+                FieldValue::Int(_) | FieldValue::Float(_) => Some(format!("{name}>={value}")),
+                FieldValue::Str(text) if !text.is_empty() && is_plain(&text) => {
+                    Some(format!("{name}:\"{text}\""))
+                }
+                _ => None,
+            });
         }
     }
     let sample = |(all, count): (BTreeSet<String>, usize)| {
