@@ -28,9 +28,6 @@ use terms::{RankedFilter, VariableTerm, WordFrequencies};
 /// MiB, the matches are scanned instead.
 const TABLE_ENTRIES_MAX: usize = 16 << 20;
 
-/// The same for the postings of numbers.
-const NUMBERS_BYTES_MAX: usize = 64 << 20;
-
 /// Rows that may be among the best. The greatest is visited first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Candidate {
@@ -73,10 +70,9 @@ impl Evaluator<'_> {
                 |batch| Ok(*batch.matches()),
             )?));
         }
-        if !self.can_hold_numbers(ranking.terms.terms())? {
+        let Some(filter) = RankedFilter::new(*self, expr, ranking.terms.terms())? else {
             return self.top_k_by_scan(expr, ranking);
-        }
-        let filter = RankedFilter::new(*self, expr, ranking.terms.terms())?;
+        };
         if filter.entries.is_empty() || ranking.limit == 0 {
             return Ok(Vec::new());
         }
@@ -99,19 +95,6 @@ impl Evaluator<'_> {
         };
         ranker.run()?;
         Ok(ranker.top.into_sorted())
-    }
-
-    /// Whether the postings of the numbers among some terms may be in memory together. They are built and
-    /// cached, because their size depends on how often rows repeat them.
-    fn can_hold_numbers(&self, terms: &[impl AsRef<str>]) -> Result<bool, SegmentError> {
-        let mut bytes = 0;
-        for term in terms {
-            bytes += self.number(term.as_ref())?.map_or(0, |posting| posting.memory_bytes());
-            if bytes > NUMBERS_BYTES_MAX {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 
     /// Reads and scores every match, one chunk at a time.

@@ -7,6 +7,9 @@ use crate::query::{Evaluator, MatchSet};
 use siltstone_query::{Expr, Field, Text};
 use std::sync::Arc;
 
+/// The limit for the postings of a ranking's numbers, which are in memory together.
+const NUMBERS_BYTES_MAX: usize = 64 << 20;
+
 /// A condition on the terms of a row, by their indexes.
 pub(super) enum TermFilter {
     Term(usize),
@@ -69,11 +72,12 @@ pub(super) struct RankedFilter {
 }
 
 impl RankedFilter {
+    /// Returns `None` if the postings of the numbers are too large.
     pub(super) fn new(
         evaluator: Evaluator<'_>,
         expr: &Expr,
         scoring: &[String],
-    ) -> Result<Self, SegmentError> {
+    ) -> Result<Option<Self>, SegmentError> {
         let parts = if let Expr::And(parts) = expr { parts.as_slice() } else { std::slice::from_ref(expr) };
         let is_indexed = |part: &&Expr| {
             matches!(
@@ -91,9 +95,6 @@ impl RankedFilter {
             .filter(|part| !is_indexed(part))
             .map(|part| TermFilter::of(part, &mut terms))
             .collect::<Option<Vec<_>>>();
-        if by_terms.is_some() && !evaluator.can_hold_numbers(&terms)? {
-            by_terms = None;
-        }
         for term in &terms {
             // A term in an attribute or with escapes matches without being counted.
             if by_terms.is_some()
@@ -113,18 +114,24 @@ impl RankedFilter {
             Some(evaluator.found(expr)?)
         };
         let terms = if found.as_ref().is_some_and(MatchSet::is_empty) { &[] } else { terms.as_slice() };
-        let look_up = |term: &&str| match evaluator.number(term)? {
-            None => evaluator.token(term).map(|entry| (entry, None)),
-            Some(posting) => Ok((KeyEntry::default(), Some(posting).filter(|posting| !posting.0.is_empty()))),
-        };
-        let (entries, numbers) = terms.iter().map(look_up).collect::<Result<_, _>>()?;
+        let (mut entries, mut numbers) = (Vec::new(), Vec::new());
+        let mut numbers_bytes = 0;
+        for term in terms {
+            let number = evaluator.number(term)?;
+            numbers_bytes += number.as_ref().map_or(0, |posting| posting.memory_bytes());
+            if numbers_bytes > NUMBERS_BYTES_MAX {
+                return Ok(None);
+            }
+            entries.push(if number.is_some() { KeyEntry::default() } else { evaluator.token(term)? });
+            numbers.push(number.filter(|posting| !posting.0.is_empty()));
+        }
         let mut by_terms = by_terms.unwrap_or_default();
-        Ok(Self {
+        Ok(Some(Self {
             by_terms: if by_terms.len() == 1 { by_terms.swap_remove(0) } else { TermFilter::And(by_terms) },
             found,
             entries,
             numbers,
-        })
+        }))
     }
 }
 
