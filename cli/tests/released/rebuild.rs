@@ -17,6 +17,7 @@ use siltstone_proto::v1::search_client::SearchClient;
 use siltstone_proto::v1::value::Kind;
 use siltstone_proto::v1::{Attribute, LogEntry, Order, SettleRequest, Value, WriteRequest};
 use std::collections::BTreeSet;
+use std::hash::BuildHasher;
 use std::path::Path;
 use std::time::Instant;
 use tempfile::TempDir;
@@ -94,7 +95,10 @@ fn queries(entries: &[LogEntry]) -> Vec<String> {
         let step = all.len() / count;
         all.into_iter().step_by(step)
     };
-    [texts, substrings, fields].into_iter().zip(QUERIES).flat_map(sample).collect()
+    let mut queries: Vec<_> = [texts, substrings, fields].into_iter().zip(QUERIES).flat_map(sample).collect();
+    // Mixes the kinds, because only the first queries may run during the rebuild.
+    queries.sort_by_key(|query| rustc_hash::FxBuildHasher.hash_one(query));
+    queries
 }
 
 /// Searches a fixed set of namespaces on one server.

@@ -63,7 +63,7 @@ mod tests {
 
         #[test]
         fn a_decimal_is_parsed_and_printed_like_any_json_number(
-            text in "[0-9]{0,16}|[0-9]{1,9}\\.[0-9]{0,5}0{0,3}|[-.e01]{1,5}",
+            text in "[0-9]{0,16}|[0-9]{1,9}\\.[0-9]{0,5}0{0,3}|[1-9]\\.[0-9]{1,14}|[-.e01]{1,5}",
             following in "[.0-9]{0,20}",
         ) {
             let decimal = Decimal::at(format!("1{text}{following}").as_bytes(), 1..1 + text.len());

@@ -36,9 +36,9 @@ fn placed(keys: Vec<(Vec<u8>, u8, u32)>) -> BTreeMap<Vec<u8>, KeyEntry> {
 }
 
 /// Returns the dictionary and its page count.
-fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>) -> (Dictionary, usize) {
+fn written(entries: &BTreeMap<Vec<u8>, KeyEntry>, is_version_4: bool) -> (Dictionary, usize) {
     let mut writer = DictionaryWriter::default();
-    writer.is_version_4 = entries.len().is_multiple_of(2);
+    writer.is_version_4 = is_version_4;
     entries.iter().for_each(|(key, entry)| writer.push(key, entry));
     let ((block, keys), mut table, mut tables) =
         (writer.finish(), Vec::new(), <[PageTable; BLOCKS]>::default());
@@ -64,7 +64,7 @@ proptest! {
         wanted in proptest::collection::vec(key(), 0..40),
     ) {
         let entries = placed(keys);
-        let (dictionary, _) = written(&entries);
+        let (dictionary, _) = written(&entries, entries.len().is_multiple_of(2));
         for key in entries.keys().chain(&wanted) {
             prop_assert_eq!(dictionary.get(key).expect("sound pages"), entries.get(key).copied());
         }
@@ -85,16 +85,18 @@ fn a_dictionary_of_many_pages_is_walked_and_looked_up() {
         .map(|number| (format!("{:08x}", number.wrapping_mul(2_654_435_761)).into_bytes(), 4, number))
         .collect();
     let entries = placed(keys);
-    let (dictionary, pages) = written(&entries);
-    assert!(pages > 1, "the test is of several pages");
-    for (key, entry) in entries.iter().step_by(97) {
-        assert_eq!(dictionary.get(key).expect("sound pages"), Some(*entry));
-        assert_eq!(dictionary.get(&[key.as_slice(), b"!"].concat()).expect("sound pages"), None);
+    let versions = [false, true].map(|is_version_4| written(&entries, is_version_4));
+    assert!(1 < versions[0].1 && versions[0].1 < versions[1].1, "version 4 starts with smaller pages");
+    for (dictionary, _) in versions {
+        for (key, entry) in entries.iter().step_by(97) {
+            assert_eq!(dictionary.get(key).expect("sound pages"), Some(*entry));
+            assert_eq!(dictionary.get(&[key.as_slice(), b"!"].concat()).expect("sound pages"), None);
+        }
+        let mut all = dictionary.from(b"").expect("sound pages");
+        let mut count = 0;
+        while all.next().expect("sound pages").is_some() {
+            count += 1;
+        }
+        assert_eq!(count, entries.len());
     }
-    let mut all = dictionary.from(b"").expect("sound pages");
-    let mut count = 0;
-    while all.next().expect("sound pages").is_some() {
-        count += 1;
-    }
-    assert_eq!(count, entries.len());
 }
