@@ -3,8 +3,9 @@
 use crate::error::SegmentError;
 use crate::source::Derived;
 use crate::wire::{
-    BlockKind, Cursor, POSITIONS_VERSION, PagedBlock, Pages, PagesWriter, SegmentFile, WHOLE_VERSION,
-    compress_in_parts, decompress, get_transposed, put_transposed, put_varint, unzigzag, zigzag,
+    BlockKind, Compression, Cursor, POSITIONS_VERSION, PagedBlock, Pages, PagesWriter, SegmentFile,
+    WHOLE_VERSION, compress_in_parts, decompress, get_transposed, put_transposed, put_varint, unzigzag,
+    zigzag,
 };
 use siltstone_core::pattern::PatternHash;
 use std::collections::BTreeMap;
@@ -37,13 +38,15 @@ pub(crate) struct PatternTableWriter {
     metas: Vec<PatternMeta>,
 }
 
-impl Default for PatternTableWriter {
-    fn default() -> Self {
-        Self { bytes: PagesWriter::new(PATTERN_PAGE_BYTES), lengths: Vec::new(), metas: Vec::new() }
-    }
-}
-
 impl PatternTableWriter {
+    pub(crate) fn new(compression: Compression) -> Self {
+        Self {
+            bytes: PagesWriter::new(PATTERN_PAGE_BYTES, compression),
+            lengths: Vec::new(),
+            metas: Vec::new(),
+        }
+    }
+
     /// Adds the next pattern. It must sort after all previous ones by bytes, or have equal bytes and a
     /// different hash.
     pub(crate) fn push(&mut self, bytes: &[u8], meta: PatternMeta) {

@@ -87,7 +87,8 @@ fn check_formats(lines: &[Line], truth: &[(Expr, Vec<RowAddress>)], formats: For
 
 #[test]
 fn every_query_returns_expected_rows() {
-    let lines = own_lines(12_000);
+    // Nine chunks, so that the built segment is compressed like a merged one.
+    let lines = own_lines(16_500);
     let referee = referee(&lines, analyzed);
     let bytes = check_lines(&lines, &referee, &own_queries(&referee, 200));
     let body_bytes: usize = lines.iter().map(|line| line.body.len()).sum();

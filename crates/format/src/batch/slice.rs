@@ -21,7 +21,7 @@ const SLICE_VERSION: u8 = 1;
 const SLICE_VERSION_VECTORS: u8 = 2;
 
 /// Slices last only until their chunk is sealed, so speed matters more than size.
-const ZSTD_LEVEL: i32 = -3;
+const ZSTD_LEVEL: i32 = -8;
 const MATCH_BYTES_MIN: u32 = 7;
 
 /// Encodes slices, reusing its buffers.

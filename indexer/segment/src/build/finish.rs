@@ -11,11 +11,14 @@ use crate::irregular::IrregularRows;
 use crate::key;
 use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
-use crate::wire::{PagesWriter, WHOLE_VERSION};
+use crate::wire::{Compression, PAGE_BYTES, PagesWriter, WHOLE_VERSION};
 use rustc_hash::FxHashMap;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
+
+/// Most seals write a segment of a few chunks, which a merge usually replaces soon.
+const SHORT_LIVED_CHUNKS_MAX: usize = 8;
 
 pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentError> {
     if builder.occurrences_by_chunk.iter().map(Vec::len).sum::<usize>() > u32::MAX as usize {
@@ -25,18 +28,20 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
         });
     }
     let is_masked = builder.version > crate::wire::POSITIONS_VERSION;
+    let is_short_lived = is_masked && builder.chunks.len() <= SHORT_LIVED_CHUNKS_MAX;
+    let compression = if is_short_lived { Compression::Speed } else { Compression::Size };
     let order = builder.patterns.sorted();
     let mut final_pattern = vec![0; order.len()];
     for (place, pattern) in (0_u32..).zip(&order) {
         final_pattern[*pattern as usize] = place;
     }
     let layout = chunk::layout(&builder.chunks, &final_pattern);
-    let mut patterns = PatternTableWriter::default();
+    let mut patterns = PatternTableWriter::new(compression);
     for pattern in &order {
         let pattern = &builder.patterns.patterns[*pattern as usize];
         patterns.push(&pattern.bytes, pattern.meta);
     }
-    let mut forward = PagesWriter::default();
+    let mut forward = PagesWriter::new(PAGE_BYTES, compression);
     for chunk in 0..layout.chunks.len() as u32 {
         ForwardColumn::encode(
             layout.cell_of_offset(chunk)?,
@@ -45,7 +50,7 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
             &mut forward,
         );
     }
-    let mut writer = SegmentWriter::new(builder.version);
+    let mut writer = SegmentWriter::new(builder.version, compression);
     let pattern_rows = layout.cells.pattern_rows(order.len());
     let sorted = || (0..).zip(order.iter().map(|pattern| &builder.patterns.patterns[*pattern as usize]));
     let with_contexts: Vec<_> =

@@ -8,7 +8,7 @@ use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::postings::{PostingEncoder, SlotsView};
-use crate::wire::{BLOCKS, BlockKind, POSITIONS_VERSION, PagedBlock, PagesWriter};
+use crate::wire::{BLOCKS, BlockKind, Compression, PAGE_BYTES, POSITIONS_VERSION, PagedBlock, PagesWriter};
 use crate::{ids, key};
 use std::collections::BTreeSet;
 
@@ -16,7 +16,6 @@ use std::collections::BTreeSet;
 const ATTRIBUTE_NAMES_BYTES_MAX: usize = 4 << 10;
 
 /// Accepts keys in ascending order, then writes the segment.
-#[derive(Default)]
 pub(crate) struct SegmentWriter {
     dictionary: DictionaryWriter,
     words: PagesWriter,
@@ -44,10 +43,21 @@ pub(crate) struct SegmentParts<'a> {
 }
 
 impl SegmentWriter {
-    pub(crate) fn new(version: u32) -> Self {
-        let mut writer = Self::default();
-        writer.dictionary.is_version_4 = version > POSITIONS_VERSION;
-        writer
+    pub(crate) fn new(version: u32, compression: Compression) -> Self {
+        let mut dictionary = DictionaryWriter::default();
+        dictionary.is_version_4 = version > POSITIONS_VERSION;
+        dictionary.compression = compression;
+        Self {
+            dictionary,
+            words: PagesWriter::new(PAGE_BYTES, compression),
+            postings: PagesWriter::new(PAGE_BYTES, compression),
+            slots: PagesWriter::new(PAGE_BYTES, compression),
+            encoder: PostingEncoder::default(),
+            scratch: Vec::new(),
+            has_prose: false,
+            attribute_names: BTreeSet::new(),
+            attribute_names_bytes: 0,
+        }
     }
 
     /// Writes the patterns of a word as ascending (pattern, frequency) pairs.

@@ -4,7 +4,7 @@ use super::{BLOCK_KEYS, KeyEntry, ROWS_MANY, ROWS_ONE, RowsRef, WORDS_MANY, WORD
 use crate::error::SegmentError;
 use crate::key;
 use crate::wire::{
-    Cursor, DICTIONARY_LEVEL, PAGE_BYTES, PagedBlock, compress, compress_at, put_bytes, put_varint,
+    Compression, Cursor, PAGE_BYTES, PagedBlock, compress, compress_at, put_bytes, put_varint,
 };
 
 /// Writes the dictionary block.
@@ -12,6 +12,7 @@ use crate::wire::{
 pub(crate) struct DictionaryWriter {
     /// Whether the first pages are smaller, and each column of a page has its own entropy tables.
     pub(crate) is_version_4: bool,
+    pub(crate) compression: Compression,
     page_keys: Vec<PageKey>,
     block: PagedBlock,
     /// The current page.
@@ -156,8 +157,8 @@ impl DictionaryWriter {
         page.append(&mut self.slots);
         self.single_rows.clear();
         self.block_start = [0; 4];
-        let stored =
-            if self.is_version_4 { compress_at(DICTIONARY_LEVEL, &page, &cuts) } else { compress(&page) };
+        let level = self.compression.dictionary_level();
+        let stored = if self.is_version_4 { compress_at(level, &page, &cuts) } else { compress(&page) };
         self.block.push(page.len(), &stored);
         self.page_keys.push(PageKey { first_key: self.first_key.as_slice().into(), base: self.page_base });
         self.count = 0;

@@ -5,7 +5,7 @@ use crate::error::SegmentError;
 use crate::irregular::IrregularRows;
 use crate::layout::{CHUNKS_MAX, Cells, ChunkTable};
 use crate::reader::SegmentReader;
-use crate::wire::PagesWriter;
+use crate::wire::{Compression, PAGE_BYTES, PagesWriter};
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
 
@@ -36,7 +36,7 @@ impl MergedChunks {
         let mut merged = Self {
             table: ChunkTable::default(),
             cells: Cells::default(),
-            forward: PagesWriter::default(),
+            forward: PagesWriter::new(PAGE_BYTES, Compression::Size),
             irregular: IrregularRows::default(),
             ordinals: segments.iter().map(|segment| vec![0; segment.chunks().len()]).collect(),
         };

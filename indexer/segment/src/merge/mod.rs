@@ -11,7 +11,7 @@ use crate::error::SegmentError;
 use crate::footer::{SegmentBytes, SegmentSummary};
 use crate::ids;
 use crate::reader::SegmentReader;
-use crate::wire::BlockKind;
+use crate::wire::{BlockKind, Compression};
 use chunks::MergedChunks;
 use patterns::MergedPatterns;
 use siltstone_core::ChunkId;
@@ -44,7 +44,7 @@ pub fn merge(segments: &[&SegmentReader]) -> Result<SegmentBytes, SegmentError> 
     }
     let patterns = MergedPatterns::new(segments)?;
     let chunks = MergedChunks::new(segments, &patterns)?;
-    let mut writer = SegmentWriter::new(first.segment.footer.summary.version);
+    let mut writer = SegmentWriter::new(first.segment.footer.summary.version, Compression::Size);
     keys::merge_keys(segments, &chunks, &patterns, &mut writer)?;
     let tokens = segments.iter().map(|segment| segment.token_count()).fold(0, u64::saturating_add);
     let summary = SegmentSummary { tokens, ..first.segment.footer.summary.clone() };

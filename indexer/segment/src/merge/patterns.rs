@@ -3,6 +3,7 @@
 use crate::error::SegmentError;
 use crate::patterns::{PatternMeta, PatternTableWriter};
 use crate::reader::SegmentReader;
+use crate::wire::Compression;
 use siltstone_core::pattern::PatternHash;
 
 pub(super) struct MergedPatterns {
@@ -19,7 +20,7 @@ type Order<'a> = (&'a [u8], Option<PatternHash>);
 impl MergedPatterns {
     pub(super) fn new(segments: &[&SegmentReader]) -> Result<Self, SegmentError> {
         let mut merged = Self {
-            writer: PatternTableWriter::default(),
+            writer: PatternTableWriter::new(Compression::Size),
             rows: Vec::new(),
             numbers: vec![Vec::new(); segments.len()],
         };

@@ -65,8 +65,24 @@ const PAGE_BYTES_MAX: u64 = 1 << 30;
 /// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// The dictionary gains more bytes from a longer search than the other large blocks.
-pub(crate) const DICTIONARY_LEVEL: i32 = 6;
+/// What the compression of a segment's large blocks favours.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Compression {
+    #[default]
+    Size,
+    Speed,
+}
+
+impl Compression {
+    pub(crate) const fn level(self) -> i32 {
+        if matches!(self, Self::Size) { COMPRESSION_LEVEL } else { 1 }
+    }
+
+    /// The dictionary gains more bytes from a longer search than the other blocks.
+    pub(crate) const fn dictionary_level(self) -> i32 {
+        if matches!(self, Self::Size) { 6 } else { 1 }
+    }
+}
 
 /// A shorter part does not pay for its tables.
 const PART_BYTES_MIN: usize = 512;

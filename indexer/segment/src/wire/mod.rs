@@ -9,7 +9,7 @@ mod pages;
 mod transposed;
 
 pub(crate) use block::{
-    BLOCKS, BlockKind, DICTIONARY_LEVEL, PageTable, PagedBlock, compress, compress_at, compress_in_parts,
+    BLOCKS, BlockKind, Compression, PageTable, PagedBlock, compress, compress_at, compress_in_parts,
     decompress,
 };
 pub(crate) use cursor::Cursor;

@@ -1,7 +1,7 @@
 //! A stream of entries in compressed pages. An entry never spans pages. A reader holds the pages that it has
 //! used until it is dropped.
 
-use super::{BlockKind, PagedBlock, SegmentFile, compress_in_parts};
+use super::{BlockKind, Compression, PagedBlock, SegmentFile, compress_at};
 use crate::error::SegmentError;
 use crate::source::Derived;
 use std::sync::{Arc, OnceLock};
@@ -13,6 +13,7 @@ pub(crate) const PAGE_BYTES: usize = 32 << 10;
 /// Writes a stream.
 pub(crate) struct PagesWriter {
     page_bytes: usize,
+    compression: Compression,
     page: Vec<u8>,
     /// Where the statistics of the page change.
     cuts: Vec<usize>,
@@ -20,15 +21,16 @@ pub(crate) struct PagesWriter {
     block: PagedBlock,
 }
 
-impl Default for PagesWriter {
-    fn default() -> Self {
-        Self::new(PAGE_BYTES)
-    }
-}
-
 impl PagesWriter {
-    pub(crate) fn new(page_bytes: usize) -> Self {
-        Self { page_bytes, page: Vec::new(), cuts: Vec::new(), page_start: 0, block: PagedBlock::default() }
+    pub(crate) fn new(page_bytes: usize, compression: Compression) -> Self {
+        Self {
+            page_bytes,
+            compression,
+            page: Vec::new(),
+            cuts: Vec::new(),
+            page_start: 0,
+            block: PagedBlock::default(),
+        }
     }
 
     /// Appends an entry and returns its offset in the uncompressed stream. Starts a new page if it does not
@@ -49,7 +51,7 @@ impl PagesWriter {
     }
 
     fn flush(&mut self) {
-        self.block.push(self.page.len(), &compress_in_parts(&self.page, &self.cuts));
+        self.block.push(self.page.len(), &compress_at(self.compression.level(), &self.page, &self.cuts));
         self.cuts.clear();
         self.page_start += self.page.len() as u64;
         self.page.clear();
