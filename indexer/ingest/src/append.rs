@@ -6,10 +6,14 @@
 use super::admit::{AdmittedEntry, FUTURE_NS_MAX};
 use super::updates::{CHUNK_COMMAND_BYTES, IdBatch, IdRow};
 use rustc_hash::FxHashMap;
+use siltstone_core::bytes::prefetch;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
 use siltstone_format::command::ClientKey;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, rows::ROWS_BYTES_MAX};
 use std::collections::VecDeque;
+
+/// Another thread decoded the entries, so their text is loaded this many entries ahead.
+const PREFETCH_DISTANCE: usize = 2;
 
 /// The maximum size of a chunk, as a row block counts it (bodies count twice), because a chunk is sealed
 /// entirely in memory. A typical chunk of 2,048 lines of about 200 bytes has 1 MB. The sealed block is never
@@ -224,7 +228,13 @@ impl Appender {
     /// in the caller.
     pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64, is_bulk: bool) {
         let mut with_ids = Vec::new();
+        let mut ahead = batch.entries.iter().skip(PREFETCH_DISTANCE);
         for (admitted, remaining) in batch.entries.iter().zip((0..batch.entries.len()).rev()) {
+            if let Some(AdmittedEntry { entry, .. }) = ahead.next() {
+                let tags = [&entry.deployment, &entry.pod, &entry.container];
+                tags.into_iter().for_each(|tag| prefetch(tag.as_bytes()));
+                prefetch(&entry.body);
+            }
             let row = row_of(admitted);
             let is_future = admitted.timestamp_ns > now_ns.saturating_add(FUTURE_NS_MAX);
             let key = ChunkKey { namespace: batch.namespace, is_future, is_bulk };

@@ -33,6 +33,24 @@ fn append_long(bytes: &[u8], range: Range<usize>, out: &mut Vec<u8>) {
     out.extend_from_slice(&bytes[range]);
 }
 
+/// Starts loading the first kilobyte of a slice into the processor's cache, so that the misses of many small
+/// allocations overlap. Does nothing on other architectures than x86-64.
+#[inline]
+pub fn prefetch<T>(items: &[T]) {
+    const LINE_BYTES: usize = 64;
+    let start = items.as_ptr().cast::<i8>();
+    let end = start.wrapping_add(size_of_val(items).min(1 << 10));
+    let mut line = start.map_addr(|address| address / LINE_BYTES * LINE_BYTES);
+    while line < end && !items.is_empty() {
+        // SAFETY: every x86-64 processor has SSE, and a prefetch never faults.
+        #[cfg(target_arch = "x86_64")]
+        unsafe {
+            std::arch::x86_64::_mm_prefetch::<{ std::arch::x86_64::_MM_HINT_T0 }>(line);
+        }
+        line = line.wrapping_add(LINE_BYTES);
+    }
+}
+
 #[cfg(not(target_arch = "x86_64"))]
 pub(super) use portable as matches;
 

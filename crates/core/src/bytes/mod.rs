@@ -7,7 +7,7 @@ mod interner;
 mod kernel;
 
 pub use interner::Interner;
-pub use kernel::{SHORT_BYTES, append_range};
+pub use kernel::{SHORT_BYTES, append_range, prefetch};
 
 use kernel::array_at;
 use std::ops::Range;

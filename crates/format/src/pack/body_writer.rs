@@ -149,6 +149,7 @@ impl BodyWriter {
     ) -> (usize, u64) {
         let (mut line, mut body_bytes) = (Vec::new(), 0);
         for row in 0..rows.len() {
+            rows.prefetch_after(row);
             line.clear();
             rows.body(row, &mut line);
             body_bytes += line.len() as u64;

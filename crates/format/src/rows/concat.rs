@@ -46,6 +46,7 @@ impl Rows {
         self.variable_bytes.reserve(parts.iter().map(|part| part.variable_bytes.len()).sum());
         self.variable_ends.reserve(parts.iter().map(|part| part.variable_ends.len()).sum());
         for part in parts {
+            part.patterns.iter().for_each(super::Pattern::prefetch);
             let mut number = |pattern: &super::Pattern| {
                 let number =
                     numbers.number(&mut self.patterns, pattern.hash, pattern.bytes.clone(), pattern.slots);

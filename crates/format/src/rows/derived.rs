@@ -1,6 +1,7 @@
 //! Values that are computed from rows on first use.
 
 use super::{Pattern, Rows};
+use siltstone_core::bytes::prefetch;
 use siltstone_core::pattern::PatternHash;
 use siltstone_line::{mask, masked_ranges};
 use std::any::Any;
@@ -30,6 +31,15 @@ impl<T> Eq for DerivedValue<T> {}
 pub(super) type PatternMask = (PatternHash, Option<Arc<[Range<usize>]>>);
 
 impl Pattern {
+    /// Starts loading the pattern and its masked ranges into the processor's cache.
+    #[inline]
+    pub fn prefetch(&self) {
+        prefetch(&self.bytes);
+        if let Some((_, Some(ranges))) = self.mask.0.get() {
+            prefetch(ranges);
+        }
+    }
+
     pub(super) fn mask(&self) -> &PatternMask {
         self.mask.0.get_or_init(|| match masked_ranges(&self.bytes) {
             ranges if ranges.is_empty() => (self.hash, None),
@@ -60,6 +70,16 @@ impl Pattern {
 pub(super) type RecentColumns = Mutex<Vec<(Box<str>, usize, Arc<dyn Any + Send + Sync>)>>;
 
 impl Rows {
+    /// Prefetches the pattern of a row that a loop will soon reach, given its current row. The patterns of a
+    /// chunk are separate allocations, and may not all fit into the processor's cache.
+    #[inline]
+    pub fn prefetch_after(&self, row: usize) {
+        const DISTANCE: usize = 2;
+        if let Some(id) = self.pattern_ids.get(row + DISTANCE) {
+            self.patterns[*id as usize].prefetch();
+        }
+    }
+
     /// Room for the few columns of a dashboard.
     pub(super) fn recent_bytes_max(&self) -> usize {
         (256 * self.len()).min(4096) + 48 * self.len()

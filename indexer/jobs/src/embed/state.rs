@@ -282,6 +282,7 @@ impl EmbedState {
                     return Ok(false);
                 }
                 let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
+                rows.patterns.iter().for_each(siltstone_format::Pattern::prefetch);
                 let mut index = self.index.lock();
                 rows.patterns
                     .iter()

@@ -7,6 +7,7 @@ use super::{CACHE_STEP_BYTES, MemoryCache, MemoryUsage};
 use parking_lot::Mutex;
 use quick_cache::{OptionsBuilder, Weighter, sync::Cache};
 use rustc_hash::FxHashSet;
+use siltstone_core::bytes::prefetch;
 use siltstone_core::{BatchId, CHUNK_ROWS_MAX, NamespaceId};
 use siltstone_format::Rows;
 use siltstone_format::manifest::{Manifest, SliceRef};
@@ -146,7 +147,10 @@ impl LiveRows {
 
     /// Drops a slice that no manifest references.
     pub fn remove(&self, batch: BatchId, offset: u64) {
-        self.cache.remove(&(batch, offset));
+        if let Some((_, rows)) = self.cache.remove(&(batch, offset)) {
+            // Otherwise each atomic decrement waits for its own cache miss.
+            rows.patterns.iter().for_each(|pattern| prefetch(pattern.bytes.get(..1).unwrap_or_default()));
+        }
         self.update_charge();
     }
 

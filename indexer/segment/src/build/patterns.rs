@@ -38,6 +38,7 @@ impl BuiltPatterns {
         let mut numbers: Vec<Option<u32>> = vec![None; rows.patterns.len()];
         let mut out = Vec::with_capacity(rows.len());
         for (local, time) in rows.pattern_ids.iter().zip(&rows.timestamps_ns) {
+            rows.prefetch_after(out.len());
             let number = *numbers[*local as usize]
                 .get_or_insert_with(|| self.intern(&rows.patterns[*local as usize], *time, tokens, scratch));
             let meta = &mut self.patterns[number as usize].meta;

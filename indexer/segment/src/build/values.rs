@@ -135,6 +135,7 @@ pub(super) fn add(
     };
     let mut patterns = Vec::from_iter(rows.patterns.iter().map(|_| None));
     for (index, offset) in offsets.iter().enumerate() {
+        rows.prefetch_after(index);
         let pattern = patterns[rows.pattern_ids[index] as usize]
             .get_or_insert_with(|| indexer.analyze(rows.pattern(index)));
         indexer.row = first_row | u32::from(*offset);
