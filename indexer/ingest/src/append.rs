@@ -12,7 +12,7 @@ use siltstone_format::command::ClientKey;
 use siltstone_format::{EntryRef, Rows, RowsBuilder, rows::ROWS_BYTES_MAX};
 use std::collections::VecDeque;
 
-/// Another thread decoded the entries, so their text is loaded this many entries ahead.
+/// Another thread decoded the entries, so their text is prefetched this many entries ahead.
 const PREFETCH_DISTANCE: usize = 2;
 
 /// The maximum size of a chunk, as a row block counts it (bodies count twice), because a chunk is sealed

@@ -69,9 +69,9 @@ fn check_formats(lines: &[Line], truth: &[(Expr, Vec<RowAddress>)], formats: For
     // A scan reads every row, so a sample of the queries suffices; the generated-row tests also compare scan
     // and index.
     check(&memory.scan(), &truth.iter().step_by(19).cloned().collect::<Vec<_>>());
-    // Pieces as a writer would seal them, in interleaved series, merged in two steps.
-    let piece = |index: u64| memory.reader(memory.build(|chunk| chunk.0 % 9 == index));
-    let pieces: Vec<SegmentReader> = (0..9).map(piece).collect();
+    // Pieces as a writer would seal them, in interleaved series, merged in two steps. One is empty.
+    let piece = |index: u64| memory.reader(memory.build(|chunk| chunk.0 % 10 == index));
+    let pieces: Vec<SegmentReader> = (0..10).map(piece).collect();
     let halves = [&pieces[..4], &pieces[4..]]
         .map(|half| memory.reader(merge(&half.iter().collect::<Vec<_>>()).expect("sound pieces")));
     let merged = merge(&halves.iter().collect::<Vec<_>>()).expect("sound halves");
@@ -98,7 +98,7 @@ fn every_query_returns_expected_rows() {
 #[test]
 #[ignore = "needs shared/data/logs.jsonl.gz"]
 fn queries_on_real_logs_return_expected_rows() {
-    let real = real_lines("logs.jsonl.gz", 8_000);
+    let real = real_lines("logs.jsonl.gz", 16_500);
     let queries = real_queries(&real.directory);
     if real.is_whole() {
         let by_file = referee(&real.lines, ascii_tokens);

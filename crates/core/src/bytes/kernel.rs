@@ -34,7 +34,7 @@ fn append_long(bytes: &[u8], range: Range<usize>, out: &mut Vec<u8>) {
 }
 
 /// Starts loading the first kilobyte of a slice into the processor's cache, so that the misses of many small
-/// allocations overlap. Does nothing on other architectures than x86-64.
+/// allocations overlap. Does nothing on architectures other than x86-64.
 #[inline]
 pub fn prefetch<T>(items: &[T]) {
     const LINE_BYTES: usize = 64;

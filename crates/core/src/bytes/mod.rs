@@ -154,6 +154,8 @@ mod tests {
             prop_assert_eq!(class.skip(&text, range()), end);
             let mask: u64 = (one..text.len()).take(64).filter(is_in).map(|at| 1 << (at - one)).sum();
             prop_assert_eq!(class.mask(&text, one), mask);
+            // It has no result, but must return for any alignment and for an empty slice.
+            prefetch(&text[range()]);
             let mut out = Vec::with_capacity(other);
             out.push(7);
             append_range(&text, range(), &mut out);

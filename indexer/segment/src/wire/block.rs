@@ -65,7 +65,7 @@ const PAGE_BYTES_MAX: u64 = 1 << 30;
 /// On real logs, levels 1 to 9 differ by 2% in size and by a factor of five in speed.
 const COMPRESSION_LEVEL: i32 = 3;
 
-/// What the compression of a segment's large blocks favours.
+/// Whether a segment's large blocks are compressed for size or for speed.
 #[derive(Clone, Copy, Default)]
 pub(crate) enum Compression {
     #[default]
