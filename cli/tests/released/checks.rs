@@ -48,6 +48,8 @@ async fn replay(release: &Path, name: &str, mode: ReplayMode, target: &Target<'_
             ReplayMode::Bytes => step.replay(target).await,
             ReplayMode::Commands => step.run(target).await,
         });
+        // The status sorts rejections by their millisecond, so two steps must not share one.
+        tokio::time::sleep(Duration::from_millis(2)).await;
     }
     let text = differences(&expected, &found);
     if !text.is_empty() && is_blessing {
