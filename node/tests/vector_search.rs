@@ -11,9 +11,13 @@ use siltstone_runtime::usage::{Resource, WorkKind};
 use siltstone_search::native::{QueryRequest, QueryResponse, RowsRequest};
 use siltstone_search::query::{EntryVectorQuery, VectorSource};
 use siltstone_search::view::SearchStats;
-use siltstone_store::{DirectoryStore, ObjectKey, ObjectStore};
+use siltstone_store::{
+    CountingStore, DirectoryStore, FaultEffect, FaultRule, FaultyStore, MemoryStore, ObjectKey, ObjectStore,
+    StoreFault, StoreMetrics, StoreOperation,
+};
 use siltstone_testkit::Rng;
 use siltstone_testkit_system::{MONDAY_NS, TestCluster, TestIndexer, admin, line, until, until_async};
+use siltstone_vector::clustered::Section;
 use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
@@ -262,6 +266,28 @@ async fn large_namespace_has_its_own_router_until_it_is_purged_dl_2() {
     })
     .await;
     assert!(router.upgrade().is_none());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn lists_are_loaded_again_after_a_store_outage() {
+    let store = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new())));
+    let metrics = Arc::new(StoreMetrics::default());
+    let cluster =
+        TestCluster::default().with_store(Arc::new(CountingStore::new(store.clone(), metrics.clone())));
+    VectorData::uniform(100).fill(&cluster.start_as(WRITER_ROLES).await, 1).await;
+    let (manifest, searcher) = (cluster.group.manifest(), cluster.start_as("search").await);
+    let (namespace, indexes) =
+        (manifest.namespace_by_name("team-0").unwrap(), searcher.views().readers().indexes);
+    let record = namespace.vector_indexes.values().next().unwrap();
+    let opened = indexes.open(&manifest, namespace.id, record).await.unwrap();
+    let lists = || indexes.section(&tokio::runtime::Handle::current(), &manifest, &opened, Section::Lists);
+
+    let fault = StoreFault::Unreachable { place: "the store".into(), detail: "refused".into() };
+    store.inject(FaultRule::new(FaultEffect::Fail(fault)).on_keys_with(opened.key.to_string()));
+    assert!(lists().is_none());
+    until("the load fails", || metrics.of(StoreOperation::GetRange).failures > 0).await;
+    store.heal();
+    until("the lists are in memory", || lists().is_some()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

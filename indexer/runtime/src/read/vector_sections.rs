@@ -29,6 +29,9 @@ const OTHERS_SHARE: u64 = 16;
 /// A section is not loaded again within this time, because other data evidently needs the cache.
 const RELOAD_PAUSE: Duration = Duration::from_secs(300);
 
+/// The pause after a load that failed, unless the index is damaged.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
 const CONCURRENT_LOADS: usize = 2;
 
 pub(super) struct SectionBudget {
@@ -110,9 +113,12 @@ impl VectorIndexCache {
         let reservation = self.admit(manifest, opened.record.id, section, range.end - range.start)?;
         let (cache, opened, manifest) = (self.clone(), opened.clone(), manifest.clone());
         runtime.spawn(WorkContext::current().detached().scope(async move {
-            if let Err(error) = cache.load(&manifest, &opened, section, reservation).await {
-                // Any error other than damage is reported by the queries that need these bytes.
-                let _ = cache.give_up(&opened.record, error);
+            // Any error other than damage is reported by the queries that need these bytes.
+            if let Err(error) = cache.load(&manifest, &opened, section, reservation).await
+                && cache.give_up(&opened.record, error).is_err()
+            {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                cache.sections.admitted_at.lock().remove(&(opened.record.id, section));
             }
         }));
         None
