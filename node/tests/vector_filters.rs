@@ -156,6 +156,20 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn time_range_excludes_a_chunk_between_two_that_it_covers() {
+    let indexer = TestCluster::default().start_with(WRITER_ROLES, None, None).await;
+    for row in [0, 100, 1] {
+        indexer.write([incoming(row, false)]).await;
+        indexer.compact().await;
+    }
+    let response = indexer.search(RowsRequest { limit: 10, ..request("*", &(0..50), 100).into() }).await;
+    let mut found: Vec<_> = response.found.iter().map(|row| (&row.entry.body, row.address.chunk())).collect();
+    found.sort_unstable();
+    assert_eq!(Vec::from_iter(found.iter().map(|(body, _)| &body[..])), [b"shard 0 false", b"shard 1 false"]);
+    assert_ne!(found[0].1, found[1].1);
+}
+
 /// DL-2.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn codes_of_a_chunk_are_unreferenced_once_it_is_sealed() {

@@ -5,7 +5,7 @@ use crate::manifest::CheckedRange;
 use crate::wire::{DecodeError, WireReader, check_range, put_varint};
 use siltstone_core::bitmap::{BLOCK_WORDS, Block};
 use siltstone_core::{ChunkId, RowAddress};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 const BLOCK: &str = "a vector index's addresses";
 
@@ -104,6 +104,19 @@ impl AddressRuns {
             }
         }
         words
+    }
+
+    /// Copies the bits of the rows in a range of chunks to a bitmap in which they are zero.
+    pub fn copy_chunks(&self, chunks: &RangeInclusive<ChunkId>, source: &[u64], target: &mut [u64]) {
+        let row_of = |run: usize| self.starts.get(run).map_or(self.rows, |(row, _)| *row) as usize;
+        let start = row_of(self.starts.partition_point(|(_, first)| first.chunk() < *chunks.start()));
+        let end = row_of(self.starts.partition_point(|(_, first)| first.chunk() <= *chunks.end()));
+        let head_end = start.next_multiple_of(64).min(end);
+        let tail_start = head_end.max(end / 64 * 64);
+        copy_bits(source, start, target, start, head_end - start);
+        let words = head_end / 64..tail_start / 64;
+        target[words.clone()].copy_from_slice(&source[words]);
+        copy_bits(source, tail_start, target, tail_start, end - tail_start);
     }
 
     /// The inverse of [`bitmap`](Self::bitmap), for one chunk. Returns `None` if the index has none of its

@@ -118,7 +118,8 @@ impl SearchScope<'_> {
         let deleted = self.selection.deleted(view).map_or(0, |deleted| deleted.rows());
         let needs_bitmap =
             self.selection.namespaces[view] != SelectedRows::All || deleted * DELETED_SHARE > namespace_rows;
-        let bitmap = || self.selection.index_bitmap(view, &opened.addresses);
+        let bitmap =
+            || self.selection.index_bitmap(view, &opened.addresses, |rows| opened.visible_rows(rows));
         let labels = self
             .selection
             .deployments(view)
@@ -131,7 +132,7 @@ impl SearchScope<'_> {
     /// all do.
     pub(super) fn exact_bitmap(&self, index: &FilteredIndex<'_>) -> Option<Vec<u64>> {
         let FilteredIndex { view, opened, labels, .. } = index;
-        let words = self.selection.index_bitmap(*view, &opened.addresses);
+        let words = self.selection.index_bitmap(*view, &opened.addresses, |rows| opened.visible_rows(rows));
         let Some((selected, labels)) = labels.as_ref().zip(opened.index.labels()) else {
             return words;
         };

@@ -18,6 +18,7 @@ use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::read::ReadError;
 use siltstone_runtime::usage::leave_worker;
 use std::cell::LazyCell;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// The number of chunks whose timestamps are read concurrently. More than this is not a short query.
@@ -36,6 +37,10 @@ pub(super) struct Selection {
     pub(super) namespaces: Vec<SelectedRows>,
     /// Ordered by chunk.
     bitmaps: Vec<ChunkBitmap>,
+    /// The chunks that a time range covers, which have no bitmap. Ordered by namespace and chunk. A part for
+    /// a peer has bitmaps instead.
+    #[serde(skip)]
+    covered: Vec<CoveredChunks>,
     /// For each namespace of the view. The bitmaps already lack these rows.
     deleted: Arc<[DeletedRows]>,
     /// For each namespace of the view, a condition on the deployment that the bitmaps do not include. A
@@ -44,12 +49,19 @@ pub(super) struct Selection {
     deployments: Vec<Option<Box<Expr>>>,
 }
 
+/// A range of chunk ids in which all rows of one namespace match, unless they are deleted.
+#[derive(Clone)]
+struct CoveredChunks {
+    view: usize,
+    chunks: RangeInclusive<ChunkId>,
+}
+
 /// Which rows of a namespace match.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum SelectedRows {
     /// It lacks the vector field, or the filter rules it out.
     None,
-    /// Those of the bitmaps.
+    /// Those of the bitmaps and of the covered chunks.
     Some,
     /// All that are not deleted.
     All,
@@ -71,8 +83,8 @@ impl Selection {
         Self::evaluate(views, filter, field, true)
     }
 
-    fn evaluate<'v>(
-        views: &'v [NamespaceView],
+    fn evaluate(
+        views: &[NamespaceView],
         filter: &RowFilter,
         field: &str,
         uses_labels: bool,
@@ -83,7 +95,8 @@ impl Selection {
         let mut filtered = FxHashSet::<NamespaceId>::default();
         let has_field = |view: &NamespaceView| view.vector_dimension(field).is_some();
         let all_have_field = NamespaceView::with_distinct_vector_fields(views).iter().all(has_field);
-        let rows_of = |(view, deployment): (&'v NamespaceView, &mut Option<Box<Expr>>)| {
+        let rows_of = |(at, deployment): (usize, &mut Option<Box<Expr>>)| {
+            let view = &views[at];
             if !(all_have_field || has_field(view)) {
                 return SelectedRows::None;
             }
@@ -100,21 +113,21 @@ impl Selection {
             match expr {
                 Expr::Nothing => return SelectedRows::None,
                 Expr::All if !view.has_partial_index() && is_covered() => return SelectedRows::All,
-                Expr::All if is_on_labels => timed.push((view, range)),
+                Expr::All if is_on_labels => timed.push((at, range)),
                 expr if is_on_labels => {
                     *deployment = Some(Box::new(expr));
                     if is_covered() {
                         return SelectedRows::All;
                     }
-                    timed.push((view, range));
+                    timed.push((at, range));
                 }
                 _ => _ = filtered.insert(view.id()),
             }
             SelectedRows::Some
         };
-        let namespaces: Vec<_> = views.iter().zip(&mut deployments).map(rows_of).collect();
+        let namespaces: Vec<_> = deployments.iter_mut().enumerate().map(rows_of).collect();
         let deleted = NamespaceView::deleted_rows(views);
-        let mut bitmaps = time_bitmaps(&timed, field)?;
+        let (covered, mut bitmaps) = select_by_time(views, &timed, field)?;
         if !filtered.is_empty() {
             let plan = Plan { filter: filter.clone(), collector: Bitmaps };
             bitmaps.extend(execute_on(views, plan, &|view, _| filtered.contains(&view.id()))?);
@@ -128,7 +141,7 @@ impl Selection {
             }
             later.chunk == first.chunk
         });
-        Ok(Self { namespaces, bitmaps, deleted, deployments })
+        Ok(Self { namespaces, bitmaps, covered, deleted, deployments })
     }
 
     /// Returns the test of a namespace's deployments that the bitmaps do not include.
@@ -149,16 +162,22 @@ impl Selection {
         self.deleted.get(view).filter(|deleted| !deleted.is_empty())
     }
 
-    fn bitmap(&self, chunk: ChunkId) -> Option<&ChunkBitmap> {
-        self.bitmaps.get(self.bitmaps.binary_search_by_key(&chunk, |bitmap| bitmap.chunk).ok()?)
+    fn bitmap(&self, chunk: ChunkId) -> Option<Block> {
+        let at = self.bitmaps.binary_search_by_key(&chunk, |bitmap| bitmap.chunk).ok()?;
+        Some(Block(self.bitmaps[at].words))
+    }
+
+    fn covered(&self, view: usize) -> &[CoveredChunks] {
+        let rest = &self.covered[self.covered.partition_point(|covered| covered.view < view)..];
+        &rest[..rest.partition_point(|covered| covered.view == view)]
     }
 
     /// Returns the matching offsets of a chunk, or `None` if there are none.
     pub(super) fn offsets(&self, view: usize, chunk: ChunkId) -> Option<Block> {
         match self.namespaces[view] {
             SelectedRows::None => None,
-            SelectedRows::Some => self.bitmap(chunk).map(|bitmap| Block(bitmap.words)),
-            SelectedRows::All => Some(self.deleted.get(view)?.subtract_from(chunk, &Block::FULL)),
+            SelectedRows::Some if !contains(self.covered(view), chunk) => self.bitmap(chunk),
+            _ => Some(self.deleted.get(view)?.subtract_from(chunk, &Block::FULL)),
         }
     }
 
@@ -168,12 +187,12 @@ impl Selection {
             return self.namespaces[view] == SelectedRows::All;
         }
         // Both are ordered by chunk, so most chunks need no search.
-        let mut rest = self.bitmaps.as_slice();
+        let (covered, mut rest) = (self.covered(view), self.bitmaps.as_slice());
         index.chunks.iter().any(|chunk| {
             if rest.first().is_some_and(|next| next.chunk < chunk) {
                 rest = &rest[rest.partition_point(|bitmap| bitmap.chunk < chunk)..];
             }
-            rest.first().is_some_and(|next| next.chunk == chunk)
+            rest.first().is_some_and(|next| next.chunk == chunk) || contains(covered, chunk)
         })
     }
 
@@ -191,15 +210,25 @@ impl Selection {
         }
     }
 
-    /// Returns one bit for each row of an index, or `None` if all match.
-    pub(super) fn index_bitmap(&self, view: usize, addresses: &AddressRuns) -> Option<Vec<u64>> {
-        let is_intact = |deleted: &DeletedRows| {
-            deleted.is_empty() || addresses.runs().all(|(_, first)| deleted.of_chunk(first.chunk()).is_none())
-        };
-        if self.namespaces[view] == SelectedRows::All && self.deleted.get(view).is_some_and(is_intact) {
-            return None;
+    /// Returns one bit for each row of an index, or `None` if all match. `visible` returns one bit for each
+    /// row that is not deleted.
+    pub(super) fn index_bitmap(
+        &self,
+        view: usize,
+        addresses: &AddressRuns,
+        visible: impl FnOnce(&DeletedRows) -> Arc<[u64]>,
+    ) -> Option<Vec<u64>> {
+        if self.namespaces[view] == SelectedRows::All {
+            let deleted = self.deleted(view)?;
+            let has_deleted = addresses.runs().any(|(_, first)| deleted.of_chunk(first.chunk()).is_some());
+            return has_deleted.then(|| visible(deleted).to_vec());
         }
-        Some(addresses.bitmap(&|chunk| self.offsets(view, chunk)))
+        let mut words = addresses.bitmap(&|chunk| self.bitmap(chunk));
+        let visible = LazyCell::new(|| visible(&self.deleted[view]));
+        for covered in self.covered(view) {
+            addresses.copy_chunks(&covered.chunks, &visible, &mut words);
+        }
+        Some(words)
     }
 
     /// Returns the part for some indexes, each with its namespace. They become the namespaces of the part, in
@@ -211,12 +240,18 @@ impl Selection {
             part.namespaces.push(self.namespaces[view]);
             deleted.push(self.deleted[view].within(index.chunks.iter()));
             if self.namespaces[view] == SelectedRows::Some {
-                part.bitmaps.extend(index.chunks.iter().filter_map(|chunk| self.bitmap(chunk)).cloned());
+                let bitmap = |chunk| Some(ChunkBitmap { chunk, words: self.offsets(view, chunk)?.0 });
+                part.bitmaps.extend(index.chunks.iter().filter_map(bitmap));
             }
         }
         part.bitmaps.sort_by_cached_key(|bitmap| bitmap.chunk);
         Self { deleted: deleted.into(), ..part }
     }
+}
+
+fn contains(covered: &[CoveredChunks], chunk: ChunkId) -> bool {
+    let next = covered.get(covered.partition_point(|covered| *covered.chunks.end() < chunk));
+    next.is_some_and(|covered| *covered.chunks.start() <= chunk)
 }
 
 /// Whether an expression depends on nothing but the deployment.
@@ -254,25 +289,33 @@ fn has_labels(view: &NamespaceView, field: &str) -> bool {
     rows.is_some_and(|rows| view.manifest().totals.rows <= rows + UNINDEXED_ROWS_MAX)
 }
 
-/// Returns the rows of namespaces that are within a time range and not deleted. Rows without a vector in the
-/// field may be missing. A chunk at an end of the range is read unless an open index has its times.
-fn time_bitmaps(
-    namespaces: &[(&NamespaceView, TimeRange)],
+/// Returns the chunks that the time range of their namespace covers, and the matches of the other chunks.
+/// Rows without a vector in the field may be missing. A chunk at an end of the range is read unless an open
+/// index has its times.
+fn select_by_time(
+    views: &[NamespaceView],
+    ranges: &[(usize, TimeRange)],
     field: &str,
-) -> Result<Vec<ChunkBitmap>, ReadError> {
+) -> Result<(Vec<CoveredChunks>, Vec<ChunkBitmap>), ReadError> {
     let bitmap = |view: &NamespaceView, chunk, offsets: &Block| ChunkBitmap {
         chunk,
         words: view.manifest().deleted.subtract_from(chunk, offsets).0,
     };
-    let mut bitmaps = Vec::new();
-    let mut partial = Vec::new();
-    for &(view, range) in namespaces {
+    let (mut covered, mut bitmaps, mut partial) = (Vec::new(), Vec::new(), Vec::new());
+    for &(at, range) in ranges {
+        let view = &views[at];
         let opened = |record| view.context.vector_indexes().get(view.id(), record);
         let indexes = LazyCell::new(|| Vec::from_iter(view.vector_index_records(field).filter_map(opened)));
         let closed = range.start_ns..=range.end_ns.saturating_sub((!range.contains(range.end_ns)).into());
-        for (chunk, bounds) in view.chunk_bounds().filter(|(_, bounds)| range.overlaps(*bounds)) {
+        let mut chunks = Vec::from_iter(view.chunk_bounds());
+        chunks.sort_by_key(|(chunk, _)| *chunk);
+        for run in chunks.chunk_by(|(_, left), (_, right)| range.covers(*left) && range.covers(*right)) {
+            let (chunk, bounds) = run[0];
+            if !range.overlaps(bounds) {
+                continue;
+            }
             if range.covers(bounds) {
-                bitmaps.push(bitmap(view, chunk, &Block::FULL));
+                covered.push(CoveredChunks { view: at, chunks: chunk..=run[run.len() - 1].0 });
             } else if view.is_live(chunk) {
                 bitmaps.push(bitmap(view, chunk, &view.live_offsets_within(chunk, range)?));
             } else if let Some(offsets) =
@@ -293,7 +336,7 @@ fn time_bitmaps(
         bitmaps.extend(if partial.len() > CONCURRENT_CHUNKS { leave_worker(read) } else { read() }?);
     }
     bitmaps.retain(|bitmap| !Block(bitmap.words).is_empty());
-    Ok(bitmaps)
+    Ok((covered, bitmaps))
 }
 
 #[cfg(test)]
@@ -323,7 +366,7 @@ mod tests {
             let selection =
                 Selection { namespaces: vec![SelectedRows::Some], bitmaps, ..Selection::default() };
             let runs = AddressRuns::new(&addresses);
-            let words = selection.index_bitmap(0, &runs).unwrap();
+            let words = selection.index_bitmap(0, &runs, |_| unreachable!()).unwrap();
             for chunk in 0..4 {
                 let indexed = matches.difference(&gaps).filter(|address| *address / 2_048 == chunk);
                 let expected = (chunk < 3).then(|| indexed.map(|address| (address % 2_048) as u16).collect());
@@ -331,6 +374,36 @@ mod tests {
             }
             for (row, address) in addresses.iter().enumerate() {
                 prop_assert_eq!(words[row / 64] >> (row % 64) & 1 == 1, matches.contains(&address.as_u64()));
+            }
+        }
+
+        #[test]
+        fn covered_chunks_select_their_visible_rows_in_one_namespace(
+            rows in btree_set(0..8 * 2_048_u64, 0..1_500),
+            deleted in btree_set(0..8 * 2_048_u64, 0..1_500),
+            ends in btree_set(0..10_u64, 4),
+        ) {
+            let ends = Vec::from_iter(ends.into_iter().map(ChunkId));
+            let ranges = [ends[0]..=ends[0], ends[1]..=ends[2]];
+            let covered = [(0, ends[3]..=ends[3]), (1, ranges[0].clone()), (1, ranges[1].clone())];
+            let deleted: DeletedRows = deleted.into_iter().map(RowAddress::from_u64).collect();
+            let selection = Selection {
+                namespaces: vec![SelectedRows::Some; 2],
+                covered: covered.map(|(view, chunks)| CoveredChunks { view, chunks }).into(),
+                deleted: [DeletedRows::default(), deleted.clone()].into(),
+                ..Selection::default()
+            };
+            let addresses = Vec::from_iter(rows.into_iter().map(RowAddress::from_u64));
+            let runs = AddressRuns::new(&addresses);
+            let visible = |deleted: &DeletedRows| -> Arc<[u64]> {
+                runs.bitmap(&|chunk| Some(deleted.subtract_from(chunk, &Block::FULL))).into()
+            };
+            let words = selection.index_bitmap(1, &runs, visible).unwrap();
+            prop_assert_eq!(&words, &runs.bitmap(&|chunk| selection.offsets(1, chunk)));
+            for (row, address) in addresses.into_iter().enumerate() {
+                let is_covered = ranges.iter().any(|range| range.contains(&address.chunk()));
+                let is_selected = words[row / 64] >> (row % 64) & 1 == 1;
+                prop_assert_eq!(is_selected, is_covered && !deleted.contains(address));
             }
         }
     }
