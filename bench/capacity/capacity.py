@@ -23,12 +23,15 @@ os.environ["OMP_NUM_THREADS"] = os.environ["OPENBLAS_NUM_THREADS"] = "1"
 
 def run_measure(options: argparse.Namespace) -> None:
     from cluster import measure_cluster
-    from measure import measure
+    from measure import failures_of, measure
 
     for number in (signal.SIGALRM, signal.SIGTERM):
         signal.signal(number, lambda *_: sys.exit("the run was stopped, or took longer than --timeout-s"))
     signal.alarm(options.timeout_s)
-    print(json.dumps((measure_cluster if options.is_cluster else measure)(options), indent=1))
+    measured = (measure_cluster if options.is_cluster else measure)(options)
+    print(json.dumps(measured, indent=1))
+    if not options.is_cluster and (failures := list(failures_of(measured))):
+        sys.exit("\n".join(failures))
 
 
 def run_plan(options: argparse.Namespace) -> None:

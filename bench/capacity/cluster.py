@@ -11,9 +11,10 @@ import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +36,8 @@ from workloads import MIXED, WORKLOADS, reads_of
 
 INDEXERS = 3
 ARRIVING_PER_S = 500
+# Imports are sequential, so a slow cluster receives fewer shards.
+ARRIVED_SHARE_MIN = 0.9
 P99_MS_MAX = 420
 GROWTH = 1.19
 # The first rate, for each core of the cluster.
@@ -123,13 +126,11 @@ def load(
 def steady_load(
     options: argparse.Namespace, members: list[Member], reads: list[Read], rate: float
 ) -> dict[str, Any]:
-    def totals() -> tuple[float, float, float]:
-        shards = sum(namespace["rows"] for namespace in status_of(members[0].server)["namespaces"])
-        return sum(member.server.cpu_s() for member in members), shards, time.monotonic()
+    def cpu_s() -> float:
+        return sum(member.server.cpu_s() for member in members)
 
-    before, step = totals(), load(options, members, reads, rate)
-    cpu_s, shards, elapsed_s = (after - before for after, before in zip(totals(), before, strict=True))
-    return step | {"cpu_s": cpu_s / step["requests"], "arrived_per_s": shards / elapsed_s}
+    before, step = cpu_s(), load(options, members, reads, rate)
+    return step | {"cpu_s": (cpu_s() - before) / step["requests"]}
 
 
 def load_with_restart(
@@ -146,9 +147,32 @@ def load_with_restart(
     return result | {"served_after_restart": members[-1].server.metric("call_seconds_count", 'call="search"')}
 
 
+def with_arrivals(
+    options: argparse.Namespace, server: Indexer, run_step: Callable[[], dict[str, Any]]
+) -> dict[str, Any]:
+    """Runs a step while shards arrive. A rejected import counts as a failure of the step."""
+
+    def shards() -> int:
+        return sum(namespace["rows"] for namespace in status_of(server)["namespaces"])
+
+    world, _ = world_of(options.data, options.shards, options.namespaces, options.seed)
+    before, started = shards(), time.monotonic()
+    with arriving_shards(options, world, server, ARRIVING_PER_S) as sending:
+        step = run_step()
+    if error := sending.exception():
+        note(str(error))
+        step["failed"] += 1
+    return step | {"arrived_per_s": (shards() - before) / (time.monotonic() - started)}
+
+
 def passes(step: dict[str, Any]) -> bool:
     note(json.dumps(step))
-    return bool(step["p99_ms"] <= P99_MS_MAX and not step["failed"] and step.get("served_after_restart", 1))
+    return bool(
+        step["p99_ms"] <= P99_MS_MAX
+        and not step["failed"]
+        and step["arrived_per_s"] >= ARRIVED_SHARE_MIN * ARRIVING_PER_S
+        and step.get("served_after_restart", 1)
+    )
 
 
 def prepare(members: list[Member], known: list[list[Read]]) -> None:
@@ -174,18 +198,18 @@ def measure_cluster(options: argparse.Namespace) -> dict[str, Any]:
         prepare(members, known)
         rate = RATE_PER_CORE * INDEXERS * options.cores
         steady_load(options, members, reads, rate)
-        with arriving_shards(options, world, members[0].server, ARRIVING_PER_S):
-            while passes(step := steady_load(options, members, reads, round(rate))):
-                steady.append(step)
-                rate *= GROWTH
-            for step in reversed(steady):
-                restarts.append(load_with_restart(options, members, reads, step["rate"]))
-                if passes(restarts[-1]):
-                    break
-                # The next step starts with three warm members again.
-                load(options, members, reads, steady[0]["rate"])
-            else:
-                sys.exit(f"no rate had a p99 within {P99_MS_MAX} ms without failures")
+        arriving = partial(with_arrivals, options, members[0].server)
+        while passes(step := arriving(partial(steady_load, options, members, reads, round(rate)))):
+            steady.append(step)
+            rate *= GROWTH
+        for step in reversed(steady):
+            restarts.append(arriving(partial(load_with_restart, options, members, reads, step["rate"])))
+            if passes(restarts[-1]):
+                break
+            # The next step starts with three warm members again.
+            load(options, members, reads, steady[0]["rate"])
+        else:
+            sys.exit(f"no rate had a p99 within {P99_MS_MAX} ms without failures")
     with cluster_of(options, 1, options.cores) as members:
         prepare(members, known)
         runs = [steady_load(options, members, reads, step["rate"] // INDEXERS) for _ in range(4)]

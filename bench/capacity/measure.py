@@ -11,7 +11,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
 from itertools import count, islice
@@ -251,8 +251,12 @@ def load(
 
 
 @contextmanager
-def arriving_shards(options: argparse.Namespace, world: World, server: Indexer, per_s: int) -> Iterator[None]:
-    """Imports a table each second, into the ten largest namespaces in turn."""
+def arriving_shards(
+    options: argparse.Namespace, world: World, server: Indexer, per_s: int
+) -> Iterator[Future[None]]:
+    """Imports a table each second, into the ten largest namespaces in turn. The future ends with the block,
+    or with the first error.
+    """
     stop, rng = threading.Event(), np.random.default_rng()
 
     def send() -> None:
@@ -267,12 +271,10 @@ def arriving_shards(options: argparse.Namespace, world: World, server: Indexer, 
                 return
 
     with ThreadPoolExecutor(1) as pool:
-        sending = pool.submit(send)
         try:
-            yield
+            yield pool.submit(send)
         finally:
             stop.set()
-        sending.result()
 
 
 def import_unsealed(options: argparse.Namespace, world: World, server: Indexer) -> None:
@@ -297,7 +299,7 @@ def import_unsealed(options: argparse.Namespace, world: World, server: Indexer) 
 def warm_up(server: Indexer, reads: list[list[Read]]) -> None:
     """Lets the server open its indexes, load what fits and build the shared routers."""
     for workload, of_workload in zip(WORKLOADS, reads, strict=True):
-        if workload.is_global:
+        if workload.is_global and workload.share:
             for read in of_workload[:100]:
                 run_read(server, "search", read, "-l", LIMIT)
     # A large namespace has its own router, and the server builds one at a time.
@@ -326,7 +328,8 @@ def unseen_reads(world: World, seconds: int, is_mixed_only: bool = False) -> dic
         return reads_of(world, workload, queries_of(world, workload, shards))
 
     def mixed_reads() -> list[Read]:
-        mixed = [read for workload in WORKLOADS for read in reads(workload, MIXED_RATE * workload.share)]
+        parts = (reads(workload, MIXED_RATE * workload.share) for workload in WORKLOADS if workload.share)
+        mixed = [read for part in parts for read in part]
         random.Random(1).shuffle(mixed)
         return mixed
 
@@ -411,11 +414,13 @@ def measure_queries(
             if memory == options.memory[-1] and not options.no_arrivals:
                 import_unsealed(options, world, server)
                 measured["unsealed_shards"] = server.metric("live_rows")
-                with arriving_shards(options, world, server, max(1, options.shards // (HOURS * 3600))):
+                per_s = max(1, options.shards // (HOURS * 3600))
+                with arriving_shards(options, world, server, per_s) as sending:
                     for name in PROJECTED:
                         step = partial(load, options, server, unseen[name], rates[name], options.step_s)
                         step()
                         results[name]["arriving"] = summary_of([step() for _ in range(options.restarts)])
+                sending.result()
             measured["peak_rss_bytes"] = memory_bytes(server, "VmHWM")
             measured["prices"] = json.loads(run("cost", "--settings", "--server", server.grpc))["prices"]
     return measured
@@ -441,3 +446,16 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
             measured["memory"][memory] = measure_queries(options, memory, store, truth)
             measured["prices"] = measured["memory"][memory].pop("prices")
     return measured
+
+
+def failures_of(measured: dict[str, Any]) -> Iterator[str]:
+    """Describes the results that make a run's rates invalid."""
+    for memory, of_memory in measured["memory"].items():
+        results = of_memory["workloads"]
+        for workload in WORKLOADS:
+            recall, wrong = (results[workload.name][key] for key in ("recall", "wrong"))
+            if recall < workload.recall or wrong:
+                yield f"{memory}, {workload.name}: recall {recall:.4f}, {wrong:.0f} wrong results"
+        for name, result in results.items():
+            if failed := sum(result[key]["failed"] for key in ("once", "arriving") if key in result):
+                yield f"{memory}, {name}: {failed} queries failed"

@@ -28,19 +28,22 @@ class Workload:
     is_global: bool = False
     # 0 selects the query's own deployment, 1 the next smaller one.
     deployment: int | None = None
-    has_day: bool = False
+    # The length of its time range, or 0.
+    days: int = 0
 
 
 WORKLOADS = [
     Workload("shards, one namespace", "shard", 0.99, 1400, 0.50),
     Workload("shards, own deployment", "shard", 0.99, 1100, 0.10, deployment=0),
     Workload("shards, other deployment", "shard", 0.99, 1100, 0.05, deployment=1),
-    Workload("shards, one day", "shard", 0.99, 1100, 0.10, has_day=True),
-    Workload("shards, other deployment and day", "shard", 0.99, 1100, 0.05, deployment=1, has_day=True),
+    Workload("shards, one day", "shard", 0.99, 1100, 0.10, days=1),
+    Workload("shards, other deployment and day", "shard", 0.99, 1100, 0.05, deployment=1, days=1),
     Workload("shards, all namespaces", "shard", 0.98, 300, 0.10, is_global=True),
     Workload("lines, one namespace", "line", 0.98, 800, 0.04),
     Workload("questions, one namespace", "question", 0.97, 400, 0.05),
     Workload("questions, all namespaces", "question", 0.95, 40, 0.01, is_global=True),
+    Workload("shards, 29 days", "shard", 0.99, 1100, 0, days=29),
+    Workload("shards, all namespaces, one day", "shard", 0.98, 100, 0, is_global=True, days=1),
 ]
 
 MIXED = "the mixed load"
@@ -57,7 +60,7 @@ class Queries:
     vectors: Floats
     namespace: NDArray[np.int64]
     deployment: NDArray[np.int64]
-    day_start_ms: NDArray[np.int64]
+    start_ms: NDArray[np.int64]
 
 
 def name_of(namespace: int) -> str:
@@ -75,12 +78,13 @@ def queries_of(world: World, workload: Workload, shards: list[Shards]) -> Querie
         (shard.deployment[0] + (workload.deployment or 0)) % len(world.deployments(shard.namespace).shares)
         for shard in shards
     ]
-    days = [min(shard.time_ms[0], START_MS + HOURS * HOUR_MS - DAY_MS) // 1000 * 1000 for shard in shards]
+    last_start_ms = START_MS + HOURS * HOUR_MS - workload.days * DAY_MS
+    starts_ms = [min(shard.time_ms[0], last_start_ms) // 1000 * 1000 for shard in shards]
     return Queries(
         unit(vectors.astype(np.float32)),
         np.array([shard.namespace for shard in shards]),
         np.array(deployments),
-        np.array(days),
+        np.array(starts_ms),
     )
 
 
@@ -88,7 +92,7 @@ def reads_of(world: World, workload: Workload, queries: Queries) -> list[dict[st
     """Returns the lines of a file for `siltstone load`."""
     everywhere, reads = [name_of(namespace) for namespace in range(len(world.sizes))], []
     for vector, namespace, deployment, start_ms in zip(
-        queries.vectors, queries.namespace, queries.deployment, queries.day_start_ms, strict=True
+        queries.vectors, queries.namespace, queries.deployment, queries.start_ms, strict=True
     ):
         read = {
             "vector": [float(f"{value:.9g}") for value in vector],
@@ -97,9 +101,9 @@ def reads_of(world: World, workload: Workload, queries: Queries) -> list[dict[st
         }
         read["namespaces"] = everywhere if workload.is_global else [name_of(namespace)]
         read["query"] = "*" if workload.deployment is None else f"deployment:app-{deployment:03}"
-        if workload.has_day:
+        if workload.days:
             read["since"], read["until"] = (
-                f"{np.datetime64(int(ms), 'ms')}Z" for ms in (start_ms, start_ms + DAY_MS)
+                f"{np.datetime64(int(ms), 'ms')}Z" for ms in (start_ms, start_ms + workload.days * DAY_MS)
             )
         reads.append(read)
     return reads
@@ -144,8 +148,7 @@ def add_block(block: Shards, all_queries: list[Queries], bests: list[Floats]) ->
             matches = cosines > best[query, 0]
             if workload.deployment is not None:
                 matches &= block.deployment == queries.deployment[query]
-            if workload.has_day:
-                matches &= (block.time_ms >= queries.day_start_ms[query]) & (
-                    block.time_ms < queries.day_start_ms[query] + DAY_MS
-                )
+            if workload.days:
+                start_ms = queries.start_ms[query]
+                matches &= (block.time_ms >= start_ms) & (block.time_ms < start_ms + workload.days * DAY_MS)
             best[query] = best_of(best[query][None], cosines[matches][None])[0]
