@@ -158,16 +158,27 @@ async fn tag_filters_match_brute_force_and_need_no_segment_since_storage_version
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn time_range_excludes_a_chunk_between_two_that_it_covers() {
-    let indexer = TestCluster::default().start_with(WRITER_ROLES, None, None).await;
+    let cluster = TestCluster::default();
+    let writer = cluster.start_as(WRITER_ROLES).await;
     for row in [0, 100, 1] {
-        indexer.write([incoming(row, false)]).await;
-        indexer.compact().await;
+        writer.write([incoming(row, false)]).await;
+        writer.compact().await;
     }
-    let response = indexer.search(RowsRequest { limit: 10, ..request("*", &(0..50), 100).into() }).await;
-    let mut found: Vec<_> = response.found.iter().map(|row| (&row.entry.body, row.address.chunk())).collect();
-    found.sort_unstable();
-    assert_eq!(Vec::from_iter(found.iter().map(|(body, _)| &body[..])), [b"shard 0 false", b"shard 1 false"]);
-    assert_ne!(found[0].1, found[1].1);
+    // The indexes do not fit, so at least one searcher sends a part to another indexer.
+    let bytes = writer.views().readers().indexes.stored_bytes(&cluster.group.manifest());
+    let searchers =
+        cluster.with_config(|config| config.view.cache_bytes_max = bytes / 2).join_searchers(2).await;
+    let mut is_distributed = false;
+    for indexer in searchers.iter().chain([&writer]) {
+        let response = indexer.search(RowsRequest { limit: 10, ..request("*", &(0..50), 100).into() }).await;
+        let mut found =
+            Vec::from_iter(response.found.iter().map(|row| (&row.entry.body[..], row.address.chunk())));
+        found.sort_unstable();
+        assert_eq!(Vec::from_iter(found.iter().map(|(body, _)| *body)), [b"shard 0 false", b"shard 1 false"]);
+        assert_ne!(found[0].1, found[1].1);
+        is_distributed |= response.info.searched.indexers > 1;
+    }
+    assert!(is_distributed);
 }
 
 /// DL-2.

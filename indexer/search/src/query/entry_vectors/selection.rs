@@ -1,4 +1,4 @@
-//! The rows that pass the filter of a vector search, as bitmaps.
+//! The rows that pass the filter of a vector search, as bitmaps and ranges of chunks.
 //!
 //! An approximate search takes time ranges from the manifest and its indexes, and leaves conditions on the
 //! deployment to their labels, so that the usual filters open no segment.
@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// The number of chunks whose timestamps are read concurrently. More than this is not a short query.
 const CONCURRENT_CHUNKS: usize = 64;
 
-/// Walking the bitmaps of more chunks than this is not a short query.
+/// Walking more bitmaps and ranges of chunks than this is not a short query.
 const SHORT_BITMAPS_MAX: usize = 256;
 
 /// The most rows without an index whose deployments are read from their chunks instead of from segments.
@@ -151,7 +151,7 @@ impl Selection {
     }
 
     pub(super) const fn is_short(&self) -> bool {
-        self.bitmaps.len() <= SHORT_BITMAPS_MAX
+        self.bitmaps.len() + self.covered.len() <= SHORT_BITMAPS_MAX
     }
 
     pub(super) fn has_deployments(&self) -> bool {
