@@ -75,7 +75,7 @@ def main() -> None:
     )
     command.add_argument("--restarts", type=int, default=3, help="each load reports its median over these")
     command.add_argument(
-        "--s3", action="store_true", help="use a real S3 server and a disk cache instead of a directory"
+        "--s3", action="store_true", help="also measure a real S3 server with a disk cache, in turns"
     )
     command.add_argument(
         "--no-arrivals",
@@ -88,7 +88,6 @@ def main() -> None:
     command = commands.add_parser("plan", formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     command.set_defaults(run=run_plan)
     command.add_argument("measured", type=Path, help="the output of measure, without --no-arrivals")
-    command.add_argument("small", type=Path, help="the output of measure at the size of the next two")
     command.add_argument("s3", type=Path, help="the output of measure --s3")
     command.add_argument("cluster", type=Path, help="the output of cluster")
     command.add_argument("--queries-per-s", type=int, default=12_500, help="day and night")

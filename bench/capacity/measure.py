@@ -10,11 +10,11 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from concurrent.futures import Future, ProcessPoolExecutor, ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
-from itertools import count, islice
+from itertools import count, islice, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -351,8 +351,10 @@ def summary_of(runs: list[dict[str, float]]) -> dict[str, float]:
 
 def measure_queries(
     options: argparse.Namespace, memory: str, store: list[str], truth: list[Any]
-) -> dict[str, Any]:
-    """One server warms the page cache with the queries, and every later one gets each of them once."""
+) -> Generator[None, None, dict[str, Any]]:
+    """One server warms the page cache with the queries, and every later one gets each of them once. Yields
+    after each of those loads.
+    """
     world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
     known = [
         reads_of(world, workload, queries) for workload, queries in zip(WORKLOADS, all_queries, strict=True)
@@ -397,6 +399,7 @@ def measure_queries(
                 note(f"{name}: recall {results[name].get('recall')}, {json.dumps(runs[-1])}")
                 if name == STARTING:
                     wait_for_pattern_check(server)
+                yield
             if restart < options.restarts - 1:
                 continue
             if options.contention:
@@ -426,30 +429,45 @@ def measure_queries(
     return measured
 
 
+def measure_store(
+    options: argparse.Namespace, store: list[str], measured: dict[str, Any]
+) -> Generator[None, None, None]:
+    """Fills `measured`, and yields after each load."""
+    options.work.mkdir(exist_ok=True)
+    imported = options.work / "import.json"
+    if not imported.exists():
+        with server_of(options, options.memory[-1], store) as server:
+            imported.write_text(json.dumps(import_all(options, server)))
+    result = json.loads(imported.read_text())
+    truth = result.pop("truth")
+    measured |= {"shards": options.shards, "namespaces": options.namespaces, "import": result, "memory": {}}
+    note(f"import: {json.dumps(result)}")
+    for memory in options.memory:
+        measured["memory"][memory] = yield from measure_queries(options, memory, store, truth)
+        measured["prices"] = measured["memory"][memory].pop("prices")
+
+
 def measure(options: argparse.Namespace) -> dict[str, Any]:
+    """Two stores take turns, because the machine's speed varies by more than they differ."""
     options.work.mkdir(parents=True, exist_ok=True)
-    imported, store = options.work / "import.json", []
+    measured: dict[str, Any] = {}
     with ExitStack() as stack:
+        turns = [measure_store(options, [], measured)]
         if options.s3:
             ENVIRONMENT.update(CREDENTIALS)
+            of_s3 = argparse.Namespace(**vars(options) | {"work": options.work / "on-s3"})
             store = ["--store", stack.enter_context(s3_server(options.work / "s3")), "--cache-bytes", "16GiB"]
-        if not imported.exists():
-            with server_of(options, options.memory[-1], store) as server:
-                imported.write_text(json.dumps(import_all(options, server)))
-        result = json.loads(imported.read_text())
-        truth, measured = (
-            result.pop("truth"),
-            {"shards": options.shards, "namespaces": options.namespaces, "import": result, "memory": {}},
-        )
-        note(f"import: {json.dumps(result)}")
-        for memory in options.memory:
-            measured["memory"][memory] = measure_queries(options, memory, store, truth)
-            measured["prices"] = measured["memory"][memory].pop("prices")
+            turns.append(measure_store(of_s3, store, measured.setdefault("s3", {})))
+        for turn in turns:
+            stack.callback(turn.close)
+        list(zip_longest(*turns))
     return measured
 
 
 def failures_of(measured: dict[str, Any]) -> Iterator[str]:
     """Describes the results that make a run's rates invalid."""
+    if "s3" in measured:
+        yield from (f"S3, {failure}" for failure in failures_of(measured["s3"]))
     for memory, of_memory in measured["memory"].items():
         results = of_memory["workloads"]
         for workload in WORKLOADS:

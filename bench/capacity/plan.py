@@ -3,6 +3,7 @@
 import argparse
 import json
 import math
+import statistics
 from typing import Any
 
 from workloads import MIXED, PROJECTED, WORKLOADS
@@ -80,13 +81,21 @@ def monthly_cost(
     }
 
 
-def mixed_cpu_s(measured: dict[str, Any]) -> float:
-    return float(list(measured["memory"].values())[-1]["workloads"][MIXED]["once"]["cpu_s"])
+def s3_ratios(small: dict[str, Any]) -> dict[str, float]:
+    """Returns each load's CPU time on S3 relative to the directory's, as a geometric mean over restarts."""
+    directory, s3 = (list(store["memory"].values())[-1]["workloads"] for store in (small, small["s3"]))
+    return {
+        name: statistics.geometric_mean(
+            remote["cpu_s"] / local["cpu_s"]
+            for remote, local in zip(s3[name]["runs"], result["runs"], strict=True)
+        )
+        for name, result in directory.items()
+    }
 
 
 def plan(options: argparse.Namespace) -> None:
-    paths = (options.measured, options.small, options.s3, options.cluster)
-    measured, small, s3, cluster = (json.loads(path.read_text()) for path in paths)
+    paths = (options.measured, options.s3, options.cluster)
+    measured, small, cluster = (json.loads(path.read_text()) for path in paths)
     print(f"measured: import of {measured['shards']:,} shards: {json.dumps(measured['import'])}")
     for memory, of_memory in measured["memory"].items():
         print_workloads(memory, of_memory)
@@ -95,13 +104,16 @@ def plan(options: argparse.Namespace) -> None:
         "\nhard queries in the mixed load: "
         f"{', '.join(f'{hard_share(workloads, ms):.1%} at {ms} ms' for ms in (50, 10, 1))}"
     )
-    s3_factor = mixed_cpu_s(s3) / mixed_cpu_s(small)
+    ratios = s3_ratios(small)
+    print("CPU time on S3:", ", ".join(f"{ratio:.2f} for {name}" for name, ratio in ratios.items()))
+    # One load alone varies too much.
+    s3_factor = statistics.geometric_mean(ratios.values())
     cluster_factor = cluster["best"]["cpu_s"] / cluster["alone"]["cpu_s"]
     print(f"CPU time compared with one server on a directory: {s3_factor=:.2f}, {cluster_factor=:.2f}")
     for name in PROJECTED:
         cpu_s = max(workloads[name][key]["cpu_s"] for key in ("once", "arriving"))
         cpu_s *= max(1.0, s3_factor) * max(1.0, cluster_factor)
-        rows = monthly_cost(options, measured, s3, cpu_s)
+        rows = monthly_cost(options, measured, small["s3"], cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "
             f"at {cpu_s * 1e3:.2f} ms of CPU each\n"
