@@ -18,7 +18,7 @@ spec:
     storageClassName: gp2
   retention: 30d
   indexers:
-    replicas: 5
+    replicas: 3
     # The whole store. The memory holds the indexes, and the page cache holds these files.
     cacheSize: 64Gi
     resources:
