@@ -75,7 +75,7 @@ def main() -> None:
     )
     command.add_argument("--restarts", type=int, default=3, help="each load reports its median over these")
     command.add_argument(
-        "--s3", action="store_true", help="also measure a real S3 server with a disk cache, in turns"
+        "--s3", action="store_true", help="also measure S3 with a disk cache; needs a new directory"
     )
     command.add_argument(
         "--no-arrivals",

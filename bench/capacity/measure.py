@@ -353,7 +353,7 @@ def measure_queries(
     options: argparse.Namespace, memory: str, store: list[str], truth: list[Any]
 ) -> Generator[None, None, dict[str, Any]]:
     """One server warms the page cache with the queries, and every later one gets each of them once. Yields
-    after each of those loads.
+    after the first server, and after each later load.
     """
     world, all_queries = world_of(options.data, options.shards, options.namespaces, options.seed)
     known = [
@@ -385,6 +385,7 @@ def measure_queries(
             pages[name] = page_cache.resident(data)
         first_gets = counters(server)["gets"]
     measured: dict[str, Any] = {"warm_up_s": 0.0, "gets": first_gets, "workloads": results}
+    yield
     for restart in range(options.restarts):
         started = time.monotonic()
         with server_of(options, memory, store) as server:
@@ -448,7 +449,7 @@ def measure_store(
 
 
 def measure(options: argparse.Namespace) -> dict[str, Any]:
-    """Two stores take turns, because the machine's speed varies by more than they differ."""
+    """The loads of two stores are interleaved, because the machine's speed varies more than theirs."""
     options.work.mkdir(parents=True, exist_ok=True)
     measured: dict[str, Any] = {}
     with ExitStack() as stack:

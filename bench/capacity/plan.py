@@ -106,13 +106,13 @@ def plan(options: argparse.Namespace) -> None:
     )
     ratios = s3_ratios(small)
     print("CPU time on S3:", ", ".join(f"{ratio:.2f} for {name}" for name, ratio in ratios.items()))
-    # One load alone varies too much.
     s3_factor = statistics.geometric_mean(ratios.values())
     cluster_factor = cluster["best"]["cpu_s"] / cluster["alone"]["cpu_s"]
     print(f"CPU time compared with one server on a directory: {s3_factor=:.2f}, {cluster_factor=:.2f}")
     for name in PROJECTED:
         cpu_s = max(workloads[name][key]["cpu_s"] for key in ("once", "arriving"))
-        cpu_s *= max(1.0, s3_factor) * max(1.0, cluster_factor)
+        # One load's ratio may be low by chance.
+        cpu_s *= max(1.0, s3_factor, ratios[name]) * max(1.0, cluster_factor)
         rows = monthly_cost(options, measured, small["s3"], cpu_s)
         print(
             f"\nprojected: {options.queries_per_s:,} queries a second of {name}, "
