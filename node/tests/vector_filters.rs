@@ -6,6 +6,7 @@ use siltstone_core::{Entry, EntryVector};
 use siltstone_disk::RealDisk;
 use siltstone_format::manifest::StorageVersion;
 use siltstone_ingest::IncomingEntry;
+use siltstone_metadata_client::MetadataClient;
 use siltstone_node::CacheDirectory;
 use siltstone_search::native::{QueryRequest, RowsRequest};
 use siltstone_search::query::{EntryVectorQuery, VectorSource};
