@@ -363,7 +363,7 @@ impl ColumnBuilder {
         } else if column.codes.is_empty() {
             column.present = Block::FULL;
         } else {
-            column.present = rows_where(&column.codes, |code| code != 0);
+            column.present = Block::matching(&column.codes, |code| code != 0);
         }
         column.kinds.shrink_to_fit();
         column.numbers.shrink_to_fit();
@@ -371,25 +371,6 @@ impl ColumnBuilder {
         column.text.shrink_to_fit();
         column
     }
-}
-
-/// Returns the rows whose codes are accepted. Testing into bytes first lets the compiler vectorize the
-/// loop.
-#[inline]
-pub(crate) fn rows_where(column: &[u16], accepts: impl Fn(u16) -> bool) -> Block {
-    let word_of = |codes: &[u16; 64]| {
-        let flags = codes.map(|code| u8::from(accepts(code)));
-        // The product gathers the lowest bit of each byte in its highest byte.
-        flags.as_chunks().0.iter().rev().fold(0, |word, bytes| {
-            word << 8 | u64::from_le_bytes(*bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
-        })
-    };
-    let (mut block, (whole, rest)) = (Block::EMPTY, column.as_chunks());
-    block.0.iter_mut().zip(whole).for_each(|(word, codes)| *word = word_of(codes));
-    if let Some(word) = block.0.get_mut(whole.len()) {
-        *word = rest.iter().rev().fold(0, |word, code| word << 1 | u64::from(accepts(*code)));
-    }
-    block
 }
 
 /// Returns the first `rows` rows, which must fit in a chunk.

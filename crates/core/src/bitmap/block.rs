@@ -23,6 +23,25 @@ impl Block {
     /// All 2,048 rows.
     pub const FULL: Self = Self([u64::MAX; BLOCK_WORDS]);
 
+    /// Returns the offsets of the accepted items. Testing into bytes first lets the compiler vectorize the
+    /// loop.
+    #[inline]
+    pub fn matching<T: Copy>(items: &[T], accepts: impl Fn(T) -> bool) -> Self {
+        let word_of = |items: &[T; 64]| {
+            let flags = items.map(|item| u8::from(accepts(item)));
+            // The product gathers the lowest bit of each byte in its highest byte.
+            flags.as_chunks().0.iter().rev().fold(0, |word, bytes| {
+                word << 8 | u64::from_le_bytes(*bytes).wrapping_mul(0x0102_0408_1020_4080) >> 56
+            })
+        };
+        let (mut block, (whole, rest)) = (Self::EMPTY, items.as_chunks());
+        block.0.iter_mut().zip(whole).for_each(|(word, items)| *word = word_of(items));
+        if let Some(word) = block.0.get_mut(whole.len()) {
+            *word = rest.iter().rev().fold(0, |word, item| word << 1 | u64::from(accepts(*item)));
+        }
+        block
+    }
+
     /// Whether `offset` is set. False for an offset outside the chunk.
     #[must_use]
     pub fn contains(&self, offset: u16) -> bool {
@@ -148,6 +167,13 @@ impl Block {
     #[must_use]
     pub fn iter(&self) -> BlockIter<'_> {
         BlockIter { words: &self.0, word: self.0[0], at: 0 }
+    }
+
+    /// The first and the last set offset.
+    #[must_use]
+    pub fn bounds(&self) -> Option<(u16, u16)> {
+        let word = self.0.iter().rposition(|word| *word != 0)?;
+        Some((self.iter().next()?, (64 * word as u32 + self.0[word].ilog2()) as u16))
     }
 
     /// The maximal runs, ascending.

@@ -25,7 +25,7 @@ use std::ops::Range;
 use std::sync::OnceLock;
 
 /// The code of a row that has no value in a column.
-pub(super) const NO_VALUE: u16 = u16::MAX;
+const NO_VALUE: u16 = u16::MAX;
 
 /// The bodies of a chunk.
 #[derive(Debug, Default)]

@@ -1,6 +1,6 @@
 //! Searches the bodies of a chunk column by column, without assembling their lines.
 
-use super::bodies::{ChunkBodies, NO_VALUE};
+use super::bodies::ChunkBodies;
 use super::substring::Substring;
 use super::texts::{TextList, VariableSearch};
 use crate::wire::DecodeError;
@@ -12,7 +12,7 @@ impl ChunkBodies {
     /// read.
     pub fn rows_with_variable(&self, search: &VariableSearch<'_>) -> Result<Block, DecodeError> {
         let counts = self.count_with(*search.lengths.start(), &|values| values.count_accepted(search))?;
-        Ok((0..).zip(counts).filter(|(_, count)| *count > 0).map(|(row, _)| row).collect())
+        Ok(Block::matching(&counts, |count| count > 0))
     }
 
     /// Returns how many variables of each row equal a lower-case text, ignoring their case.
@@ -31,16 +31,13 @@ impl ChunkBodies {
         for column in
             self.all_columns().filter(|column| self.column(*column).variable_bytes_max >= length_min)
         {
-            let Some(mut of_values) = count(self.values(column)?) else { continue };
-            // Rows without a value use a further count, because a branch would be unpredictable.
-            let none = of_values.len();
-            of_values.push(0);
-            for (counts, codes) in counts.chunks_mut(64).zip(self.codes(column)?.chunks(64)) {
-                if codes.iter().fold(NO_VALUE, |all, code| all & code) != NO_VALUE {
-                    for (count, code) in counts.iter_mut().zip(codes) {
-                        *count = count.saturating_add(of_values[none.min(usize::from(*code))]);
-                    }
-                }
+            let Some(of_values) = count(self.values(column)?) else { continue };
+            let (codes, matched) = (self.codes(column)?, Block::matching(&of_values, |count| count > 0));
+            // Codes follow the order of first occurrence, so a range of them excludes most rows.
+            let (first, last) = matched.bounds().unwrap_or_default();
+            for row in &Block::matching(codes, |code| code.wrapping_sub(first) <= last - first) {
+                let (count, code) = (&mut counts[usize::from(row)], codes[usize::from(row)]);
+                *count = count.saturating_add(of_values[usize::from(code)]);
             }
         }
         Ok(counts)

@@ -158,7 +158,12 @@ impl Slot {
                     number(digits)?
                 };
                 let numbers = &streams.numbers[first as usize..][..count];
-                found.extend((0..count).filter(|index| numbers[*index] == wanted));
+                find_items(
+                    numbers,
+                    |number| number as u32 == wanted as u32,
+                    |number| number == wanted,
+                    found,
+                );
             }
             SlotValues::Hex { at, width, .. }
                 if text.len() == 2 * usize::from(width) && text.iter().all(u8::is_ascii_hexdigit) =>
@@ -174,8 +179,9 @@ impl Slot {
                 found.extend((0..count).filter(|index| value(*index).eq_ignore_ascii_case(text)));
             }
             SlotValues::Text { first, step } => {
-                let span = |index: usize| streams.spans[first as usize + index * step as usize];
-                found.extend((0..count).filter(|index| is_stored(span(*index), text)));
+                debug_assert_eq!(step, 1, "the slots of rare patterns are searched together");
+                let spans = &streams.spans[first as usize..][..count];
+                find_items(spans, |span| span.len() == text.len(), |span| is_stored(span, text), found);
             }
             _ => {}
         }
@@ -197,11 +203,6 @@ impl Slot {
                 }
             }
         }
-    }
-
-    /// Returns the number of stored values.
-    pub(super) const fn stored_count(&self) -> usize {
-        self.count as usize
     }
 
     /// Whether the type of the values allows them to contain a text, in any case.
@@ -243,31 +244,36 @@ impl Slot {
         (if is_fixed { longest + affixes } else { affixes }, longest + affixes)
     }
 
-    /// Appends every stored value, unless none can contain `text`.
-    pub(super) fn append_all(&self, streams: &SlotStreams, text: &[u8], out: &mut Vec<u8>) {
-        match self.values {
-            _ if self.lengths(streams).1 < text.len() => {}
-            _ if !self.may_contain(streams, text) => {}
+    /// Appends every stored value, unless none can contain `text`. Calls `each` with the end of each.
+    pub(super) fn append_all(
+        &self,
+        streams: &SlotStreams,
+        text: &[u8],
+        out: &mut Vec<u8>,
+        mut each: impl FnMut(usize),
+    ) {
+        let (count, start) = (usize::from(self.count), out.len());
+        let length = match self.values {
+            _ if self.lengths(streams).1 < text.len() || !self.may_contain(streams, text) => return,
             SlotValues::Fixed { at, length } if self.prefix.len() + self.suffix.len() == 0 => {
-                out.extend_from_slice(
-                    &streams.text[at as usize..][..usize::from(self.count) * usize::from(length)],
-                );
+                out.extend_from_slice(&streams.text[at as usize..][..count * usize::from(length)]);
+                usize::from(length)
             }
             SlotValues::Hex { at, width, is_upper } if self.prefix.len() + self.suffix.len() == 0 => {
-                write_hex(
-                    &streams.hex[at as usize..][..usize::from(self.count) * usize::from(width)],
-                    is_upper,
-                    out,
-                );
+                write_hex(&streams.hex[at as usize..][..count * usize::from(width)], is_upper, out);
+                2 * usize::from(width)
             }
             _ => {
-                for index in 0..usize::from(self.count) {
+                for index in 0..count {
                     if out.len() <= ROWS_BYTES_MAX {
                         self.append_stored(streams, index, out);
+                        each(out.len());
                     }
                 }
+                return;
             }
-        }
+        };
+        (1..=count).for_each(|values| each(start + values * length));
     }
 
     #[inline]
@@ -332,6 +338,27 @@ fn number_at(planes: &[u8], at: u32, width: u8, count: u16, index: usize) -> u64
         1 => byte(0),
         2 => byte(0) | byte(1) << 8,
         _ => (0..usize::from(width)).fold(0, |number, plane| number | byte(plane) << (8 * plane)),
+    }
+}
+
+/// Adds the indexes of the matching items. `may_match` is a cheaper test, which runs without branches.
+#[inline]
+fn find_items<T: Copy>(
+    items: &[T],
+    may_match: impl Fn(T) -> bool,
+    is_match: impl Fn(T) -> bool,
+    found: &mut Vec<usize>,
+) {
+    for (start, part) in (0..).step_by(64).zip(items.chunks(64)) {
+        if !part.iter().fold(false, |any, item| any | may_match(*item)) {
+            continue;
+        }
+        let mut word = part.iter().rev().fold(0, |word, item| word << 1 | u64::from(may_match(*item)));
+        while word != 0 {
+            let index = word.trailing_zeros() as usize;
+            found.extend(is_match(part[index]).then_some(start + index));
+            word &= word - 1;
+        }
     }
 }
 

@@ -169,7 +169,10 @@ impl TextList {
         mut find: impl FnMut(&Slot, &mut Vec<usize>),
     ) -> Option<Vec<u32>> {
         // The variables of patterns without columns are all in this stream.
-        let is_in_text = LazyCell::new(|| part.find(&self.streams.text.to_ascii_lowercase()).is_some());
+        let is_in_text = LazyCell::new(|| match part.needle().iter().any(u8::is_ascii_alphabetic) {
+            true => part.find(&self.streams.text.to_ascii_lowercase()).is_some(),
+            false => part.find(&self.streams.text).is_some(),
+        });
         let (mut counts, mut found, mut start) = (Vec::new(), Vec::new(), 0);
         let mut starts = Vec::with_capacity(self.patterns.len());
         for pattern in &self.patterns {
@@ -210,30 +213,32 @@ impl TextList {
         self.count_with(text, |slot, found| _ = slot.find_equal(&self.streams, text.needle(), found))
     }
 
-    /// Counts the variables that `search` accepts. Each slot is searched as a whole first.
+    /// Counts the variables that `search` accepts. A slot's values are printed together, and only
+    /// those with its `part` are tested.
     pub(super) fn count_accepted(&self, search: &VariableSearch<'_>) -> Option<Vec<u32>> {
-        let (mut buffer, VariableSearch { part, lengths, accepts }) = (Vec::new(), search);
+        let (mut buffer, mut ends, VariableSearch { part, lengths, accepts }) =
+            (Vec::new(), Vec::new(), search);
         self.count_with(part, |slot, found| {
             let (shortest, longest) = slot.lengths(&self.streams);
             if shortest > *lengths.end() || longest < *lengths.start() {
                 return;
             }
-            if !part.needle().is_empty() {
-                buffer.clear();
-                slot.append_all(&self.streams, part.needle(), &mut buffer);
-                buffer.make_ascii_lowercase();
-                if part.find(&buffer).is_none() {
-                    return;
+            buffer.clear();
+            ends.clear();
+            slot.append_all(&self.streams, part.needle(), &mut buffer, |end| ends.push(end));
+            buffer.make_ascii_lowercase();
+            // The first occurrence of `part` from the current value on.
+            let (mut start, mut next) = (0, part.find(&buffer));
+            for (index, end) in ends.iter().copied().enumerate() {
+                let Some(at) = next else { break };
+                let value = &buffer[std::mem::replace(&mut start, end)..end];
+                if at + part.needle().len() <= end && lengths.contains(&value.len()) && accepts(value) {
+                    found.push(index);
+                }
+                if at < end && !part.needle().is_empty() {
+                    next = part.find(&buffer[end..]).map(|at| end + at);
                 }
             }
-            found.extend((0..slot.stored_count()).filter(|index| {
-                buffer.clear();
-                slot.append_stored(&self.streams, *index, &mut buffer);
-                lengths.contains(&buffer.len()) && {
-                    buffer.make_ascii_lowercase();
-                    accepts(&buffer)
-                }
-            }));
         })
     }
 
@@ -271,6 +276,7 @@ impl TextList {
                                 &self.streams,
                                 run.needle(),
                                 &mut buffer,
+                                |_| {},
                             );
                             !buffer.is_empty() && run.find(substring.fold(&buffer, &mut folded)).is_some()
                         })

@@ -128,7 +128,10 @@ impl Matcher {
             && match &self.0.engine {
                 Engine::Regex(regex) => regex.is_ascii_match(text),
                 Engine::Fuzzy(fuzzy) => {
-                    fuzzy.is_match(text.iter().map(|byte| char::from(byte.to_ascii_lowercase())))
+                    let mut characters = CharacterSet::default();
+                    characters.extend(text);
+                    self.may_match_characters(characters)
+                        && fuzzy.is_match(text.iter().map(|byte| char::from(byte.to_ascii_lowercase())))
                 }
             }
     }

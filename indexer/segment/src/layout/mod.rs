@@ -13,7 +13,6 @@ pub use chunks::ChunkSummary;
 pub(crate) use chunks::ChunkTable;
 pub(crate) use forward::{BURNED, ForwardColumn};
 
-use crate::column::rows_where;
 use crate::error::SegmentError;
 use siltstone_core::bitmap::Block;
 use std::sync::Arc;
@@ -57,13 +56,13 @@ impl Layout {
     /// Returns the rows of the selected cells of a chunk. `is_chosen` has one element per cell.
     pub(crate) fn rows_of_cells(&self, chunk: u32, is_chosen: &[bool]) -> Result<Block, SegmentError> {
         // There are at most 2,048 cells, so burned offsets match none.
-        Ok(rows_where(self.cell_of_offset(chunk)?, |cell| {
+        Ok(Block::matching(self.cell_of_offset(chunk)?, |cell| {
             is_chosen.get(usize::from(cell)).copied().unwrap_or(false)
         }))
     }
 
     /// The rows of one cell.
     pub(crate) fn rows_of_cell(&self, chunk: u32, cell: u16) -> Result<Block, SegmentError> {
-        Ok(rows_where(self.cell_of_offset(chunk)?, |other| other == cell))
+        Ok(Block::matching(self.cell_of_offset(chunk)?, |other| other == cell))
     }
 }

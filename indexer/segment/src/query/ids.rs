@@ -198,8 +198,8 @@ impl Evaluator<'_> {
                 counts[chunks.rank_of_offset(ordinal, offset)] = slots.len() as u32;
             }
         }
-        let found = counts.into_iter().enumerate().filter(|(_, count)| *count > 0);
-        Ok(NumberRows::new(found.map(|(rank, count)| (chunks.offset_of_rank(ordinal, rank), count)), |_| 0))
+        let found = |rank: u16| (chunks.offset_of_rank(ordinal, rank.into()), counts[usize::from(rank)]);
+        Ok(NumberRows::new(Block::matching(&counts, |count| count > 0).iter().map(found), |_| 0))
     }
 
     fn offsets_of_key(&self, ordinal: u32, key: &[u8]) -> Result<Block, SegmentError> {
