@@ -7,8 +7,8 @@ use siltstone_core::ChunkId;
 use siltstone_format::pack::StoredChunk;
 use siltstone_query::{Expr, Field, LineRegex, Literal, Needle, Predicate, Text};
 use siltstone_segment::{
-    ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, ScanRequest, SegmentBytes, SegmentLeaf,
-    SegmentReader, StoredColumn, merge, required_id,
+    ChunkAccess, ChunkFetcher, ChunkRows, FetchError, Leaf, Ranking, ScanRequest, ScoringTerms, SegmentBytes,
+    SegmentLeaf, SegmentReader, StoredColumn, merge, required_id,
 };
 use std::sync::{Arc, LazyLock, Mutex};
 
@@ -132,6 +132,21 @@ fn a_substring_with_an_unknown_word_start_reads_no_tables() {
         assert_eq!(count(&source, &expr).0, rows);
         let tables = source.open().unwrap().footer().tables_request().unwrap().range;
         assert_eq!(source.take_reads().contains(&tables), rows > 0);
+    }
+}
+
+#[test]
+fn ranking_verifies_a_phrase_only_in_chunks_that_can_enter_the_result() {
+    // All rows have the same score, so the newest are the best.
+    for (words, rows, first_chunk) in [(["in", "0123abcd"], 3, CHUNKS - 1), (["0123abcd", "in"], 0, 0)] {
+        let expr = Expr::Text(Text::Phrase(words.map(String::from).into()));
+        let (terms, fetcher) = (ScoringTerms::of(&expr), Arc::new(RecordingFetcher::default()));
+        let leaf = SegmentLeaf::new(RangeSource::new(LARGE.1.clone()).open().unwrap(), fetcher.clone());
+        let statistics = leaf.statistics(&terms).unwrap();
+        fetcher.0.lock().unwrap().clear();
+        let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 3, threshold: None };
+        assert_eq!(leaf.top_k(&expr, &ranking).unwrap().len(), rows, "{expr}");
+        assert_eq!(fetcher.0.lock().unwrap().iter().min(), Some(&first_chunk), "{expr}");
     }
 }
 

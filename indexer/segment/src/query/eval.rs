@@ -130,7 +130,10 @@ impl Evaluator<'_> {
             NodeKind::Patterns(patterns) => Ok(MatchSet::of_patterns(patterns.clone())),
             NodeKind::Body(body) => self.eval_body(body, limits),
             NodeKind::Substring(needle, candidates) => self.eval_substring(needle, candidates, limits),
-            NodeKind::MaskedPhrase(words, candidates) => self.eval_masked_phrase(words, candidates, limits),
+            NodeKind::MaskedPhrase(words, candidates) => Ok(MatchSet {
+                patterns: candidates.found.clone(),
+                rows: self.verify_phrase(words, candidates, &candidates.chunks, limits)?,
+            }),
             NodeKind::Unmasked(hashes, candidates) => {
                 Ok(MatchSet::of_rows(self.eval_unmasked(hashes, candidates, limits)?, self.reader))
             }

@@ -12,8 +12,7 @@ use crate::key;
 use crate::pattern_tokens::is_slot_token;
 use crate::phrase_finder::PhraseFinder;
 use crate::source::Derived;
-use siltstone_core::bitmap::Block;
-
+use siltstone_core::bitmap::{Block, RowSet};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -75,20 +74,21 @@ impl Evaluator<'_> {
         Ok((found, open.and(&in_slots, self.reader)?))
     }
 
-    /// Returns the rows that contain a phrase. Rows outside `limits` may be omitted.
-    pub(super) fn eval_masked_phrase(
+    /// Returns the open rows of some chunks that contain a phrase. Rows outside `limits` may be omitted.
+    pub(super) fn verify_phrase(
         &self,
         words: &[String],
         candidates: &Candidates,
+        ordinals: &[u32],
         limits: RowRestriction<'_>,
-    ) -> Result<MatchSet, SegmentError> {
+    ) -> Result<RowSet, SegmentError> {
         let shared = Arc::<[String]>::from(words);
         let mut numbers = Vec::from_iter(words.iter().filter(|word| is_number(word.as_bytes())));
         numbers.sort_by_key(|number| (Reverse(number.len()), *number));
         numbers.dedup();
         numbers.truncate(NUMBERS_MAX);
         let key = |ordinal| (Derived::Phrase(Some(ordinal), Arc::clone(&shared)), size_of_words(words));
-        let rows = self.search_chunks(&candidates.chunks, limits, &key, &|ordinal| {
+        self.search_chunks(ordinals, limits, &key, &|ordinal| {
             if let Some(index) = self.token_index(ordinal) {
                 return Ok(index.rows_with_phrase(words).unwrap_or_default());
             }
@@ -111,7 +111,6 @@ impl Evaluator<'_> {
                 }
             }
             Ok(found)
-        })?;
-        Ok(MatchSet { patterns: candidates.found.clone(), rows })
+        })
     }
 }

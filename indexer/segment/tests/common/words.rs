@@ -90,15 +90,21 @@ pub(crate) fn expr() -> impl Strategy<Value = Expr> {
     ]
 }
 
-/// Boolean queries of frequent terms, which ranking evaluates only for the rows that it scores.
+/// Boolean queries of frequent terms and phrases, which ranking evaluates only for the rows that it scores.
 pub(crate) fn terms() -> impl Strategy<Value = Expr> {
-    word().prop_map(|word| Expr::Text(Text::Term(word))).prop_recursive(2, 6, 3, |inner| {
-        prop_oneof![
-            3 => prop::collection::vec(inner.clone(), 2..4).prop_map(Expr::And),
-            3 => prop::collection::vec(inner.clone(), 2..4).prop_map(Expr::Or),
-            2 => inner.clone().prop_map(|part| Expr::Not(part.into())),
-            1 => (inner, select(vec![0, 500, 3_000])).prop_map(|(part, boost)| Expr::Boost(part.into(),
-                siltstone_query::Boost(boost))),
-        ]
-    })
+    let phrase = prop::collection::vec(word(), 2).prop_map(Text::Phrase);
+    prop_oneof![3 => word().prop_map(Text::Term), 1 => phrase].prop_map(Expr::Text).prop_recursive(
+        2,
+        6,
+        3,
+        |inner| {
+            prop_oneof![
+                3 => prop::collection::vec(inner.clone(), 2..4).prop_map(Expr::And),
+                3 => prop::collection::vec(inner.clone(), 2..4).prop_map(Expr::Or),
+                2 => inner.clone().prop_map(|part| Expr::Not(part.into())),
+                1 => (inner, select(vec![0, 500, 3_000])).prop_map(|(part, boost)| Expr::Boost(part.into(),
+                    siltstone_query::Boost(boost))),
+            ]
+        },
+    )
 }

@@ -10,6 +10,7 @@
 
 mod bounds;
 mod lengths;
+mod phrases;
 mod rows;
 mod terms;
 
@@ -47,7 +48,7 @@ struct Ranker<'a> {
     evaluator: Evaluator<'a>,
     lengths: RowLengths<'a>,
     scorer: Bm25,
-    filter: RankedFilter,
+    filter: RankedFilter<'a>,
     words: WordFrequencies,
     variables: Vec<VariableTerm<'a>>,
     top: TopKHeap<ScoredRow>,

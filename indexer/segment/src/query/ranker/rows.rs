@@ -80,15 +80,11 @@ impl Ranker<'_> {
         let (column, times) = (layout.cell_of_offset(chunk)?, self.evaluator.timestamps(chunk)?);
         for offset in descending(&rows) {
             let timestamp_ns = self.evaluator.time_of(chunk, offset, &times)?;
+            let pattern = patterns[usize::from(column[usize::from(offset)])];
             if self.can_enter(bound, timestamp_ns)
-                && let Some(score) = self.score(
-                    chunk,
-                    offset,
-                    patterns[usize::from(column[usize::from(offset)])],
-                    timestamp_ns,
-                )
+                && let Some(score) = self.score(chunk, offset, pattern, timestamp_ns)
             {
-                self.push(chunk, offset, score, timestamp_ns);
+                self.push(chunk, offset, pattern, score, timestamp_ns)?;
             }
         }
         Ok(())
@@ -185,7 +181,7 @@ impl Ranker<'_> {
                 Some(times) => times,
                 none => none.insert(self.evaluator.timestamps(chunk)?),
             };
-            self.push(chunk, offset, score, self.evaluator.time_of(chunk, offset, times)?);
+            self.push(chunk, offset, patterns[cell], score, self.evaluator.time_of(chunk, offset, times)?)?;
         }
         Ok(())
     }
@@ -251,10 +247,26 @@ impl Ranker<'_> {
         })
     }
 
+    /// Adds a row if it is among the best and has the required phrases.
     #[inline]
-    fn push(&mut self, chunk: u32, offset: u16, score: f32, timestamp_ns: i64) {
-        let address = RowAddress::new(self.evaluator.reader.chunks()[chunk as usize].id, usize::from(offset));
-        self.top.push(ScoredRow { score, position: RowPosition { timestamp_ns, address } });
+    fn push(
+        &mut self,
+        chunk: u32,
+        offset: u16,
+        pattern: u32,
+        score: f32,
+        timestamp_ns: i64,
+    ) -> Result<(), SegmentError> {
+        let mut is_match = self.can_enter(score, timestamp_ns);
+        for phrase in &mut self.filter.phrases {
+            is_match = is_match && phrase.is_in(self.evaluator, chunk, offset, pattern)?;
+        }
+        if is_match {
+            let address =
+                RowAddress::new(self.evaluator.reader.chunks()[chunk as usize].id, usize::from(offset));
+            self.top.push(ScoredRow { score, position: RowPosition { timestamp_ns, address } });
+        }
+        Ok(())
     }
 
     /// Finds the rows of a chunk that have the terms in their variables.

@@ -1,5 +1,6 @@
 //! The terms of a ranked query in one segment, and the part of its filter that their frequencies decide.
 
+use super::phrases::RequiredPhrase;
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::postings::{NumberPosting, TokenRows};
@@ -49,33 +50,36 @@ impl TermFilter {
             Expr::Or(parts) => Self::Or(all(parts)?),
             Expr::Not(part) => Self::Not(Box::new(Self::of(part, terms)?)),
             Expr::Boost(part, _) => Self::of(part, terms)?,
-            Expr::Text(Text::Term(term)) => {
-                Self::Term(terms.iter().position(|other| other == term).unwrap_or_else(|| {
-                    terms.push(term);
-                    terms.len() - 1
-                }))
-            }
+            Expr::Text(Text::Term(term)) => Self::term(term, terms),
             _ => return None,
         })
     }
+
+    fn term<'e>(term: &'e str, terms: &mut Vec<&'e str>) -> Self {
+        Self::Term(terms.iter().position(|other| *other == term).unwrap_or_else(|| {
+            terms.push(term);
+            terms.len() - 1
+        }))
+    }
 }
 
-/// A filter, divided into what is checked only for the rows that are scored, and what is evaluated in
-/// advance. Matches satisfy both.
-pub(super) struct RankedFilter {
+/// A filter, divided into what is checked only for the rows that are scored, what is evaluated in advance,
+/// and its phrases. Matches satisfy all three.
+pub(super) struct RankedFilter<'e> {
     pub(super) by_terms: TermFilter,
     pub(super) found: Option<MatchSet>,
+    pub(super) phrases: Vec<RequiredPhrase<'e>>,
     /// The scoring terms, followed by those that only filter.
     pub(super) entries: Vec<KeyEntry>,
     /// For each of them, the posting that replaces its entry.
     numbers: Vec<Option<Arc<NumberPosting>>>,
 }
 
-impl RankedFilter {
+impl<'e> RankedFilter<'e> {
     /// Returns `None` if the postings of the numbers are too large.
     pub(super) fn new(
         evaluator: Evaluator<'_>,
-        expr: &Expr,
+        expr: &'e Expr,
         scoring: &[String],
     ) -> Result<Option<Self>, SegmentError> {
         let parts = if let Expr::And(parts) = expr { parts.as_slice() } else { std::slice::from_ref(expr) };
@@ -93,7 +97,12 @@ impl RankedFilter {
         let mut by_terms = parts
             .iter()
             .filter(|part| !is_indexed(part))
-            .map(|part| TermFilter::of(part, &mut terms))
+            .map(|part| match RequiredPhrase::words_of(evaluator, part) {
+                Some(words) => Some(TermFilter::And(
+                    words.iter().map(|word| TermFilter::term(word, &mut terms)).collect(),
+                )),
+                None => TermFilter::of(part, &mut terms),
+            })
             .collect::<Option<Vec<_>>>();
         for term in &terms {
             // A term in an attribute or with escapes matches without being counted.
@@ -104,11 +113,24 @@ impl RankedFilter {
                 by_terms = None;
             }
         }
+        let mut phrases = Vec::new();
         let found = if by_terms.is_some() {
             let rest: Vec<Expr> = parts.iter().filter(is_indexed).cloned().collect();
-            (!rest.is_empty() || evaluator.within.is_some())
+            let mut found = (!rest.is_empty() || evaluator.within.is_some())
                 .then(|| evaluator.found(&Expr::And(rest)))
-                .transpose()?
+                .transpose()?;
+            for words in parts.iter().filter_map(|part| RequiredPhrase::words_of(evaluator, part)) {
+                if found.as_ref().is_some_and(MatchSet::is_empty) {
+                    break;
+                }
+                let phrase = RequiredPhrase::new(evaluator, words)?;
+                found = Some(match found {
+                    Some(found) => found.and(&phrase.possible(), evaluator.reader)?,
+                    None => phrase.possible(),
+                });
+                phrases.push(phrase);
+            }
+            found
         } else {
             terms.truncate(scoring.len());
             Some(evaluator.found(expr)?)
@@ -129,6 +151,7 @@ impl RankedFilter {
         Ok(Some(Self {
             by_terms: if by_terms.len() == 1 { by_terms.swap_remove(0) } else { TermFilter::And(by_terms) },
             found,
+            phrases,
             entries,
             numbers,
         }))
@@ -202,7 +225,7 @@ pub(super) struct VariableTerm<'a> {
 impl<'a> VariableTerm<'a> {
     pub(super) fn all_of(
         evaluator: Evaluator<'a>,
-        filter: &RankedFilter,
+        filter: &RankedFilter<'_>,
         scoring: usize,
     ) -> Result<Vec<Self>, SegmentError> {
         let open = |(term, entry): (usize, &KeyEntry)| {
