@@ -136,18 +136,25 @@ fn a_substring_with_an_unknown_word_start_reads_no_tables() {
 }
 
 #[test]
-fn ranking_verifies_a_phrase_only_in_chunks_that_can_enter_the_result() {
-    // All rows have the same score, so the newest are the best.
-    for (words, rows, first_chunk) in [(["in", "0123abcd"], 3, CHUNKS - 1), (["0123abcd", "in"], 0, 0)] {
-        let expr = Expr::Text(Text::Phrase(words.map(String::from).into()));
+fn ranking_verifies_phrases_only_in_chunks_that_can_enter_the_result() {
+    // The rows with a phrase's words have equal scores, so the newest are the best.
+    let top = |query: &[&str]| {
+        let phrase = |text: &&str| Expr::Text(Text::Phrase(text.split(' ').map(String::from).collect()));
+        let expr = Expr::And(query.iter().map(phrase).collect());
         let (terms, fetcher) = (ScoringTerms::of(&expr), Arc::new(RecordingFetcher::default()));
         let leaf = SegmentLeaf::new(RangeSource::new(LARGE.1.clone()).open().unwrap(), fetcher.clone());
         let statistics = leaf.statistics(&terms).unwrap();
         fetcher.0.lock().unwrap().clear();
-        let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 3, threshold: None };
-        assert_eq!(leaf.top_k(&expr, &ranking).unwrap().len(), rows, "{expr}");
-        assert_eq!(fetcher.0.lock().unwrap().iter().min(), Some(&first_chunk), "{expr}");
-    }
+        let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 2, threshold: None };
+        let best = leaf.top_k(&expr, &ranking).unwrap();
+        let mut chunks = fetcher.0.lock().unwrap().clone();
+        chunks.dedup();
+        (Vec::from_iter(best.iter().map(|row| row.position.timestamp_ns)), chunks)
+    };
+    assert_eq!(top(&["in 0123abcd"]), (vec![29_999, 29_998], vec![19]));
+    assert_eq!(top(&["a 1", "b 0", "a 1"]), (vec![29_997, 29_991], vec![19]));
+    // After 17 chunks without the phrase, the others are scanned in order.
+    assert_eq!(top(&["0123abcd in"]), (vec![], (3..20).rev().chain(0..3).collect()));
 }
 
 #[test]

@@ -23,8 +23,8 @@ impl Block {
     /// All 2,048 rows.
     pub const FULL: Self = Self([u64::MAX; BLOCK_WORDS]);
 
-    /// Returns the offsets of the accepted items. Testing into bytes first lets the compiler vectorize the
-    /// loop.
+    /// Returns the offsets of the accepted items among the first 2,048. Testing into bytes first lets the
+    /// compiler vectorize the loop.
     #[inline]
     pub fn matching<T: Copy>(items: &[T], accepts: impl Fn(T) -> bool) -> Self {
         let word_of = |items: &[T; 64]| {

@@ -102,3 +102,13 @@ fn non_ascending_rows_are_rejected() {
     assert_eq!(set.count(), 2 + 2_048 + 1);
     assert_eq!(set.ordinals().collect::<Vec<_>>(), [3, 6, 7]);
 }
+
+#[test]
+fn a_block_has_the_offsets_of_accepted_items() {
+    for length in [0, 2, 63, 64, 65, 2047, 2048, 2049, 2113_u16] {
+        let block = Block::matching(&Vec::from_iter(0..length), |item| item % 3 == 2);
+        let wanted = Vec::from_iter((2..length.min(2048)).step_by(3));
+        assert_eq!(Vec::from_iter(&block), wanted, "{length}");
+        assert_eq!(block.bounds(), wanted.first().copied().zip(wanted.last().copied()), "{length}");
+    }
+}

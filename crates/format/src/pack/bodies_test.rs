@@ -126,11 +126,10 @@ fn open(block: &bytes::Bytes, rows: usize) -> Result<ChunkBodies, DecodeError> {
 
 /// Calls every accessor. Errors are acceptable.
 fn read_all(bodies: &ChunkBodies) -> Result<(), DecodeError> {
-    let _ = bodies.rows_with_variable(&VariableSearch {
-        part: memmem::Finder::new("7"),
-        lengths: 2..=usize::MAX,
-        accepts: &|_| true,
-    });
+    for part in ["7", ""].map(memmem::Finder::new) {
+        let _ =
+            bodies.rows_with_variable(&VariableSearch { part, lengths: 2..=usize::MAX, accepts: &|_| true });
+    }
     for text in ["7", "a\":1", "v1ms"] {
         let _ = bodies.rows_containing(&super::Substring::new(text.as_bytes(), true), &Block::FULL);
     }

@@ -154,6 +154,7 @@ impl Ranker<'_> {
             if !self.can_enter(score, first.last_ns) {
                 break;
             }
+            self.filter.phrases.scan_if_rare(self.evaluator, &mut self.filter.found)?;
             if first.pattern.is_none() {
                 waiting.pop();
                 self.score_variable_rows(first.chunk, bounds)?;

@@ -1,23 +1,26 @@
 //! The phrases that every match has. Verifying one reads lines, so that waits until a chunk has a row that
 //! would enter the result.
 
+use crate::column::{difference, union};
 use crate::error::SegmentError;
 use crate::query::candidates::Candidates;
+use crate::query::eval::within;
+use crate::query::ids::LOOKUP_CHUNKS_MAX;
 use crate::query::{Evaluator, MatchSet, RowRestriction};
 use rustc_hash::FxHashMap;
 use siltstone_core::bitmap::Block;
 use siltstone_query::{Expr, Text};
-use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-pub(super) struct RequiredPhrase<'e> {
-    words: &'e [String],
-    candidates: Arc<Candidates>,
-    /// The open rows that have the phrase, by chunk.
-    verified: FxHashMap<u32, Block>,
+#[derive(Default)]
+pub(super) struct RequiredPhrases<'e> {
+    phrases: Vec<(&'e [String], Arc<Candidates>)>,
+    /// For each verified chunk, the possible rows that lack a phrase.
+    lacking: FxHashMap<u32, Block>,
+    accepted_rows: usize,
 }
 
-impl<'e> RequiredPhrase<'e> {
+impl<'e> RequiredPhrases<'e> {
     /// Returns the words of a phrase that is verified in lines.
     pub(super) fn words_of(evaluator: Evaluator<'_>, expr: &'e Expr) -> Option<&'e [String]> {
         match expr {
@@ -28,34 +31,75 @@ impl<'e> RequiredPhrase<'e> {
         }
     }
 
-    pub(super) fn new(evaluator: Evaluator<'_>, words: &'e [String]) -> Result<Self, SegmentError> {
-        Ok(Self { words, candidates: evaluator.phrase_candidates(words)?, verified: FxHashMap::default() })
+    /// Collects the phrases among a filter's parts, and restricts `found` to the rows that may have them.
+    pub(super) fn new(
+        evaluator: Evaluator<'_>,
+        parts: &'e [Expr],
+        found: &mut Option<MatchSet>,
+    ) -> Result<Self, SegmentError> {
+        let mut all = Vec::from_iter(parts.iter().filter_map(|part| Self::words_of(evaluator, part)));
+        all.sort_unstable();
+        all.dedup();
+        let mut required = Self::default();
+        for words in all {
+            let found = found.get_or_insert_with(|| evaluator.all());
+            if !found.is_empty() {
+                let candidates = evaluator.phrase_candidates(words)?;
+                let possible = MatchSet::of_patterns(candidates.found.clone()).or(&candidates.open);
+                *found = found.and(&possible, evaluator.reader)?;
+                required.phrases.extend((!candidates.chunks.is_empty()).then_some((words, candidates)));
+            }
+        }
+        Ok(required)
     }
 
-    /// Returns the rows that may have the phrase.
-    pub(super) fn possible(&self) -> MatchSet {
-        MatchSet::of_patterns(self.candidates.found.clone()).or(&self.candidates.open)
-    }
-
-    /// Whether one of those rows has it.
-    pub(super) fn is_in(
+    /// Whether a possible row has all phrases.
+    #[inline]
+    pub(super) fn accepts(
         &mut self,
         evaluator: Evaluator<'_>,
         chunk: u32,
         offset: u16,
-        pattern: u32,
     ) -> Result<bool, SegmentError> {
-        if self.candidates.found.contains(pattern) {
+        if self.phrases.is_empty() {
             return Ok(true);
         }
-        let verified = match self.verified.entry(chunk) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            Entry::Vacant(entry) => {
-                let rows =
-                    evaluator.verify_phrase(self.words, &self.candidates, &[chunk], RowRestriction::All)?;
-                entry.insert(rows.offsets(chunk).map_or(Block::EMPTY, |offsets| offsets.to_block()))
+        if !self.lacking.contains_key(&chunk) {
+            self.lacking.insert(chunk, self.verify(evaluator, chunk)?);
+        }
+        let is_accepted = !self.lacking[&chunk].contains(offset);
+        self.accepted_rows += usize::from(is_accepted);
+        Ok(is_accepted)
+    }
+
+    fn verify(&self, evaluator: Evaluator<'_>, chunk: u32) -> Result<Block, SegmentError> {
+        let mut lacking = Block::EMPTY;
+        for (words, candidates) in &self.phrases {
+            if let Some(open) = evaluator.block_of(&candidates.open, chunk, &mut Vec::new())? {
+                let rows = evaluator.verify_phrase(words, candidates, &[chunk], RowRestriction::All)?;
+                let rows = rows.offsets(chunk).map_or(Block::EMPTY, |offsets| offsets.to_block());
+                lacking = union(&lacking, &difference(&open, &rows));
             }
-        };
-        Ok(verified.contains(offset))
+        }
+        Ok(lacking)
+    }
+
+    /// Restricts `found` to the rows with the phrases, if those turn out to be rare. Most chunks are needed
+    /// then, and a scan reads them in order and ahead.
+    pub(super) fn scan_if_rare(
+        &mut self,
+        evaluator: Evaluator<'_>,
+        found: &mut Option<MatchSet>,
+    ) -> Result<(), SegmentError> {
+        if let Some(found) =
+            found.as_mut().filter(|_| self.lacking.len() > LOOKUP_CHUNKS_MAX + self.accepted_rows)
+        {
+            for (words, candidates) in std::mem::take(self).phrases {
+                let rows = evaluator.verify_phrase(words, &candidates, &candidates.chunks, within(found))?;
+                *found =
+                    found.and(&MatchSet { patterns: candidates.found.clone(), rows }, evaluator.reader)?;
+            }
+        }
+        Ok(())
     }
 }

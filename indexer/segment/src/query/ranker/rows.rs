@@ -84,7 +84,7 @@ impl Ranker<'_> {
             if self.can_enter(bound, timestamp_ns)
                 && let Some(score) = self.score(chunk, offset, pattern, timestamp_ns)
             {
-                self.push(chunk, offset, pattern, score, timestamp_ns)?;
+                self.push(chunk, offset, score, timestamp_ns)?;
             }
         }
         Ok(())
@@ -181,7 +181,7 @@ impl Ranker<'_> {
                 Some(times) => times,
                 none => none.insert(self.evaluator.timestamps(chunk)?),
             };
-            self.push(chunk, offset, patterns[cell], score, self.evaluator.time_of(chunk, offset, times)?)?;
+            self.push(chunk, offset, score, self.evaluator.time_of(chunk, offset, times)?)?;
         }
         Ok(())
     }
@@ -249,19 +249,10 @@ impl Ranker<'_> {
 
     /// Adds a row if it is among the best and has the required phrases.
     #[inline]
-    fn push(
-        &mut self,
-        chunk: u32,
-        offset: u16,
-        pattern: u32,
-        score: f32,
-        timestamp_ns: i64,
-    ) -> Result<(), SegmentError> {
-        let mut is_match = self.can_enter(score, timestamp_ns);
-        for phrase in &mut self.filter.phrases {
-            is_match = is_match && phrase.is_in(self.evaluator, chunk, offset, pattern)?;
-        }
-        if is_match {
+    fn push(&mut self, chunk: u32, offset: u16, score: f32, timestamp_ns: i64) -> Result<(), SegmentError> {
+        if self.can_enter(score, timestamp_ns)
+            && self.filter.phrases.accepts(self.evaluator, chunk, offset)?
+        {
             let address =
                 RowAddress::new(self.evaluator.reader.chunks()[chunk as usize].id, usize::from(offset));
             self.top.push(ScoredRow { score, position: RowPosition { timestamp_ns, address } });

@@ -1,6 +1,6 @@
 //! The terms of a ranked query in one segment, and the part of its filter that their frequencies decide.
 
-use super::phrases::RequiredPhrase;
+use super::phrases::RequiredPhrases;
 use crate::dictionary::{KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::postings::{NumberPosting, TokenRows};
@@ -68,7 +68,7 @@ impl TermFilter {
 pub(super) struct RankedFilter<'e> {
     pub(super) by_terms: TermFilter,
     pub(super) found: Option<MatchSet>,
-    pub(super) phrases: Vec<RequiredPhrase<'e>>,
+    pub(super) phrases: RequiredPhrases<'e>,
     /// The scoring terms, followed by those that only filter.
     pub(super) entries: Vec<KeyEntry>,
     /// For each of them, the posting that replaces its entry.
@@ -97,7 +97,7 @@ impl<'e> RankedFilter<'e> {
         let mut by_terms = parts
             .iter()
             .filter(|part| !is_indexed(part))
-            .map(|part| match RequiredPhrase::words_of(evaluator, part) {
+            .map(|part| match RequiredPhrases::words_of(evaluator, part) {
                 Some(words) => Some(TermFilter::And(
                     words.iter().map(|word| TermFilter::term(word, &mut terms)).collect(),
                 )),
@@ -113,23 +113,13 @@ impl<'e> RankedFilter<'e> {
                 by_terms = None;
             }
         }
-        let mut phrases = Vec::new();
+        let mut phrases = RequiredPhrases::default();
         let found = if by_terms.is_some() {
             let rest: Vec<Expr> = parts.iter().filter(is_indexed).cloned().collect();
             let mut found = (!rest.is_empty() || evaluator.within.is_some())
                 .then(|| evaluator.found(&Expr::And(rest)))
                 .transpose()?;
-            for words in parts.iter().filter_map(|part| RequiredPhrase::words_of(evaluator, part)) {
-                if found.as_ref().is_some_and(MatchSet::is_empty) {
-                    break;
-                }
-                let phrase = RequiredPhrase::new(evaluator, words)?;
-                found = Some(match found {
-                    Some(found) => found.and(&phrase.possible(), evaluator.reader)?,
-                    None => phrase.possible(),
-                });
-                phrases.push(phrase);
-            }
+            phrases = RequiredPhrases::new(evaluator, parts, &mut found)?;
             found
         } else {
             terms.truncate(scoring.len());
