@@ -20,6 +20,7 @@ use crate::leaf::{BatchVisitor, Ranking, RowPosition, ScanRequest, ScoredRow, Ti
 use crate::rank::{Bm25, TopKHeap};
 use crate::scan::RowText;
 use lengths::RowLengths;
+use phrases::RequiredPhrases;
 use rows::ChunkTerms;
 use siltstone_query::Expr;
 use std::collections::BinaryHeap;
@@ -46,6 +47,7 @@ struct Candidate {
 /// Ranks the matches of one expression.
 struct Ranker<'a> {
     evaluator: Evaluator<'a>,
+    expr: &'a Expr,
     lengths: RowLengths<'a>,
     scorer: Bm25,
     filter: RankedFilter<'a>,
@@ -84,6 +86,7 @@ impl Evaluator<'_> {
         }
         let mut ranker = Ranker {
             evaluator: *self,
+            expr,
             lengths: RowLengths::of(self.reader)?,
             scorer: Bm25::new(ranking.terms, ranking.statistics),
             words: WordFrequencies::new(*self, &filter.entries)?,
@@ -154,7 +157,13 @@ impl Ranker<'_> {
             if !self.can_enter(score, first.last_ns) {
                 break;
             }
-            self.filter.phrases.scan_if_rare(self.evaluator, &mut self.filter.found)?;
+            if self.filter.phrases.are_rare() {
+                self.filter.phrases = RequiredPhrases::default();
+                if self.filter.found.insert(self.evaluator.found(self.expr)?).is_empty() {
+                    waiting.clear();
+                    break;
+                }
+            }
             if first.pattern.is_none() {
                 waiting.pop();
                 self.score_variable_rows(first.chunk, bounds)?;

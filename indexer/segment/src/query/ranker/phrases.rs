@@ -4,7 +4,6 @@
 use crate::column::{difference, union};
 use crate::error::SegmentError;
 use crate::query::candidates::Candidates;
-use crate::query::eval::within;
 use crate::query::ids::LOOKUP_CHUNKS_MAX;
 use crate::query::{Evaluator, MatchSet, RowRestriction};
 use rustc_hash::FxHashMap;
@@ -17,7 +16,8 @@ pub(super) struct RequiredPhrases<'e> {
     phrases: Vec<(&'e [String], Arc<Candidates>)>,
     /// For each verified chunk, the possible rows that lack a phrase.
     lacking: FxHashMap<u32, Block>,
-    accepted_rows: usize,
+    /// The number of chunks that were verified since a row was last accepted.
+    rejected_chunks: usize,
 }
 
 impl<'e> RequiredPhrases<'e> {
@@ -66,9 +66,12 @@ impl<'e> RequiredPhrases<'e> {
         }
         if !self.lacking.contains_key(&chunk) {
             self.lacking.insert(chunk, self.verify(evaluator, chunk)?);
+            self.rejected_chunks += 1;
         }
         let is_accepted = !self.lacking[&chunk].contains(offset);
-        self.accepted_rows += usize::from(is_accepted);
+        if is_accepted {
+            self.rejected_chunks = 0;
+        }
         Ok(is_accepted)
     }
 
@@ -84,22 +87,8 @@ impl<'e> RequiredPhrases<'e> {
         Ok(lacking)
     }
 
-    /// Restricts `found` to the rows with the phrases, if those turn out to be rare. Most chunks are needed
-    /// then, and a scan reads them in order and ahead.
-    pub(super) fn scan_if_rare(
-        &mut self,
-        evaluator: Evaluator<'_>,
-        found: &mut Option<MatchSet>,
-    ) -> Result<(), SegmentError> {
-        if let Some(found) =
-            found.as_mut().filter(|_| self.lacking.len() > LOOKUP_CHUNKS_MAX + self.accepted_rows)
-        {
-            for (words, candidates) in std::mem::take(self).phrases {
-                let rows = evaluator.verify_phrase(words, &candidates, &candidates.chunks, within(found))?;
-                *found =
-                    found.and(&MatchSet { patterns: candidates.found.clone(), rows }, evaluator.reader)?;
-            }
-        }
-        Ok(())
+    /// Whether a scan would be cheaper, because it reads the chunks in order and ahead.
+    pub(super) const fn are_rare(&self) -> bool {
+        self.rejected_chunks > LOOKUP_CHUNKS_MAX
     }
 }
