@@ -90,6 +90,22 @@ proptest! {
 }
 
 #[test]
+fn a_rare_phrase_of_common_words_is_ranked_as_by_a_scan() {
+    // From either end, ranking rejects enough chunks to start a scan before it finds a match.
+    let line = |n: u32| if matches!(n, 19 | 21) { "step 1 2" } else { "step 2 1" };
+    let mut case = case_of((0..41).map(|n| vec![line(n).into()]).collect());
+    (case.expr, case.limit) = (Expr::Text(Text::Phrase(vec!["1".into(), "2".into()])), 3);
+    let memory = case.memory(Formats::V3);
+    let leaves: [Box<dyn Leaf>; 2] =
+        [Box::new(memory.source_by_range(memory.build(|_| true))), Box::new(case.scan(|_| true))];
+    let terms = ScoringTerms::of(&case.expr);
+    let statistics = leaves[1].statistics(&terms).unwrap();
+    let top = |leaf: usize| top_k(&leaves[leaf..=leaf], &case, &terms, &statistics);
+    assert_eq!(top(0).len(), 2);
+    assert_eq!(top(0), top(1), "RK-1");
+}
+
+#[test]
 fn ids_and_addresses_are_searched_in_one_chunk() {
     let line = |n: u32| {
         format!(
