@@ -20,6 +20,11 @@ pub(crate) fn encode(patterns: &[(u32, u32)], rows: u64, out: &mut Vec<u8>) {
     }
 }
 
+/// Returns a word's frequency in a pattern, given its [decoded](decode) posting.
+pub(crate) fn frequency(words: &[(u32, u32)], pattern: u32) -> u32 {
+    words.binary_search_by_key(&pattern, |(other, _)| *other).map_or(0, |index| words[index].1)
+}
+
 /// Returns the total row count of the patterns.
 pub(crate) fn decode_rows(bytes: &[u8]) -> Result<u64, SegmentError> {
     Cursor::new(BLOCK, bytes).varint()

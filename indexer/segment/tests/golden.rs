@@ -189,7 +189,7 @@ fn check_paged(version: u32, formats: Formats, more: &[&str]) -> SegmentLeaf {
 }
 
 #[test]
-fn the_impacts_of_version_3_are_read() {
+fn the_impacts_of_version_3_are_written_and_read() {
     let body = |number: i64| {
         if number == 40 {
             "queue 8 8"
@@ -203,12 +203,35 @@ fn the_impacts_of_version_3_are_read() {
     };
     let memory = memory((0..3).map(chunk).collect(), Formats::V2);
     let bytes = golden_bytes("segment-v3-impacts.bin", || memory.build(|_| true).bytes);
+    assert!(bytes == memory.build(|_| true).bytes);
     let (source, terms) = (memory.source(SegmentBytes { bytes, footer_at: 0 }), ScoringTerms::of(&term("8")));
     let ranking =
         Ranking { terms: &terms, statistics: &source.statistics(&terms).unwrap(), limit: 2, threshold: None };
     let best: Vec<u64> =
         source.top_k(&term("8"), &ranking).unwrap().iter().map(|row| row.position.address.as_u64()).collect();
     assert_eq!(best, [40, 2 << 11 | 149]);
+}
+
+#[test]
+fn the_impacts_of_version_4_are_written_and_read() {
+    // The best row is in the oldest chunk, and wins only if both occurrences are counted.
+    let body = |number: i64| {
+        let field = ["pot=tea", "tea=pot", "tea=tea/pot/of/old"][number as usize % 3];
+        format!("{} a=1 b=2 c=3", if number == 40 { "tea=tea" } else { field })
+    };
+    let chunk = |id: u64| ChunkOfEntries {
+        id,
+        rows: (0..).zip((0..150).map(|index| id as i64 * 150 + index).map(|at| row(at, &body(at)))).collect(),
+    };
+    let memory = memory((0..3).map(chunk).collect(), Formats::V3);
+    let bytes = golden_bytes("segment-v4-impacts.bin", || memory.build(|_| true).bytes);
+    assert!(bytes == memory.build(|_| true).bytes);
+    let (source, terms) =
+        (memory.source(SegmentBytes { bytes, footer_at: 0 }), ScoringTerms::of(&term("tea")));
+    let statistics = source.statistics(&terms).unwrap();
+    assert_eq!(statistics.row_frequencies, [450]);
+    let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 1, threshold: None };
+    assert_eq!(source.top_k(&term("tea"), &ranking).unwrap()[0].position.address.as_u64(), 40);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::body_columns::{case_of, line as broken_line};
 use crate::common::{Formats, referee};
-use crate::differential::top_k;
+use crate::differential::{arrangements, top_k};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use siltstone_core::analyze::tokens;
@@ -85,6 +85,53 @@ proptest! {
             prop_assert_eq!(&leaves[0].statistics(&terms).unwrap(), &statistics, "{}", expr);
             let top = |leaf: usize| top_k(&leaves[leaf..=leaf], &case, &terms, &statistics);
             prop_assert_eq!(top(0), top(1), "RK-1: {}", expr);
+        }
+    }
+}
+
+/// Returns runs of equal lines whose names and values have the same few words. Postings of long runs are
+/// grouped by chunk, and the others are flat.
+fn mixed_words() -> impl Strategy<Value = Vec<Vec<u8>>> {
+    let name = "(tea|pot|cup)(_tea|_pot){0,2}";
+    let masked = (name, "(tea|pot|cup)(/tea|/pot|/old){0,4}")
+        .prop_map(|(name, value)| format!(r#"{{"{name}":"{value}","a":1,"b":2,"c":3}}"#));
+    // Before version 4, a word is in a variable if it follows a colour sequence.
+    let line = prop_oneof![masked, r"(\x1b\[1m(tea|pot) |tea |pot |old ){1,5}"];
+    let lines = (line, select(vec![1, 1, 1, 30])).prop_map(|(line, copies)| vec![line.into_bytes(); copies]);
+    prop::collection::vec(lines, 1..5).prop_map(|runs| runs.concat())
+}
+
+proptest! {
+    #[test]
+    fn words_in_both_patterns_and_values_are_counted_and_ranked_as_by_a_scan(
+        chunks in prop::collection::vec(mixed_words(), 2..9),
+        limit in 1..4_usize,
+        deleted_step in select(vec![3, usize::MAX]),
+        formats in select(vec![Formats::V3, Formats::V3, Formats::V2]),
+    ) {
+        let mut case = case_of(chunks);
+        let deleted = referee::all(&case).into_iter().step_by(deleted_step).skip(1);
+        (case.limit, case.deleted) = (limit, deleted.map(|row| row.position.address).collect());
+        let (arrangements, scan) =
+            (arrangements(&case, formats), [Box::new(case.scan(|_| true)) as Box<dyn Leaf>]);
+        let [tea, pot, old] = ["tea", "pot", "old"].map(|word| Expr::Text(Text::Term(word.to_owned())));
+        for expr in [
+            Expr::And(vec![tea.clone(), pot.clone()]),
+            Expr::And(vec![tea.clone(), Expr::Not(pot.clone().into())]),
+            Expr::Or(vec![tea.clone(), pot.clone(), old]),
+            Expr::Not(pot.into()),
+            tea,
+        ] {
+            case.expr = expr.clone();
+            let (terms, count) = (ScoringTerms::of(&expr), referee::matching(&case).len() as u64);
+            let statistics = referee::statistics(&case, &terms);
+            let wanted = top_k(&scan, &case, &terms, &statistics);
+            for (name, leaves) in &arrangements {
+                let found: u64 = leaves.iter().map(|leaf| leaf.count(&expr).unwrap()).sum();
+                prop_assert_eq!(found, count, "CT-1: {}: {}", name, expr);
+                let top = top_k(leaves, &case, &terms, &statistics);
+                prop_assert_eq!(&top, &wanted, "RK-1: {}: {}", name, expr);
+            }
         }
     }
 }

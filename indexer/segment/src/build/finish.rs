@@ -1,19 +1,18 @@
 //! Sorts the data that a builder collected and writes the segment.
 
 use super::chunk;
+use super::impacts::ImpactEncoder;
 use super::row_slots::RowSlots;
 use super::write::{SegmentParts, SegmentWriter};
 use super::{Occurrence, SegmentBuilder, token_key};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::footer::{SegmentBytes, SegmentSummary};
-use crate::irregular::IrregularRows;
 use crate::key;
 use crate::layout::{ForwardColumn, Layout};
 use crate::patterns::PatternTableWriter;
 use crate::wire::{Compression, PAGE_BYTES, PagesWriter, WHOLE_VERSION};
 use rustc_hash::FxHashMap;
-use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::analyze::ANALYZER_VERSION;
 use siltstone_core::pattern::SPLITTER_VERSION;
 
@@ -86,10 +85,10 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     let words = Grouped::words(&builder.patterns.words, builder.tokens.len(), &final_pattern);
     let rows = Grouped::occurrences(&builder.occurrences_by_chunk, builder.tokens.len());
     let of_patterns = Vec::from_iter(sorted().map(|(_, pattern)| pattern.meta.tokens));
-    let lengths = (builder.version > WHOLE_VERSION)
-        .then(|| impact_lengths(&layout, &of_patterns, is_masked.then_some(&builder.irregular)))
+    let impacts = (builder.version > WHOLE_VERSION)
+        .then(|| ImpactEncoder::new(&layout, &of_patterns, &builder.irregular, is_masked))
         .transpose()?;
-    let mut text = TextWriter { lengths, ..TextWriter::default() };
+    let mut text = TextWriter { impacts, ..TextWriter::default() };
     let mut key = Vec::new();
     for token in builder.tokens.sorted() {
         let words = writer.put_words(text.count_words(words.of(token)), &pattern_rows);
@@ -108,25 +107,6 @@ pub(super) fn finish(builder: SegmentBuilder) -> Result<SegmentBytes, SegmentErr
     };
     let (chunks, cells, irregular) = (&*layout.chunks, &*layout.cells, &builder.irregular);
     Ok(writer.finish(SegmentParts { summary, chunks, cells, forward, patterns, irregular, ids: builder.ids }))
-}
-
-/// Returns `SegmentReader::impact_length` for each row.
-fn impact_lengths(
-    layout: &Layout,
-    of_patterns: &[u32],
-    irregular: Option<&IrregularRows>,
-) -> Result<Vec<u32>, SegmentError> {
-    let mut lengths = vec![0; layout.chunks.len() * CHUNK_ROWS_MAX];
-    for (chunk, lengths) in (0..).zip(lengths.chunks_mut(CHUNK_ROWS_MAX)) {
-        let patterns = layout.cells.patterns(chunk);
-        for (length, cell) in lengths.iter_mut().zip(layout.cell_of_offset(chunk)?) {
-            *length = patterns.get(usize::from(*cell)).map_or(0, |pattern| of_patterns[*pattern as usize]);
-        }
-    }
-    for (row, extra) in irregular.into_iter().flat_map(IrregularRows::iter) {
-        lengths[*row as usize] = lengths[*row as usize].saturating_add_signed(*extra);
-    }
-    Ok(lengths)
 }
 
 /// Items grouped by token, in insertion order within each token.
@@ -194,16 +174,16 @@ impl Grouped<u32> {
 
 /// Buffers that are reused across tokens.
 #[derive(Default)]
-struct TextWriter {
-    /// The result of [`impact_lengths`], if the format has impacts.
-    lengths: Option<Vec<u32>>,
+struct TextWriter<'a> {
+    /// `None` if the format has no impacts.
+    impacts: Option<ImpactEncoder<'a>>,
     words: Vec<(u32, u32)>,
     rows: Vec<u32>,
     slots: Vec<u32>,
     row_slots: RowSlots,
 }
 
-impl TextWriter {
+impl TextWriter<'_> {
     fn count_words(&mut self, patterns: &[u32]) -> &[(u32, u32)] {
         self.words.clear();
         self.words
@@ -211,6 +191,7 @@ impl TextWriter {
         &self.words
     }
 
+    /// Writes the rows of the token whose words were counted last.
     fn put_rows(
         &mut self,
         occurrences: &[(u32, u32)],
@@ -234,6 +215,10 @@ impl TextWriter {
                 self.row_slots.push(&self.slots);
             }
         }
-        writer.put_token_rows(&self.rows, &self.row_slots, self.lengths.as_deref(), layout)
+        let impacts = || match &mut self.impacts {
+            Some(impacts) => impacts.encode(&self.rows, &self.row_slots, &self.words),
+            None => Ok(Vec::new()),
+        };
+        writer.put_token_rows(&self.rows, &self.row_slots, impacts, layout)
     }
 }

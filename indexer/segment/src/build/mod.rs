@@ -6,6 +6,7 @@
 mod chunk;
 mod fields;
 mod finish;
+mod impacts;
 mod patterns;
 mod row_slots;
 mod values;

@@ -2,7 +2,7 @@
 
 use crate::error::SegmentError;
 use crate::layout::Layout;
-use crate::postings::{CellRows, Impact, Impacts, SlotsView, put_cell_codes, put_code, skip_code};
+use crate::postings::{CellRows, SlotsView, put_cell_codes, put_code, skip_code};
 use crate::wire::Cursor;
 use siltstone_core::CHUNK_ROWS_MAX;
 use siltstone_core::address::CHUNK_ROWS_BITS;
@@ -41,17 +41,10 @@ impl RowSlots {
         &self.codes[start..self.ends[row] as usize]
     }
 
-    /// Encodes the impacts of each chunk of these rows, given the length of each row of the segment.
-    pub(crate) fn impacts(&self, rows: &[u32], lengths: &[u32]) -> Result<Vec<u8>, SegmentError> {
-        let (mut encoded, mut impacts, mut codes) =
-            (Vec::new(), Impacts::default(), Cursor::new("slots", &self.codes));
-        for group in rows.chunk_by(|left, right| left >> CHUNK_ROWS_BITS == right >> CHUNK_ROWS_BITS) {
-            for row in group {
-                impacts.insert(Impact { length: lengths[*row as usize], frequency: skip_code(&mut codes)? });
-            }
-            impacts.flush(&mut encoded);
-        }
-        Ok(encoded)
+    /// Returns each row's number of slots.
+    pub(super) fn frequencies(&self) -> impl Iterator<Item = Result<u32, SegmentError>> {
+        let mut codes = Cursor::new("slots", &self.codes);
+        self.ends.iter().map(move |_| skip_code(&mut codes))
     }
 
     /// Encodes the slots stream entry for a posting of these rows.

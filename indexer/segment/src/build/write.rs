@@ -7,7 +7,7 @@ use crate::footer::{SegmentBytes, SegmentSummary};
 use crate::irregular::IrregularRows;
 use crate::layout::{Cells, ChunkTable, Layout};
 use crate::patterns::PatternTableWriter;
-use crate::postings::{PostingEncoder, SlotsView};
+use crate::postings::PostingEncoder;
 use crate::wire::{BLOCKS, BlockKind, Compression, PAGE_BYTES, POSITIONS_VERSION, PagedBlock, PagesWriter};
 use crate::{ids, key};
 use std::collections::BTreeSet;
@@ -85,22 +85,19 @@ impl SegmentWriter {
         Ok(rows)
     }
 
-    /// Writes the ascending, distinct rows of a token, with the slots of each. Impacts are written if the
-    /// rows' `lengths` are given.
+    /// Writes the ascending, distinct rows of a token, with the slots of each. If the posting is grouped
+    /// by chunk, its slots entry starts with `impacts`.
     pub(crate) fn put_token_rows(
         &mut self,
         rows: &[u32],
         slots: &RowSlots,
-        lengths: Option<&[u32]>,
+        impacts: impl FnOnce() -> Result<Vec<u8>, SegmentError>,
         layout: &Layout,
     ) -> Result<RowsRef, SegmentError> {
         self.scratch.clear();
         let is_flat = self.encoder.encode(rows, layout, &mut self.scratch)?;
         let posting = std::mem::take(&mut self.scratch);
-        let mut entry = Vec::new();
-        if let Some(lengths) = lengths.filter(|_| !is_flat) {
-            SlotsView::put_impacts(&mut entry, [slots.impacts(rows, lengths)?.as_slice()].into_iter());
-        }
+        let mut entry = if is_flat { Vec::new() } else { impacts()? };
         entry.append(&mut slots.entry(rows, is_flat, layout)?);
         let rows = self.put_posting(&posting, &entry);
         self.scratch = posting;

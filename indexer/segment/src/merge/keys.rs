@@ -4,7 +4,7 @@ use super::chunks::MergedChunks;
 use super::patterns::MergedPatterns;
 use super::postings::MergedRows;
 use crate::build::SegmentWriter;
-use crate::dictionary::{DictionaryIter, KeyEntry, RowsRef, WordsRef};
+use crate::dictionary::{DictionaryIter, KeyEntry, RowsRef};
 use crate::error::SegmentError;
 use crate::key;
 use crate::reader::SegmentReader;
@@ -66,16 +66,12 @@ pub(super) fn merge_keys(
         rows.begin(this.first() == Some(&key::TEXT));
         for head in heads.iter_mut().filter(|head| head.key == this) {
             let reader = segments[head.segment];
-            if head.entry.words != WordsRef::None {
-                let of_segment = reader.word_patterns(&head.entry.words)?;
-                words.extend(
-                    of_segment
-                        .into_iter()
-                        .map(|(pattern, times)| (patterns.number(head.segment, pattern), times)),
-                );
-            }
+            let of_segment = reader.word_patterns(&head.entry.words)?;
+            words.extend(
+                of_segment.iter().map(|(pattern, times)| (patterns.number(head.segment, *pattern), *times)),
+            );
             if head.entry.rows != RowsRef::None {
-                rows.add(head.segment, reader, &head.entry.rows, chunks)?;
+                rows.add(head.segment, reader, &head.entry.rows, &of_segment, chunks)?;
             }
             head.advance()?;
         }

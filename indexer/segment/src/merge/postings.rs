@@ -25,6 +25,8 @@ pub(super) struct MergedRows {
     lowers: Vec<u8>,
     codes: Vec<u8>,
     impacts: Vec<u8>,
+    /// The number of rows that also have the token in their pattern, if every segment provides it.
+    overlap: Option<u64>,
     /// The slot shared by all rows so far, if any.
     constant: Option<u32>,
     has_slots: bool,
@@ -41,6 +43,8 @@ struct Single {
     /// The source segment.
     segment: usize,
     chunk_there: u32,
+    /// The token's frequency in the row's pattern.
+    as_word: u32,
     codes: Range<usize>,
 }
 
@@ -63,13 +67,36 @@ impl MergedRows {
         self.lowers.clear();
         self.codes.clear();
         self.impacts.clear();
+        self.overlap = has_slots.then_some(0);
         self.constant = None;
         self.has_slots = has_slots;
         self.is_constant = true;
     }
 
-    /// Adds one segment's rows.
+    /// Adds one segment's rows. `words` are the key's (pattern, frequency) pairs in that segment.
     pub(super) fn add(
+        &mut self,
+        segment: usize,
+        reader: &SegmentReader,
+        rows: &RowsRef,
+        words: &[(u32, u32)],
+        chunks: &MergedChunks,
+    ) -> Result<(), SegmentError> {
+        let first = self.singles.len();
+        self.copy(segment, reader, rows, chunks)?;
+        self.overlap = self.overlap.filter(|_| reader.is_masked());
+        if let Some(overlap) = self.overlap.as_mut().filter(|_| !words.is_empty()) {
+            for single in &mut self.singles[first..] {
+                let offset = (single.row % CHUNK_ROWS_MAX as u32) as u16;
+                single.as_word =
+                    crate::words::frequency(words, reader.layout.pattern_of(single.chunk_there, offset)?);
+                *overlap = overlap.saturating_add(u64::from(single.as_word > 0));
+            }
+        }
+        Ok(())
+    }
+
+    fn copy(
         &mut self,
         segment: usize,
         reader: &SegmentReader,
@@ -86,6 +113,10 @@ impl MergedRows {
             RowsRef::Many { at, bytes, slots_at, slots_bytes } => {
                 let posting = reader.posting(at, bytes)?;
                 let (mut impacts, slots) = SlotsView::split_impacts(reader.slots(slots_at, slots_bytes)?)?;
+                if !posting.is_flat() {
+                    self.overlap =
+                        self.overlap.zip(impacts.overlap).map(|(sum, more)| sum.saturating_add(more));
+                }
                 let slots = if self.has_slots {
                     SlotsView::open(slots, posting.group_count())?
                 } else {
@@ -103,7 +134,7 @@ impl MergedRows {
                                 chunks.ordinal(segment, group.chunk)?,
                                 group,
                                 codes.clone(),
-                                &mut impacts,
+                                &mut impacts.chunks,
                             )?;
                         }
                     }
@@ -123,7 +154,7 @@ impl MergedRows {
                                 chunks.ordinal(segment, group.chunk)?,
                                 group,
                                 range,
-                                &mut impacts,
+                                &mut impacts.chunks,
                             )?;
                         }
                     }
@@ -163,6 +194,7 @@ impl MergedRows {
             row: chunks.row(segment, row)?,
             segment,
             chunk_there: row >> CHUNK_ROWS_BITS,
+            as_word: 0,
             codes,
         });
         Ok(())
@@ -234,6 +266,7 @@ impl MergedRows {
             if self.groups.iter().all(|group| !group.impacts.is_empty()) {
                 SlotsView::put_impacts(
                     &mut self.slots,
+                    self.overlap,
                     self.groups.iter().map(|group| &self.impacts[group.impacts.clone()]),
                 );
             }
@@ -277,7 +310,8 @@ impl MergedRows {
                 for (single, offset) in of_chunk.iter().zip(&self.offsets) {
                     impacts.insert(Impact {
                         length: reader.impact_length(first.chunk_there, *offset)?,
-                        frequency: skip_code(&mut Cursor::new("slots", &self.codes[single.codes.clone()]))?,
+                        frequency: skip_code(&mut Cursor::new("slots", &self.codes[single.codes.clone()]))?
+                            .saturating_add(single.as_word),
                     });
                 }
                 impacts.flush(&mut self.impacts);

@@ -17,6 +17,9 @@ const FLAT: u8 = 1;
 const CHUNKS: u8 = 2;
 /// Precedes the form in an entry that starts with the [impacts](super::Impact) of its chunks.
 const IMPACTS: u8 = 3;
+/// Like [`IMPACTS`], but an [overlap](StoredImpacts::overlap) comes first, and the frequencies include those
+/// in patterns.
+const TOTAL_IMPACTS: u8 = 4;
 
 /// Marks a cell whose rows have individual codes.
 pub(super) const LISTED: u8 = 0x7f;
@@ -73,6 +76,16 @@ pub(crate) fn skip_code(codes: &mut Cursor<'_>) -> Result<u32, SegmentError> {
     (0..count).try_for_each(|_| codes.varint().map(drop)).map(|()| count as u32)
 }
 
+/// The start of a grouped posting's entry.
+#[derive(Default)]
+pub(crate) struct StoredImpacts<'a> {
+    /// The impacts of each chunk.
+    pub(crate) chunks: Option<Cursor<'a>>,
+    /// The number of rows that also have the token in their pattern. If it is missing, as before version 4,
+    /// the impacts may omit the frequencies in patterns.
+    pub(crate) overlap: Option<u64>,
+}
+
 /// The slots of a posting's rows as stored in their stream.
 #[derive(Clone, Debug)]
 pub(crate) enum SlotsView<'a> {
@@ -108,17 +121,25 @@ impl<'a> SlotsView<'a> {
     }
 
     /// Starts the entry for a grouped posting with the impacts of its chunks.
-    pub(crate) fn put_impacts<'c>(out: &mut Vec<u8>, chunks: impl Iterator<Item = &'c [u8]> + Clone) {
-        out.push(IMPACTS);
+    pub(crate) fn put_impacts<'c>(
+        out: &mut Vec<u8>,
+        overlap: Option<u64>,
+        chunks: impl Iterator<Item = &'c [u8]> + Clone,
+    ) {
+        out.push(if overlap.is_some() { TOTAL_IMPACTS } else { IMPACTS });
+        overlap.into_iter().for_each(|overlap| put_varint(out, overlap));
         put_varint(out, chunks.clone().map(|impacts| impacts.len() as u64).sum());
         chunks.for_each(|impacts| out.extend_from_slice(impacts));
     }
 
     /// Splits an entry into its impacts, if it has any, and the rest.
-    pub(crate) fn split_impacts(bytes: &'a [u8]) -> Result<(Option<Cursor<'a>>, &'a [u8]), SegmentError> {
-        let Some(rest) = bytes.strip_prefix(&[IMPACTS]) else { return Ok((None, bytes)) };
+    pub(crate) fn split_impacts(bytes: &'a [u8]) -> Result<(StoredImpacts<'a>, &'a [u8]), SegmentError> {
+        let [marker @ (IMPACTS | TOTAL_IMPACTS), rest @ ..] = bytes else {
+            return Ok((StoredImpacts::default(), bytes));
+        };
         let mut cursor = Cursor::new(BLOCK, rest);
-        Ok((Some(Cursor::new(BLOCK, cursor.bytes()?)), cursor.rest()))
+        let overlap = (*marker == TOTAL_IMPACTS).then(|| cursor.varint()).transpose()?;
+        Ok((StoredImpacts { chunks: Some(Cursor::new(BLOCK, cursor.bytes()?)), overlap }, cursor.rest()))
     }
 
     /// Opens the entry of a posting with this many chunks (`None` for a flat posting).

@@ -1,6 +1,6 @@
 //! Reads the posting of a variable token: the rows that contain it, by chunk and cell, and their slots.
 
-use super::slots::{CellSlots, SlotsView, take_code};
+use super::slots::{CellSlots, SlotsView, StoredImpacts, take_code};
 use super::{
     CellRows, GroupRef, Impact, Impacts, NumberPosting, NumberRows, PostingView, TokenFrequencies, skip_code,
 };
@@ -21,7 +21,7 @@ pub(crate) struct TokenRows<'a> {
     flat: Vec<(u32, u32)>,
     flat_codes: Vec<u8>,
     groups: Vec<(GroupRef<'a>, GroupSlots<'a>)>,
-    impacts: Option<Cursor<'a>>,
+    impacts: StoredImpacts<'a>,
     /// Replaces the other fields. It has no slots.
     number: Option<Arc<NumberPosting>>,
 }
@@ -103,14 +103,19 @@ impl<'a> TokenRows<'a> {
     }
 
     /// Appends the impacts of each chunk that has rows to `out`, and calls `each` with the chunk and their
-    /// range.
+    /// range. They include the token's frequencies in patterns, which are given as `words`.
     pub(crate) fn impacts(
         &self,
         reader: &SegmentReader,
+        words: &[(u32, u32)],
         out: &mut Vec<Impact>,
         mut each: impl FnMut(u32, Range<u32>),
     ) -> Result<(), SegmentError> {
-        let (mut stored, mut impacts) = (self.impacts.clone(), Impacts::default());
+        let (mut stored, mut impacts) = (self.impacts.chunks.clone(), Impacts::default());
+        let omitted = match self.impacts.overlap {
+            Some(_) => 0,
+            None => words.iter().map(|(_, frequency)| *frequency).max().unwrap_or(0),
+        };
         out.reserve(2 * self.groups.len() + self.flat.len());
         for (chunk, found) in self.number.iter().flat_map(|posting| &posting.0) {
             let start = out.len() as u32;
@@ -119,13 +124,16 @@ impl<'a> TokenRows<'a> {
         }
         for (group, slots) in &self.groups {
             let start = out.len() as u32;
+            let mut push = |impact: Impact| {
+                out.push(Impact { frequency: impact.frequency.saturating_add(omitted), ..impact })
+            };
             match (&mut stored, slots) {
                 _ if group.chunk as usize >= reader.chunks().len() => {
                     return Err(SegmentError::corrupt("postings", "chunk out of range"));
                 }
-                (Some(stored), _) => Impact::read(stored, |impact| out.push(impact))?,
-                (None, GroupSlots::Constant(_)) => out.push(Impact { frequency: 1, ..Impact::ANY }),
-                (None, GroupSlots::Codes(_)) => out.push(Impact::ANY),
+                (Some(stored), _) => Impact::read(stored, push)?,
+                (None, GroupSlots::Constant(_)) => push(Impact { frequency: 1, ..Impact::ANY }),
+                (None, GroupSlots::Codes(_)) => push(Impact::ANY),
             }
             each(group.chunk, start..out.len() as u32);
         }
@@ -134,7 +142,9 @@ impl<'a> TokenRows<'a> {
             let (chunk, start) = (rows[0].0 >> CHUNK_ROWS_BITS, out.len() as u32);
             for (offset, code) in self.codes_of(rows) {
                 let length = reader.impact_length(chunk, offset)?;
-                impacts.insert(Impact { length, frequency: skip_code(&mut Cursor::new("slots", code))? });
+                let as_word = crate::words::frequency(words, reader.layout.pattern_of(chunk, offset)?);
+                let frequency = skip_code(&mut Cursor::new("slots", code))?.saturating_add(as_word);
+                impacts.insert(Impact { length, frequency });
             }
             impacts.move_to(out);
             each(chunk, start..out.len() as u32);

@@ -7,7 +7,7 @@ use super::{Evaluator, MatchSet, PatternSet, RowRestriction};
 use crate::dictionary::{KeyEntry, RowsRef, WordsRef};
 use crate::error::SegmentError;
 use crate::layout::BURNED;
-use crate::postings::PostingView;
+use crate::postings::{PostingView, SlotsView};
 use siltstone_core::bitmap::{Block, RowSet, RowSetBuilder, kernels};
 use siltstone_query::Expr;
 
@@ -49,17 +49,33 @@ impl Evaluator<'_> {
 
     fn count_visible(&self, node: &Node<'_>) -> Result<u64, SegmentError> {
         let Some(deleted) = self.deleted.filter(|_| node.rows > 0) else { return self.count_node(node) };
-        let found = self.eval(
-            node,
-            if node.is_exact { RowRestriction::Rows(&deleted.rows) } else { RowRestriction::All },
-        )?;
-        let all = if node.is_exact { node.rows } else { found.count(self.reader)? };
+        let known = self.stored_count(node)?;
+        let found =
+            self.eval(node, known.map_or(RowRestriction::All, |_| RowRestriction::Rows(&deleted.rows)))?;
+        let all = known.map_or_else(|| found.count(self.reader), Ok)?;
         Ok(all.saturating_sub(deleted.count_in(&found, self.reader)?))
     }
 
+    /// Returns a node's row count if that needs no evaluation. Planning does not read a token's overlap,
+    /// because it is stored in a page that most searches do not need.
+    fn stored_count(&self, node: &Node<'_>) -> Result<Option<u64>, SegmentError> {
+        if !node.is_exact
+            && let NodeKind::Keys(entries) = &node.kind
+            && let [entry] = entries[..]
+            && let RowsRef::Many { at, bytes, slots_at, slots_bytes } = entry.rows
+            && self.reader.is_masked()
+            && !self.reader.posting(at, bytes)?.is_flat()
+            && let Some(overlap) =
+                SlotsView::split_impacts(self.reader.slots(slots_at, slots_bytes)?)?.0.overlap
+        {
+            return remainder(self.count_entry(&entry)?.0, overlap).map(Some);
+        }
+        Ok(node.is_exact.then_some(node.rows))
+    }
+
     fn count_node(&self, node: &Node<'_>) -> Result<u64, SegmentError> {
-        if node.is_exact {
-            return Ok(node.rows);
+        if let Some(rows) = self.stored_count(node)? {
+            return Ok(rows);
         }
         match &node.kind {
             NodeKind::Not(part) => remainder(self.reader.row_count(), self.count_node(part)?),

@@ -40,7 +40,8 @@ impl Ranker<'_> {
         let mut bounds =
             ChunkBounds { ranges: vec![0..0; reader.chunks().len() * terms], impacts: Vec::new(), terms };
         for (index, variable) in self.variables.iter().enumerate() {
-            variable.rows.impacts(reader, &mut bounds.impacts, |chunk, range| {
+            let words = reader.word_patterns(&self.filter.entries[variable.term].words)?;
+            variable.rows.impacts(reader, &words, &mut bounds.impacts, |chunk, range| {
                 bounds.ranges[chunk as usize * terms + index] = range
             })?;
         }
@@ -66,6 +67,13 @@ impl Ranker<'_> {
             {
                 impacts.insert(Impact { length: self.lengths.shortest(*pattern), frequency: *frequency });
             }
+        }
+        // If only one scoring term occurs in variables, these rows have it there, so its impacts suffice.
+        let mut scoring = self.variables.iter().filter(|variable| variable.is_scoring);
+        if let (Some(only), None) = (scoring.next(), scoring.next())
+            && let Some(impacts) = words.get_mut(only.term)
+        {
+            *impacts = Impacts::default();
         }
         let (none, mut candidates) =
             (vec![0; self.counts.len()], Vec::with_capacity(self.evaluator.reader.chunks().len()));
@@ -96,7 +104,7 @@ impl Ranker<'_> {
                     .for_each(|(count, impacts)| *count = Impact::frequency_max(impacts.as_slice(), length));
                 for (impacts, variable) in impacts.clone().zip(&self.variables) {
                     self.counts[variable.term] =
-                        self.counts[variable.term].saturating_add(Impact::frequency_max(impacts, length));
+                        self.counts[variable.term].max(Impact::frequency_max(impacts, length));
                 }
                 if self.filter.by_terms.may_match(&none, &self.counts) {
                     best = best.max(Some(self.scorer.score(&self.counts, length).to_bits()));
