@@ -134,6 +134,7 @@ impl Ranker<'_> {
         let mut waiting = BinaryHeap::from(candidates);
         self.visit(&mut waiting, &bounds, below.unwrap_or(0.0))?;
         if let Some(patterns) = &patterns
+            && self.filter.found.as_ref().is_none_or(|found| !found.is_empty())
             && let Some(below) =
                 below.filter(|below| self.top.least().is_none_or(|least| least.score < *below))
         {

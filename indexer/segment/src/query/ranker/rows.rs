@@ -207,7 +207,7 @@ impl Ranker<'_> {
         self.counts.iter_mut().zip(words).for_each(|(count, words)| *count = *words);
         for (impacts, variable) in bounds.of(chunk).zip(&self.variables) {
             self.counts[variable.term] =
-                self.counts[variable.term].saturating_add(Impact::frequency_max(impacts, longest));
+                self.counts[variable.term].max(Impact::frequency_max(impacts, longest));
         }
         self.can_enter(
             self.scorer.score(&self.counts, shortest),
