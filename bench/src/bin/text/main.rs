@@ -59,6 +59,11 @@ fn main() -> anyhow::Result<()> {
         println!("hot chunks: {} bytes in memory, after {:.1?} of searches", ours.heat()?, started.elapsed());
     }
 
+    // A slow query runs only once, so the first would otherwise be timed while it fills the caches.
+    if let Some(first) = queries.first() {
+        let [.., top, peer_top] = measure(&ours, &peer, first)?;
+        println!("warm-up: top 10 in {top:.0} µs, tantivy {peer_top:.0}");
+    }
     let mut results = Vec::new();
     for query in &queries {
         results.push((query.kind(), ours.reads_ids(&query.expr()?)?, measure(&ours, &peer, query)?));
