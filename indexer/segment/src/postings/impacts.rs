@@ -1,6 +1,8 @@
 //! Score bounds. The *impacts* of a token in a chunk are the (length, frequency) pairs of its rows for which
 //! no other row is at most as long and has the token at least as often. BM25 rises with the frequency and
 //! falls with the length, so whatever the statistics of a query are, one of them has the chunk's best score.
+//!
+//! The frequencies that a ranking receives include the token's occurrences in the row's pattern.
 
 use crate::error::SegmentError;
 use crate::wire::{Cursor, put_varint};

@@ -3,8 +3,8 @@
 //! A short posting is a flat list of deltas. A longer one is grouped by chunk with a directory, so that a
 //! query can skip excluded chunks and a merge can copy chunks without decoding them. Each chunk's rows use
 //! the smallest of five forms. One of them lists whole cells, so a field or token shared by all rows of a
-//! pattern costs one bit for the pattern. Slots are stored in a separate stream, because only phrases and
-//! scoring read them.
+//! pattern costs one bit for the pattern. Slots are stored in a separate stream, because only phrases,
+//! scoring and some counts read them.
 
 mod cell_rows;
 mod encode;
