@@ -223,15 +223,23 @@ fn the_impacts_of_version_4_are_written_and_read() {
         id,
         rows: (0..).zip((0..150).map(|index| id as i64 * 150 + index).map(|at| row(at, &body(at)))).collect(),
     };
-    let memory = memory((0..3).map(chunk).collect(), Formats::V3);
-    let bytes = golden_bytes("segment-v4-impacts.bin", || memory.build(|_| true).bytes);
-    assert!(bytes == memory.build(|_| true).bytes);
-    let (source, terms) =
-        (memory.source(SegmentBytes { bytes, footer_at: 0 }), ScoringTerms::of(&term("tea")));
-    let statistics = source.statistics(&terms).unwrap();
-    assert_eq!(statistics.row_frequencies, [450]);
-    let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 1, threshold: None };
-    assert_eq!(source.top_k(&term("tea"), &ranking).unwrap()[0].position.address.as_u64(), 40);
+    let [three, four] = [3, 4].map(|chunks| memory((0..chunks).map(chunk).collect(), Formats::V3));
+    let current = golden_bytes("segment-v4-impacts.bin", || three.build(|_| true).bytes);
+    assert!(current == three.build(|_| true).bytes);
+    // af547da9 wrote the same rows with no overlap, and without the frequencies in patterns.
+    let earlier = std::fs::read(golden(4).with_file_name("segment-v4-no-overlap.bin")).unwrap();
+    for bytes in [current, earlier] {
+        let segment = || SegmentBytes { bytes: bytes.clone(), footer_at: 0 };
+        let parts = [three.reader(segment()), four.reader(four.build(|id| id.0 == 3))];
+        let merged = siltstone_segment::merge(&parts.each_ref()).unwrap();
+        for (source, rows) in [(three.source(segment()), 450), (four.source(merged), 600)] {
+            let terms = ScoringTerms::of(&term("tea"));
+            let statistics = source.statistics(&terms).unwrap();
+            assert_eq!(statistics.row_frequencies, [rows]);
+            let ranking = Ranking { terms: &terms, statistics: &statistics, limit: 1, threshold: None };
+            assert_eq!(source.top_k(&term("tea"), &ranking).unwrap()[0].position.address.as_u64(), 40);
+        }
+    }
 }
 
 #[test]
