@@ -1,4 +1,6 @@
-"""Grows one Siltstone store by a day at a time, and compares the queries after the first and the last day.
+"""Grows one Siltstone store by a day at a time, and compares its queries with those on one day and one hour.
+
+The three stores take turns, because the machine's speed varies.
 
 Progress is saved after each day and each query, and a new run continues from there. Only the counts that the
 generator determines are checked.
@@ -9,12 +11,13 @@ import shutil
 import statistics
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from .datasets import QUERIES, variant_of
 from .measure import Measurement, restart, run_query
-from .protocol import Values, languages
+from .protocol import languages
 from .queries import START, shifted
 from .report import figure, memory_mb, summary_row, summary_table, table
 from .servers import Body, Siltstone, push_requests
@@ -57,6 +60,16 @@ class Cost:
     first_ms: float | None
     warm_ms: float | None
     failure: str | None
+
+
+@dataclass(frozen=True)
+class Store:
+    """A loaded server. `stage` is its number of days, or HOUR_ALONE."""
+
+    stage: str
+    server: Siltstone
+    lines: int
+    cases: Cases
 
 
 def day_start(number: int) -> str:
@@ -170,58 +183,59 @@ class ScaleRun:
         if not self.traces:
             raise BenchError("found no trace id in the first day; use more --lines")
 
-    def measure(self, server: Siltstone, stage: str, queries: Cases) -> None:
-        costs = self.costs.setdefault(stage, {})
-        if not (
-            missing := {
-                name: query for name, query in queries.items() if name not in costs or costs[name].failure
-            }
-        ):
-            return
-        server.seal()
-        for name, (index, since, until) in missing.items():
-            query, *variants = (
-                variant_of(index, number, self.traces).over(since, until) for number in range(REPEATS + 1)
-            )
-            language, measurement = languages(server.name, query)[0], Measurement()
-            is_total = index == COUNT_QUERY and since == FIRST_DAY
-            expected: Values | None = {"": self.days[int(stage) - 1].total_lines} if is_total else None
-            first_ms: list[float] = []
-            for _ in range(REPEATS):
-                restart(server)
-                if not (timing := run_query(server, language, query, expected, measurement)):
-                    break
-                first_ms.append(timing.cpu_ms)
-            for variant in variants:
-                if measurement.needs_repeat() and (
-                    timing := run_query(server, language, variant, expected, measurement)
-                ):
+    def measure(self, name: str, stores: list[Store]) -> None:
+        measurements = {store.stage: Measurement() for store in stores}
+        first_ms: dict[str, list[float]] = {store.stage: [] for store in stores}
+        # The first queries are all variant 0.
+        for number in [0] * REPEATS + list(range(1, REPEATS + 1)):
+            for store in stores:
+                server, measurement = store.server, measurements[store.stage]
+                if measurement.failure or (number and not measurement.needs_repeat()):
+                    continue
+                index, since, until = store.cases[name]
+                query = variant_of(index, number, self.traces).over(since, until)
+                is_total = index == COUNT_QUERY and since == FIRST_DAY
+                if not number:
+                    restart(server)
+                language = languages(server.name, query)[0]
+                timing = run_query(server, language, query, {"": store.lines} if is_total else None, measurement)
+                if timing and number:
                     measurement.repeats.append(timing)
+                elif timing:
+                    first_ms[store.stage].append(timing.cpu_ms)
+        for stage, measurement in measurements.items():
             warm = measurement.median("repeat")
-            costs[name] = Cost(
-                statistics.median(first_ms) if first_ms else None,
+            cost = self.costs.setdefault(stage, {})[name] = Cost(
+                statistics.median(first_ms[stage]) if first_ms[stage] else None,
                 warm.cpu_ms if warm else None,
                 measurement.failure,
             )
-            progress(f"{name}: {measurement.failure or figure(costs[name].warm_ms)}")
-            self.save()
+            progress(f"{name} ({stage}): {cost.failure or figure(cost.first_ms)}")
+        self.save()
 
-    def measure_hour_alone(self) -> None:
-        """Measures a separate store that holds only the last hour of the first day."""
-        if len(self.costs.get(HOUR_ALONE, {})) == len(last_hour_cases(1)):
-            return
-        server = Siltstone(self.workspace, self.server.binary, self.server.memory, HOUR_ALONE)
+    def load_baseline(self, stage: str, cleanup: ExitStack) -> Store:
+        """Loads a separate store with the first day, or with only its last hour."""
+        server = Siltstone(self.workspace, self.server.binary, self.server.memory, f"baseline-{stage}")
         shutil.rmtree(server.directory, ignore_errors=True)
-        try:
-            server.start()
-            with self.workspace.extra_day(self.lines_per_day, 100, FIRST_DAY[:10], skipped_hours=23) as (
-                path,
-                _,
-            ):
-                server.load(push_requests(path))
-            self.measure(server, HOUR_ALONE, last_hour_cases(1))
-        finally:
-            server.stop()
+        cleanup.callback(server.stop)
+        server.start()
+        skipped_hours, queries = (23, last_hour_cases(1)) if stage == HOUR_ALONE else (0, cases(1))
+        with self.workspace.extra_day(self.lines_per_day, 100, FIRST_DAY[:10], skipped_hours) as (path, lines):
+            server.load(push_requests(path))
+        server.seal()
+        return Store(stage, server, lines, queries)
+
+    def measure_missing(self) -> None:
+        days = self.complete_days()
+        grown = Store(str(days), self.server, self.days[days - 1].total_lines, cases(days))
+        costs = self.costs.get(grown.stage, {})
+        if not (missing := [name for name in grown.cases if name not in costs or costs[name].failure]):
+            return
+        self.server.seal()
+        with ExitStack() as cleanup:
+            baselines = [self.load_baseline(stage, cleanup) for stage in (HOUR_ALONE, "1") if stage != grown.stage]
+            for name in missing:
+                self.measure(name, [store for store in (*baselines, grown) if name in store.cases])
 
     def run(self, days: int, minutes: float) -> None:
         deadline = time.monotonic() + 60 * minutes
@@ -237,15 +251,12 @@ class ScaleRun:
                 self.add_day()
             if not self.traces:
                 self.sample_traces()
-            if len(self.days) == 1:
-                self.measure(self.server, "1", cases(1))
-            self.measure_hour_alone()
             while (
                 self.total_lines() < days * self.lines_per_day
                 and time.monotonic() + (self.days[-1].wall_s or 0) < deadline
             ):
                 self.add_day()
-            self.measure(self.server, str(self.complete_days()), cases(self.complete_days()))
+            self.measure_missing()
         finally:
             self.server.stop()
             self.save()
