@@ -10,6 +10,7 @@ use crate::plan::cell::Cell;
 use hashbrown::HashTable;
 use rustc_hash::FxHashSet;
 use serde::{Deserialize, Serialize};
+use siltstone_core::bytes::prefetch;
 use siltstone_core::{NamespaceId, varint};
 use siltstone_query::Function;
 use siltstone_segment::RowPosition;
@@ -19,6 +20,12 @@ const BUCKET_BYTES: usize = size_of::<i64>();
 
 /// Memory is reserved in steps. The first step is free, because most aggregations have few groups.
 const RESERVE_STEP_BYTES: u64 = 32 << 10;
+
+/// The number of keys whose lookups overlap.
+const LOOKUP_KEYS: usize = 64;
+
+/// Fewer groups stay in the processor's cache.
+const PREFETCH_GROUPS_MIN: usize = 4096;
 
 /// The groups of an aggregation.
 #[derive(Default, Serialize, Deserialize)]
@@ -50,6 +57,11 @@ pub(crate) struct Groups {
 #[inline]
 pub(crate) fn write_key<'v>(key: &mut Vec<u8>, bucket: i64, values: impl Iterator<Item = Option<&'v str>>) {
     key.clear();
+    append_key(key, bucket, values);
+}
+
+#[inline]
+pub(super) fn append_key<'v>(key: &mut Vec<u8>, bucket: i64, values: impl Iterator<Item = Option<&'v str>>) {
     key.extend_from_slice(&bucket.to_le_bytes());
     for value in values {
         varint::put(key, value.map_or(0, |text| text.len() as u64 + 1));
@@ -144,7 +156,30 @@ impl Groups {
     /// Returns the group of a key, adding it if it is new. The caller then grows the functions.
     #[inline]
     pub(super) fn insert(&mut self, key: &[u8]) -> u32 {
-        let hash = hash_of(key);
+        self.insert_hashed(hash_of(key), key)
+    }
+
+    /// [Inserts](Self::insert) keys in order. Among many groups, each step of a lookup misses the cache, so
+    /// every step is taken for several keys at once.
+    pub(super) fn insert_all<'k>(&mut self, mut keys: impl Iterator<Item = &'k [u8]>) -> Vec<u32> {
+        let (mut groups, mut hashed, mut likely) = (Vec::new(), Vec::new(), Vec::new());
+        loop {
+            hashed.extend(keys.by_ref().take(LOOKUP_KEYS).map(|key| (hash_of(key), key)));
+            if hashed.is_empty() {
+                return groups;
+            }
+            if self.len() >= PREFETCH_GROUPS_MIN {
+                likely.extend(hashed.iter().filter_map(|(hash, _)| {
+                    self.table.find(spread(*hash), |(_, other)| other == hash).map(|(group, _)| *group)
+                }));
+                likely.drain(..).for_each(|group| prefetch(self.key(group)));
+            }
+            groups.extend(hashed.drain(..).map(|(hash, key)| self.insert_hashed(hash, key)));
+        }
+    }
+
+    #[inline]
+    fn insert_hashed(&mut self, hash: u32, key: &[u8]) -> u32 {
         if let Some(group) = self.find(hash, key) {
             return group;
         }
@@ -203,7 +238,7 @@ impl Groups {
 
     pub(super) fn add_groups(&mut self, other: Self, functions: impl Iterator<Item = Function>) {
         self.reserved_bytes += other.reserved_bytes;
-        let groups: Vec<u32> = (0..other.len() as u32).map(|group| self.insert(other.key(group))).collect();
+        let groups = self.insert_all((0..other.len() as u32).map(|group| other.key(group)));
         self.grow_functions(functions);
         for (group, more) in groups.iter().zip(other.counts) {
             self.counts[*group as usize] = self.counts[*group as usize].saturating_add(more);

@@ -170,12 +170,32 @@ impl<I: AggregateInput> Aggregate<I> {
         matches!(self.buckets, Buckets::Step(_) | Buckets::Calendar(TimeBuckets { fill: false, .. }))
     }
 
-    /// Returns the group of a key, unless it is in another partition.
     #[inline]
-    fn group_of(&self, key: &[u8], state: &mut Groups) -> Option<u32> {
-        self.partition
-            .contains(if self.splits_buckets() { key } else { groups::series_of(key) })
-            .then(|| state.insert(key))
+    fn is_in_partition(&self, key: &[u8]) -> bool {
+        self.partition.contains(if self.splits_buckets() { key } else { groups::series_of(key) })
+    }
+
+    /// Returns the group of each row's key, unless it is in another partition.
+    fn groups_of_rows(
+        &self,
+        rows: &[u16],
+        buckets: &BatchBuckets,
+        columns: &[Arc<Column>],
+        state: &mut Groups,
+    ) -> Vec<Option<u32>> {
+        let mut keys = Vec::new();
+        let ranges = Vec::from_iter(rows.iter().map(|row| {
+            let (start, texts) = (keys.len(), columns.iter().map(|column| column.text(column.code(*row))));
+            groups::append_key(&mut keys, buckets.of(*row), texts);
+            if self.is_in_partition(&keys[start..]) {
+                return Some(start..keys.len());
+            }
+            keys.truncate(start);
+            None
+        }));
+        let mut groups =
+            state.insert_all(ranges.iter().flatten().map(|range| &keys[range.clone()])).into_iter();
+        ranges.into_iter().map(|range| range.and_then(|_| groups.next())).collect()
     }
 
     /// Returns a row's group for each element of one key.
@@ -198,7 +218,7 @@ impl<I: AggregateInput> Aggregate<I> {
                 bucket,
                 (0..).zip(&texts).map(|(at, text)| if at == index { element.as_deref() } else { *text }),
             );
-            self.group_of(&key, state).map(Ok)
+            self.is_in_partition(&key).then(|| Ok(state.insert(&key)))
         };
         elements_of(field, texts[index], parents.into_iter()).iter().filter_map(group).collect()
     }
@@ -210,19 +230,16 @@ impl<I: AggregateInput> Aggregate<I> {
         InputColumns { rows, keys, values, .. }: InputColumns,
         state: &mut Groups,
     ) -> Result<(), SegmentError> {
-        let mut key = Vec::new();
         let texts = |row: u16| keys.iter().map(move |column| column.text(column.code(row)));
-        let mut group_of = |row: u16, state: &mut Groups| {
-            write_key(&mut key, buckets.of(row), texts(row));
-            self.group_of(&key, state)
-        };
         let times = Some((buckets.codes.as_slice(), buckets.buckets.len())).filter(|(_, count)| *count > 1);
         let mut varying = times
             .into_iter()
             .chain(keys.iter().filter_map(|column| Some((column.codes()?, column.code_count()))))
             .peekable();
         if varying.peek().is_none() && self.functions.is_empty() && self.input.elements_key().is_none() {
-            if let Some(group) = rows.iter().next().and_then(|row| group_of(row, state)) {
+            if let [Some(group)] =
+                self.groups_of_rows(rows.iter().next().as_slice(), buckets, &keys, state)[..]
+            {
                 state.counts[group as usize] += u64::from(rows.count());
             }
             return Ok(());
@@ -241,7 +258,7 @@ impl<I: AggregateInput> Aggregate<I> {
             grouped.iter().for_each(|(_, group)| state.counts[*group as usize] += 1);
             return self.apply_functions(batch, values, &grouped, state);
         }
-        let groups: Vec<Option<u32>> = examples.into_iter().map(|row| group_of(row, state)).collect();
+        let groups = self.groups_of_rows(&examples, buckets, &keys, state);
         // Consecutive rows often share a combination, so they count in different lanes, which do not wait for
         // each other.
         let mut counts = vec![[0_u16; 4]; groups.len()];
