@@ -22,9 +22,9 @@ const BUCKET_BYTES: usize = size_of::<i64>();
 const RESERVE_STEP_BYTES: u64 = 32 << 10;
 
 /// The number of keys whose lookups overlap.
-const LOOKUP_KEYS: usize = 64;
+pub(super) const LOOKUP_KEYS: usize = 64;
 
-/// Fewer groups stay in the processor's cache.
+/// Below this many groups, the table fits in the CPU cache.
 const PREFETCH_GROUPS_MIN: usize = 4096;
 
 /// The groups of an aggregation.
@@ -159,23 +159,17 @@ impl Groups {
         self.insert_hashed(hash_of(key), key)
     }
 
-    /// [Inserts](Self::insert) keys in order. Among many groups, each step of a lookup misses the cache, so
-    /// every step is taken for several keys at once.
-    pub(super) fn insert_all<'k>(&mut self, mut keys: impl Iterator<Item = &'k [u8]>) -> Vec<u32> {
-        let (mut groups, mut hashed, mut likely) = (Vec::new(), Vec::new(), Vec::new());
-        loop {
-            hashed.extend(keys.by_ref().take(LOOKUP_KEYS).map(|key| (hash_of(key), key)));
-            if hashed.is_empty() {
-                return groups;
-            }
-            if self.len() >= PREFETCH_GROUPS_MIN {
-                likely.extend(hashed.iter().filter_map(|(hash, _)| {
-                    self.table.find(spread(*hash), |(_, other)| other == hash).map(|(group, _)| *group)
-                }));
-                likely.drain(..).for_each(|group| prefetch(self.key(group)));
-            }
-            groups.extend(hashed.drain(..).map(|(hash, key)| self.insert_hashed(hash, key)));
+    /// [Inserts](Self::insert) about [`LOOKUP_KEYS`] keys in order. Among many groups, each step of a lookup
+    /// misses the cache, so a step is taken for all keys before the next one.
+    pub(super) fn insert_batch<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) -> Vec<u32> {
+        let hashed = Vec::from_iter(keys.map(|key| (hash_of(key), key)));
+        if self.len() >= PREFETCH_GROUPS_MIN {
+            let likely = Vec::from_iter(hashed.iter().filter_map(|(hash, _)| {
+                self.table.find(spread(*hash), |(_, other)| other == hash).map(|(group, _)| *group)
+            }));
+            likely.into_iter().for_each(|group| prefetch(self.key(group)));
         }
+        hashed.into_iter().map(|(hash, key)| self.insert_hashed(hash, key)).collect()
     }
 
     #[inline]
@@ -238,7 +232,10 @@ impl Groups {
 
     pub(super) fn add_groups(&mut self, other: Self, functions: impl Iterator<Item = Function>) {
         self.reserved_bytes += other.reserved_bytes;
-        let groups = self.insert_all((0..other.len() as u32).map(|group| other.key(group)));
+        let (mut keys, mut groups) = ((0..other.len() as u32).map(|group| other.key(group)), Vec::new());
+        while groups.len() < other.len() {
+            groups.append(&mut self.insert_batch(keys.by_ref().take(LOOKUP_KEYS)));
+        }
         self.grow_functions(functions);
         for (group, more) in groups.iter().zip(other.counts) {
             self.counts[*group as usize] = self.counts[*group as usize].saturating_add(more);
@@ -308,5 +305,21 @@ impl Groups {
             && (self.functions.len() == functions.clone().count()
                 || (self.functions.is_empty() && self.len() == 0))
             && self.functions.iter().zip(functions).all(is_complete)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_number_many_keys_by_their_first_appearance() {
+        let distinct = 2 * PREFETCH_GROUPS_MIN as u32 + 1;
+        // Each key is repeated within its batch, and again after all others.
+        let numbers = Vec::from_iter((0..4 * distinct).map(|index| index / 2 % distinct));
+        let (keys, mut state) = (Vec::from_iter(numbers.iter().map(u32::to_string)), Groups::default());
+        let groups =
+            keys.chunks(LOOKUP_KEYS).flat_map(|keys| state.insert_batch(keys.iter().map(String::as_bytes)));
+        assert_eq!(Vec::from_iter(groups), numbers);
     }
 }

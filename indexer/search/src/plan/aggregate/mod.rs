@@ -183,19 +183,20 @@ impl<I: AggregateInput> Aggregate<I> {
         columns: &[Arc<Column>],
         state: &mut Groups,
     ) -> Vec<Option<u32>> {
-        let mut keys = Vec::new();
-        let ranges = Vec::from_iter(rows.iter().map(|row| {
-            let (start, texts) = (keys.len(), columns.iter().map(|column| column.text(column.code(*row))));
-            groups::append_key(&mut keys, buckets.of(*row), texts);
-            if self.is_in_partition(&keys[start..]) {
-                return Some(start..keys.len());
+        let (mut keys, mut ranges, mut groups) = (Vec::new(), Vec::new(), Vec::with_capacity(rows.len()));
+        for rows in rows.chunks(groups::LOOKUP_KEYS) {
+            keys.clear();
+            for row in rows {
+                let (start, texts) =
+                    (keys.len(), columns.iter().map(|column| column.text(column.code(*row))));
+                groups::append_key(&mut keys, buckets.of(*row), texts);
+                ranges.push(self.is_in_partition(&keys[start..]).then_some(start..keys.len()));
             }
-            keys.truncate(start);
-            None
-        }));
-        let mut groups =
-            state.insert_all(ranges.iter().flatten().map(|range| &keys[range.clone()])).into_iter();
-        ranges.into_iter().map(|range| range.and_then(|_| groups.next())).collect()
+            let own = ranges.iter().flatten().map(|range| &keys[range.clone()]);
+            let mut found = state.insert_batch(own).into_iter();
+            groups.extend(ranges.drain(..).map(|range| range.and_then(|_| found.next())));
+        }
+        groups
     }
 
     /// Returns a row's group for each element of one key.
