@@ -17,7 +17,7 @@ from pathlib import Path
 
 from .datasets import QUERIES, variant_of
 from .measure import Measurement, restart, run_query
-from .protocol import languages
+from .protocol import Values, languages
 from .queries import START, shifted
 from .report import figure, memory_mb, summary_row, summary_table, table
 from .servers import Body, Siltstone, push_requests
@@ -187,8 +187,8 @@ class ScaleRun:
         measurements = {store.stage: Measurement() for store in stores}
         first_ms: dict[str, list[float]] = {store.stage: [] for store in stores}
         # The first queries are all variant 0.
-        for number in [0] * REPEATS + list(range(1, REPEATS + 1)):
-            for store in stores:
+        for turn, number in enumerate([0] * REPEATS + list(range(1, REPEATS + 1))):
+            for store in stores[:: -1 if turn % 2 else 1]:
                 server, measurement = store.server, measurements[store.stage]
                 if measurement.failure or (number and not measurement.needs_repeat()):
                     continue
@@ -198,7 +198,8 @@ class ScaleRun:
                 if not number:
                     restart(server)
                 language = languages(server.name, query)[0]
-                timing = run_query(server, language, query, {"": store.lines} if is_total else None, measurement)
+                expected: Values | None = {"": store.lines} if is_total else None
+                timing = run_query(server, language, query, expected, measurement)
                 if timing and number:
                     measurement.repeats.append(timing)
                 elif timing:
@@ -217,10 +218,13 @@ class ScaleRun:
         """Loads a separate store with the first day, or with only its last hour."""
         server = Siltstone(self.workspace, self.server.binary, self.server.memory, f"baseline-{stage}")
         shutil.rmtree(server.directory, ignore_errors=True)
+        server.query_timeout_s = QUERY_TIMEOUT_S
+        cleanup.callback(shutil.rmtree, server.directory, ignore_errors=True)
         cleanup.callback(server.stop)
         server.start()
         skipped_hours, queries = (23, last_hour_cases(1)) if stage == HOUR_ALONE else (0, cases(1))
-        with self.workspace.extra_day(self.lines_per_day, 100, FIRST_DAY[:10], skipped_hours) as (path, lines):
+        generated = self.workspace.extra_day(self.lines_per_day, 100, FIRST_DAY[:10], skipped_hours)
+        with generated as (path, lines):
             server.load(push_requests(path))
         server.seal()
         return Store(stage, server, lines, queries)
@@ -228,12 +232,13 @@ class ScaleRun:
     def measure_missing(self) -> None:
         days = self.complete_days()
         grown = Store(str(days), self.server, self.days[days - 1].total_lines, cases(days))
-        costs = self.costs.get(grown.stage, {})
-        if not (missing := [name for name in grown.cases if name not in costs or costs[name].failure]):
+        costs, failures = self.costs.get(grown.stage, {}), self.failures()
+        if not (missing := [name for name in grown.cases if name not in costs or name in failures]):
             return
         self.server.seal()
         with ExitStack() as cleanup:
-            baselines = [self.load_baseline(stage, cleanup) for stage in (HOUR_ALONE, "1") if stage != grown.stage]
+            stages = [stage for stage in (HOUR_ALONE, "1") if stage != grown.stage]
+            baselines = [self.load_baseline(stage, cleanup) for stage in stages]
             for name in missing:
                 self.measure(name, [store for store in (*baselines, grown) if name in store.cases])
 
@@ -269,7 +274,8 @@ class ScaleRun:
     def failures(self) -> dict[str, str]:
         return {
             name: cost.failure
-            for name, cost in self.costs.get(str(self.last_stage()), {}).items()
+            for stage in (HOUR_ALONE, "1", str(self.last_stage()))
+            for name, cost in self.costs.get(stage, {}).items()
             if cost.failure
         }
 
