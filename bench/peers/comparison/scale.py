@@ -2,10 +2,11 @@
 
 The three stores take turns, because the machine's speed varies.
 
-Progress is saved after each day and each query, and a new run continues from there. Only the counts that the
-generator determines are checked.
+Progress is saved after each day and each query, and a new run continues from there. Another binary or memory
+limit measures all queries again. Only the counts that the generator determines are checked.
 """
 
+import hashlib
 import re
 import shutil
 import statistics
@@ -105,6 +106,9 @@ class ScaleRun:
         self.server.query_timeout_s = QUERY_TIMEOUT_S
         self.path = workspace.directory / "progress.json"
         saved = load(self.path) or {"days": [], "costs": {}, "traces": [], "peak_rss_mb": 0}
+        self.build = f"{hashlib.sha256(binary.read_bytes()).hexdigest()} {memory}"
+        if saved.get("build") != self.build:
+            saved |= {"costs": {}, "peak_rss_mb": 0}
         self.days = [Day(**day) for day in saved["days"]]
         # By number of days, or HOUR_ALONE, and then by query.
         self.costs = {
@@ -123,6 +127,7 @@ class ScaleRun:
         save(
             self.path,
             {
+                "build": self.build,
                 "days": list(map(asdict, self.days)),
                 "costs": costs,
                 "traces": self.traces,
@@ -187,11 +192,16 @@ class ScaleRun:
         measurements = {store.stage: Measurement() for store in stores}
         first_ms: dict[str, list[float]] = {store.stage: [] for store in stores}
         # The first queries are all variant 0.
-        for turn, number in enumerate([0] * REPEATS + list(range(1, REPEATS + 1))):
-            for store in stores[:: -1 if turn % 2 else 1]:
+        for number in [0] * REPEATS + list(range(1, REPEATS + 1)):
+            # All stores run the same variants.
+            if number and not all(measurement.needs_repeat() for measurement in measurements.values()):
+                break
+            if number == 1:
+                # Background work that follows a start must not count as query time.
+                for store in stores:
+                    store.server.wait_until_idle(1)
+            for store in stores:
                 server, measurement = store.server, measurements[store.stage]
-                if measurement.failure or (number and not measurement.needs_repeat()):
-                    continue
                 index, since, until = store.cases[name]
                 query = variant_of(index, number, self.traces).over(since, until)
                 is_total = index == COUNT_QUERY and since == FIRST_DAY
@@ -219,7 +229,7 @@ class ScaleRun:
         server = Siltstone(self.workspace, self.server.binary, self.server.memory, f"baseline-{stage}")
         shutil.rmtree(server.directory, ignore_errors=True)
         server.query_timeout_s = QUERY_TIMEOUT_S
-        cleanup.callback(shutil.rmtree, server.directory, ignore_errors=True)
+        cleanup.callback(shutil.rmtree, server.store, ignore_errors=True)
         cleanup.callback(server.stop)
         server.start()
         skipped_hours, queries = (23, last_hour_cases(1)) if stage == HOUR_ALONE else (0, cases(1))
@@ -232,8 +242,7 @@ class ScaleRun:
     def measure_missing(self) -> None:
         days = self.complete_days()
         grown = Store(str(days), self.server, self.days[days - 1].total_lines, cases(days))
-        costs, failures = self.costs.get(grown.stage, {}), self.failures()
-        if not (missing := [name for name in grown.cases if name not in costs or name in failures]):
+        if not (missing := [name for name in grown.cases if name not in self.costs.get(grown.stage, {})]):
             return
         self.server.seal()
         with ExitStack() as cleanup:
@@ -273,7 +282,7 @@ class ScaleRun:
 
     def failures(self) -> dict[str, str]:
         return {
-            name: cost.failure
+            f"{name} ({stage})": cost.failure
             for stage in (HOUR_ALONE, "1", str(self.last_stage()))
             for name, cost in self.costs.get(stage, {}).items()
             if cost.failure
@@ -342,7 +351,7 @@ class ScaleRun:
 
         measured_lines = self.days[stage - 1].total_lines
         growth_max = GROWTH_MAX * measured_lines / self.lines_per_day
-        succeeded = len(last) - len(self.failures())
+        succeeded = sum(not cost.failure for cost in last.values())
         written_bytes, stored_bytes = (
             sum(day.written_bytes or 0 for day in self.days),
             self.days[-1].stored_bytes,
