@@ -28,7 +28,8 @@ FIRST_DAY = "2026-12-01T00:00:00Z"
 COUNT_QUERY = 26
 # Also run over the last hour only, like the two queries that always are.
 LAST_HOUR_MIX = [2, 8, 21, 26, 27, 28]
-REPEATS = 3
+FIRST_RUNS = 5
+WARM_RUNS = 3
 # A query may grow this much more than the data.
 GROWTH_MAX = 1.2
 # The growth of a faster first query is mostly noise.
@@ -192,7 +193,7 @@ class ScaleRun:
         measurements = {store.stage: Measurement() for store in stores}
         first_ms: dict[str, list[float]] = {store.stage: [] for store in stores}
         # The first queries are all variant 0.
-        for number in [0] * REPEATS + list(range(1, REPEATS + 1)):
+        for number in [0] * FIRST_RUNS + list(range(1, WARM_RUNS + 1)):
             # All stores run the same variants.
             if number and not all(measurement.needs_repeat() for measurement in measurements.values()):
                 break
