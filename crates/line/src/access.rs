@@ -37,12 +37,19 @@ pub fn is_access_field(name: &str) -> bool {
 
 /// Returns the fields of a line in order, and the ranges of their values. A dash means no value.
 pub(crate) fn places(line: &[u8]) -> impl Iterator<Item = (&'static str, Range<usize>)> {
-    let found = all_places(line).or_else(|| proxy::all_places(line)).map(|places| {
-        let mut named: [_; NAMES.len()] = std::array::from_fn(|at| (NAMES[at], places[at].clone()));
-        named.sort_unstable_by_key(|(_, place)| place.start);
-        named
-    });
-    found.into_iter().flatten().filter(|(_, place)| !matches!(line[place.clone()], [] | [b'-']))
+    places_of_any_format(line).into_iter().flat_map(|places| named(line, places))
+}
+
+#[inline]
+pub(crate) fn places_of_any_format(line: &[u8]) -> Option<AccessPlaces> {
+    all_places(line).or_else(|| proxy::all_places(line))
+}
+
+/// Returns the places that have a value, in order, with their names.
+pub(crate) fn named(line: &[u8], places: AccessPlaces) -> impl Iterator<Item = (&'static str, Range<usize>)> {
+    let mut named: [_; NAMES.len()] = std::array::from_fn(|at| (NAMES[at], places[at].clone()));
+    named.sort_unstable_by_key(|(_, place)| place.start);
+    named.into_iter().filter(|(_, place)| !matches!(line[place.clone()], [] | [b'-']))
 }
 
 /// Returns the range of one field's value.

@@ -28,7 +28,7 @@ pub fn complete_entry(entry: &mut Entry, observed_ns: Option<i64>, now_ns: i64) 
         reference_ns: Some(entry.timestamp_ns.or(observed_ns).unwrap_or(now_ns)),
     };
     if entry.timestamp_ns.is_some() {
-        entry.severity = read_severity(&entry.body, context, &ConventionalKeys).unwrap_or_default();
+        entry.severity = read_severity(&entry.body, context).unwrap_or_default();
         return;
     }
     let header = read_line(&entry.body, context, &ConventionalKeys);

@@ -391,7 +391,7 @@ proptest! {
         let mut scanner = FieldScanner::default();
         for line in lines.into_iter().map(|(first, second)| [first, second.unwrap_or_default()].concat()) {
             let found = scanner.scan(&line).map(|field| {
-                (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
+                (field.name().to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
             });
             prop_assert_eq!(found.collect::<Vec<_>>(), without_timings(&line), "{}", line.escape_ascii());
         }
@@ -411,7 +411,7 @@ proptest! {
             edited.splice(at..line.len().min(at + usize::from(replaces)), [byte]);
             for line in [&line, &edited] {
                 let found = scanner.scan(line).map(|field| {
-                    (field.name.to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
+                    (field.name().to_owned(), field.syntax.value(&line[field.value]).expect("not null"))
                 });
                 prop_assert_eq!(found.collect::<Vec<_>>(), without_timings(line), "{}", line.escape_ascii());
             }
@@ -522,7 +522,7 @@ fn members_do_not_each_hold_a_long_key() {
     let line = format!(r#"{{"{}":{{{}"a":1}},"b":2}}"#, "é".repeat(5_000), r#""a":1,"#.repeat(999));
     let mut scanner = FieldScanner::default();
     for _ in 0..2 {
-        let lengths = Vec::from_iter(scanner.scan(line.as_bytes()).map(|field| field.name.len()));
+        let lengths = Vec::from_iter(scanner.scan(line.as_bytes()).map(|field| field.name().len()));
         assert_eq!(lengths, [vec![FIELD_NAME_BYTES_MAX + 2; 1_000], vec![1]].concat());
     }
 }

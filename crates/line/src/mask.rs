@@ -62,24 +62,26 @@ thread_local! {
     static BUFFERS: RefCell<(FieldScanner, Vec<u8>)> = RefCell::default();
 }
 
-/// Returns the ranges of a pattern that are masked, in order. Each has the same tokens on its own as within
-/// the pattern, and replacing it changes no other word.
-#[must_use]
-pub fn masked_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
+/// Fills `ranges` with those of a pattern that are masked, in order. Each has the same tokens on its own as
+/// within the pattern, and replacing it changes no other word.
+pub fn masked_ranges(pattern: &[u8], ranges: &mut Vec<Range<usize>>) {
+    ranges.clear();
+    let has_rare_bytes = memchr::memchr3(ESCAPE_BYTE, b'\\', ESC, pattern).is_some();
     // This includes patterns that are masked already.
-    if memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
-        return Vec::new();
+    if has_rare_bytes && memchr::memchr(ESCAPE_BYTE, pattern).is_some() {
+        return;
     }
-    let mut ranges =
-        if memchr::memchr2(b'=', b'"', pattern).is_some() { value_ranges(pattern) } else { Vec::new() };
+    if memchr::memchr2(b'=', b'"', pattern).is_some() {
+        add_values(pattern, ranges);
+    }
     let before_dash =
         |at: usize| ByteClass::of(b'-').mask(pattern, at + 1) & ByteClass::of(SLOT_BYTE).mask(pattern, at);
     for_each_bit(pattern, before_dash, |slot| {
         ranges.extend(uuid_end(pattern, slot + 1).map(|end| slot..end))
     });
-    add_frames(pattern, &mut ranges);
+    add_frames(pattern, ranges);
     ranges.sort_by_key(|range| range.start);
-    let escaped = escaped_stretches(pattern);
+    let escaped = if has_rare_bytes { escaped_stretches(pattern) } else { Vec::new() };
     let is_cut = |at: usize| {
         escaped
             .get(escaped.partition_point(|stretch| stretch.end <= at))
@@ -94,32 +96,39 @@ pub fn masked_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
         end = if is_masked { range.end } else { end };
         is_masked
     });
-    ranges
 }
 
 /// Replaces each range with a slot. A trailing escape byte, which readers ignore, distinguishes the result
 /// from every unmasked pattern.
-#[must_use]
-pub fn mask<'p>(pattern: &'p [u8], ranges: &[Range<usize>]) -> Cow<'p, [u8]> {
-    if ranges.is_empty() {
-        return pattern.into();
+#[inline]
+pub fn mask<'p>(
+    pattern: &'p [u8],
+    ranges: impl ExactSizeIterator<Item = Range<usize>>,
+    buffer: &'p mut Vec<u8>,
+) -> &'p [u8] {
+    if ranges.len() == 0 {
+        return pattern;
     }
-    let mut masked = Vec::with_capacity(pattern.len() + SHORT_BYTES);
+    buffer.clear();
+    buffer.reserve(pattern.len() + SHORT_BYTES);
     let mut copied = 0;
     for range in ranges {
-        append_range(pattern, copied..range.start, &mut masked);
-        masked.push(SLOT_BYTE);
+        append_range(pattern, copied..range.start, buffer);
+        buffer.push(SLOT_BYTE);
         copied = range.end;
     }
-    masked.extend_from_slice(&pattern[copied..]);
-    masked.push(ESCAPE_BYTE);
-    masked.into()
+    buffer.extend_from_slice(&pattern[copied..]);
+    buffer.push(ESCAPE_BYTE);
+    buffer
 }
 
 /// Returns the masked form of a pattern.
 #[must_use]
 pub fn masked_pattern(pattern: &[u8]) -> Cow<'_, [u8]> {
-    mask(pattern, &masked_ranges(pattern))
+    let (mut ranges, mut masked) = (Vec::new(), Vec::new());
+    masked_ranges(pattern, &mut ranges);
+    mask(pattern, ranges.into_iter(), &mut masked);
+    if masked.is_empty() { pattern.into() } else { masked.into() }
 }
 
 /// Returns the masked pattern of a line, after its id.
@@ -131,54 +140,46 @@ pub fn pattern_of_line(line: &[u8]) -> (PatternHash, Vec<u8>) {
     (PatternHash::of(&pattern), pattern)
 }
 
-fn value_ranges(pattern: &[u8]) -> Vec<Range<usize>> {
+fn add_values(pattern: &[u8], ranges: &mut Vec<Range<usize>>) {
     BUFFERS.with_borrow_mut(|(scanner, shape)| {
         shape.clear();
         shape.extend(pattern.iter().map(|byte| if *byte == SLOT_BYTE { b'0' } else { *byte }));
-        let ranges = ranges_of_shape(scanner, shape);
+        add_values_of_shape(scanner, shape, ranges);
         if shape.len() > SHAPE_BYTES_MAX {
             (*scanner, *shape) = Default::default();
         }
-        ranges
-    })
+    });
 }
 
-fn ranges_of_shape(scanner: &mut FieldScanner, shape: &[u8]) -> Vec<Range<usize>> {
+fn add_values_of_shape(scanner: &mut FieldScanner, shape: &[u8], ranges: &mut Vec<Range<usize>>) {
     let fields = scanner.scan(shape);
     if fields.len() < FIELDS_MIN {
-        return Vec::new();
+        return;
     }
-    let mut ranges = Vec::with_capacity(fields.len() + 2);
-    let mut has_error = false;
-    let mut sources = Vec::new();
-    for field in fields {
-        let properties = field.memo.get().unwrap_or_else(|| properties_of(field.name));
-        field.memo.set(Some(properties));
-        has_error |= properties & ERROR != 0 && !field.value.is_empty();
+    let properties = |field: &LineField<'_>| field.derived(properties_of);
+    let mut has_error = None;
+    for field in fields.clone() {
+        let is_error = |field: LineField<'_>| properties(&field) & ERROR != 0 && !field.value.is_empty();
+        let properties = properties(&field);
         if let Some(part) = masked_part(&field, properties, shape)
             && RUN_BYTES.find(shape, part.clone()).is_some()
+            && !(properties & SOURCE != 0 && *has_error.get_or_insert_with(|| fields.clone().any(is_error)))
         {
-            if properties & SOURCE != 0 { sources.push(part) } else { ranges.push(part) }
+            ranges.push(part);
         }
     }
-    if !has_error {
-        ranges.append(&mut sources);
-    }
-    ranges
 }
 
-fn masked_part(
-    LineField { name, value, syntax, .. }: &LineField<'_>,
-    properties: u16,
-    shape: &[u8],
-) -> Option<Range<usize>> {
-    let is_kept = match (syntax, *name) {
-        (ValueSyntax::Positional, "path") => {
+#[inline(always)]
+fn masked_part(field: &LineField<'_>, properties: u16, shape: &[u8]) -> Option<Range<usize>> {
+    let value = &field.value;
+    let is_kept = match field.syntax {
+        ValueSyntax::Positional if field.name() == "path" => {
             let query = shape[value.end..].strip_prefix(b"?")?;
             return Some(value.end + 1..value.end + 1 + memchr::memchr2(b' ', b'"', query)?);
         }
-        (ValueSyntax::Positional, _) => *name == "method",
-        (ValueSyntax::JsonBare | ValueSyntax::JsonNested, _) => false,
+        ValueSyntax::Positional => field.name() == "method",
+        ValueSyntax::JsonBare | ValueSyntax::JsonNested => false,
         _ => properties & KEPT != 0 || (properties & KEPT_IF_PROSE != 0 && is_prose(shape, value)),
     };
     (!is_kept).then(|| value.clone())

@@ -3,7 +3,7 @@
 //! A line is read in layers: any prefixes (`prefix`), then the application's own line, which is JSON, logfmt
 //! or text.
 
-use crate::keys::{HeaderKeys, KeyRole, RAW_LINE_KEYS};
+use crate::keys::{ConventionalKeys, HeaderKeys, KeyRole, RAW_LINE_KEYS};
 use crate::logfmt::{is_logfmt, logfmt};
 use crate::plain::UncoloredPrefix;
 use crate::prefix::{SourceNames, after_container, after_names, after_tags, is_line_start};
@@ -118,9 +118,9 @@ pub fn read_line(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> Li
         .unwrap_or_else(|| LayerReader { context, keys, needs_time: true }.read_colored(line, PREFIXES_MAX))
 }
 
-/// Returns the severity of [`read_line`]. It does not parse the times in a JSON line.
-pub(crate) fn read_severity(line: &[u8], context: LineContext, keys: &dyn HeaderKeys) -> Option<Severity> {
-    let reader = LayerReader { context, keys, needs_time: false };
+/// Returns the severity of [`read_line`] with conventional keys. It does not parse the times in a JSON line.
+pub(crate) fn read_severity(line: &[u8], context: LineContext) -> Option<Severity> {
+    let reader = LayerReader { context, keys: &ConventionalKeys, needs_time: false };
     read_usual_line(line, context).unwrap_or_else(|| reader.read_colored(line, PREFIXES_MAX)).severity
 }
 
@@ -289,10 +289,16 @@ impl LayerReader<'_> {
         let (mut time, mut level) = (None::<((bool, usize), ParsedTimestamp)>, None::<(usize, Severity)>);
         let message = with_scanner(self.keys.name_bytes_max(), |scanner| {
             let mut fields = scanner.scan_object(line)?;
-            for LineField { name, value, .. } in fields.clone() {
-                let key =
-                    self.keys.header_key(name).filter(|key| self.needs_time || key.role != KeyRole::Time);
-                let Some(key) = key else { continue };
+            // Only conventional keys are read without times.
+            let is_severity = |name: &str| {
+                ConventionalKeys.header_key(name).is_some_and(|key| key.role == KeyRole::Severity)
+            };
+            let is_read = |field: &LineField<'_>| {
+                self.needs_time || field.derived(|name| is_severity(name).into()) != 0
+            };
+            for field in fields.clone().filter(is_read) {
+                let (name, value) = (field.name(), field.value);
+                let Some(key) = self.keys.header_key(name) else { continue };
                 let Some(text) = str::from_utf8(&line[value])
                     .ok()
                     .filter(|text| *text != "null")
@@ -317,13 +323,13 @@ impl LayerReader<'_> {
                 }
             }
             level = level.or_else(|| {
-                let has_key = |key: &str| fields.clone().any(|field| field.name == key);
+                let has_key = |key: &str| fields.clone().any(|field| field.name() == key);
                 severity::implied_by_keys(has_key).map(|severity| (0, severity))
             });
             // Such a value may be an application's entire line.
             let is_raw_line = |field: &LineField<'_>| {
                 field.syntax == ValueSyntax::JsonText
-                    && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.name))
+                    && RAW_LINE_KEYS.iter().any(|key| key.eq_ignore_ascii_case(field.name()))
             };
             let is_needed = prefixes > 0 && ((self.needs_time && time.is_none()) || level.is_none());
             Some(is_needed.then(|| fields.find(is_raw_line)).flatten().map(|field| field.value))

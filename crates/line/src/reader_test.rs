@@ -11,7 +11,7 @@ const CONTEXT: LineContext = LineContext { written_ns: None, reference_ns: Some(
 /// Returns the second within the test minute, and the severity.
 fn read(line: &str) -> (Option<i64>, &'static str) {
     let header = read_line(line.as_bytes(), CONTEXT, &ConventionalKeys);
-    assert_eq!(read_severity(line.as_bytes(), CONTEXT, &ConventionalKeys), header.severity, "{line}");
+    assert_eq!(read_severity(line.as_bytes(), CONTEXT), header.severity, "{line}");
     (
         header.timestamp_ns(CONTEXT).map(|ns| (ns - MINUTE_NS) / SECOND_NS),
         header.severity.unwrap_or_default().name(),

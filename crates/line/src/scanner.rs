@@ -5,7 +5,8 @@
 
 use crate::value_syntax::ValueSyntax;
 use crate::{access, json, logfmt};
-use std::cell::Cell;
+use siltstone_core::bytes::has_at;
+use std::cell::OnceCell;
 use std::ops::Range;
 
 /// A longer name is truncated just after this length, because each member repeats the keys of its objects.
@@ -26,16 +27,30 @@ const ROOTS: usize = 3;
 const NO_NODE: usize = 0;
 
 /// A field of a line.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct LineField<'a> {
-    /// The decoded name. See [`FIELD_NAME_BYTES_MAX`].
-    pub name: &'a str,
     /// The position of the value in the line, without quotes.
     pub value: Range<usize>,
     /// How to decode the value.
     pub syntax: ValueSyntax,
-    /// Caches a number that the caller derives from the name, for similar lines.
-    pub memo: &'a Cell<Option<u16>>,
+    node: &'a TrieNode,
+    names: &'a str,
+}
+
+impl<'a> LineField<'a> {
+    /// Returns the decoded name. See [`FIELD_NAME_BYTES_MAX`].
+    #[inline]
+    #[must_use]
+    pub fn name(&self) -> &'a str {
+        &self.names[self.node.name.clone()]
+    }
+
+    /// Returns a number that `derive` computes from the name, or computed for a similar line. All calls on
+    /// the fields of one scanner must pass the same function.
+    #[inline]
+    pub fn derived(&self, derive: impl FnOnce(&'a str) -> u16) -> u16 {
+        *self.node.memo.get_or_init(|| derive(self.name()))
+    }
 }
 
 /// Finds the fields that packs store in columns and that patterns mask. They are those of
@@ -62,7 +77,7 @@ struct TrieNode {
     is_named: bool,
     /// `None` at the end of an object.
     syntax: Option<ValueSyntax>,
-    memo: Cell<Option<u16>>,
+    memo: OnceCell<u16>,
     first_child: usize,
     next_sibling: usize,
 }
@@ -79,7 +94,7 @@ impl FieldScanner {
     pub fn scan(
         &mut self,
         line: &[u8],
-    ) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + use<'_> {
+    ) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + Clone + use<'_> {
         self.locate(line);
         self.fields()
     }
@@ -98,9 +113,11 @@ impl FieldScanner {
 
     #[inline]
     fn fields(&self) -> impl DoubleEndedIterator<Item = LineField<'_>> + ExactSizeIterator + Clone {
-        self.found.iter().map(|(node, value, syntax)| {
-            let TrieNode { name, memo, .. } = &self.nodes[*node];
-            LineField { name: &self.names[name.clone()], value: value.clone(), syntax: *syntax, memo }
+        self.found.iter().map(|(node, value, syntax)| LineField {
+            value: value.clone(),
+            syntax: *syntax,
+            node: &self.nodes[*node],
+            names: &self.names,
         })
     }
 
@@ -116,24 +133,31 @@ impl FieldScanner {
     fn locate(&mut self, line: &[u8]) {
         self.clear_line();
         let mut node = ACCESS_ROOT;
-        for (name, value) in access::places(line) {
-            node = self.node_of_key(node, name.as_bytes());
-            self.add_field(line, node, value, ValueSyntax::Positional);
+        if let Some(places) = access::places_of_any_format(line) {
+            for (name, value) in access::named(line, places) {
+                node = self.node_of_key(node, name.as_bytes(), 0..name.len());
+                self.add_field(line, node, value, ValueSyntax::Positional);
+            }
         }
         if !self.add_object(line) && memchr::memchr(b'=', line).is_some() {
             let mut pairs = logfmt(line);
             node = PAIRS_ROOT;
             while let Some((key, value, syntax)) = pairs.next_place() {
-                node = self.node_of_key(node, &line[key]);
+                node = self.node_of_key(node, line, key);
                 self.add_field(line, node, value, syntax);
             }
         }
     }
 
-    fn node_of_key(&mut self, parent: usize, key: &[u8]) -> usize {
-        match self.find_child(parent, |text, _| (text == key).then_some(())) {
+    fn node_of_key(&mut self, parent: usize, line: &[u8], key: Range<usize>) -> usize {
+        let is_same = |texts: &[u8], node: &TrieNode| {
+            (node.text.len() == key.len() && has_at(line, key.start, texts, node.text.clone())).then_some(())
+        };
+        match self.find_child(parent, is_same) {
             Some((node, ())) => node,
-            None => self.add_child(parent, key, Some(ValueSyntax::Pair), [key].into_iter()),
+            None => {
+                self.add_child(parent, &line[key.clone()], Some(ValueSyntax::Pair), [&line[key]].into_iter())
+            }
         }
     }
 
@@ -153,9 +177,9 @@ impl FieldScanner {
     fn add_members(&mut self, text: &[u8], start: usize) -> bool {
         let mut node = JSON_ROOT;
         let mut at = start;
-        while let Some((child, field)) = self.find_child(node, |expected, syntax| {
-            let start = text[at..].starts_with(expected).then_some(at + expected.len())?;
-            match syntax {
+        while let Some((child, field)) = self.find_child(node, |texts, child| {
+            let start = has_at(text, at, texts, child.text.clone()).then_some(at + child.text.len())?;
+            match child.syntax {
                 Some(syntax) => Some(Some((start..json::value_end(text, start, syntax)?, syntax))),
                 None => (start == text.len()).then_some(None),
             }
@@ -186,18 +210,18 @@ impl FieldScanner {
         }
     }
 
-    /// Returns the child whose text and syntax are accepted, and makes it the first.
+    /// Returns the child that is accepted, given `texts`, and makes it the first.
     #[inline(always)]
     fn find_child<T>(
         &mut self,
         parent: usize,
-        accept: impl Fn(&[u8], Option<ValueSyntax>) -> Option<T>,
+        accept: impl Fn(&[u8], &TrieNode) -> Option<T>,
     ) -> Option<(usize, T)> {
         let first = self.nodes[parent].first_child;
         let (mut previous, mut child) = (NO_NODE, first);
         for _ in 0..CHILDREN_MAX {
             let node = self.nodes.get(child).filter(|_| child != NO_NODE)?;
-            if let Some(found) = accept(&self.texts[node.text.clone()], node.syntax) {
+            if let Some(found) = accept(&self.texts, node) {
                 if child != first {
                     self.nodes[previous].next_sibling = node.next_sibling;
                     self.nodes[child].next_sibling = first;

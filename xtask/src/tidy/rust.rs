@@ -21,7 +21,11 @@ const ASYNC_DIRECTORIES: [&str; 11] = [
 ];
 
 /// Where `unsafe` is allowed, and why.
-const UNSAFE_PATHS: [(&str, &str); 8] = [
+const UNSAFE_PATHS: [(&str, &str); 9] = [
+    (
+        "crates/core/src/pattern/kernel.rs",
+        "SIMD, with a scalar equivalent and a property test that compares them",
+    ),
     (
         "crates/core/src/bytes/kernel.rs",
         "SIMD, with a scalar equivalent and a property test that compares them",

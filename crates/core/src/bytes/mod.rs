@@ -48,6 +48,23 @@ fn padded(text: &[u8], at: usize) -> u128 {
     [0, last / 2, last].iter().fold(0, |word, at| word | u32::from(short[*at]) << (8 * at)).into()
 }
 
+/// Whether a text has a part of another at a position.
+#[inline(always)]
+#[must_use]
+pub fn has_at(text: &[u8], mut at: usize, other: &[u8], Range { mut start, end }: Range<usize>) -> bool {
+    if text.len().saturating_sub(at) < end - start {
+        return false;
+    }
+    loop {
+        let [own, expected] = [lanes_at(text, at), lanes_at(other, start)].map(u128::from_le_bytes);
+        let equal = (own ^ expected).trailing_zeros() as usize / 8;
+        if equal >= end - start || equal < LANES {
+            return equal >= end - start;
+        }
+        (at, start) = (at + LANES, start + LANES);
+    }
+}
+
 /// A set of bytes, as inclusive ranges.
 #[derive(Clone, Copy, Debug)]
 pub struct ByteClass<const N: usize>(pub [[u8; 2]; N]);
@@ -154,6 +171,10 @@ mod tests {
             prop_assert_eq!(class.skip(&text, range()), end);
             let mask: u64 = (one..text.len()).take(64).filter(is_in).map(|at| 1 << (at - one)).sum();
             prop_assert_eq!(class.mask(&text, one), mask);
+            for other in [&text, &text.iter().map(|byte| byte & 0xfe).collect()] {
+                let expected = text[one..].starts_with(&other[range()]);
+                prop_assert_eq!(has_at(&text, one, other, range()), expected);
+            }
             // It has no result, but must return for any alignment and for an empty slice.
             prefetch(&text[range()]);
             let mut out = Vec::with_capacity(other);

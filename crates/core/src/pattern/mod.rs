@@ -12,8 +12,11 @@
 //! Not handled here: pattern numbering (each block of rows numbers its own), storage, and tokens (`analyze`).
 
 mod alphabet;
+mod columns;
 mod copy;
 mod hash;
+#[cfg(target_arch = "x86_64")]
+mod kernel;
 mod pieces;
 mod split;
 
@@ -22,10 +25,11 @@ mod split;
 mod tests;
 
 pub use alphabet::Alphabet;
+pub use columns::SplitColumns;
 pub use copy::join;
 pub use hash::PatternHash;
 pub use pieces::{PatternPiece, PatternPieces, for_each_slot, literal_bytes, pieces, slot_count};
-pub use split::{BODY_BYTES_MAX, Split, split, split_range};
+pub use split::{BODY_BYTES_MAX, Split, split};
 
 use crate::bytes::ByteClass;
 

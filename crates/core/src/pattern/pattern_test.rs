@@ -38,6 +38,19 @@ fn assert_lossless(body: &[u8]) {
     split(body, &mut parts);
     join(&pattern, body, parts.ranges(), &mut joined);
     assert_eq!(joined, body);
+    let text = [b"7", body, b"7"].concat();
+    let expected_ends = variables.iter().scan(1, |end, variable| {
+        *end += variable.len() as u32;
+        Some(*end)
+    });
+    let expected_ends = Vec::from_iter([1].into_iter().chain(expected_ends));
+    for is_portable in [false, true] {
+        let (mut patterns, mut bytes, mut ends) = (vec![b'p'], vec![b'v'], vec![1]);
+        let mut columns = SplitColumns { patterns: &mut patterns, variables: &mut bytes, ends: &mut ends };
+        let push = if is_portable { SplitColumns::push_portably } else { SplitColumns::push };
+        push(&mut columns, &text, 1..text.len() - 1, &mut parts);
+        assert_eq!((&patterns[1..], &bytes[1..], &ends), (&*pattern, &*variables.concat(), &expected_ends));
+    }
 }
 
 #[test]
@@ -83,7 +96,10 @@ fn bodies() -> impl Strategy<Value = Vec<u8>> {
         2 => prop::sample::select(vec![SLOT_BYTE, ESCAPE_BYTE, 0x0f, 0x12, 0x90, 0x91]),
         1 => any::<u8>(),
     ];
-    prop_oneof![prop::collection::vec(byte, 0..300), prop::collection::vec(any::<u8>(), 0..300)]
+    // The kernel stops at the first escape.
+    let plain = prop::sample::select(b"09azAZ/:@[`{\x0f\x12\x7f\x80\x90\xff".to_vec());
+    let bodies = [byte.boxed(), plain.boxed(), any::<u8>().boxed()];
+    prop::strategy::Union::new(bodies.map(|byte| prop::collection::vec(byte, 0..300)))
 }
 
 proptest! {

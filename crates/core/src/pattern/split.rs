@@ -61,7 +61,7 @@ pub fn split(body: &[u8], out: &mut Split) {
 }
 
 /// Like [`split`], for a part of a text. The positions of the variables refer to the whole text.
-pub fn split_range(body: &[u8], Range { start, end }: Range<usize>, out: &mut Split) {
+pub(super) fn split_range(body: &[u8], Range { start, end }: Range<usize>, out: &mut Split) {
     assert!(body.len() <= BODY_BYTES_MAX, "a body of {} bytes should have been rejected", body.len());
     out.pattern.clear();
     out.variables.clear();

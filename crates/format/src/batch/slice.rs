@@ -7,7 +7,7 @@ use crate::columns::{
 };
 use crate::compress::{BlockCompressor, decompress};
 use crate::manifest::CheckedRange;
-use crate::rows::{Pattern, Rows};
+use crate::rows::{Rows, patterns_in};
 use crate::wire::{DecodeError, WireReader, check_range, put_bytes, put_varint};
 use siltstone_core::pattern::{PatternHash, slot_count};
 use siltstone_core::{CHUNK_ROWS_MAX, NamespaceId};
@@ -100,15 +100,13 @@ fn get_rows(reader: &mut WireReader<'_>) -> Result<Rows, DecodeError> {
     let len = reader.varint_max(CHUNK_ROWS_MAX)?;
     let patterns = reader.varint_max(CHUNK_ROWS_MAX)?;
     let mut rows = Rows { namespace, ..Rows::default() };
-    for _ in 0..patterns {
-        let bytes = reader.prefixed()?;
-        rows.patterns.push(Pattern {
-            hash: PatternHash::of(bytes),
-            bytes: bytes.into(),
-            slots: slot_count(bytes) as u32,
-            mask: crate::rows::DerivedValue::default(),
-        });
-    }
+    let patterns = (0..patterns).map(|_| reader.prefixed()).collect::<Result<Vec<_>, _>>()?;
+    let mut end = 0;
+    let ranges = patterns.iter().map(|bytes| {
+        end += bytes.len();
+        (PatternHash::of(bytes), end - bytes.len()..end, slot_count(bytes) as u32)
+    });
+    rows.patterns = patterns_in(patterns.concat(), ranges);
     let mut variables = 0_usize;
     for _ in 0..len {
         let id = reader.varint_u32()?;

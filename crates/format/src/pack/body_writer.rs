@@ -43,6 +43,9 @@ const COMPOUND_COLUMNS_MAX: usize = 40;
 /// The name of a column of compounds, which no field has because it is not UTF-8.
 const COMPOUND_NAME: &[u8] = b"\xff";
 
+/// The number of a field that has no column.
+const NO_COLUMN: u16 = u16::MAX;
+
 /// Writes body blocks, reusing its buffers.
 #[derive(Default)]
 pub(super) struct BodyWriter {
@@ -185,21 +188,19 @@ impl BodyWriter {
             (memchr::memchr(VALUE_MARKER, line).is_some(), line.trim_ascii_start().starts_with(b"{"));
         let mut free_end = line.len();
         for field in self.scanner.scan(line).rev() {
-            let number = match field.memo.get().or_else(|| self.numbers.get(field.name).copied()) {
-                Some(number) => number,
-                None if self.columns.len() == COLUMNS_MAX || field.name.len() > FIELD_NAME_BYTES_MAX => {
-                    self.has_other_fields = true;
-                    continue;
-                }
+            let number = field.derived(|name| match self.numbers.get(name) {
+                Some(number) => *number,
+                None if self.columns.len() == COLUMNS_MAX || name.len() > FIELD_NAME_BYTES_MAX => NO_COLUMN,
                 None => {
-                    self.numbers.insert(field.name.into(), self.columns.len() as u16);
-                    self.columns
-                        .push(ValueColumn { name: field.name.as_bytes().into(), ..ValueColumn::default() });
+                    self.numbers.insert(name.into(), self.columns.len() as u16);
+                    self.columns.push(ValueColumn { name: name.as_bytes().into(), ..ValueColumn::default() });
                     self.columns.len() as u16 - 1
                 }
+            });
+            let Some(column) = self.columns.get_mut(usize::from(number)) else {
+                self.has_other_fields = true;
+                continue;
             };
-            field.memo.set(Some(number));
-            let column = &mut self.columns[usize::from(number)];
             if std::mem::replace(&mut column.rows_seen, row + 1) > row {
                 continue;
             }
@@ -398,6 +399,7 @@ impl ColumnEncoder {
         for value in 0..column.values.len() as u32 {
             self.splitter.push(&mut self.values, column.values.bytes(), column.values.range(value));
         }
+        self.splitter.finish(&mut self.values);
         if head.has_typed_values && self.values.patterns.len() > 1 {
             sort_patterns(&mut self.values);
         }

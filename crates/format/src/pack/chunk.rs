@@ -136,6 +136,7 @@ impl StoredChunk {
                 return Err(corrupt("the bodies are too large for a block of rows"));
             }
         }
+        splitter.finish(&mut rows);
         rows.check().map_err(|_| corrupt("the columns are inconsistent"))?;
         Ok(rows)
     }

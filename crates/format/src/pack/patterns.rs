@@ -74,7 +74,7 @@ pub(super) struct PatternCollector {
 
 struct CollectedPattern {
     hash: PatternHash,
-    bytes: std::sync::Arc<[u8]>,
+    bytes: bytes::Bytes,
     chunks: u32,
 }
 

@@ -112,12 +112,13 @@ impl RowsBuilder {
     /// Reserves room for further rows that resemble the pushed ones.
     pub fn reserve(&mut self, additional: usize) {
         /// Limits the waste if they are smaller.
-        const ROW_BYTES_MAX: usize = 512;
+        const ROW_BYTES_MAX: usize = 2048;
         fn grow<T>(column: &mut Vec<T>, rows: usize, additional: usize) {
             let expected = column.len() * (additional + additional / 4) / rows.max(1);
             column.reserve_exact(expected.min(additional * ROW_BYTES_MAX / size_of::<T>()));
         }
         let (count, rows) = (self.len(), &mut self.rows);
+        grow(&mut self.bodies.pattern_bytes, count, additional);
         grow(&mut rows.variable_bytes, count, additional);
         grow(&mut rows.variable_ends, count, additional);
         rows.timestamps_ns.reserve(additional);
@@ -186,6 +187,7 @@ impl RowsBuilder {
     #[must_use]
     pub fn finish(&mut self) -> Rows {
         let mut rows = std::mem::take(&mut self.rows);
+        self.bodies.finish(&mut rows);
         // A prediction may have been far too large, and the rows stay in memory.
         rows.variable_bytes.shrink_to(2 * rows.variable_bytes.len());
         rows.variable_ends.shrink_to(2 * rows.variable_ends.len());

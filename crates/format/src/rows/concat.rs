@@ -1,8 +1,9 @@
 //! Concatenates blocks of one namespace. Used to combine the slices of a chunk before packing.
 
 use super::intern::{PatternIntern, TagIntern};
+use super::masks::PatternMasks;
 use super::vectors::concat_vectors;
-use super::{AttributeColumn, AttributeValues, ROWS_BYTES_MAX, Rows, RowsError, TagColumn};
+use super::{AttributeColumn, AttributeValues, Pattern, ROWS_BYTES_MAX, Rows, RowsError, TagColumn};
 use siltstone_core::CHUNK_ROWS_MAX;
 use std::collections::BTreeMap;
 
@@ -41,28 +42,30 @@ impl Rows {
     }
 
     fn concat_bodies(&mut self, parts: &[&Self]) {
-        let mut numbers = PatternIntern::default();
-        self.patterns.reserve(parts.iter().map(|part| part.patterns.len()).sum());
+        let count = parts.iter().map(|part| part.patterns.len()).sum();
+        let mut numbers = PatternIntern::with_capacity(count);
+        // The sealer and the embedding job both need the masks, and the job reads the parts.
+        let mut masks = PatternMasks::with_room_for(parts);
+        self.patterns.reserve(count);
         self.variable_bytes.reserve(parts.iter().map(|part| part.variable_bytes.len()).sum());
         self.variable_ends.reserve(parts.iter().map(|part| part.variable_ends.len()).sum());
         for part in parts {
-            part.patterns.iter().for_each(super::Pattern::prefetch);
-            let mut number = |pattern: &super::Pattern| {
-                let number =
-                    numbers.number(&mut self.patterns, pattern.hash, pattern.bytes.clone(), pattern.slots);
-                // The sealer and the embedding job both need the mask, and the job reads the parts.
-                let joined = &self.patterns[number as usize].mask.0;
-                let mask = joined.get_or_init(|| pattern.mask().clone());
-                pattern.mask.0.get_or_init(|| mask.clone());
-                number
+            let number = |(own, pattern): (usize, &Pattern)| {
+                let number = numbers.number(pattern.hash, |known| self.patterns[known] == *pattern);
+                if number == self.patterns.len() {
+                    self.patterns.push(pattern.clone());
+                    masks.push_copy(part.masks(), own);
+                }
+                number as u32
             };
-            let map = part.patterns.iter().map(&mut number).collect::<Vec<_>>();
+            let map = part.patterns.iter().enumerate().map(number).collect::<Vec<_>>();
             let (bytes, variables) = (self.variable_bytes.len() as u32, self.variable_ends.len() as u32);
             self.pattern_ids.extend(part.pattern_ids.iter().map(|id| map[*id as usize]));
             self.variable_bytes.extend_from_slice(&part.variable_bytes);
             self.variable_ends.extend(part.variable_ends.iter().map(|end| bytes + end));
             self.variable_starts.extend(part.variable_starts.iter().map(|start| variables + start));
         }
+        self.masks.0 = masks.into();
     }
 }
 

@@ -1,45 +1,38 @@
 //! Interning of repeated values. The tables hold only numbers, so clearing them frees nothing and the next
 //! block reuses them.
 
-use super::{Pattern, TagColumn};
+use super::TagColumn;
 use hashbrown::HashTable;
+use hashbrown::hash_table::Entry;
 use rustc_hash::FxHasher;
 use siltstone_core::pattern::PatternHash;
 use std::hash::Hasher;
-use std::sync::Arc;
 
 /// Assigns local numbers to patterns.
 #[derive(Default)]
 pub(super) struct PatternIntern {
-    table: HashTable<u32>,
+    /// The low half of each hash, and the number.
+    table: HashTable<(u64, u32)>,
 }
 
 impl PatternIntern {
+    pub(super) fn with_capacity(patterns: usize) -> Self {
+        Self { table: HashTable::with_capacity(patterns) }
+    }
+
     pub(super) fn clear(&mut self) {
         self.table.clear();
     }
 
-    /// Returns the index of the pattern in `patterns`, appending it if new. Hash matches are confirmed by
-    /// comparing bytes.
-    pub(super) fn number(
-        &mut self,
-        patterns: &mut Vec<Pattern>,
-        hash: PatternHash,
-        bytes: impl AsRef<[u8]> + Into<Arc<[u8]>>,
-        slots: u32,
-    ) -> u32 {
-        let place = |hash: PatternHash| hash.0 as u64;
-        let is_same = |number: &u32| {
-            let known = &patterns[*number as usize];
-            known.hash == hash && *known.bytes == *bytes.as_ref()
-        };
-        if let Some(number) = self.table.find(place(hash), is_same) {
-            return *number;
+    /// Returns the number of a pattern, which is the next one if it is new. `is_same` confirms a hash match
+    /// by comparing bytes.
+    pub(super) fn number(&mut self, hash: PatternHash, is_same: impl Fn(usize) -> bool) -> usize {
+        let (hash, next) = (hash.0 as u64, self.table.len());
+        let is_known = |(known, number): &(u64, u32)| *known == hash && is_same(*number as usize);
+        match self.table.entry(hash, is_known, |(known, _)| *known) {
+            Entry::Occupied(known) => known.get().1 as usize,
+            Entry::Vacant(place) => place.insert((hash, next as u32)).get().1 as usize,
         }
-        let number = patterns.len() as u32;
-        self.table.insert_unique(place(hash), number, |number| place(patterns[*number as usize].hash));
-        patterns.push(Pattern { hash, bytes: bytes.into(), slots, mask: super::DerivedValue::default() });
-        number
     }
 }
 

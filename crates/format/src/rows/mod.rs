@@ -9,6 +9,7 @@ mod check;
 mod concat;
 mod derived;
 mod intern;
+mod masks;
 mod splitter;
 mod vectors;
 mod words;
@@ -16,14 +17,15 @@ mod words;
 pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
 pub use derived::DerivedValue;
-pub(crate) use splitter::BodySplitter;
+pub(crate) use splitter::{BodySplitter, patterns_in};
 pub use vectors::VectorColumn;
 pub use words::RowWords;
 
+use bytes::Bytes;
+use siltstone_core::bytes::prefetch;
 use siltstone_core::pattern::{PatternHash, join};
 use siltstone_core::{Entry, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 use std::ops::Range;
-use std::sync::Arc;
 
 /// Maximum size of a block of rows, as counted by [`EntryRef::block_bytes`] and [`Rows::block_bytes`]: 256
 /// MiB. It guarantees that a reader can hold any block. Ingest seals much earlier, so in practice this only
@@ -65,6 +67,8 @@ pub struct Rows {
     pub attributes: Vec<AttributeColumn>,
     /// One column for each vector field that occurs, sorted by name.
     pub vectors: Vec<VectorColumn>,
+    /// See [`masked`](Self::masked).
+    pub masks: DerivedValue<masks::PatternMasks>,
     /// See [`words`](Self::words()).
     pub words: DerivedValue<Box<RowWords>>,
     /// See [`cached`](Self::cached).
@@ -76,11 +80,11 @@ pub struct Rows {
 pub struct Pattern {
     /// The 128-bit hash of (splitter version, bytes).
     pub hash: PatternHash,
-    /// The constant text with a placeholder for each slot, in the `siltstone_core::pattern` format.
-    pub bytes: Arc<[u8]>,
+    /// The constant text with a placeholder for each slot, in the `siltstone_core::pattern` format. The
+    /// patterns of a block share one buffer.
+    pub bytes: Bytes,
     /// How many variables a row of this pattern has.
     pub slots: u32,
-    pub(crate) mask: DerivedValue<derived::PatternMask>,
 }
 
 /// A dictionary-encoded column of strings.
@@ -184,6 +188,16 @@ impl Rows {
     #[must_use]
     pub fn pattern(&self, row: usize) -> &Pattern {
         &self.patterns[self.pattern_ids[row] as usize]
+    }
+
+    /// Prefetches the pattern of a row that a loop will soon reach, given its current row. The patterns of a
+    /// chunk may not all fit into the processor's cache.
+    #[inline]
+    pub fn prefetch_after(&self, row: usize) {
+        const DISTANCE: usize = 2;
+        if let Some(id) = self.pattern_ids.get(row + DISTANCE) {
+            prefetch(&self.patterns[*id as usize].bytes);
+        }
     }
 
     /// The variables of a row, slot by slot.

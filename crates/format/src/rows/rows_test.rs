@@ -172,9 +172,10 @@ proptest! {
         let parts = cuts.windows(2).map(|cut| build(&samples[cut[0]..cut[1]])).collect::<Vec<_>>();
         let joined = Rows::concat(&parts.iter().collect::<Vec<_>>()).expect("few rows of one namespace");
         joined.check().expect("consistent columns");
-        for pattern in &joined.patterns {
-            let copy = pattern.clone();
-            prop_assert_eq!(pattern.mask(), copy.mask());
+        let copy = joined.clone();
+        for pattern in 0..joined.patterns.len() {
+            prop_assert_eq!(joined.masked(pattern), siltstone_line::masked_pattern(&joined.patterns[pattern].bytes).to_vec());
+            prop_assert_eq!(joined.masked_hash(pattern), copy.masked_hash(pattern));
         }
         // The texts also compare NaN. A copy omits the derived masks.
         prop_assert_eq!(format!("{:?}", joined.clone()), format!("{:?}", build(&samples)));
@@ -226,9 +227,7 @@ fn blocks_of_two_namespaces_are_never_joined() {
 #[test]
 fn patterns_with_colliding_hashes_stay_distinct() {
     let mut numbers = intern::PatternIntern::default();
-    let mut patterns = Vec::new();
-    let hash = PatternHash(5);
-    let given = [&b"a"[..], b"b", b"a"].map(|bytes| numbers.number(&mut patterns, hash, bytes, 0));
+    let given = ["a", "b", "a"].map(|text| numbers.number(PatternHash(5), |known| ["a", "b"][known] == text));
     assert_eq!(given, [0, 1, 0]);
 }
 

@@ -282,11 +282,10 @@ impl EmbedState {
                     return Ok(false);
                 }
                 let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
-                rows.patterns.iter().for_each(siltstone_format::Pattern::prefetch);
                 let mut index = self.index.lock();
-                rows.patterns
-                    .iter()
-                    .for_each(|pattern| index.add_pending(pattern.masked_hash(), || pattern.masked()));
+                for pattern in 0..rows.patterns.len() {
+                    index.add_pending(rows.masked_hash(pattern), || rows.masked(pattern).into());
+                }
                 progress.slices += 1;
             }
             progress.is_complete = chunk.state != ChunkState::Open;

@@ -111,7 +111,7 @@ impl Purger {
         {
             let rows =
                 self.readers.packs.slice_rows(manifest, namespace.id, &self.readers.live, &slice).await?;
-            rows.patterns.iter().for_each(|pattern| _ = patterns.remove(&pattern.masked_hash().shortened()));
+            (0..rows.patterns.len()).for_each(|id| _ = patterns.remove(&rows.masked_hash(id).shortened()));
         }
         for record in namespace.segments.values().collect::<Vec<_>>() {
             if patterns.is_empty() {

@@ -6,6 +6,7 @@ use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
 use siltstone_core::bytes::Interner;
 use siltstone_core::pattern::{PatternHash, slot_count};
 use siltstone_format::{Pattern, Rows};
+use siltstone_line::mask;
 
 /// Distinct patterns in order of first appearance.
 #[derive(Default)]
@@ -36,11 +37,18 @@ impl BuiltPatterns {
     /// Returns the pattern number of each row.
     pub(super) fn add_rows(&mut self, rows: &Rows, tokens: &mut Interner, scratch: &mut String) -> Vec<u32> {
         let mut numbers: Vec<Option<u32>> = vec![None; rows.patterns.len()];
-        let mut out = Vec::with_capacity(rows.len());
+        let (mut out, mut buffer) = (Vec::with_capacity(rows.len()), Vec::new());
         for (local, time) in rows.pattern_ids.iter().zip(&rows.timestamps_ns) {
             rows.prefetch_after(out.len());
-            let number = *numbers[*local as usize]
-                .get_or_insert_with(|| self.intern(&rows.patterns[*local as usize], *time, tokens, scratch));
+            let local = *local as usize;
+            let number = *numbers[local].get_or_insert_with(|| {
+                let Pattern { hash, bytes, .. } = &rows.patterns[local];
+                let pattern = match self.is_masked {
+                    true => (rows.masked_hash(local), mask(bytes, rows.masked_ranges(local), &mut buffer)),
+                    false => (*hash, &**bytes),
+                };
+                self.intern(pattern, *time, tokens, scratch)
+            });
             let meta = &mut self.patterns[number as usize].meta;
             meta.first_ns = meta.first_ns.min(*time);
             meta.last_ns = meta.last_ns.max(*time);
@@ -49,30 +57,31 @@ impl BuiltPatterns {
         out
     }
 
-    fn intern(&mut self, pattern: &Pattern, time: i64, tokens: &mut Interner, scratch: &mut String) -> u32 {
+    fn intern(
+        &mut self,
+        (hash, bytes): (PatternHash, &[u8]),
+        time: i64,
+        tokens: &mut Interner,
+        scratch: &mut String,
+    ) -> u32 {
         let next = self.patterns.len() as u32;
-        let (hash, bytes) = if self.is_masked {
-            (pattern.masked_hash(), pattern.masked())
-        } else {
-            (pattern.hash, (*pattern.bytes).into())
-        };
         let number = *self.by_hash.entry(hash.0).or_insert(next);
         // On a hash collision, patterns are distinguished by their bytes.
         if number != next && *self.patterns[number as usize].bytes == *bytes {
             return number;
         }
         let mut count = 0;
-        tokens_of_pattern(&bytes, scratch, |token| {
+        tokens_of_pattern(bytes, scratch, |token| {
             count += 1;
             if let PatternToken::Word(word) = token {
                 self.words.push((tokens.intern(word.as_bytes()), next));
             }
         });
-        let foreign_hash = (hash != PatternHash::of(&bytes)).then_some(hash);
+        let foreign_hash = (hash != PatternHash::of(bytes)).then_some(hash);
         let meta = PatternMeta { tokens: count, first_ns: time, last_ns: time, foreign_hash };
-        let slots = if self.is_masked { SlotContexts::default() } else { SlotContexts::of(&bytes) };
+        let slots = if self.is_masked { SlotContexts::default() } else { SlotContexts::of(bytes) };
         self.patterns.push(BuiltPattern {
-            slot_count: slot_count(&bytes) as i32,
+            slot_count: slot_count(bytes) as i32,
             bytes: bytes.into(),
             meta,
             has_contexts: !slots.are_plain(),

@@ -44,7 +44,7 @@ impl RowSlots {
     /// Returns each row's number of slots.
     pub(super) fn frequencies(&self) -> impl Iterator<Item = Result<u32, SegmentError>> {
         let mut codes = Cursor::new("slots", &self.codes);
-        self.ends.iter().map(move |_| skip_code(&mut codes))
+        self.ends.iter().map(move |_| if self.is_constant { Ok(1) } else { skip_code(&mut codes) })
     }
 
     /// Encodes the slots stream entry for a posting of these rows.

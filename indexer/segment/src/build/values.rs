@@ -12,8 +12,8 @@ use siltstone_core::address::CHUNK_ROWS_BITS;
 use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
 use siltstone_core::bytes::{ByteClass, Interner};
 use siltstone_core::pattern::{ESCAPE_BYTE, RUN_BYTES, SLOT_BYTE, for_each_slot};
+use siltstone_format::Rows;
 use siltstone_format::pack::fold_case;
-use siltstone_format::{Pattern, Rows};
 use std::ops::Range;
 
 /// The size of the table that drops most repeated entries of the id filter before they are sorted.
@@ -136,20 +136,21 @@ pub(super) fn add(
     let mut patterns = Vec::from_iter(rows.patterns.iter().map(|_| None));
     for (index, offset) in offsets.iter().enumerate() {
         rows.prefetch_after(index);
-        let pattern = patterns[rows.pattern_ids[index] as usize]
-            .get_or_insert_with(|| indexer.analyze(rows.pattern(index)));
+        let local = rows.pattern_ids[index] as usize;
+        let pattern = patterns[local].get_or_insert_with(|| indexer.analyze(local));
         indexer.row = first_row | u32::from(*offset);
         indexer.add_row(pattern, index, masked[index] as usize);
     }
 }
 
 impl ChunkIndexer<'_, '_> {
-    fn analyze(&mut self, pattern: &Pattern) -> LinePattern {
-        if !pattern.masked_ranges().is_empty() {
+    fn analyze(&mut self, local: usize) -> LinePattern {
+        let (pattern, ranges) = (&self.rows.patterns[local], self.rows.masked_ranges(local));
+        if ranges.len() > 0 {
             self.add_to_filter(FilterKey::Pattern(pattern.hash));
         }
         let first_value = self.value_ids.len();
-        for range in pattern.masked_ranges() {
+        for range in ranges {
             let value = &pattern.bytes[range.clone()];
             if *value != [SLOT_BYTE] {
                 self.value_ids.push(self.values.intern_range(&pattern.bytes, range.clone()));

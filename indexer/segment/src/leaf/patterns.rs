@@ -71,17 +71,20 @@ pub(crate) struct ScannedPatterns(FxHashMap<PatternHash, PatternCount>);
 impl ScannedPatterns {
     pub(crate) fn add(&mut self, rows: &Rows, matches: &Block, address_of: impl Fn(u16) -> RowAddress) {
         for row in matches {
-            let (pattern, time_ns, example) =
-                (rows.pattern(usize::from(row)), rows.timestamps_ns[usize::from(row)], address_of(row));
+            let (pattern, time_ns, example) = (
+                rows.pattern_ids[usize::from(row)] as usize,
+                rows.timestamps_ns[usize::from(row)],
+                address_of(row),
+            );
             let none = || PatternCount {
-                hash: pattern.masked_hash(),
-                bytes: pattern.masked().into(),
+                hash: rows.masked_hash(pattern),
+                bytes: rows.masked(pattern).into(),
                 count: 0,
                 first_ns: time_ns,
                 last_ns: time_ns,
                 example,
             };
-            self.0.entry(pattern.masked_hash()).or_insert_with(none).add(time_ns, example);
+            self.0.entry(rows.masked_hash(pattern)).or_insert_with(none).add(time_ns, example);
         }
     }
 

@@ -183,7 +183,9 @@ impl Leaf for ScanLeaf {
                 .checked_sub(usize::from(slice.first_offset))
                 .filter(|row| *row < slice.rows.len())
         };
-        Ok(slices.filter_map(|slice| Some(slice.rows.pattern(within(slice)?).masked_hash())).next())
+        let hash_in =
+            |slice: &ScanSlice| Some(slice.rows.masked_hash(slice.rows.pattern_ids[within(slice)?] as usize));
+        Ok(slices.filter_map(hash_in).next())
     }
 
     fn rows_with_values(

@@ -31,7 +31,7 @@ pub(crate) fn column_of_rows(rows: &Rows, among: &Block, column: &StoredColumn) 
             rows,
             among,
             |row| rows.pattern_ids[row] as usize,
-            |id, builder| builder.add_text(&rows.patterns[id].masked_hash().to_string()),
+            |id, builder| builder.add_text(&rows.masked_hash(id).to_string()),
         ),
         StoredColumn::Attribute(name) => attribute(rows, among, name),
         StoredColumn::InBody(name) => {

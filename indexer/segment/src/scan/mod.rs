@@ -126,11 +126,11 @@ impl<'a> Scanner<'a> {
                 .collect(),
             Expr::Patterns(hashes) | Expr::MaskedPatterns(hashes) => {
                 let is_listed = |row: &u16| {
-                    let pattern = self.rows.pattern(usize::from(*row));
+                    let pattern = self.rows.pattern_ids[usize::from(*row)] as usize;
+                    let masked = self.rows.masked_hash(pattern);
                     // A hash from a vector set may be shortened.
-                    let short =
-                        matches!(expr, Expr::MaskedPatterns(_)).then(|| pattern.masked_hash().shortened());
-                    [pattern.masked_hash(), short.unwrap_or(pattern.hash)]
+                    let short = matches!(expr, Expr::MaskedPatterns(_)).then(|| masked.shortened());
+                    [masked, short.unwrap_or(self.rows.patterns[pattern].hash)]
                         .iter()
                         .any(|hash| hashes.binary_search(hash).is_ok())
                 };
