@@ -59,7 +59,7 @@ impl From<FoundRow> for Shown {
     fn from(row: FoundRow) -> Self {
         Self {
             address: row.address.to_string(),
-            namespace: row.entry.namespace,
+            namespace: row.entry.namespace.into_owned(),
             body: text(&row.entry.body),
             score: row.score,
             distance: row.distance,

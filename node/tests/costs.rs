@@ -50,7 +50,7 @@ async fn the_report_equals_an_independent_count_to_the_last_millionth() {
         }
         let (indexer, seen) = start(&cluster, Roles::ALL).await;
         let entry =
-            |namespace| Entry { body: b"order 17 placed".to_vec(), timestamp_ns: None, ..line(namespace) };
+            |namespace| Entry { body: b"order 17 placed".into(), timestamp_ns: None, ..line(namespace) };
         indexer.write(["shop", "bank", "shop"].map(entry)).await;
         indexer.compact().await;
         indexer.costs().save().await.unwrap();

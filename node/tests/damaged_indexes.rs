@@ -94,7 +94,7 @@ impl IndexedShop {
         for namespace in namespaces {
             let mut random = Rng::new(0);
             let entry = |row: usize| Entry {
-                namespace: (*namespace).to_owned(),
+                namespace: (*namespace).into(),
                 timestamp_ns: Some(row as i64),
                 vectors: vec![EntryVector { field: "text".into(), values: random.vector(DIMENSION) }],
                 ..Entry::default()

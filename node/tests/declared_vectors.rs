@@ -60,9 +60,9 @@ fn request(namespaces: &[&str], index: &str, query: EntryVectorQuery) -> QueryRe
 
 async fn write(writer: &TestIndexer, namespace: &str, rows: Range<usize>, fields: &[&str]) {
     let entry = |row: usize| Entry {
-        namespace: namespace.to_owned(),
-        deployment: if is_web(row) { "web" } else { "cron" }.to_owned(),
-        body: b"picture".to_vec(),
+        namespace: namespace.into(),
+        deployment: (if is_web(row) { "web" } else { "cron" }).into(),
+        body: b"picture".into(),
         timestamp_ns: Some(MONDAY_NS + row as i64),
         vectors: fields
             .iter()

@@ -13,7 +13,7 @@ const PATTERNS: usize = 3_000;
 /// Each number has its own pattern.
 fn order(number: usize) -> Entry {
     let word: Vec<u8> = number.to_string().bytes().map(|digit| digit - b'0' + b'a').collect();
-    Entry { body: [&b"order "[..], &word].concat(), ..line("shop") }
+    Entry { body: [&b"order "[..], &word].concat().into(), ..line("shop") }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -48,7 +48,7 @@ async fn unused_vectors_hide_no_pattern_and_the_upgrade_removes_them() {
     let timestamp_ns = Some(MONDAY_NS - SECOND_NS);
     older
         .write([Entry {
-            body: b"msg=full disk=data host=north user=ann".to_vec(),
+            body: b"msg=full disk=data host=north user=ann".into(),
             timestamp_ns,
             ..line("shop")
         }])

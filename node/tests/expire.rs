@@ -50,8 +50,8 @@ async fn stored_bytes(cluster: &TestCluster) -> u64 {
 async fn write_days(indexer: &TestIndexer, namespace: &str) {
     for (day, name) in (0..).zip(DAYS) {
         let entry = |number: u64| Entry {
-            namespace: namespace.to_owned(),
-            body: format!("{name} order {} of the shop is done", 1_000 + number).into_bytes(),
+            namespace: namespace.into(),
+            body: format!("{name} order {} of the shop is done", 1_000 + number).into(),
             timestamp_ns: Some(
                 NOW_NS - (DAYS.len() as i64 - day) * 10 * DAY_NS + number as i64 * 1_000_000_000,
             ),

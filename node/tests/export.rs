@@ -90,10 +90,10 @@ pub(crate) fn spec(query: &str) -> QuerySpec {
 /// An entry whose attribute `n` is its time in seconds.
 pub(crate) fn entry(second: i64, body: impl Into<Vec<u8>>) -> Entry {
     Entry {
-        namespace: "shop".to_owned(),
-        deployment: if second % 2 == 0 { "cart" } else { "web" }.to_owned(),
+        namespace: "shop".into(),
+        deployment: (if second % 2 == 0 { "cart" } else { "web" }).into(),
         timestamp_ns: Some(MONDAY_NS + second * SECOND_NS),
-        body: body.into(),
+        body: body.into().into(),
         attributes: vec![("n".to_owned(), Value::Int(second))].into(),
         ..Entry::default()
     }
@@ -119,7 +119,7 @@ async fn an_export_equals_a_search_in_each_format_and_order() {
     entries.extend([
         entry(50, b"order \xff".as_slice()),
         entry(51, "refund"),
-        Entry { namespace: "bank".to_owned(), ..entry(52, "order 52") },
+        Entry { namespace: "bank".into(), ..entry(52, "order 52") },
     ]);
     let server = SearchApi::start(entries).await;
     for is_sealed in [false, true] {

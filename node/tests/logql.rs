@@ -48,13 +48,13 @@ pub(crate) fn entry(number: i64) -> Entry {
         _ => Vec::new(),
     };
     Entry {
-        namespace: ["shop", "bank", "shop-test"][pick(4, 3)].to_owned(),
-        deployment: ["web", "pay", ""][pick(5, 3)].to_owned(),
-        pod: ["web-1", "web-2", "pay-1", ""][pick(6, 4)].to_owned(),
+        namespace: ["shop", "bank", "shop-test"][pick(4, 3)].into(),
+        deployment: ["web", "pay", ""][pick(5, 3)].into(),
+        pod: ["web-1", "web-2", "pay-1", ""][pick(6, 4)].into(),
         severity: [Severity::UNSPECIFIED, Severity::ERROR, Severity::INFO][pick(7, 3)],
         // Some pairs of entries share a timestamp.
         timestamp_ns: Some(MONDAY_NS + (number - number % 7 / 6) * SECOND_NS),
-        body: body.into_bytes(),
+        body: body.into(),
         attributes: attributes.into(),
         ..Entry::default()
     }
@@ -271,7 +271,7 @@ async fn lines_are_filtered_by_similarity_and_caller_scope() {
 async fn store_payments(cluster: &TestCluster, users: i64) -> TestIndexer {
     let writer = cluster.start().await;
     let paid = |user: i64| Entry {
-        body: format!("user=u{user} paid").into_bytes(),
+        body: format!("user=u{user} paid").into(),
         timestamp_ns: Some(MONDAY_NS + user),
         ..line("shop")
     };
@@ -321,8 +321,8 @@ async fn series_without_samples_do_not_count_toward_the_limit() {
     let writer = cluster.start().await;
     // Only the last line has a size.
     let of_pod = |number: i64| Entry {
-        body: if number == 2_999 { b"paid".to_vec() } else { Vec::new() },
-        pod: format!("web-{number}"),
+        body: if number == 2_999 { b"paid".into() } else { Default::default() },
+        pod: format!("web-{number}").into(),
         timestamp_ns: Some(MONDAY_NS + number),
         ..line("shop")
     };

@@ -45,11 +45,11 @@ fn entry() -> impl Strategy<Value = Entry> {
                 (size % 4 == 0).then(|| ("loki.labels".to_owned(), Value::Str("namespace".to_owned())));
             let attributes = [Some(("size", size)), (size % 9 == 0).then_some(("took", size % 100))];
             Entry {
-                namespace: namespace.to_owned(),
-                pod: pod.to_owned(),
+                namespace: namespace.into(),
+                pod: pod.into(),
                 severity,
                 timestamp_ns: Some(MONDAY_NS + time_s * SECOND_NS),
-                body: body.into_bytes(),
+                body: body.into(),
                 attributes: attributes
                     .into_iter()
                     .flatten()

@@ -46,9 +46,9 @@ async fn start() -> TestIndexer {
 /// Returns 60 entries. A third are of checkout, and half of those were declined.
 fn refunds() -> impl Iterator<Item = Entry> {
     (0..60).map(|row: usize| Entry {
-        namespace: "shop".to_owned(),
-        deployment: ["checkout", "cart", "web"][row % 3].to_owned(),
-        body: format!("the refund was {} amount={row}", ["declined", "accepted"][row % 2]).into_bytes(),
+        namespace: "shop".into(),
+        deployment: ["checkout", "cart", "web"][row % 3].into(),
+        body: format!("the refund was {} amount={row}", ["declined", "accepted"][row % 2]).into(),
         timestamp_ns: Some(MONDAY_NS + row as i64),
         ..Entry::default()
     })
@@ -115,7 +115,7 @@ async fn statistics_omit_namespaces_without_the_index() {
     let indexer = start().await;
     create(&indexer.group, "prose", "shop/checkout").await;
     indexer.write(refunds()).await;
-    indexer.write(refunds().map(|entry| Entry { namespace: "bank".to_owned(), ..entry })).await;
+    indexer.write(refunds().map(|entry| Entry { namespace: "bank".into(), ..entry })).await;
     for (index, entries) in [("default", 120), ("prose", 60)] {
         let request = QueryRequest { index: index.to_owned(), ..query_in(&["shop", "bank"], "*") };
         assert_eq!(indexer.search(RowsRequest::from(request)).await.info.searched.entries, entries);

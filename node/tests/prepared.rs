@@ -85,11 +85,9 @@ async fn a_handle_works_on_a_server_that_never_saw_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_handle_grants_no_permissions() {
-    let server = SearchApi::start(vec![
-        entry(0, "order"),
-        Entry { namespace: "bank".to_owned(), ..entry(1, "transfer") },
-    ])
-    .await;
+    let server =
+        SearchApi::start(vec![entry(0, "order"), Entry { namespace: "bank".into(), ..entry(1, "transfer") }])
+            .await;
     let all = request(&prepare(&server, "*", &[]).await.unwrap(), Vec::new());
     assert_eq!(bodies(execute(&server, all.clone()).await.unwrap()), ["order"]);
     let denied = server.client().execute(with_token("bank", all.clone())).await.unwrap_err();
@@ -126,7 +124,7 @@ async fn query_syntax_in_a_text_value_remains_a_value() {
         "x\nOR *",
     ];
     // A tag is compared whole, whereas an attribute with spaces also matches by its words.
-    let of_user = |(second, name): (i64, &str)| Entry { pod: name.to_owned(), ..entry(second, name) };
+    let of_user = |(second, name): (i64, &str)| Entry { pod: name.into(), ..entry(second, name) };
     let server = SearchApi::start((0..).zip(names).map(of_user).collect()).await;
     let handle = prepare(&server, "pod:$user", &[("user", ParameterType::Text)]).await.unwrap();
     for name in names {

@@ -85,9 +85,9 @@ fn is_in_files(path: &Path) -> bool {
 /// and an attribute.
 async fn write(indexer: &TestIndexer, rows: Range<usize>) {
     let leak = |row: usize| Entry {
-        namespace: "shop".to_owned(),
-        body: format!("password {SECRET} of user {row}").into_bytes(),
-        pod: SECRET.to_owned(),
+        namespace: "shop".into(),
+        body: format!("password {SECRET} of user {row}").into(),
+        pod: SECRET.into(),
         attributes: vec![(SECRET.to_owned(), Value::Str(SECRET.to_owned()))].into(),
         timestamp_ns: Some(MONDAY_NS + row as i64),
         vectors: vec![siltstone_core::EntryVector { field: "text".into(), values: vector_of(row, 8) }],
@@ -417,8 +417,8 @@ async fn deletes_continue_beyond_the_limit_of_unpurged_requests() {
 async fn ranked_pages_skip_nothing_after_a_delete() {
     let indexer = cluster().start().await;
     let entry = |row: usize| Entry {
-        namespace: "shop".to_owned(),
-        body: format!("paid {} {}", ["odd", "even"][row % 2], "filler ".repeat(row)).into_bytes(),
+        namespace: "shop".into(),
+        body: format!("paid {} {}", ["odd", "even"][row % 2], "filler ".repeat(row)).into(),
         ..Entry::default()
     };
     indexer.write((0..30).map(entry)).await;

@@ -24,7 +24,7 @@ const HOUR_NS: i64 = 3_600 * SECOND_NS;
 async fn find(indexer: &TestIndexer, query: &str) -> (Vec<String>, Vec<String>) {
     let QueryResponse { found, info } =
         indexer.search(RowsRequest { order: Order::Newest, ..request(query).into() }).await;
-    (found.iter().map(|row| String::from_utf8(row.entry.body.clone()).unwrap()).collect(), info.hints)
+    (found.iter().map(|row| String::from_utf8(row.entry.body.to_vec()).unwrap()).collect(), info.hints)
 }
 
 async fn histogram(indexer: &TestIndexer, query: &str, step_ns: i64) -> Histogram {
@@ -38,8 +38,8 @@ fn request(query: &str) -> QueryRequest {
 
 fn entry(body: &str, after_ns: i64, attributes: &[(&str, Value)]) -> Entry {
     Entry {
-        namespace: "shop".to_owned(),
-        body: body.as_bytes().to_vec(),
+        namespace: "shop".into(),
+        body: body.into(),
         timestamp_ns: Some(MONDAY_NS + after_ns),
         attributes: attributes.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect(),
         ..Entry::default()
@@ -155,11 +155,7 @@ async fn empty_result_hints_where_the_term_occurs() {
         [("trace_id", text("4bf92F35")), ("method", text("GET")), ("route", text("/api/v1/orders"))];
     let found = entry("payment refused", 0, &attributes);
     indexer
-        .write(vec![Entry {
-            deployment: "checkout".to_owned(),
-            pod: "checkout-7d9f-x2x4z".to_owned(),
-            ..found
-        }])
+        .write(vec![Entry { deployment: "checkout".into(), pod: "checkout-7d9f-x2x4z".into(), ..found }])
         .await;
     live_and_sealed!(indexer, {
         for (query, hint) in [

@@ -37,7 +37,7 @@ async fn start_faulty(cluster: &TestCluster) -> (TestIndexer, Arc<FaultyStore>) 
 fn entry(id: &str, body: &str) -> IncomingEntry {
     IncomingEntry {
         id: id.to_owned(),
-        ..Entry { namespace: "shop".to_owned(), body: body.into(), ..Entry::default() }.into()
+        ..Entry { namespace: "shop".into(), body: body.into(), ..Entry::default() }.into()
     }
 }
 
@@ -70,7 +70,7 @@ async fn replacement_requires_exact_id_in_same_namespace() {
         let many =
             (0..300).map(|number| (format!("a{number}"), Value::Int(number))).chain(named("other")).collect();
         let mut in_bank = entry("a", "bank");
-        in_bank.entry.namespace = "bank".to_owned();
+        in_bank.entry.namespace = "bank".into();
         let mut future = entry("b", "old");
         future.entry.timestamp_ns = Some(2 * MONDAY_NS);
         let first = vec![
@@ -184,7 +184,7 @@ async fn a_failed_lookup_fails_only_its_own_request() {
     let writers = cluster.group.manifest().writers;
     store.inject(FaultRule::new(FaultEffect::Cut(1)).on(StoreOperation::GetRange));
     let mut in_bank = entry("a", "bank");
-    in_bank.entry.namespace = "bank".to_owned();
+    in_bank.entry.namespace = "bank".into();
     let (failed, others) = tokio::join!(
         indexer.try_write(None, [entry("a", "new")]),
         indexer.try_write(None, [in_bank, entry("", "plain")])

@@ -44,9 +44,9 @@ fn entry_of(row: usize, is_replacement: bool) -> Entry {
     let mut values = vector_of(row, DIMENSION);
     values[0] += 0.1 * f32::from(is_replacement);
     Entry {
-        namespace: "shop".to_owned(),
-        deployment: DEPLOYMENTS[(row + usize::from(is_replacement)) % DEPLOYMENTS.len()].to_owned(),
-        body: format!("shard {row} {is_replacement}").into_bytes(),
+        namespace: "shop".into(),
+        deployment: DEPLOYMENTS[(row + usize::from(is_replacement)) % DEPLOYMENTS.len()].into(),
+        body: format!("shard {row} {is_replacement}").into(),
         timestamp_ns: Some(MONDAY_NS + 4 * row as i64),
         vectors: vec![EntryVector { field: "text".into(), values }],
         ..Entry::default()

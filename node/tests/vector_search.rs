@@ -46,8 +46,8 @@ const fn is_declined(row: usize) -> bool {
 /// An entry whose timestamp identifies its row.
 pub(crate) fn entry_of(namespace: &str, row: usize, dimension: usize) -> Entry {
     Entry {
-        namespace: namespace.to_owned(),
-        body: format!("order {row} {}", if is_declined(row) { "declined" } else { "paid" }).into_bytes(),
+        namespace: namespace.into(),
+        body: format!("order {row} {}", if is_declined(row) { "declined" } else { "paid" }).into(),
         timestamp_ns: Some(MONDAY_NS + row as i64),
         vectors: vec![EntryVector { field: "text".into(), values: vector_of(row, dimension) }],
         ..Entry::default()

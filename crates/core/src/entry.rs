@@ -1,6 +1,6 @@
 //! Log entries and their attribute values.
 
-use crate::{EntryVector, Severity};
+use crate::{Body, EntryVector, Severity, Tag};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -22,19 +22,19 @@ pub const SHARD_URI_ATTRIBUTE: &str = "shard.uri";
 pub struct Entry {
     /// The namespace (tenant). Empty means missing: the entry is rejected, never assigned to a default
     /// namespace.
-    pub namespace: String,
+    pub namespace: Tag,
     /// The workload, empty if unknown.
-    pub deployment: String,
+    pub deployment: Tag,
     /// The pod, empty if unknown.
-    pub pod: String,
+    pub pod: Tag,
     /// The container, empty if unknown.
-    pub container: String,
+    pub container: Tag,
     /// Nanoseconds since the Unix epoch. If `None`, the observed time is used and the entry is flagged.
     pub timestamp_ns: Option<i64>,
     /// The OpenTelemetry severity.
     pub severity: Severity,
     /// The line, byte for byte. Not always UTF-8.
-    pub body: Vec<u8>,
+    pub body: Body,
     /// All other fields, by name. Names are unique; if a source repeats one, the last value wins.
     pub attributes: EntryAttributes,
     /// Vectors supplied with the entry, by field. Fields are unique; if a source repeats one, the last vector

@@ -20,6 +20,7 @@ pub mod model;
 pub mod pattern;
 pub mod scope;
 mod severity;
+mod shareable;
 mod sort;
 pub mod units;
 pub mod varint;
@@ -42,4 +43,5 @@ pub use scope::{
     ScopeKind, WriteScope,
 };
 pub use severity::Severity;
+pub use shareable::{Body, Shareable, Tag};
 pub use sort::SharedSort;

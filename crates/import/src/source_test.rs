@@ -102,7 +102,7 @@ fn plain_text_keeps_every_byte_of_its_lines() {
         container: "c".into(),
         timestamp_ns: Some(1_704_164_645_000_000_000),
         severity: Severity::INFO,
-        body: b"2024-01-02T03:04:05Z caf\xe9\x00 ".to_vec(),
+        body: b"2024-01-02T03:04:05Z caf\xe9\x00 ".into(),
         attributes: Default::default(),
     };
     assert_eq!(batches[0].entries[0], expected);

@@ -130,7 +130,7 @@ fn explicit_time_wins_and_zoneless_time_yields_to_observed() {
     let (own_ns, hour_ns) = (MINUTE_NS + 21 * SECOND_NS, 3_600 * SECOND_NS);
     let time = |timestamp_ns, observed_ns| {
         let mut entry =
-            Entry { timestamp_ns, body: b"2026-03-02 04:02:21 INFO ready".to_vec(), ..Entry::default() };
+            Entry { timestamp_ns, body: b"2026-03-02 04:02:21 INFO ready".into(), ..Entry::default() };
         complete_entry(&mut entry, observed_ns, MINUTE_NS);
         entry.timestamp_ns
     };

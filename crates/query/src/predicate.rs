@@ -40,7 +40,8 @@ impl Predicate {
             Self::Span(query) => query.may_be_in(text) && !query.find(&tokens_of(text)).is_empty(),
             Self::Network(network) => network.contains_text(text) || network.as_str() == text,
             Self::TextRange(lower, upper) => {
-                (lower.as_ref().map(String::as_str), upper.as_ref().map(String::as_str)).contains(&text)
+                let bounds = (lower.as_ref().map(String::as_str), upper.as_ref().map(String::as_str));
+                RangeBounds::<&str>::contains(&bounds, &text)
             }
             Self::Range(..) | Self::Quantity(_) => false,
         }

@@ -87,11 +87,11 @@ pub(crate) struct EntryMasks<'a> {
 impl EntryMasks<'_> {
     pub(crate) fn apply(&mut self, entry: &mut Entry, id: &mut String) {
         if let Some(body) = self.masked(&entry.body, "") {
-            entry.body = body;
+            entry.body = body.into();
         }
         for tag in [&mut entry.deployment, &mut entry.pod, &mut entry.container] {
             if let Some(masked) = self.masked_text(tag, "") {
-                *tag = masked;
+                *tag = masked.into();
             }
         }
         let mut is_shard_id = false;

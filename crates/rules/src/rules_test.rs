@@ -20,7 +20,7 @@ fn all_masks() -> RuleSet {
 fn masked(rules: &RuleSet, body: &str) -> String {
     let mut entry = entry(body);
     assert!(RuleRun::new(rules).keeps(rules, &mut entry, &mut String::new(), 0));
-    String::from_utf8(entry.body).unwrap()
+    String::from_utf8(entry.body.into_owned()).unwrap()
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn attributes_and_ids_are_masked_and_counted_once() {
     for id in &mut ids {
         let mut entry = Entry {
             attributes: attributes(sent.clone()).into(),
-            pod: "4111111111111111".to_owned(),
+            pod: "4111111111111111".into(),
             ..entry("paid")
         };
         run.keeps(&rules, &mut entry, id, 0);

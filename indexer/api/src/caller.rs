@@ -69,7 +69,8 @@ impl AuthenticatedCaller {
         entries: &[IncomingEntry],
     ) -> Result<WritePermissions, AuthError> {
         let replacing = entries.iter().filter(|incoming| incoming.replaces_shard());
-        let names: BTreeSet<String> = replacing.map(|incoming| incoming.entry.namespace.clone()).collect();
+        let names: BTreeSet<String> =
+            replacing.map(|incoming| incoming.entry.namespace.to_string()).collect();
         let deletes = match names.is_empty() {
             true => None,
             false => Some(self.delete_scope(AccessTarget::Namespaces(&names)).await?),

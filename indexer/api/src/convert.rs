@@ -14,10 +14,10 @@ use siltstone_search::view::SearchStats;
 
 pub(super) fn entry_of(entry: v1::LogEntry) -> Entry {
     Entry {
-        namespace: entry.namespace,
-        deployment: entry.deployment,
-        pod: entry.pod,
-        container: entry.container,
+        namespace: entry.namespace.into(),
+        deployment: entry.deployment.into(),
+        pod: entry.pod.into(),
+        container: entry.container.into(),
         timestamp_ns: entry.timestamp_ns,
         severity: u8::try_from(entry.severity_number).map_or(Severity::UNSPECIFIED, Severity::from_number),
         body: entry.body.into(),
@@ -57,15 +57,15 @@ pub(super) fn wire_row(found: FoundRow) -> v1::Row {
     let FoundRow { address, entry, flags, score, ranks, distance, highlights } = found;
     v1::Row {
         address: address.as_u64(),
-        namespace: entry.namespace,
-        deployment: entry.deployment,
-        pod: entry.pod,
-        container: entry.container,
+        namespace: entry.namespace.into_owned(),
+        deployment: entry.deployment.into_owned(),
+        pod: entry.pod.into_owned(),
+        container: entry.container.into_owned(),
         timestamp_ns: entry.timestamp_ns.unwrap_or_default(),
         timestamp_observed: flags.is_timestamp_observed(),
         timestamp_future: flags.is_timestamp_future(),
         severity_number: u32::from(entry.severity.number()),
-        body: entry.body,
+        body: entry.body.into_owned(),
         attributes: entry
             .attributes
             .into_iter()
@@ -297,13 +297,13 @@ mod tests {
             let vectors = vectors.into_iter().map(|(field, values)| EntryVector { field, values }).collect();
             let severity = Severity::from_number(24);
             let entry = Entry {
-                namespace,
-                deployment,
-                pod,
-                container,
+                namespace: namespace.into(),
+                deployment: deployment.into(),
+                pod: pod.into(),
+                container: container.into(),
                 timestamp_ns: Some(timestamp_ns),
                 severity,
-                body,
+                body: body.into(),
                 attributes: attributes.into(),
                 vectors,
             };

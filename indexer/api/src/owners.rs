@@ -48,7 +48,7 @@ pub(super) fn assign_to_previous_owners(
         if let Some((created_at_ns, logs)) = recreated.get(entry.namespace.as_str())
             && entry.timestamp_ns.or(*observed_ns).is_some_and(|timestamp_ns| timestamp_ns < *created_at_ns)
         {
-            entry.namespace.clone_from(logs);
+            entry.namespace = logs.into();
         }
     }
 }

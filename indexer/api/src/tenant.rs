@@ -31,14 +31,17 @@ impl NamespacePolicy {
         remove_claimed_tenant(entry);
         let default = self.default_namespace.as_deref();
         if entry.namespace.is_empty() {
-            entry.namespace.push_str(default.filter(|_| !is_namespace_name(tenant)).unwrap_or(tenant));
+            entry
+                .namespace
+                .to_mut()
+                .push_str(default.filter(|_| !is_namespace_name(tenant)).unwrap_or(tenant));
         } else {
             if let Some(default) = default.filter(|_| !is_namespace_name(&entry.namespace)) {
-                let invalid = std::mem::replace(&mut entry.namespace, default.to_owned());
-                entry.attributes.push((REPLACED_NAMESPACE.to_owned(), Value::Str(invalid)));
+                let invalid = std::mem::replace(&mut entry.namespace, default.into());
+                entry.attributes.push((REPLACED_NAMESPACE.to_owned(), Value::Str(invalid.into_owned())));
             }
             if self.prefix_with_tenant && !tenant.is_empty() {
-                entry.namespace = format!("{tenant}/{}", entry.namespace);
+                entry.namespace = format!("{tenant}/{}", entry.namespace).into();
             }
         }
         if !tenant.is_empty() && entry.namespace != tenant {
@@ -147,13 +150,13 @@ mod tests {
         ] {
             let claimed = vec![(TENANT_ATTRIBUTE.to_owned(), Value::Str("other".to_owned()))];
             let mut entry =
-                Entry { namespace: namespace.to_owned(), attributes: claimed.into(), ..Entry::default() };
+                Entry { namespace: namespace.into(), attributes: claimed.into(), ..Entry::default() };
             NamespacePolicy { prefix_with_tenant, default_namespace: default.map(str::to_owned) }
                 .assign(&mut entry, tenant);
             let found = entry
                 .attributes
                 .iter()
-                .fold(entry.namespace.clone(), |text, (name, value)| format!("{text} {name}={value}"));
+                .fold(entry.namespace.to_string(), |text, (name, value)| format!("{text} {name}={value}"));
             assert_eq!(found, expected, "{prefix_with_tenant} {default:?} {namespace:?} {tenant:?}");
         }
     }

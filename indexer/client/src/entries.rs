@@ -21,13 +21,13 @@ fn wire_entry(entry: Entry) -> LogEntry {
         Attribute { name, value: Some(v1::Value { kind: Some(kind) }) }
     };
     LogEntry {
-        namespace: entry.namespace,
-        deployment: entry.deployment,
-        pod: entry.pod,
-        container: entry.container,
+        namespace: entry.namespace.into_owned(),
+        deployment: entry.deployment.into_owned(),
+        pod: entry.pod.into_owned(),
+        container: entry.container.into_owned(),
         timestamp_ns: entry.timestamp_ns,
         severity_number: u32::from(entry.severity.number()),
-        body: entry.body.into(),
+        body: entry.body.into_owned().into(),
         attributes: entry.attributes.into_iter().map(attribute).collect(),
         vectors: entry
             .vectors

@@ -115,7 +115,7 @@ where
         if let Some(reason) = rejection_reason(permissions, &arrival.entry, &arrival.id) {
             // Rejections are logged with their deployment, which is not masked yet.
             if rules.has_rules_for(&arrival.entry.namespace) {
-                arrival.entry.deployment.clear();
+                arrival.entry.deployment.to_mut().clear();
             }
             rejections.push(RejectedEntry::new(index, &arrival.entry, reason));
             continue;
@@ -250,8 +250,8 @@ mod tests {
 
     fn entry(namespace: &str) -> Entry {
         Entry {
-            namespace: namespace.to_owned(),
-            body: b"hello".to_vec(),
+            namespace: namespace.into(),
+            body: b"hello".into(),
             timestamp_ns: Some(5),
             ..Entry::default()
         }
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn rejected_entries_do_not_block_others() {
-        let of_web = Entry { deployment: "web".to_owned(), ..entry("bank") };
+        let of_web = Entry { deployment: "web".into(), ..entry("bank") };
         let (admitted, rejections) =
             admit(&scope(), vec![entry(""), entry("shop"), of_web, entry("shop")], 9);
         assert_eq!(admitted.len(), 2);

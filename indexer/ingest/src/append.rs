@@ -231,8 +231,6 @@ impl Appender {
         let mut ahead = batch.entries.iter().skip(PREFETCH_DISTANCE);
         for (admitted, remaining) in batch.entries.iter().zip((0..batch.entries.len()).rev()) {
             if let Some(AdmittedEntry { entry, .. }) = ahead.next() {
-                let tags = [&entry.deployment, &entry.pod, &entry.container];
-                tags.into_iter().for_each(|tag| prefetch(tag.as_bytes()));
                 prefetch(&entry.body);
             }
             let row = row_of(admitted);

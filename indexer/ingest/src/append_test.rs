@@ -8,7 +8,7 @@ fn key(sequence: u64) -> Option<ClientKey> {
 fn batch(namespace: u32, key: Option<ClientKey>, bodies: usize) -> ClientBatch {
     let entries = (0..bodies)
         .map(|number| AdmittedEntry {
-            entry: Entry { body: format!("line {number}").into_bytes(), ..Entry::default() },
+            entry: Entry { body: format!("line {number}").into(), ..Entry::default() },
             timestamp_ns: 0,
             flags: EntryFlags::default(),
             has_id: false,
@@ -87,7 +87,7 @@ fn chunks_are_closed_by_age_and_by_bytes() {
     assert!(flush.slices.is_empty() && flush.close.len() == 1);
 
     let mut large = batch(2, None, 40);
-    large.entries.iter_mut().for_each(|admitted| admitted.entry.body = vec![b'x'; 1 << 20]);
+    large.entries.iter_mut().for_each(|admitted| admitted.entry.body = vec![b'x'; 1 << 20].into());
     assert!(appender.chunk_ids_needed(&large) <= appender.chunk_ids_left());
     appender.append(&large, 0, false);
     let flush = appender.take_flush();

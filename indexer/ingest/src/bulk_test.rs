@@ -10,7 +10,7 @@ use siltstone_metadata_client::{MetadataClient, MetadataClientExt};
 fn shards(namespace: NamespaceId, producer: &str, sequence: u64, count: usize) -> ClientBatch {
     let entry = |number: usize| {
         let attributes = vec![(SHARD_URI_ATTRIBUTE.to_owned(), Value::Str(format!("s3://logs/{number}")))];
-        let entry = Entry { body: b"shard".to_vec(), attributes: attributes.into(), ..Entry::default() };
+        let entry = Entry { body: b"shard".into(), attributes: attributes.into(), ..Entry::default() };
         AdmittedEntry { entry, timestamp_ns: number as i64, flags: EntryFlags::default(), has_id: false }
     };
     let key = ClientKey { principal: "local".into(), producer: producer.into(), sequence };

@@ -27,7 +27,7 @@ pub struct RejectedEntry {
 
 impl RejectedEntry {
     pub(super) fn new(index: usize, entry: &Entry, reason: RejectReason) -> Self {
-        Self { index, reason, namespace: shown(&entry.namespace), deployment: entry.deployment.clone() }
+        Self { index, reason, namespace: shown(&entry.namespace), deployment: entry.deployment.to_string() }
     }
 }
 

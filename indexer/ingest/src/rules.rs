@@ -103,13 +103,13 @@ impl<'a> RequestRules<'a> {
             return Ok(true);
         }
         let IncomingEntry { entry, observed_ns, id } = arrival;
-        let run = match self.runs.get_mut(&entry.namespace) {
+        let run = match self.runs.get_mut(&*entry.namespace) {
             Some(run) => run,
             None => {
                 // The backlog of a deleted namespace must be masked too.
                 let rules = self.cache.get(&self.manifest, original_namespace(&entry.namespace))?;
                 let run = rules.map(|rules| (rules.clone(), RuleRun::new(&rules.set)));
-                self.runs.entry(entry.namespace.clone()).or_insert(run)
+                self.runs.entry(entry.namespace.to_string()).or_insert(run)
             }
         };
         let Some((rules, run)) = run else { return Ok(true) };

@@ -405,7 +405,7 @@ impl Ingest {
         let mut places: FxHashMap<String, Result<usize, RejectReason>> = FxHashMap::default();
         let mut counts: FxHashMap<String, usize> = FxHashMap::default();
         for run in admitted.chunk_by(|(_, left), (_, right)| left.entry.namespace == right.entry.namespace) {
-            *counts.entry(run[0].1.entry.namespace.clone()).or_default() += run.len();
+            *counts.entry(run[0].1.entry.namespace.to_string()).or_default() += run.len();
         }
         for (index, admitted) in admitted {
             if admitted.has_id && manifest.storage_version() < StorageVersion::V2 {
@@ -500,7 +500,7 @@ impl Ingest {
                             return Ok(Some(RejectReason::TooManyVectorFields(field.clone())));
                         }
                         Err(ClientError::Rejected(Rejection::UnknownNamespace { .. })) => {
-                            return Ok(Some(RejectReason::NamespaceDropped(entry.namespace.clone())));
+                            return Ok(Some(RejectReason::NamespaceDropped(entry.namespace.to_string())));
                         }
                         Err(error) => return Err(error.into()),
                     }

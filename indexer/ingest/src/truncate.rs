@@ -38,13 +38,15 @@ const OVERFLOW: &str = "siltstone.overflow";
 pub(super) fn fit(entry: &mut Entry) {
     let mut cut = Vec::new();
     if entry.body.len() > BODY_BYTES_MAX {
-        entry.body.truncate(char_boundary_before(&entry.body, BODY_BYTES_MAX));
+        let end = char_boundary_before(&entry.body, BODY_BYTES_MAX);
+        entry.body.to_mut().truncate(end);
         cut.push("body".to_owned());
     }
     for (name, tag) in
         [("deployment", &mut entry.deployment), ("pod", &mut entry.pod), ("container", &mut entry.container)]
     {
-        if cut_text(tag, TAG_BYTES_MAX) {
+        if tag.len() > TAG_BYTES_MAX {
+            cut_text(tag.to_mut(), TAG_BYTES_MAX);
             cut.push(name.to_owned());
         }
     }
@@ -160,8 +162,8 @@ mod tests {
         let attributes: Vec<_> =
             (0..ATTRIBUTES_MAX).map(|number| (format!("a{number}"), Value::Str("x".repeat(4_000)))).collect();
         let entry = Entry {
-            body: vec![b'x'; BODY_BYTES_MAX],
-            pod: "p".repeat(TAG_BYTES_MAX),
+            body: vec![b'x'; BODY_BYTES_MAX].into(),
+            pod: "p".repeat(TAG_BYTES_MAX).into(),
             attributes: attributes.into(),
             ..Entry::default()
         };
@@ -177,8 +179,8 @@ mod tests {
         ];
         let body = format!("x{}", "语".repeat(400_000)).into_bytes();
         let entry = fitted(Entry {
-            body: body.clone(),
-            container: "c".repeat(600),
+            body: body.clone().into(),
+            container: "c".repeat(600).into(),
             attributes: attributes.into(),
             ..Entry::default()
         });
@@ -193,7 +195,7 @@ mod tests {
                 && std::str::from_utf8(&entry.body).is_ok()
         );
         assert_eq!(
-            fitted(Entry { body: vec![0x80; BODY_BYTES_MAX + 1], ..Entry::default() }).body.len(),
+            fitted(Entry { body: vec![0x80; BODY_BYTES_MAX + 1].into(), ..Entry::default() }).body.len(),
             BODY_BYTES_MAX,
             "no letters at all"
         );
@@ -246,8 +248,8 @@ mod tests {
             let attributes =
                 names.into_iter().map(|name| (name, Value::Str(value.repeat(times / 150)))).collect();
             let entry = fitted(Entry {
-                body: body.repeat(times),
-                deployment: value.repeat(times / 150),
+                body: body.repeat(times).into(),
+                deployment: value.repeat(times / 150).into(),
                 attributes,
                 ..Entry::default()
             });

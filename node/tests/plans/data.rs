@@ -110,14 +110,18 @@ impl Record {
         body_fields.push(("ms", Value::Float(1.5 + random.index(900) as f64)));
         let body = body(random, &mut body_fields);
         let entry = Entry {
-            namespace: if is_skewed && !random.once_in(4) { NAMESPACES[0] } else { random.pick(&NAMESPACES) }
-                .to_owned(),
-            deployment: random.pick(&["web", "pay", ""]).to_owned(),
-            pod: random.pick(&PODS).to_owned(),
-            container: random.pick(&["app", "app", "proxy"]).to_owned(),
+            namespace: (if is_skewed && !random.once_in(4) {
+                NAMESPACES[0]
+            } else {
+                random.pick(&NAMESPACES)
+            })
+            .into(),
+            deployment: random.pick(&["web", "pay", ""]).into(),
+            pod: random.pick(&PODS).into(),
+            container: random.pick(&["app", "app", "proxy"]).into(),
             severity: Severity::from_number(random.pick(&[0, 5, 9, 10, 13, 17, 18])),
             timestamp_ns: Some(random.time_ns() + random.pick(&[0, 0, 0, 1, SECOND_NS - 1])),
-            body: body.into_bytes(),
+            body: body.into(),
             attributes: attributes.into_iter().map(|(name, value)| (name.to_owned(), value)).collect(),
             ..Entry::default()
         };

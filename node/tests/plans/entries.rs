@@ -193,7 +193,7 @@ pub(super) async fn check_counts(scenario: &Scenario, random: &mut Rng) {
         "took",
         "x",
     ]);
-    let by_namespace = tally(matches.iter().map(|record| record.entry.namespace.clone()));
+    let by_namespace = tally(matches.iter().map(|record| record.entry.namespace.to_string()));
     let buckets = tally(matches.iter().map(|record| record.time_ns() - record.time_ns() % step_ns));
     let mut values = tally(matches.iter().filter_map(|record| record.text(field)));
     let totals = (

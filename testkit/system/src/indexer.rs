@@ -91,12 +91,7 @@ fn scope<P>(namespaces: NamespaceSet) -> CallerScope<P> {
 /// An entry with the body `a line`, for tests in which the content is irrelevant.
 #[must_use]
 pub fn line(namespace: &str) -> Entry {
-    Entry {
-        namespace: namespace.to_owned(),
-        body: b"a line".to_vec(),
-        timestamp_ns: Some(1),
-        ..Entry::default()
-    }
+    Entry { namespace: namespace.into(), body: b"a line".into(), timestamp_ns: Some(1), ..Entry::default() }
 }
 
 /// A query over some namespaces.

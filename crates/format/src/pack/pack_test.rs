@@ -111,7 +111,7 @@ proptest! {
             prop_assert_eq!(bodies.read(row, &mut body).is_ok(), row < samples.len());
             prop_assert_eq!(
                 body,
-                samples.get(row).map(|sample| sample.entry.body.clone()).unwrap_or_default()
+                samples.get(row).map(|sample| sample.entry.body.to_vec()).unwrap_or_default()
             );
         }
     }

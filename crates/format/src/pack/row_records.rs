@@ -87,12 +87,12 @@ pub(super) fn get_record(
     }
     Ok((
         Entry {
-            deployment,
-            pod,
-            container,
+            deployment: deployment.into(),
+            pod: pod.into(),
+            container: container.into(),
             timestamp_ns: Some(timestamp_ns),
             severity,
-            body,
+            body: body.into(),
             attributes: attributes.into(),
             ..Entry::default()
         },

@@ -238,13 +238,13 @@ impl Rows {
         let mut body = Vec::new();
         self.body(row, &mut body);
         Entry {
-            namespace: namespace.to_owned(),
-            deployment: self.deployment.value(row).to_owned(),
-            pod: self.pod.value(row).to_owned(),
-            container: self.container.value(row).to_owned(),
+            namespace: namespace.into(),
+            deployment: self.deployment.value(row).into(),
+            pod: self.pod.value(row).into(),
+            container: self.container.value(row).into(),
             timestamp_ns: Some(self.timestamps_ns[row]),
             severity: self.severity(row),
-            body,
+            body: body.into(),
             attributes: self.attributes_of(row).map(|(name, value)| (name.to_owned(), value)).collect(),
             vectors: self.vectors_of(row).collect(),
         }

@@ -10,12 +10,8 @@ pub(crate) struct Sample {
 
 impl Sample {
     pub(crate) fn of_body(body: &[u8]) -> Self {
-        let entry = Entry {
-            namespace: "shop".to_owned(),
-            timestamp_ns: Some(5),
-            body: body.to_vec(),
-            ..Entry::default()
-        };
+        let entry =
+            Entry { namespace: "shop".into(), timestamp_ns: Some(5), body: body.into(), ..Entry::default() };
         Self { entry, flags: EntryFlags(0) }
     }
 
@@ -79,13 +75,13 @@ prop_compose! {
         vectors in vectors(),
     ) -> Sample {
         let entry = Entry {
-            namespace: "shop".to_owned(),
-            deployment: tags.0.to_owned(),
-            pod: tags.1,
-            container: tags.2.to_owned(),
+            namespace: "shop".into(),
+            deployment: tags.0.into(),
+            pod: tags.1.into(),
+            container: tags.2.into(),
             timestamp_ns: Some(timestamp_ns),
             severity: Severity::from_number(severity),
-            body,
+            body: body.into(),
             attributes: attributes.into_iter().collect(),
             vectors,
         };

@@ -14,7 +14,7 @@ const HOUR_NS: i64 = 1_778_486_400_000_000_000;
 
 /// Stand-ins for the server's conversions, which expose what they were given.
 const DECODERS: PushDecoders = PushDecoders {
-    otlp: |request| Ok(Entry { body: request.to_vec(), ..Entry::default() }),
+    otlp: |request| Ok(Entry { body: request.into(), ..Entry::default() }),
     loki: |line| {
         let attributes = line
             .labels
@@ -22,7 +22,7 @@ const DECODERS: PushDecoders = PushDecoders {
             .chain(line.metadata)
             .map(|(name, value)| (name, Value::Str(value)))
             .collect();
-        Entry { timestamp_ns: line.timestamp_ns, body: line.text, attributes, ..Entry::default() }
+        Entry { timestamp_ns: line.timestamp_ns, body: line.text.into(), attributes, ..Entry::default() }
     },
 };
 

@@ -16,9 +16,9 @@ impl EntryFactory {
         ] {
             if !given.is_empty() && tag != given {
                 let replaced = std::mem::replace(tag, given.clone());
-                entry
-                    .attributes
-                    .extend((!replaced.is_empty()).then(|| (name.to_owned(), Value::Str(replaced))));
+                entry.attributes.extend(
+                    (!replaced.is_empty()).then(|| (name.to_owned(), Value::Str(replaced.into_owned()))),
+                );
             }
         }
         if entry.namespace.is_empty() {

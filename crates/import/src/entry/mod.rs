@@ -82,10 +82,10 @@ impl EntryFactory {
         let deployment =
             if options.pod.is_empty() { deployment_of_pod(&tags.pod).unwrap_or_default() } else { "" };
         let fallback = Entry {
-            namespace: given_or(&options.namespace, &tags.namespace),
-            deployment: given_or(&options.deployment, deployment),
-            pod: given_or(&options.pod, &tags.pod),
-            container: given_or(&options.container, &tags.container),
+            namespace: given_or(&options.namespace, &tags.namespace).into(),
+            deployment: given_or(&options.deployment, deployment).into(),
+            pod: given_or(&options.pod, &tags.pod).into(),
+            container: given_or(&options.container, &tags.container).into(),
             severity: options.severity,
             ..Entry::default()
         };
@@ -114,7 +114,7 @@ impl EntryFactory {
     }
 
     /// Returns whether there is a default namespace.
-    pub(crate) const fn has_namespace(&self) -> bool {
+    pub(crate) fn has_namespace(&self) -> bool {
         !self.fallback.namespace.is_empty()
     }
 
@@ -150,13 +150,13 @@ impl EntryFactory {
         // Most tags are empty, and even cloning an empty string has a cost.
         let copied = |tag: &str| if tag.is_empty() { String::new() } else { tag.to_owned() };
         let entry = Entry {
-            namespace: copied(&self.fallback.namespace),
-            deployment: copied(&self.fallback.deployment),
-            pod: copied(&self.fallback.pod),
-            container: copied(&self.fallback.container),
+            namespace: copied(&self.fallback.namespace).into(),
+            deployment: copied(&self.fallback.deployment).into(),
+            pod: copied(&self.fallback.pod).into(),
+            container: copied(&self.fallback.container).into(),
             timestamp_ns,
             severity,
-            body: body.to_vec(),
+            body: body.into(),
             attributes: Default::default(),
             vectors: Vec::new(),
         };
@@ -352,7 +352,7 @@ impl<'a> RecordBuilder<'a> {
                         _ => &mut entry.container,
                     };
                     if place.is_empty() && value.is_scalar() {
-                        *place = value.take_text();
+                        *place = value.take_text().into();
                         continue;
                     }
                 }
@@ -366,7 +366,7 @@ impl<'a> RecordBuilder<'a> {
             (&mut entry.container, &maker.fallback.container),
         ] {
             if place.is_empty() {
-                place.push_str(fallback);
+                place.to_mut().push_str(fallback);
             }
         }
         if entry.namespace.is_empty() {
@@ -389,14 +389,14 @@ impl<'a> RecordBuilder<'a> {
         entry.severity = severity.unwrap_or(maker.fallback.severity);
         let is_only_time_and_tags = !found.is_empty() && severity.is_none() && self.attributes.is_empty();
         entry.body = match (body, record) {
-            (Some(body), _) => body,
+            (Some(body), _) => body.into(),
             // An entry with a vector is searchable without a body, for example a reference to a log shard.
-            (None, _) if maker.has_vectors || !self.vectors.is_empty() => Vec::new(),
+            (None, _) if maker.has_vectors || !self.vectors.is_empty() => Default::default(),
             (None, RecordText::Object(line)) if !maker.is_body_mapped && !is_only_time_and_tags => {
                 self.attributes.clear();
-                line.as_bytes().to_vec()
+                line.into()
             }
-            (None, RecordText::Row(row)) if !maker.is_body_mapped => row.as_bytes().to_vec(),
+            (None, RecordText::Row(row)) if !maker.is_body_mapped => row.into(),
             (None, _) => return Err(RecordRejection::because(LineRejectionReason::BodyMissing)),
         };
         entry.vectors = self.vectors;

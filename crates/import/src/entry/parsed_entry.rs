@@ -66,7 +66,7 @@ impl ParsedEntry {
         {
             if place.is_empty() && !name.is_empty() {
                 self.bytes += name.len();
-                *place = std::mem::take(name);
+                *place = std::mem::take(name).into();
             }
         }
         if !outer.attributes.is_empty() {
@@ -86,8 +86,8 @@ impl ParsedEntry {
 
     /// Adds a line to the body.
     pub(crate) fn add_line(&mut self, line: &[u8]) {
-        self.entry.body.push(b'\n');
-        self.entry.body.extend_from_slice(line);
+        self.entry.body.to_mut().push(b'\n');
+        self.entry.body.to_mut().extend_from_slice(line);
         self.bytes += 1 + line.len();
         self.notes.lines_joined += 1;
     }

@@ -231,7 +231,7 @@ impl ShardFields {
         let (mut attributes, labels) = tags_of(columns);
         let uri = with_bucket(uri, &attributes);
         entry.timestamp_ns = start_ns.or(end_ns);
-        entry.body = line_of(&uri, bytes, start_ns, end_ns).into_bytes();
+        entry.body = line_of(&uri, bytes, start_ns, end_ns).into();
         attributes.push(("shard.uri".to_owned(), Value::Str(uri)));
         attributes.extend(bytes.map(|bytes| ("shard.bytes".to_owned(), Value::Int(bytes))));
         for (name, time_ns) in [("shard.start", start_ns), ("shard.end", end_ns)] {

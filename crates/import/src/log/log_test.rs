@@ -36,7 +36,7 @@ impl Group {
             Some(state) => state.accept(batch.sequence, 0),
             None => _ = self.producers.insert(producer.to_owned(), ProducerState::first(batch.sequence, 0)),
         }
-        self.bodies.extend(batch.entries.iter().map(|entry| entry.body.clone()));
+        self.bodies.extend(batch.entries.iter().map(|entry| entry.body.to_vec()));
         entries
     }
 }

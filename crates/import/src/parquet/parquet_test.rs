@@ -53,12 +53,12 @@ fn the_rows_of_another_writer_are_typed_entries() {
         let first = Entry {
             vectors: Vec::new(),
             namespace: "shop".into(),
-            deployment: String::new(),
+            deployment: Default::default(),
             pod: "cart-1".into(),
-            container: String::new(),
+            container: Default::default(),
             timestamp_ns: Some(1_704_164_645_678_901_234),
             severity: Severity::WARN,
-            body: b"connection refused".to_vec(),
+            body: b"connection refused".into(),
             attributes: vec![
                 ("status".into(), Value::Int(500)),
                 text("bytes", "18446744073709551615"),
@@ -103,7 +103,7 @@ fn a_uuid_has_its_dashes_and_a_struct_is_flattened_although_it_has_a_map_and_a_l
         entries,
         [Entry {
             namespace: "shop".into(),
-            body: b"paid".to_vec(),
+            body: b"paid".into(),
             attributes: attributes.into(),
             ..Entry::default()
         }]
@@ -174,7 +174,10 @@ fn rows_stay_aligned_across_row_groups_and_pieces() {
         let expected =
             bodies.iter().zip(0..).filter_map(|(body, seq)| body.clone().map(|body| (body, Value::Int(seq))));
         assert!(
-            entries.into_iter().map(|mut entry| (entry.body, entry.attributes.remove(0).1)).eq(expected),
+            entries
+                .into_iter()
+                .map(|mut entry| (entry.body.to_vec(), entry.attributes.remove(0).1))
+                .eq(expected),
             "{group_rows}"
         );
     }

@@ -35,13 +35,13 @@ fn every_default_field_is_mapped() {
     let line = r#"{"timestamp":"2024-01-02T03:04:05Z","severity":"error","namespace":"shop","deployment":"cart","pod":"cart-1","container":"app","body":"a \"b\"\n\u00e9"}"#;
     let expected = Entry {
         vectors: Vec::new(),
-        namespace: "shop".to_owned(),
-        deployment: "cart".to_owned(),
-        pod: "cart-1".to_owned(),
-        container: "app".to_owned(),
+        namespace: "shop".into(),
+        deployment: "cart".into(),
+        pod: "cart-1".into(),
+        container: "app".into(),
         timestamp_ns: Some(1_704_164_645_000_000_000),
         severity: Severity::ERROR,
-        body: "a \"b\"\né".as_bytes().to_vec(),
+        body: "a \"b\"\né".into(),
         attributes: Default::default(),
     };
     assert_eq!(entry(line), expected);

@@ -218,7 +218,7 @@ fn container_names_are_stripped_and_lines_kept_separate() {
     assert_eq!(
         tags,
         [("", "db-1"), ("", "web-1"), ("cart-0", "app")]
-            .map(|(pod, container)| (pod.to_owned(), container.to_owned()))
+            .map(|(pod, container)| (pod.into(), container.into()))
     );
     for line in ["id | name", "step-a | done", "[pod] starting", "web-1 is up"] {
         assert_eq!(bodies(line), [line]);

@@ -75,15 +75,15 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
     }
     let mut tag = |names| take_text(&mut fields, names).unwrap_or_default();
     let mut entry = Entry {
-        namespace: tag(NAMESPACES),
-        deployment: tag(DEPLOYMENTS),
-        pod: tag(PODS),
-        container: tag(CONTAINERS),
+        namespace: tag(NAMESPACES).into(),
+        deployment: tag(DEPLOYMENTS).into(),
+        pod: tag(PODS).into(),
+        container: tag(CONTAINERS).into(),
         ..Entry::default()
     };
     fields.append(&mut others);
     if entry.deployment.is_empty() {
-        entry.deployment = workload_of(&fields);
+        entry.deployment = workload_of(&fields).into();
     }
     entry.timestamp_ns = TIMES.iter().find_map(|name| {
         let at = fields.iter().position(|(known, _)| known == name)?;
@@ -98,16 +98,16 @@ pub(super) fn entry_of(document: &[u8], now_ns: i64) -> Result<Entry, serde_json
             let length =
                 line.strip_suffix("\r\n").or_else(|| line.strip_suffix('\n')).map_or(line.len(), str::len);
             line.truncate(length);
-            (entry.body, entry.attributes) = (line.into_bytes(), fields.into());
+            (entry.body, entry.attributes) = (line.into(), fields.into());
         }
         // The OpenTelemetry exporter's map body. Released queries use the fields' full names in the document.
         (None, Some(map)) => {
-            entry.body = map.into_bytes();
+            entry.body = map.into();
             entry.attributes = flattened(serde_json::from_str(&text)?).into();
         }
         (None, None) if has_metadata => split_merged_line(&text, &mut entry)?,
         // Queries extract the fields from the body.
-        (None, None) => entry.body = document.to_vec(),
+        (None, None) => entry.body = document.into(),
     }
     siltstone_line::complete_entry(&mut entry, None, now_ns);
     Ok(entry)
@@ -128,7 +128,7 @@ fn split_merged_line(document: &str, entry: &mut Entry) -> Result<(), serde_json
             line.push(format!("{}:{}", serde_json::Value::String(key), value.get()));
         }
     }
-    entry.body = format!("{{{}}}", line.join(",")).into_bytes();
+    entry.body = format!("{{{}}}", line.join(",")).into();
     entry.attributes = flattened(added).into();
     Ok(())
 }
@@ -257,7 +257,7 @@ mod tests {
         let Entry { namespace, severity, body, attributes, .. } = entry(&document);
         assert_eq!(
             (namespace.as_str(), severity, body, attributes),
-            ("shop", Severity::ERROR, document.to_string().into_bytes(), Default::default())
+            ("shop", Severity::ERROR, document.to_string().into(), Default::default())
         );
     }
 

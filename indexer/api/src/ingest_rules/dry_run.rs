@@ -32,7 +32,7 @@ pub(super) async fn run(
         let (mut entry, mut run) = (row.entry.clone(), RuleRun::new(&rules));
         run.keeps(&rules, &mut entry, &mut String::new(), 0);
         let effect = run.effects.first().copied().unwrap_or_default();
-        entry.body.truncate(EXAMPLE_BYTES_MAX);
+        entry.body.to_mut().truncate(EXAMPLE_BYTES_MAX);
         let example = (effect.entries > 0).then(|| String::from_utf8_lossy(&entry.body).into_owned());
         let result = TestIngestRuleResponse {
             examined_entries: 1,

@@ -16,6 +16,7 @@ use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
+use siltstone_core::Body;
 use siltstone_ingest::{IncomingEntry, RejectedEntry};
 use siltstone_logql::{TextTest, parse_selector};
 
@@ -42,8 +43,8 @@ struct EntryMessage {
     #[prost(message, optional, tag = "1")]
     timestamp: Option<TimeMessage>,
     /// Declared as a string, but senders do not guarantee UTF-8.
-    #[prost(bytes = "vec", tag = "2")]
-    line: Vec<u8>,
+    #[prost(bytes = "bytes", tag = "2")]
+    line: Bytes,
     #[prost(message, repeated, tag = "3")]
     structured_metadata: Vec<PairMessage>,
 }
@@ -219,7 +220,7 @@ fn line_of(entry: EntryMessage) -> PushedLine {
     let time =
         |time: TimeMessage| time.seconds.saturating_mul(1_000_000_000).saturating_add(time.nanos.into());
     let metadata = entry.structured_metadata.into_iter().map(|pair| (pair.name, pair.value)).collect();
-    PushedLine { timestamp_ns: entry.timestamp.map(time), text: entry.line, metadata }
+    PushedLine { timestamp_ns: entry.timestamp.map(time), text: Body::Shared(entry.line), metadata }
 }
 
 /// Parses a label set, which is a selector with only `=` matchers.
@@ -275,7 +276,7 @@ fn json_line(JsonLine(time, text, metadata): JsonLine) -> Result<PushedLine, Req
     };
     Ok(PushedLine {
         timestamp_ns: Some(timestamp_ns),
-        text: text.into_bytes(),
+        text: text.into(),
         metadata: metadata.map(pairs_of).unwrap_or_default(),
     })
 }
@@ -288,7 +289,7 @@ fn legacy_line(LegacyLine { ts, line }: LegacyLine) -> Result<PushedLine, Reques
             "invalid timestamp \"{ts:.200}\": expected RFC 3339, such as 2026-01-31T08:00:00Z"
         )));
     };
-    Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: line.into_bytes(), metadata: Pairs::new() })
+    Ok(PushedLine { timestamp_ns: Some(timestamp_ns), text: line.into(), metadata: Pairs::new() })
 }
 
 /// Labels and structured metadata are text, but senders also use other JSON types.
@@ -319,7 +320,7 @@ mod tests {
     fn request() -> PushRequest {
         let timestamp = Some(TimeMessage { seconds: 1, nanos: 5 });
         let structured_metadata = vec![PairMessage { name: "trace".to_owned(), value: "f00".to_owned() }];
-        let entry = EntryMessage { timestamp, line: b"caf\xe9".to_vec(), structured_metadata };
+        let entry = EntryMessage { timestamp, line: Bytes::from_static(b"caf\xe9"), structured_metadata };
         PushRequest {
             streams: vec![StreamMessage {
                 labels: r#"{app="shop", path="C:\\x"}"#.to_owned(),
@@ -340,7 +341,7 @@ mod tests {
     fn snappy_compressed_protobuf_is_decoded() {
         let line = PushedLine {
             timestamp_ns: Some(1_000_000_005),
-            text: b"caf\xe9".to_vec(),
+            text: b"caf\xe9".into(),
             metadata: vec![pair("trace", "f00")],
         };
         let expected = vec![PushedStream {

@@ -7,7 +7,7 @@
 //! Sources: Loki's documentation, "Ingest logs" and `discover_service_name` in "Grafana Loki configuration
 //! parameters".
 
-use siltstone_core::{Entry, EntryAttributes, Severity, Value};
+use siltstone_core::{Body, Entry, EntryAttributes, Severity, Tag, Value};
 use siltstone_ingest::{IncomingEntry, IngestError, WriteMemory};
 
 /// The attribute that lists a stream's label names, sorted and separated by commas.
@@ -51,17 +51,17 @@ const SERVICES: [&str; 13] = [
 pub(super) type Pairs = Vec<(String, String)>;
 
 /// Lines with the same labels, as they were pushed.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct PushedStream {
     pub(super) labels: Pairs,
     pub(super) lines: Vec<PushedLine>,
 }
 
 /// A line, and its structured metadata.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct PushedLine {
     pub(super) timestamp_ns: Option<i64>,
-    pub(super) text: Vec<u8>,
+    pub(super) text: Body,
     pub(super) metadata: Pairs,
 }
 
@@ -95,7 +95,7 @@ pub fn entry_of_loki_export(
     now_ns: i64,
 ) -> Entry {
     let (shared, names) = shared_of(labels);
-    entry_of(&shared, &names, PushedLine { timestamp_ns, text, metadata }, now_ns)
+    entry_of(&shared, &names, PushedLine { timestamp_ns, text: text.into(), metadata }, now_ns)
 }
 
 /// Returns the fields shared by all entries of a stream, and the sorted names of its labels.
@@ -107,7 +107,8 @@ fn shared_of(mut labels: Pairs) -> (Entry, Vec<String>) {
     {
         labels.push((SERVICE.to_owned(), service));
     }
-    let tag = |names: &[&str]| value_of(&labels, names).unwrap_or_default().to_owned();
+    let tag =
+        |names: &[&str]| value_of(&labels, names).map(|tag| Tag::Shared(tag.into())).unwrap_or_default();
     let mut entry = Entry {
         namespace: tag(&NAMESPACES),
         deployment: tag(&DEPLOYMENTS),
@@ -142,7 +143,7 @@ fn entry_of(shared: &Entry, labels: &[String], line: PushedLine, now_ns: i64) ->
         (&mut entry.container, &CONTAINERS),
     ] {
         if tag.is_empty() {
-            tag.push_str(value_of(&metadata, names).unwrap_or_default());
+            *tag = value_of(&metadata, names).unwrap_or_default().into();
         }
     }
     for (mut name, value) in metadata {

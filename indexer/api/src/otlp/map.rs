@@ -238,13 +238,13 @@ fn arrival(mut record: LogRecord, mut tags: RecordTags, mapping: OtlpMapping, no
         namespace = format!("{}/{namespace}", tags.cluster);
     }
     let mut entry = Entry {
-        namespace,
-        deployment: tags.workload.map(|(_, name)| name).unwrap_or_default(),
-        pod: tags.pod,
-        container: tags.container,
+        namespace: namespace.into(),
+        deployment: tags.workload.map(|(_, name)| name).unwrap_or_default().into(),
+        pod: tags.pod.into(),
+        container: tags.container.into(),
         timestamp_ns,
         severity,
-        body: record.body.and_then(|body| body.value).map(body_of).unwrap_or_default(),
+        body: record.body.and_then(|body| body.value).map(body_of).unwrap_or_default().into(),
         attributes: tags.attributes.into(),
         vectors: Vec::new(),
     };

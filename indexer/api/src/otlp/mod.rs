@@ -115,7 +115,7 @@ impl OtlpReceiver {
         if let Some(left) =
             origin.queued.and_then(|request| self.deferred.left(&principal.0, request, self.clock.now_ms()))
         {
-            arrivals.retain(|arrival| left.contains(&arrival.entry.namespace));
+            arrivals.retain(|arrival| left.contains(&*arrival.entry.namespace));
         }
         let count = arrivals.len();
         // Without timestamps, equal requests can be different events.

@@ -42,7 +42,7 @@ struct WireEntry<'a> {
 impl<'a> WireEntry<'a> {
     fn of(AdmittedEntry { entry, timestamp_ns, flags, has_id }: &'a AdmittedEntry) -> Self {
         Self {
-            tags: [&entry.deployment, &entry.pod, &entry.container].map(Cow::from),
+            tags: [&entry.deployment, &entry.pod, &entry.container].map(|tag| tag.as_str().into()),
             timestamp_ns: *timestamp_ns,
             flags: EntryFlags(flags.0 | if *has_id { HAS_ID } else { 0 }),
             severity: entry.severity,
@@ -65,11 +65,11 @@ impl<'a> WireEntry<'a> {
             .map(|(field, values)| EntryVector { field: field.into_owned(), values: values.into_owned() })
             .collect();
         let entry = Entry {
-            deployment,
-            pod,
-            container,
+            deployment: deployment.into(),
+            pod: pod.into(),
+            container: container.into(),
             severity,
-            body,
+            body: body.into(),
             attributes: attributes.into(),
             vectors,
             ..Entry::default()
@@ -121,11 +121,11 @@ mod tests {
         let attributes = vec![("status".to_owned(), Value::Int(503))];
         let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![0.5, -1.0] }];
         let entry = Entry {
-            deployment,
-            pod,
-            container,
+            deployment: deployment.into(),
+            pod: pod.into(),
+            container: container.into(),
             severity: Severity::TRACE,
-            body,
+            body: body.into(),
             attributes: attributes.into(),
             vectors,
             ..Entry::default()

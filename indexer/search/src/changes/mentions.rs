@@ -115,7 +115,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_entry_gives_a_short_line(text in "(a://|, port |é|[a1.: \n\"{}=]){0,300}") {
-            let entry = Entry { body: text.into_bytes(), ..Entry::default() };
+            let entry = Entry { body: text.into(), ..Entry::default() };
             let example = example_of(&entry);
             prop_assert!(example.len() <= EXAMPLE_BYTES_MAX + 3 && !example.contains('\n'));
             prop_assert!(Mention::of(&entry).addresses.len() <= ADDRESSES_MAX);

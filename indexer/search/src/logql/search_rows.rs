@@ -65,7 +65,7 @@ impl LogQlContext {
 fn apply(entry: &mut siltstone_core::Entry, input: &Entry, output: LogLine) {
     // An unchanged body keeps its bytes, even if they are not UTF-8.
     if output.line != input.line {
-        entry.body = output.line.into_bytes();
+        entry.body = output.line.into();
     }
     let is_unchanged = |name: &str| {
         output.stream.get(name).or(output.metadata.get(name))

@@ -18,7 +18,7 @@ use siltstone_segment::TimeOrder;
 pub fn is_of_tenants(entry: &Entry, tenants: &[String]) -> bool {
     match entry.attributes.iter().find(|(name, _)| name == TENANT_ATTRIBUTE) {
         Some((_, value)) => matches!(value, Value::Str(tenant) if tenants.contains(tenant)),
-        None => tenants.contains(&entry.namespace),
+        None => tenants.iter().any(|tenant| entry.namespace == *tenant),
     }
 }
 

@@ -166,7 +166,7 @@ impl AuthorizedView {
     /// Reads a row found in this view and authorizes it for the caller.
     pub(crate) fn read(&self, hit: &Hit) -> Result<FoundRow, SearchError> {
         let mut row = hit.read(&self.view.namespaces)?;
-        let is_requested = self.names.contains(&row.entry.namespace);
+        let is_requested = self.names.contains(&*row.entry.namespace);
         authorize_row(&self.scope, is_requested, &mut row, false)?;
         Ok(row)
     }

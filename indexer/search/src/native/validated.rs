@@ -259,7 +259,7 @@ mod tests {
 
     fn row(namespace: &str) -> FoundRow {
         let vectors = vec![EntryVector { field: "text".to_owned(), values: vec![1.0] }];
-        let entry = Entry { namespace: namespace.to_owned(), vectors, ..Entry::default() };
+        let entry = Entry { namespace: namespace.into(), vectors, ..Entry::default() };
         FoundRow {
             address: RowAddress::from_u64(0),
             entry,

@@ -107,7 +107,7 @@ pub(super) fn cell_in(column: &Column, field: &EntryField, row: u16) -> Cell {
 
 /// Returns a field of an entry that was read whole.
 pub(crate) fn cell_of_entry(entry: &Entry, field: &EntryField) -> Cell {
-    let tag = |tag: &String| if tag.is_empty() { Cell::Null } else { Cell::Text(tag.clone()) };
+    let tag = |tag: &str| if tag.is_empty() { Cell::Null } else { Cell::Text(tag.to_owned()) };
     match field {
         EntryField::Timestamp => entry.timestamp_ns.map_or(Cell::Null, Cell::Time),
         EntryField::Distance | EntryField::Address => Cell::Null,

@@ -275,7 +275,7 @@ pub fn rows_of(view: &NamespaceView, leaf: &dyn Leaf, expr: &Expr) -> Result<Vec
 /// [`QueryError::View`] when they can't be fetched.
 pub fn load_entry_vectors(views: &[NamespaceView], rows: &mut [FoundRow]) -> Result<(), QueryError> {
     for row in rows.iter_mut().filter(|row| row.entry.vectors.iter().any(|vector| vector.values.is_empty())) {
-        if let Some(view) = views.iter().find(|view| view.name() == row.entry.namespace) {
+        if let Some(view) = views.iter().find(|view| row.entry.namespace == view.name()) {
             row.entry.vectors = view.entry_vectors_of(row.address)?;
             view.add_bytes(
                 row.entry.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum(),

@@ -112,7 +112,7 @@ impl NamespaceView {
     pub(crate) fn isolated_entry(&self, address: RowAddress) -> Result<(Entry, EntryFlags), ReadError> {
         let paged = if self.is_live(address.chunk()) { None } else { self.chunks().single_entry(address)? };
         let Some((mut entry, flags)) = paged else { return self.entry(address) };
-        self.name().clone_into(&mut entry.namespace);
+        self.name().clone_into(entry.namespace.to_mut());
         self.add_row(entry.memory_bytes())?;
         Ok((entry, flags))
     }
@@ -138,10 +138,10 @@ impl NamespaceView {
     ) -> Result<EntryFlags, ReadError> {
         let offset = address.offset();
         let read = |entry: &mut Entry, rows: &Rows, row: usize| {
-            self.name().clone_into(&mut entry.namespace);
-            rows.deployment.value(row).clone_into(&mut entry.deployment);
-            rows.pod.value(row).clone_into(&mut entry.pod);
-            rows.container.value(row).clone_into(&mut entry.container);
+            self.name().clone_into(entry.namespace.to_mut());
+            rows.deployment.value(row).clone_into(entry.deployment.to_mut());
+            rows.pod.value(row).clone_into(entry.pod.to_mut());
+            rows.container.value(row).clone_into(entry.container.to_mut());
             (entry.timestamp_ns, entry.severity, entry.vectors) =
                 (Some(rows.timestamps_ns[row]), rows.severity(row), rows.vectors_of(row).collect());
             entry.attributes.clear();
@@ -168,8 +168,8 @@ impl NamespaceView {
             let ScanSlice { rows, first_offset, .. } =
                 last.live.iter().find(has_row).ok_or(ReadError::NoRow { address })?;
             let row = offset - usize::from(*first_offset);
-            entry.body.clear();
-            rows.body(row, &mut entry.body);
+            entry.body.to_mut().clear();
+            rows.body(row, entry.body.to_mut());
             return Ok(read(entry, rows, row));
         }
         let chunk = match &mut last.sealed {
@@ -179,7 +179,7 @@ impl NamespaceView {
         let row = chunk.entry().row_at(offset).ok_or(ReadError::NoRow { address })?;
         let columns = chunk
             .bodies()
-            .and_then(|bodies| bodies.read(row, &mut entry.body))
+            .and_then(|bodies| bodies.read(row, entry.body.to_mut()))
             .and_then(|()| chunk.columns());
         Ok(read(entry, columns.map_err(|source| ReadError::Chunk { chunk: address.chunk(), source })?, row))
     }

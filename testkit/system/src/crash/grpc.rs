@@ -155,13 +155,13 @@ fn wire_entry(entry: &Entry) -> LogEntry {
         Attribute { name: name.clone(), value: Some(siltstone_proto::v1::Value { kind: Some(kind) }) }
     };
     LogEntry {
-        namespace: entry.namespace.clone(),
-        deployment: entry.deployment.clone(),
-        pod: entry.pod.clone(),
-        container: entry.container.clone(),
+        namespace: entry.namespace.to_string(),
+        deployment: entry.deployment.to_string(),
+        pod: entry.pod.to_string(),
+        container: entry.container.to_string(),
         timestamp_ns: entry.timestamp_ns,
         severity_number: u32::from(entry.severity.number()),
-        body: entry.body.clone().into(),
+        body: entry.body.to_vec().into(),
         attributes: entry.attributes.iter().map(attribute).collect(),
         vectors: Vec::new(),
         id: String::new(),
@@ -179,13 +179,13 @@ fn seen_row(row: Row) -> SeenRow {
         Some((attribute.name, value))
     };
     let entry = Entry {
-        namespace: row.namespace,
-        deployment: row.deployment,
-        pod: row.pod,
-        container: row.container,
+        namespace: row.namespace.into(),
+        deployment: row.deployment.into(),
+        pod: row.pod.into(),
+        container: row.container.into(),
         timestamp_ns: Some(row.timestamp_ns),
         severity: u8::try_from(row.severity_number).map_or(Severity::UNSPECIFIED, Severity::from_number),
-        body: row.body,
+        body: row.body.into(),
         attributes: row.attributes.into_iter().filter_map(attribute).collect(),
         vectors: Vec::new(),
     };

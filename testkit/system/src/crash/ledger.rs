@@ -178,7 +178,7 @@ impl Ledger {
         let (batch, first) = (self.batches.len(), self.entries.len());
         let entries = entries_of(&mut self.rng, batch, first);
         for entry in &entries {
-            let earlier = self.by_body.insert(entry.body.clone(), self.entries.len());
+            let earlier = self.by_body.insert(entry.body.to_vec(), self.entries.len());
             assert_eq!(earlier, None, "every body is unique");
             self.entries.push((batch, None));
         }
@@ -271,7 +271,7 @@ impl Ledger {
         let mut seen: FxHashMap<usize, u64> = FxHashMap::default();
         for row in &observation.rows {
             let at = format!("namespace {name}: the row at {:016x}", row.address);
-            let Some(number) = self.by_body.get(&row.entry.body).copied() else {
+            let Some(number) = self.by_body.get(&*row.entry.body).copied() else {
                 self.violation(
                     "AK-2",
                     format!("{at} was never sent: {:?}", String::from_utf8_lossy(&row.entry.body)),

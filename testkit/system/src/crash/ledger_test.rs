@@ -91,11 +91,11 @@ fn every_kind_of_loss_is_detected() {
     };
     assert!(found(&|observation| drop(observation.rows.pop())).contains(&"AK-1"), "a lost row");
     assert!(
-        found(&|observation| observation.rows[3].entry.body.push(b'!')).contains(&"AK-2"),
+        found(&|observation| observation.rows[3].entry.body.to_mut().push(b'!')).contains(&"AK-2"),
         "a row that nobody sent"
     );
     assert!(
-        found(&|observation| observation.rows[3].entry.pod.push('x')).contains(&"AK-1"),
+        found(&|observation| observation.rows[3].entry.pod.to_mut().push('x')).contains(&"AK-1"),
         "a row that has changed"
     );
     assert!(found(&|observation| observation.rows[3].address = 1).contains(&"RA-1"), "a row that has moved");
@@ -109,7 +109,7 @@ fn every_kind_of_loss_is_detected() {
         "two rows of one address"
     );
     assert!(
-        found(&|observation| observation.rows[0].entry.namespace = "bank".to_owned()).contains(&"CT-1"),
+        found(&|observation| observation.rows[0].entry.namespace = "bank".into()).contains(&"CT-1"),
         "a row of another namespace"
     );
 }
@@ -133,7 +133,7 @@ fn unacknowledged_batch_must_be_all_or_nothing() {
 fn count_and_row_mismatch_is_detected() {
     let mut ledger = filled(40);
     let honest = correct_observation(&ledger, "bank");
-    let question = crate::crash::question::Question::Own(ledger.by_body[&honest.rows[0].entry.body]);
+    let question = crate::crash::question::Question::Own(ledger.by_body[&*honest.rows[0].entry.body]);
     let observed = |count, addresses| NamespaceObservation {
         results: vec![QueryObservation { question: question.clone(), count, addresses }],
         ..honest.clone()

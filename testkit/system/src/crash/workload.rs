@@ -75,13 +75,13 @@ fn entry(rng: &mut Rng, namespace: &str, batch: usize, number: usize) -> Entry {
         attributes.push(("cached".to_owned(), Value::Bool(rng.once_in(2))));
     }
     Entry {
-        namespace: namespace.to_owned(),
-        deployment: (*rng.choose(&["", "checkout", "web"])).to_owned(),
-        pod: if rng.once_in(4) { String::new() } else { format!("pod-{}", rng.below(5)) },
-        container: "app".to_owned(),
+        namespace: namespace.into(),
+        deployment: (*rng.choose(&["", "checkout", "web"])).into(),
+        pod: if rng.once_in(4) { Default::default() } else { format!("pod-{}", rng.below(5)).into() },
+        container: "app".into(),
         timestamp_ns: Some(begin + milliseconds * 1_000_000),
         severity: Severity::from_number(u8::try_from(rng.below(25)).expect("below 25")),
-        body: body(rng, batch, number),
+        body: body(rng, batch, number).into(),
         attributes: attributes.into(),
         vectors: Vec::new(),
     }
@@ -129,7 +129,7 @@ mod tests {
             entries
         };
         assert_eq!(entries(7), entries(7));
-        let bodies: BTreeSet<Vec<u8>> = entries(7).into_iter().map(|entry| entry.body).collect();
+        let bodies: BTreeSet<Vec<u8>> = entries(7).into_iter().map(|entry| entry.body.to_vec()).collect();
         assert_eq!(bodies.len(), entries(7).len());
     }
 }

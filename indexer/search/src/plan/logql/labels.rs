@@ -214,10 +214,10 @@ impl StreamInterner {
             Severity::UNSPECIFIED
         };
         let stored = StoredFields {
-            namespace: entry.namespace,
-            deployment: entry.deployment,
-            pod: entry.pod,
-            container: entry.container,
+            namespace: entry.namespace.into_owned(),
+            deployment: entry.deployment.into_owned(),
+            pod: entry.pod.into_owned(),
+            container: entry.container.into_owned(),
             severity: entry.severity,
             severity_of_line,
             attributes: entry
@@ -229,7 +229,7 @@ impl StreamInterner {
                 .collect(),
         };
         let (labels, metadata, implied) = stored.labels(self.aliases);
-        let line = String::from_utf8(entry.body)
+        let line = String::from_utf8(entry.body.into_owned())
             .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned());
         Entry {
             timestamp_ns: entry.timestamp_ns.unwrap_or_default(),
@@ -260,10 +260,10 @@ mod tests {
 
     fn entry(attributes: &[(&str, &str)], deployment: &str, severity: Severity, body: &str) -> Entry {
         let entry = StoredEntry {
-            namespace: "shop".to_owned(),
-            deployment: deployment.to_owned(),
+            namespace: "shop".into(),
+            deployment: deployment.into(),
             severity,
-            body: body.as_bytes().to_vec(),
+            body: body.into(),
             attributes: attributes
                 .iter()
                 .map(|(name, value)| ((*name).to_owned(), Value::Str((*value).to_owned())))
