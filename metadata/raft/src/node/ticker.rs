@@ -1,9 +1,13 @@
 //! Wakes a member's background task at fixed intervals, for as long as the member exists.
 
 use super::Inner;
+use siltstone_core::Incarnation;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior};
+
+/// The shortest period of a member that has no peers to time out, so that an idle server rarely wakes.
+const PERIOD_ALONE: Duration = Duration::from_millis(250);
 
 /// Ticks until the member is dropped, without keeping it alive. Missed ticks are not made up; the schedule
 /// shifts instead.
@@ -23,6 +27,16 @@ impl Ticker {
     /// Waits for the next tick and returns the member, or `None` once it has been dropped.
     pub(crate) async fn next(&mut self) -> Option<Arc<Inner>> {
         self.ticks.tick().await;
-        self.inner.upgrade()
+        let inner = self.inner.upgrade()?;
+        if self.ticks.period() < PERIOD_ALONE && leads_alone(&inner) {
+            self.ticks.reset_after(PERIOD_ALONE);
+        }
+        Some(inner)
     }
+}
+
+/// Whether a member leads an initialized group that has no other member, not even a learner.
+fn leads_alone(inner: &Inner) -> bool {
+    let is_alone = inner.raft.metrics().borrow().membership_config.nodes().count() == 1;
+    is_alone && inner.is_leader() && inner.manifests.borrow().incarnation != Incarnation(0)
 }
