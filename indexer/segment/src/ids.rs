@@ -151,8 +151,7 @@ pub(crate) const fn page_of(hash: u32, pages: usize, version: u32) -> usize {
 /// Encodes entries. A page has their count, the first as `hash * chunks + ordinal`, a Rice parameter, and the
 /// Rice-coded gaps. After a short gap, a set bit selects an Elias gamma code instead.
 pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> PagedBlock {
-    // A merge provides sorted runs, which this sort detects.
-    entries.sort();
+    sort_entries(&mut entries);
     entries.dedup();
     let (pages, mut block, mut rest) =
         (entries.len().div_ceil(PAGE_ENTRIES), PagedBlock::default(), entries.as_slice());
@@ -189,6 +188,26 @@ pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> Page
     }
     debug_assert!(rest.is_empty(), "every hash belongs to a page");
     block
+}
+
+/// Hashes are uniform, so a comparison sort mispredicts most branches.
+fn sort_entries(entries: &mut Vec<u64>) {
+    const DIGIT_BITS: u32 = 11;
+    let bits = entries.iter().fold(0, |bits, entry| bits | entry);
+    let mut sorted = vec![0; entries.len()];
+    for shift in (32..u64::BITS - bits.leading_zeros()).step_by(DIGIT_BITS as usize) {
+        let digit = |entry: &u64| (entry >> shift) as usize % (1 << DIGIT_BITS);
+        let mut places = [0_usize; 1 << DIGIT_BITS];
+        entries.iter().for_each(|entry| places[digit(entry)] += 1);
+        places.iter_mut().fold(0, |start, place| start + std::mem::replace(place, start));
+        for entry in entries.iter() {
+            sorted[places[digit(entry)]] = *entry;
+            places[digit(entry)] += 1;
+        }
+        std::mem::swap(entries, &mut sorted);
+    }
+    // The ordinals of a hash are out of order only if the inputs of a merge interleave.
+    entries.chunk_by_mut(|left, right| left >> 32 == right >> 32).for_each(<[u64]>::sort_unstable);
 }
 
 /// Calls `each` with the hash and the chunk ordinal of a page's entries in order, until it returns `false`.
