@@ -138,9 +138,6 @@ struct ChunkKey {
 /// The bytes of bulk imports count this many times less toward a flush, so that their packs are large.
 const BULK_DISCOUNT: usize = 8;
 
-/// A slice's size is predicted from this many rows.
-const SAMPLE_ROWS: usize = 16;
-
 /// The open chunks of one writer.
 #[derive(Default)]
 pub(crate) struct Appender {
@@ -229,7 +226,7 @@ impl Appender {
     pub(crate) fn append(&mut self, batch: &ClientBatch, now_ns: i64, is_bulk: bool) {
         let mut with_ids = Vec::new();
         let mut ahead = batch.entries.iter().skip(PREFETCH_DISTANCE);
-        for (admitted, remaining) in batch.entries.iter().zip((0..batch.entries.len()).rev()) {
+        for (index, admitted) in batch.entries.iter().enumerate() {
             if let Some(AdmittedEntry { entry, .. }) = ahead.next() {
                 prefetch(&entry.body);
             }
@@ -260,10 +257,7 @@ impl Appender {
                 let address = RowAddress::new(chunk.id, chunk.next_offset.into());
                 with_ids.push(IdRow { id: id.to_owned(), is_shard: admitted.is_shard_update(), address });
             }
-            chunk.push(&row, &batch.key, batch.namespace, builders);
-            if let Some(slice) = chunk.growing.as_mut().filter(|slice| slice.builder.len() == SAMPLE_ROWS) {
-                slice.builder.reserve(remaining.min(CHUNK_ROWS_MAX - usize::from(chunk.next_offset)));
-            }
+            chunk.push(&row, batch, index, builders);
             let bytes = row.body.len()
                 + row.vectors.iter().map(|vector| size_of_val(vector.values.as_slice())).sum::<usize>();
             self.pending_bytes += if is_bulk { bytes / BULK_DISCOUNT } else { bytes };
@@ -338,18 +332,21 @@ impl OpenChunk {
             || (self.next_offset > 0 && self.bytes + bytes > bytes_max)
     }
 
+    /// Appends the row of a batch's entry.
     fn push(
         &mut self,
         row: &EntryRef<'_>,
-        key: &SliceKey,
-        namespace: NamespaceId,
+        batch: &ClientBatch,
+        index: usize,
         builders: &mut Vec<RowsBuilder>,
     ) {
         let first_offset = self.next_offset;
         let slice = self.growing.get_or_insert_with(|| {
             let mut builder = builders.pop().unwrap_or_default();
-            builder.restart(namespace);
-            GrowingSlice { first_offset, key: key.clone(), builder, body_bytes: 0 }
+            builder.restart(batch.namespace);
+            let expected = batch.entries[index..].iter().take(CHUNK_ROWS_MAX - usize::from(first_offset));
+            builder.reserve(expected.len(), expected.map(|admitted| admitted.entry.body.len()).sum());
+            GrowingSlice { first_offset, key: batch.key.clone(), builder, body_bytes: 0 }
         });
         slice.builder.push(row).expect(
             "a chunk's rows and bytes are bounded below those of a block, and an entry's by admission",

@@ -1,11 +1,14 @@
 //! Builds rows from entries, one at a time, at the speed of the splitter.
 
 use super::intern::{TagIntern, hash_of};
-use super::splitter::BodySplitter;
+use super::splitter::{BodySplitter, trim};
 use super::vectors::{check_vectors, push_vectors, vector_bytes};
 use super::{ATTRIBUTE_BYTES, AttributeColumn, AttributeValues, ROWS_BYTES_MAX, Rows, RowsError, TagColumn};
 use hashbrown::HashTable;
 use siltstone_core::{CHUNK_ROWS_MAX, EntryFlags, EntryVector, NamespaceId, Severity, Value};
+
+/// The splitter writes whole registers.
+const KERNEL_SPARE: usize = 64;
 
 /// A borrowed entry whose namespace and timestamp ingest has resolved.
 #[derive(Clone, Copy, Debug)]
@@ -109,18 +112,13 @@ impl RowsBuilder {
         self.bytes
     }
 
-    /// Reserves room for further rows that resemble the pushed ones.
-    pub fn reserve(&mut self, additional: usize) {
-        /// Limits the waste if they are smaller.
-        const ROW_BYTES_MAX: usize = 2048;
-        fn grow<T>(column: &mut Vec<T>, rows: usize, additional: usize) {
-            let expected = column.len() * (additional + additional / 4) / rows.max(1);
-            column.reserve_exact(expected.min(additional * ROW_BYTES_MAX / size_of::<T>()));
-        }
-        let (count, rows) = (self.len(), &mut self.rows);
-        grow(&mut self.bodies.pattern_bytes, count, additional);
-        grow(&mut rows.variable_bytes, count, additional);
-        grow(&mut rows.variable_ends, count, additional);
+    /// Reserves room for further rows, whose bodies have a total size.
+    pub fn reserve(&mut self, additional: usize, body_bytes: usize) {
+        let rows = &mut self.rows;
+        // Copying an overlarge column when the block is finished costs less than growing it repeatedly.
+        self.bodies.pattern_bytes.reserve(body_bytes + KERNEL_SPARE);
+        rows.variable_bytes.reserve(body_bytes / 2 + KERNEL_SPARE);
+        rows.variable_ends.reserve(body_bytes / 8 + KERNEL_SPARE);
         rows.timestamps_ns.reserve(additional);
         let tags = [&mut rows.deployment.ids, &mut rows.pod.ids, &mut rows.container.ids];
         for column in tags.into_iter().chain([&mut rows.pattern_ids, &mut rows.variable_starts]) {
@@ -188,9 +186,8 @@ impl RowsBuilder {
     pub fn finish(&mut self) -> Rows {
         let mut rows = std::mem::take(&mut self.rows);
         self.bodies.finish(&mut rows);
-        // A prediction may have been far too large, and the rows stay in memory.
-        rows.variable_bytes.shrink_to(2 * rows.variable_bytes.len());
-        rows.variable_ends.shrink_to(2 * rows.variable_ends.len());
+        trim(&mut rows.variable_bytes);
+        trim(&mut rows.variable_ends);
         self.columns.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         rows.attributes =
             self.columns.drain(..).flat_map(|columns| columns.by_type.into_iter().flatten()).collect();

@@ -61,13 +61,19 @@ impl BodySplitter {
     }
 }
 
+/// Frees the spare capacity of a column if it is large, because rows stay in memory.
+pub(super) fn trim<T>(column: &mut Vec<T>) {
+    if column.capacity() > column.len() + column.len() / 2 {
+        column.shrink_to_fit();
+    }
+}
+
 /// Returns patterns that share a buffer.
 pub(crate) fn patterns_in(
     mut buffer: Vec<u8>,
     patterns: impl IntoIterator<Item = BufferedPattern>,
 ) -> Vec<Pattern> {
-    // A prediction may have been far too large, and the rows stay in memory.
-    buffer.shrink_to(2 * buffer.len());
+    trim(&mut buffer);
     let buffer = Bytes::from(buffer);
     let pattern = |(hash, range, slots)| Pattern { hash, bytes: buffer.slice(range), slots };
     patterns.into_iter().map(pattern).collect()
