@@ -30,7 +30,7 @@ use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-/// The check interval: about one thirtieth of the minimum election timeout.
+/// The check interval with peers: about one thirtieth of the minimum election timeout.
 const TICK: Duration = Duration::from_millis(25);
 
 /// The grace period in heartbeats after a leader was silenced for another reason or the process was paused.
@@ -87,6 +87,7 @@ impl Elector {
                     elector.tick_as_follower(&inner).await;
                 }
                 elector.last_check = Instant::now();
+                ticker.slow_down_if_alone(&inner);
             }
         })
     }

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// The check interval: one eighth of the stall after which a leader stops its heartbeats.
+/// The check interval with peers: one eighth of the stall after which a leader stops its heartbeats.
 const TICK: Duration = Duration::from_millis(50);
 
 /// How often an ineligible leader retries the leadership transfer.
@@ -71,6 +71,7 @@ impl Supervisor {
         tokio::spawn(async move {
             while let Some(inner) = ticker.next().await {
                 supervisor.poll(&inner).await;
+                ticker.slow_down_if_alone(&inner);
             }
         })
     }

@@ -1,12 +1,13 @@
-//! Wakes a member's background task at fixed intervals, for as long as the member exists.
+//! Wakes a member's background task at intervals, for as long as the member exists.
 
 use super::Inner;
 use siltstone_core::Incarnation;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior};
 
-/// The shortest period of a member that has no peers to time out, so that an idle server rarely wakes.
+/// The period of a member that has no peers to time out, so that an idle server rarely wakes.
 const PERIOD_ALONE: Duration = Duration::from_millis(250);
 
 /// Ticks until the member is dropped, without keeping it alive. Missed ticks are not made up; the schedule
@@ -27,11 +28,14 @@ impl Ticker {
     /// Waits for the next tick and returns the member, or `None` once it has been dropped.
     pub(crate) async fn next(&mut self) -> Option<Arc<Inner>> {
         self.ticks.tick().await;
-        let inner = self.inner.upgrade()?;
-        if self.ticks.period() < PERIOD_ALONE && leads_alone(&inner) {
+        self.inner.upgrade()
+    }
+
+    /// Postpones the next tick if the member is healthy and has no peers.
+    pub(crate) fn slow_down_if_alone(&mut self, inner: &Inner) {
+        if leads_alone(inner) && !inner.is_stalled.load(Ordering::Acquire) && !inner.contacts.is_silent() {
             self.ticks.reset_after(PERIOD_ALONE);
         }
-        Some(inner)
     }
 }
 
