@@ -1,6 +1,6 @@
 //! Log entries and their attribute values.
 
-use crate::{Body, EntryVector, Severity, Tag};
+use crate::{EntryBody, EntryVector, Severity, Tag};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -34,7 +34,7 @@ pub struct Entry {
     /// The OpenTelemetry severity.
     pub severity: Severity,
     /// The line, byte for byte. Not always UTF-8.
-    pub body: Body,
+    pub body: EntryBody,
     /// All other fields, by name. Names are unique; if a source repeats one, the last value wins.
     pub attributes: EntryAttributes,
     /// Vectors supplied with the entry, by field. Fields are unique; if a source repeats one, the last vector

@@ -43,5 +43,5 @@ pub use scope::{
     ScopeKind, WriteScope,
 };
 pub use severity::Severity;
-pub use shareable::{Body, Shareable, Tag};
+pub use shareable::{EntryBody, Shareable, Tag};
 pub use sort::SharedSort;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 pub type Tag = Shareable<String, Arc<str>>;
 
 /// A line, which may be a part of its request's buffer.
-pub type Body = Shareable<Vec<u8>, Bytes>;
+pub type EntryBody = Shareable<Vec<u8>, Bytes>;
 
 /// A value whose clones need no allocation if it is shared. Mutable access copies a shared one.
 #[derive(Clone)]
@@ -81,7 +81,7 @@ impl Tag {
     }
 }
 
-impl Body {
+impl EntryBody {
     /// Returns the bytes.
     #[inline]
     #[must_use]
@@ -96,7 +96,7 @@ impl AsRef<str> for Tag {
     }
 }
 
-impl AsRef<[u8]> for Body {
+impl AsRef<[u8]> for EntryBody {
     fn as_ref(&self) -> &[u8] {
         self
     }
@@ -108,7 +108,7 @@ impl<T: AsRef<str> + ?Sized> PartialEq<T> for Tag {
     }
 }
 
-impl<T: AsRef<[u8]> + ?Sized> PartialEq<T> for Body {
+impl<T: AsRef<[u8]> + ?Sized> PartialEq<T> for EntryBody {
     fn eq(&self, other: &T) -> bool {
         **self == *other.as_ref()
     }
@@ -120,7 +120,7 @@ impl<T: Into<String>> From<T> for Tag {
     }
 }
 
-impl<T: Into<Vec<u8>>> From<T> for Body {
+impl<T: Into<Vec<u8>>> From<T> for EntryBody {
     fn from(bytes: T) -> Self {
         Self::Owned(bytes.into())
     }

@@ -138,6 +138,9 @@ struct ChunkKey {
 /// The bytes of bulk imports count this many times less toward a flush, so that their packs are large.
 const BULK_DISCOUNT: usize = 8;
 
+/// An idle builder keeps its tables, which can take 200 KB.
+const IDLE_BUILDERS_MAX: usize = 64;
+
 /// The open chunks of one writer.
 #[derive(Default)]
 pub(crate) struct Appender {
@@ -359,7 +362,9 @@ impl OpenChunk {
     fn cut(&mut self, builders: &mut Vec<RowsBuilder>) -> Option<PendingSlice> {
         let mut slice = self.growing.take()?;
         let rows = slice.builder.finish();
-        builders.push(slice.builder);
+        if builders.len() < IDLE_BUILDERS_MAX {
+            builders.push(slice.builder);
+        }
         Some(PendingSlice {
             chunk: self.id,
             first_offset: slice.first_offset,

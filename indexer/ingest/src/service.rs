@@ -446,14 +446,15 @@ impl Ingest {
                         ));
                         continue;
                     }
-                    if let Some(reason) = self
-                        .dimension_rejection_reason(
-                            &manifest,
-                            batch.namespace,
-                            &admitted.entry,
-                            &mut dimensions,
-                        )
-                        .await?
+                    if !admitted.entry.vectors.is_empty()
+                        && let Some(reason) = self
+                            .dimension_rejection_reason(
+                                &manifest,
+                                batch.namespace,
+                                &admitted.entry,
+                                &mut dimensions,
+                            )
+                            .await?
                     {
                         rejections.push(RejectedEntry::new(index, &admitted.entry, reason));
                         continue;

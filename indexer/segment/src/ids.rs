@@ -192,6 +192,7 @@ pub(crate) fn encode(mut entries: Vec<u64>, chunks: usize, version: u32) -> Page
 
 /// Hashes are uniform, so a comparison sort mispredicts most branches.
 fn sort_entries(entries: &mut Vec<u64>) {
+    // Two passes cover the hashes of version 4.
     const DIGIT_BITS: u32 = 11;
     let bits = entries.iter().fold(0, |bits, entry| bits | entry);
     let mut sorted = vec![0; entries.len()];
@@ -313,6 +314,17 @@ mod tests {
 
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(48))]
+
+        #[test]
+        fn entries_are_sorted_by_hash_and_ordinal(
+            pairs in prop::collection::vec((prop_oneof![any::<u32>(), 0..9_u32], 0..50_u32), 0..300),
+        ) {
+            let mut entries = Vec::from_iter(pairs.into_iter().map(|(hash, at)| id_entry(hash, at)));
+            let mut expected = entries.clone();
+            expected.sort_unstable();
+            sort_entries(&mut entries);
+            prop_assert_eq!(entries, expected);
+        }
 
         #[test]
         fn every_entry_is_found_in_its_page(

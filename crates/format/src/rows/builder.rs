@@ -7,8 +7,8 @@ use super::{ATTRIBUTE_BYTES, AttributeColumn, AttributeValues, ROWS_BYTES_MAX, R
 use hashbrown::HashTable;
 use siltstone_core::{CHUNK_ROWS_MAX, EntryFlags, EntryVector, NamespaceId, Severity, Value};
 
-/// The splitter writes whole registers.
-const KERNEL_SPARE: usize = 64;
+/// The splitter writes up to this many items beyond the end of a column.
+const SPARE_ITEMS: usize = 64;
 
 /// A borrowed entry whose namespace and timestamp ingest has resolved.
 #[derive(Clone, Copy, Debug)]
@@ -115,10 +115,10 @@ impl RowsBuilder {
     /// Reserves room for further rows, whose bodies have a total size.
     pub fn reserve(&mut self, additional: usize, body_bytes: usize) {
         let rows = &mut self.rows;
-        // Copying an overlarge column when the block is finished costs less than growing it repeatedly.
-        self.bodies.pattern_bytes.reserve(body_bytes + KERNEL_SPARE);
-        rows.variable_bytes.reserve(body_bytes / 2 + KERNEL_SPARE);
-        rows.variable_ends.reserve(body_bytes / 8 + KERNEL_SPARE);
+        // Typical lines need less. Trimming a column once costs less than growing it repeatedly.
+        self.bodies.pattern_bytes.reserve(body_bytes + SPARE_ITEMS);
+        rows.variable_bytes.reserve(body_bytes / 2 + SPARE_ITEMS);
+        rows.variable_ends.reserve(body_bytes / 8 + SPARE_ITEMS);
         rows.timestamps_ns.reserve(additional);
         let tags = [&mut rows.deployment.ids, &mut rows.pod.ids, &mut rows.container.ids];
         for column in tags.into_iter().chain([&mut rows.pattern_ids, &mut rows.variable_starts]) {
@@ -187,7 +187,10 @@ impl RowsBuilder {
         let mut rows = std::mem::take(&mut self.rows);
         self.bodies.finish(&mut rows);
         trim(&mut rows.variable_bytes);
-        trim(&mut rows.variable_ends);
+        trim(&mut rows.timestamps_ns);
+        let tags = [&mut rows.deployment.ids, &mut rows.pod.ids, &mut rows.container.ids];
+        let others = [&mut rows.variable_ends, &mut rows.pattern_ids, &mut rows.variable_starts];
+        tags.into_iter().chain(others).for_each(trim);
         self.columns.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         rows.attributes =
             self.columns.drain(..).flat_map(|columns| columns.by_type.into_iter().flatten()).collect();

@@ -1,9 +1,11 @@
 //! The masked form of each pattern of a block, by which rows are listed and embedded.
 
+use super::splitter::trim;
 use super::{Pattern, Rows};
 use siltstone_core::bytes::prefetch;
 use siltstone_core::pattern::PatternHash;
 use siltstone_line::{mask, masked_ranges};
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// Structured lines rarely share a pattern, so the ranges of all patterns are in one list.
@@ -15,6 +17,9 @@ pub struct PatternMasks {
 }
 
 impl PatternMasks {
+    /// The memory for each pattern, without its ranges.
+    pub(super) const PATTERN_BYTES: usize = size_of::<(PatternHash, Range<u32>)>();
+
     fn of(patterns: &[Pattern]) -> Self {
         let mut masks = Self { patterns: Vec::with_capacity(patterns.len()), ranges: Vec::new() };
         let (mut ranges, mut masked) = (Vec::new(), Vec::new());
@@ -32,6 +37,7 @@ impl PatternMasks {
             }
             masks.push(hash, ranges.iter().map(|range| range.start as u32..range.end as u32));
         }
+        trim(&mut masks.ranges);
         masks
     }
 
@@ -83,7 +89,9 @@ impl Rows {
 
     /// Returns a pattern's masked form.
     #[must_use]
-    pub fn masked(&self, pattern: usize) -> Vec<u8> {
-        mask(&self.patterns[pattern].bytes, self.masked_ranges(pattern), &mut Vec::new()).to_vec()
+    pub fn masked(&self, pattern: usize) -> Cow<'_, [u8]> {
+        let (bytes, mut masked) = (&*self.patterns[pattern].bytes, Vec::new());
+        mask(bytes, self.masked_ranges(pattern), &mut masked);
+        if masked.is_empty() { bytes.into() } else { masked.into() }
     }
 }

@@ -17,6 +17,7 @@ mod words;
 pub use builder::{EntryRef, RowsBuilder};
 pub use check::RowsError;
 pub use derived::DerivedValue;
+pub use masks::PatternMasks;
 pub(crate) use splitter::{BodySplitter, patterns_in};
 pub use vectors::VectorColumn;
 pub use words::RowWords;
@@ -68,7 +69,7 @@ pub struct Rows {
     /// One column for each vector field that occurs, sorted by name.
     pub vectors: Vec<VectorColumn>,
     /// See [`masked`](Self::masked).
-    pub masks: DerivedValue<masks::PatternMasks>,
+    pub masks: DerivedValue<PatternMasks>,
     /// See [`words`](Self::words()).
     pub words: DerivedValue<Box<RowWords>>,
     /// See [`cached`](Self::cached).
@@ -318,8 +319,8 @@ impl Rows {
     pub fn memory_bytes(&self) -> usize {
         // Per row: a pattern number, a variable start, a timestamp, severity, flags and three tag numbers.
         const ROW_BYTES: usize = 4 + 4 + 8 + 1 + 1 + 3 * 4;
-        let patterns =
-            self.patterns.iter().map(|pattern| size_of::<Pattern>() + pattern.bytes.len()).sum::<usize>();
+        const PATTERN_BYTES: usize = size_of::<Pattern>() + PatternMasks::PATTERN_BYTES;
+        let patterns = self.patterns.iter().map(|pattern| PATTERN_BYTES + pattern.bytes.len()).sum::<usize>();
         let tags = [&self.deployment, &self.pod, &self.container]
             .iter()
             .map(|column| column.value_bytes())

@@ -170,7 +170,8 @@ proptest! {
         joined.check().expect("consistent columns");
         let copy = joined.clone();
         for pattern in 0..joined.patterns.len() {
-            prop_assert_eq!(joined.masked(pattern), siltstone_line::masked_pattern(&joined.patterns[pattern].bytes).to_vec());
+            let expected = siltstone_line::masked_pattern(&joined.patterns[pattern].bytes);
+            prop_assert_eq!(joined.masked(pattern), expected);
             prop_assert_eq!(joined.masked_hash(pattern), copy.masked_hash(pattern));
         }
         // The texts also compare NaN. A copy omits the derived masks.

@@ -47,8 +47,9 @@ prop_compose! {
         let [namespace, deployment, pod, container] = tags;
         let vectors = vector.into_iter().map(|field| EntryVector { field, values: Vec::new() }).collect();
         let severity = Severity::from_number(severity);
-        let entry = Entry { namespace: namespace.into(), deployment: deployment.into(), pod: pod.into(), container: container.into(), timestamp_ns: Some(timestamp_ns), severity,
-            body: body.into(), attributes: attributes.into(), vectors };
+        let entry = Entry { namespace: namespace.into(), deployment: deployment.into(), pod: pod.into(),
+            container: container.into(), timestamp_ns: Some(timestamp_ns), severity, body: body.into(),
+            attributes: attributes.into(), vectors };
         FoundRow { address: RowAddress::from_u64(address), entry, flags: EntryFlags(flags), score,
             ranks: None, distance: None, highlights: Vec::new() }
     }

@@ -16,7 +16,7 @@ use axum::response::{IntoResponse, Response};
 use prost::Message;
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
-use siltstone_core::Body;
+use siltstone_core::EntryBody;
 use siltstone_ingest::{IncomingEntry, RejectedEntry};
 use siltstone_logql::{TextTest, parse_selector};
 
@@ -220,7 +220,7 @@ fn line_of(entry: EntryMessage) -> PushedLine {
     let time =
         |time: TimeMessage| time.seconds.saturating_mul(1_000_000_000).saturating_add(time.nanos.into());
     let metadata = entry.structured_metadata.into_iter().map(|pair| (pair.name, pair.value)).collect();
-    PushedLine { timestamp_ns: entry.timestamp.map(time), text: Body::Shared(entry.line), metadata }
+    PushedLine { timestamp_ns: entry.timestamp.map(time), text: EntryBody::Shared(entry.line), metadata }
 }
 
 /// Parses a label set, which is a selector with only `=` matchers.

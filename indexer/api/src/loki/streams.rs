@@ -7,7 +7,7 @@
 //! Sources: Loki's documentation, "Ingest logs" and `discover_service_name` in "Grafana Loki configuration
 //! parameters".
 
-use siltstone_core::{Body, Entry, EntryAttributes, Severity, Tag, Value};
+use siltstone_core::{Entry, EntryAttributes, EntryBody, Severity, Tag, Value};
 use siltstone_ingest::{IncomingEntry, IngestError, WriteMemory};
 
 /// The attribute that lists a stream's label names, sorted and separated by commas.
@@ -61,7 +61,7 @@ pub(super) struct PushedStream {
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct PushedLine {
     pub(super) timestamp_ns: Option<i64>,
-    pub(super) text: Body,
+    pub(super) text: EntryBody,
     pub(super) metadata: Pairs,
 }
 

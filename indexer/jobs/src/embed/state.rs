@@ -284,7 +284,7 @@ impl EmbedState {
                 let rows = sources.packs.slice_rows(manifest, namespace.id, &sources.live, slice).await?;
                 let mut index = self.index.lock();
                 for pattern in 0..rows.patterns.len() {
-                    index.add_pending(rows.masked_hash(pattern), || rows.masked(pattern).into());
+                    index.add_pending(rows.masked_hash(pattern), || rows.masked(pattern));
                 }
                 progress.slices += 1;
             }
