@@ -4,6 +4,7 @@
 //! Each word of the query is matched with the most similar word of the message (late interaction: Khattab and
 //! Zaharia, 2020). The *coverage* is the weighted mean of these similarities.
 
+use super::synonyms::{stem, synonyms};
 use super::{Buffers, StaticModel};
 use crate::query_text;
 use rustc_hash::FxHashMap;
@@ -16,6 +17,9 @@ const CACHED_WORDS_MAX: usize = 50_000;
 /// term.
 const SAME_STEM: f32 = 0.95;
 const EXPLAINED: f32 = 0.9;
+const SYNONYM: f32 = 0.75;
+/// The share of the coverage that requires neighbors in the query to be neighbors in the message.
+const ADJACENCY_SHARE: f32 = 0.1;
 /// The factor for a part of an identifier or a path. These name a place, not what happened there.
 const IN_IDENTIFIER: f32 = 0.75;
 /// The penalty for a stack frame, which describes no event.
@@ -111,11 +115,6 @@ const STOP_WORDS: &[&str] = &[
     "would",
     "you",
 ];
-/// Longer endings precede those that they end with.
-const ENDINGS: [&str; 16] = [
-    "ations", "ation", "ions", "ion", "ings", "ing", "ures", "ure", "ies", "ied", "ed", "es", "ly", "s", "e",
-    "y",
-];
 
 fn is_content(word: &str) -> bool {
     STOP_WORDS.binary_search(&word).is_err()
@@ -141,19 +140,6 @@ fn is_identifier(part: &str) -> bool {
             .any(|ending| part.trim_end_matches(|char: char| !char.is_alphabetic()).ends_with(ending))
 }
 
-/// Removes an English ending, so that "failure", "failing" and "fails" are equal.
-fn stem(word: &str) -> &str {
-    let stem = ENDINGS
-        .iter()
-        .filter_map(|ending| word.strip_suffix(ending))
-        .find(|stem| stem.len() >= 3 && !word.ends_with("ss"))
-        .unwrap_or(word);
-    match stem.as_bytes() {
-        [_, _, .., before, last] if before == last && last.is_ascii() => &stem[..stem.len() - 1],
-        _ => stem,
-    }
-}
-
 /// A word of the query, or of the explanation of one.
 struct Probe {
     word: String,
@@ -167,6 +153,8 @@ pub struct WordMatcher {
     probes: Vec<Probe>,
     /// For each word of the query, the probes of its explanation.
     explanations: Vec<std::ops::Range<usize>>,
+    /// For each word of the query, its synonyms.
+    synonyms: Vec<Vec<Vec<&'static str>>>,
     /// The similarity of each message word to each probe.
     similarities: FxHashMap<String, Vec<f32>>,
     buffers: Buffers,
@@ -192,7 +180,7 @@ impl StaticModel {
         if self.glossary.is_empty() || words.is_empty() {
             return None;
         }
-        let mut explanations = Vec::new();
+        let (mut explanations, synonyms) = (Vec::new(), words.iter().map(|word| synonyms(word)).collect());
         for at in 0..words.len() {
             let start = words.len();
             words.extend(
@@ -213,6 +201,7 @@ impl StaticModel {
             model: self,
             probes,
             explanations,
+            synonyms,
             similarities: FxHashMap::default(),
             buffers,
             has_identifier: parts(query).any(is_identifier),
@@ -257,26 +246,49 @@ impl WordMatcher {
             let factor = if is_prose { 1.0 } else { IN_IDENTIFIER };
             words.extend([word].into_iter().chain(explanation).map(|word| (word, factor)));
         }
-        let mut best = vec![0.0_f32; self.probes.len()];
-        for (word, factor) in words.iter().take(MESSAGE_WORDS_MAX) {
-            if !self.similarities.contains_key(*word) {
-                let similarities = self.compare(word);
-                self.similarities.insert((*word).to_owned(), similarities);
-            }
-            best.iter_mut()
-                .zip(&self.similarities[*word])
-                .for_each(|(best, similarity)| *best = best.max(factor * similarity));
-        }
-        let matches = self.explanations.iter().zip(&best).map(|(explanation, own)| {
-            own.max(EXPLAINED * best[explanation.clone()].iter().copied().reduce(f32::min).unwrap_or(0.0))
-        });
-        let coverage = matches.zip(weights).map(|(matched, weight)| matched * weight).sum::<f32>()
-            / weights.iter().sum::<f32>();
+        let coverage = self.coverage(&words[..words.len().min(MESSAGE_WORDS_MAX)], weights);
         words.sort_unstable_by_key(|(word, _)| *word);
         words.dedup_by_key(|(word, _)| *word);
         cosine.midpoint(coverage)
             - LENGTH_PENALTY * (words.len() as f32 / SHORT_WORDS).max(1.0).ln()
             - FRAME_PENALTY * f32::from(is_frame)
+    }
+
+    /// `words` are those of a message, each with the factor of its matches.
+    fn coverage(&mut self, words: &[(&str, f32)], weights: &[f32]) -> f32 {
+        let mut best = vec![0.0_f32; self.probes.len()];
+        // The best match of each two neighbors in the query, and the matches of the last content word.
+        let (mut pairs, mut before) = (vec![0.0_f32; self.explanations.len() - 1], best.clone());
+        let mut matches = Vec::new();
+        for (word, factor) in words {
+            if !self.similarities.contains_key(*word) {
+                let similarities = self.compare(word);
+                self.similarities.insert((*word).to_owned(), similarities);
+            }
+            matches.clear();
+            matches.extend(self.similarities[*word].iter().map(|similarity| factor * similarity.max(0.0)));
+            best.iter_mut().zip(&matches).for_each(|(best, matched)| *best = best.max(*matched));
+            if is_content(word) {
+                for (at, pair) in pairs.iter_mut().enumerate() {
+                    *pair = pair.max(before[at] * matches[at + 1]).max(before[at + 1] * matches[at]);
+                }
+                std::mem::swap(&mut before, &mut matches);
+            }
+        }
+        let stems = Vec::from_iter(words.iter().map(|(word, _)| stem(word)));
+        let factor_of = |phrase: &Vec<&str>| {
+            let found = stems.windows(phrase.len()).zip(words).filter(|(window, _)| window == phrase);
+            found.map(|(_, (_, factor))| *factor).fold(0.0, f32::max)
+        };
+        let of_word = |at: usize| {
+            let explained = best[self.explanations[at].clone()].iter().copied().reduce(f32::min);
+            let synonym = self.synonyms[at].iter().map(factor_of).fold(0.0, f32::max);
+            best[at].max(EXPLAINED * explained.unwrap_or(0.0)).max(SYNONYM * synonym)
+        };
+        let single = (0..self.explanations.len()).zip(weights).map(|(at, weight)| of_word(at) * weight);
+        let single = single.sum::<f32>() / weights.iter().sum::<f32>();
+        let adjacent = if pairs.is_empty() { single } else { pairs.iter().sum::<f32>() / pairs.len() as f32 };
+        (1.0 - ADJACENCY_SHARE) * single + ADJACENCY_SHARE * adjacent
     }
 
     fn compare(&mut self, word: &str) -> Vec<f32> {
@@ -319,6 +331,20 @@ mod tests {
         ] {
             assert!(similarity(query, wanted) > similarity(query, other), "{query}");
         }
+    }
+
+    #[test]
+    fn a_synonym_matches_only_as_a_whole_phrase() {
+        let of = |message| similarity("missing", message);
+        assert!(of("the volume does not exist") > of("the volume does exist, not") + 0.1);
+        assert!(similarity("rejected", "access denied") > of("access denied") + 0.1);
+    }
+
+    #[test]
+    fn neighbors_in_the_query_count_more_as_neighbors_in_the_message() {
+        let of = |message| similarity("host key", message);
+        assert!(of("host key cached today") > of("host cached today key") + 0.02);
+        assert!((of("host key cached today") - of("cached key host today")).abs() < 1e-6);
     }
 
     #[test]

@@ -9,6 +9,7 @@
 mod format;
 mod glossary;
 mod matcher;
+mod synonyms;
 mod tokens;
 
 pub use matcher::WordMatcher;
