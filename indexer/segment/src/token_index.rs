@@ -1,49 +1,83 @@
 //! A positional index of one chunk, which exists only in memory. Segments store neither numbers nor
 //! positions, so it replaces the scans of a chunk that is searched often.
+//!
+//! Positions count the tokens of all rows. One is unused after each row, so that no phrase spans two.
 
 use crate::ids::is_number;
 use crate::postings::NumberRows;
-use hashbrown::HashTable;
-use rustc_hash::{FxBuildHasher, FxHashMap};
-use siltstone_core::CHUNK_ROWS_MAX;
-use siltstone_core::address::CHUNK_ROWS_BITS;
+use crate::wire::{put_bytes, put_varint};
+use memchr::memmem;
+use rustc_hash::FxHashMap;
 use siltstone_core::analyze::tokens;
 use siltstone_core::bitmap::Block;
+use siltstone_core::bytes::Interner;
+use siltstone_core::varint;
 use siltstone_query::SpanWord;
-use std::hash::BuildHasher;
-use std::ops::Range;
 use std::sync::Arc;
 
-/// An *occurrence* is a row's offset, followed by this many bits of a position in it.
-const POSITION_BITS: u32 = 32 - CHUNK_ROWS_BITS;
-
-/// The limit on a chunk's bodies. A token has at least one byte, so this also keeps positions in range.
-pub(crate) const INDEXED_BYTES_MAX: usize = (1 << POSITION_BITS) - 1;
+/// The limit on a chunk's bodies, which bounds the memory of a build.
+pub(crate) const INDEXED_BYTES_MAX: usize = (2 << 20) - 1;
 
 /// The rows of a number with more occurrences are precomputed.
 const RARE_OCCURRENCES_MAX: usize = 32;
 
-const fn offset_of(occurrence: u32) -> u16 {
-    (occurrence >> POSITION_BITS) as u16
+/// The start of every so many lists of positions is recorded. A lookup skips the lists in between.
+const GROUP_LISTS: usize = 16;
+
+/// Tokens of one length, which are all numbers or all words.
+struct TokenClass {
+    is_number: bool,
+    length: usize,
+    /// The rank of the first among all tokens.
+    first: usize,
+    /// The tokens, in ascending order.
+    text: Box<[u8]>,
 }
 
-/// A token's ranges of the index's text and occurrences.
-struct IndexedToken {
-    text: Range<u32>,
-    occurrences: Range<u32>,
+impl TokenClass {
+    /// Returns the tokens that start with a prefix, as ranks among all tokens.
+    fn starting_with(&self, prefix: &[u8]) -> impl Iterator<Item = usize> {
+        let count = if prefix.len() <= self.length { self.text.len() / self.length } else { 0 };
+        let start = move |at: usize| &self.text[at * self.length..][..prefix.len()];
+        let (mut low, mut high) = (0, count);
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if start(middle) < prefix { (middle + 1, high) } else { (low, middle) };
+        }
+        (low..count).take_while(move |at| start(*at) == prefix).map(|at| self.first + at)
+    }
 }
 
-impl IndexedToken {
-    fn of<'t>(&self, text: &'t [u8]) -> &'t [u8] {
-        &text[self.text.start as usize..self.text.end as usize]
+/// The ascending positions of a token.
+struct Positions<'b> {
+    gaps: &'b [u8],
+    last: u32,
+}
+
+impl Positions<'_> {
+    /// Advances to the first position from `wanted` on, and returns whether it is `wanted`.
+    fn seek(&mut self, wanted: u32) -> bool {
+        while self.last < wanted && self.next().is_some() {}
+        self.last == wanted
+    }
+}
+
+impl Iterator for Positions<'_> {
+    type Item = u32;
+
+    #[inline]
+    fn next(&mut self) -> Option<u32> {
+        self.last += varint::take(&mut self.gaps).ok()? as u32;
+        Some(self.last)
     }
 }
 
 #[derive(Default)]
 pub(crate) struct TokenIndexBuilder {
-    index: TokenIndex,
-    /// Each occurrence, after the id of its token.
-    added: Vec<(u32, u32)>,
+    tokens: Interner,
+    /// The id of the token at each position from 1 on.
+    ids: Vec<Option<u32>>,
+    row_ends: Vec<u32>,
     bytes: usize,
     scratch: String,
 }
@@ -55,112 +89,136 @@ impl TokenIndexBuilder {
         if self.bytes > INDEXED_BYTES_MAX {
             return false;
         }
-        let TokenIndex { text, tokens: all, table, numbers, lengths, .. } = &mut self.index;
-        lengths.resize(CHUNK_ROWS_MAX, 0);
-        tokens(body, &mut self.scratch, |token, position| {
-            let (token, of) = (token.as_bytes(), |id: &u32| all[*id as usize].of(text));
-            let rehash = |id: &u32| FxBuildHasher.hash_one(of(id));
-            let entry = table.entry(FxBuildHasher.hash_one(token), |id| of(id) == token, rehash);
-            let id = *entry.or_insert(all.len() as u32).get();
-            if id as usize == all.len() {
-                let start = text.len() as u32;
-                text.extend_from_slice(token);
-                all.push(IndexedToken { text: start..text.len() as u32, occurrences: 0..0 });
-                numbers.extend(is_number(token).then_some(id));
-            }
-            all[id as usize].occurrences.end += 1;
-            lengths[usize::from(offset)] += 1;
-            self.added.push((id, u32::from(offset) << POSITION_BITS | position));
-        });
+        self.row_ends.resize(offset.into(), self.ids.len() as u32);
+        tokens(body, &mut self.scratch, |token, _| self.ids.push(Some(self.tokens.intern(token.as_bytes()))));
+        self.ids.push(None);
+        self.row_ends.push(self.ids.len() as u32);
         true
     }
 
     pub(crate) fn finish(self) -> TokenIndex {
-        let (mut index, mut start) = (self.index, 0);
-        for token in &mut index.tokens {
-            start += std::mem::replace(&mut token.occurrences, start..start).end;
+        // Links each position to the next one of its token, or to 0.
+        let (mut first, mut next) = (vec![0; self.tokens.len()], vec![0; self.ids.len() + 1]);
+        for (at, id) in self.ids.iter().enumerate().rev() {
+            if let Some(id) = id {
+                next[at + 1] = std::mem::replace(&mut first[*id as usize], at as u32 + 1);
+            }
         }
-        index.occurrences = vec![0; self.added.len()];
-        for (id, occurrence) in self.added {
-            let end = &mut index.tokens[id as usize].occurrences.end;
-            index.occurrences[*end as usize] = occurrence;
-            *end += 1;
+        let class_of = |id: &u32| (is_number(self.tokens.get(*id)), self.tokens.get(*id).len());
+        let mut sorted = self.tokens.sorted();
+        sorted.sort_by_cached_key(class_of);
+        let mut index = TokenIndex { row_ends: self.row_ends, ..TokenIndex::default() };
+        let (mut rank, mut gaps) = (0, Vec::new());
+        for class in sorted.chunk_by(|left, right| class_of(left) == class_of(right)) {
+            let (is_number, length) = class_of(&class[0]);
+            let text = class.iter().flat_map(|id| self.tokens.get(*id)).copied().collect();
+            index.classes.push(TokenClass { is_number, length, first: rank, text });
+            for id in class {
+                let (mut position, mut last, mut count) = (first[*id as usize], 0, 0);
+                gaps.clear();
+                while position > 0 {
+                    put_varint(&mut gaps, (position - last).into());
+                    (last, position, count) = (position, next[position as usize], count + 1);
+                }
+                index.groups.extend((rank % GROUP_LISTS == 0).then_some(index.lists.len() as u32));
+                put_bytes(&mut index.lists, &gaps);
+                if is_number && count > RARE_OCCURRENCES_MAX {
+                    index.common.insert(self.tokens.get(*id).into(), index.count(rank));
+                }
+                rank += 1;
+            }
         }
-        index.numbers.sort_unstable_by_key(|id| index.tokens[*id as usize].of(&index.text));
-        let common =
-            index.numbers.iter().filter(|token| index.occurrences(**token).len() > RARE_OCCURRENCES_MAX);
-        index.common = common.map(|token| (*token, index.count(*token))).collect();
-        index.text.shrink_to_fit();
-        index.tokens.shrink_to_fit();
+        index.lists.shrink_to_fit();
         index
     }
 }
 
-/// The occurrences of every token in the bodies of a chunk.
+/// The positions of every token in the bodies of a chunk.
 #[derive(Default)]
 pub(crate) struct TokenIndex {
-    text: Vec<u8>,
-    tokens: Vec<IndexedToken>,
-    table: HashTable<u32>,
-    /// The tokens that the segment's dictionary lacks, ordered by text.
-    numbers: Vec<u32>,
-    /// By token, then ascending.
-    occurrences: Vec<u32>,
-    /// The length of each row, by offset.
-    lengths: Vec<u32>,
-    common: FxHashMap<u32, Arc<NumberRows>>,
+    /// Words before numbers, and then by length.
+    classes: Vec<TokenClass>,
+    /// For each token by rank, a byte length and the gaps of its positions.
+    lists: Vec<u8>,
+    groups: Vec<u32>,
+    /// The unused position after each row, by offset.
+    row_ends: Vec<u32>,
+    common: FxHashMap<Box<[u8]>, Arc<NumberRows>>,
 }
 
 impl TokenIndex {
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.text.len()
-            + size_of_val(self.tokens.as_slice())
-            + self.table.allocation_size()
-            + 4 * (self.numbers.capacity() + self.occurrences.len() + self.lengths.len())
-            + self.common.values().map(|rows| rows.memory_bytes()).sum::<usize>()
+        self.classes.iter().map(|class| size_of::<TokenClass>() + class.text.len()).sum::<usize>()
+            + self.lists.len()
+            + 4 * (self.groups.capacity() + self.row_ends.capacity())
+            + size_of::<(Box<[u8]>, Arc<NumberRows>)>() * self.common.capacity()
+            + self.common.iter().map(|(number, rows)| number.len() + rows.memory_bytes()).sum::<usize>()
     }
 
-    fn text(&self, token: u32) -> &[u8] {
-        self.tokens[token as usize].of(&self.text)
+    /// Returns the rank of a token.
+    fn find(&self, token: &[u8]) -> Option<usize> {
+        let key = (is_number(token), token.len());
+        let class = self.classes.binary_search_by_key(&key, |class| (class.is_number, class.length)).ok()?;
+        self.classes[class].starting_with(token).next()
     }
 
-    fn occurrences(&self, token: u32) -> &[u32] {
-        let Range { start, end } = self.tokens[token as usize].occurrences;
-        &self.occurrences[start as usize..end as usize]
+    fn positions(&self, rank: usize) -> Positions<'_> {
+        let mut rest = &self.lists[self.groups[rank / GROUP_LISTS] as usize..];
+        let mut lists = std::iter::from_fn(|| {
+            let length = varint::take(&mut rest).ok()?;
+            rest.split_off(..length as usize)
+        });
+        Positions { gaps: lists.nth(rank % GROUP_LISTS).unwrap_or_default(), last: 0 }
     }
 
-    fn find(&self, text: &[u8]) -> Option<u32> {
-        self.table.find(FxBuildHasher.hash_one(text), |token| self.text(*token) == text).copied()
+    /// Returns the offset of the row of each position. They must ascend.
+    fn offsets(&self, positions: impl Iterator<Item = u32>) -> impl Iterator<Item = u16> {
+        let mut offset = 0;
+        positions.map(move |position| {
+            // The next position of a common token is within a few rows.
+            let rest = &self.row_ends[offset..];
+            let near = rest.get(..8).filter(|near| near[7] > position).unwrap_or(rest);
+            offset += near.partition_point(|end| *end < position);
+            offset as u16
+        })
     }
 
-    fn count(&self, token: u32) -> Arc<NumberRows> {
-        let rows = self.occurrences(token).chunk_by(|left, right| offset_of(*left) == offset_of(*right));
-        let counts = rows.map(|row| (offset_of(row[0]), row.len() as u32));
-        Arc::new(NumberRows::new(counts, |offset| self.lengths[usize::from(offset)]))
+    fn count(&self, rank: usize) -> Arc<NumberRows> {
+        let offsets = Vec::from_iter(self.offsets(self.positions(rank)));
+        let counts = offsets.chunk_by(u16::eq).map(|row| (row[0], row.len() as u32));
+        let start = |offset: usize| offset.checked_sub(1).map_or(0, |before| self.row_ends[before]) + 1;
+        Arc::new(NumberRows::new(counts, |offset| self.row_ends[usize::from(offset)] - start(offset.into())))
     }
 
     /// Returns the rows with a number, if there are any.
     pub(crate) fn number(&self, number: &str) -> Option<Arc<NumberRows>> {
-        let token = self.find(number.as_bytes())?;
-        Some(self.common.get(&token).map_or_else(|| self.count(token), Arc::clone))
+        let number = number.as_bytes();
+        self.common.get(number).cloned().or_else(|| Some(self.count(self.find(number)?)))
     }
 
     /// Returns the rows with a matching number.
     pub(crate) fn rows_with_number(&self, word: &SpanWord) -> Block {
         let mut rows = Block::EMPTY;
-        let add = |token: &u32| self.occurrences(*token).iter().for_each(|at| rows.insert(offset_of(*at)));
+        let mut add = |rank| self.offsets(self.positions(rank)).for_each(|offset| rows.insert(offset));
+        let numbers = self.classes.iter().filter(|class| class.is_number);
         match word {
             SpanWord::Term(number) => return self.number(number).map_or(Block::EMPTY, |found| found.rows),
-            SpanWord::Prefix(prefix) => {
-                let first = self.numbers.partition_point(|token| self.text(*token) < prefix.as_bytes());
-                let following = self.numbers[first..].iter();
-                following.take_while(|token| self.text(**token).starts_with(prefix.as_bytes())).for_each(add);
+            SpanWord::Prefix(text) => {
+                numbers.flat_map(|class| class.starting_with(text.as_bytes())).for_each(add)
             }
             SpanWord::Matching(matcher) => {
-                let lengths = matcher.ascii_lengths();
-                let accepts = |text: &[u8]| lengths.contains(&text.len()) && matcher.is_ascii_match(text);
-                if memchr::memmem::find(&self.text, matcher.required_text()).is_some() {
-                    self.numbers.iter().filter(|token| accepts(self.text(**token))).for_each(add);
+                let (lengths, part) = (matcher.ascii_lengths(), memmem::Finder::new(matcher.required_text()));
+                for class in numbers.filter(|class| lengths.contains(&class.length)) {
+                    let mut next = 0;
+                    while let Some(found) = part.find(&class.text[next * class.length..])
+                        && let at = next + found / class.length
+                        && let Some(token) = class.text.chunks_exact(class.length).nth(at)
+                    {
+                        if matcher.is_ascii_match(token) {
+                            add(class.first + at);
+                        }
+                        next = at + 1;
+                    }
                 }
             }
         }
@@ -170,18 +228,12 @@ impl TokenIndex {
     /// Returns the rows with a phrase, or `None` if the chunk lacks one of its words.
     pub(crate) fn rows_with_phrase(&self, words: &[String]) -> Option<Block> {
         let lists =
-            (0..).zip(words).map(|(at, word)| Some((at, self.occurrences(self.find(word.as_bytes())?))));
-        let mut lists = lists.collect::<Option<Vec<(i64, &[u32])>>>()?;
-        lists.sort_by_key(|(_, list)| list.len());
+            (0..).zip(words).map(|(at, word)| Some((at, self.positions(self.find(word.as_bytes())?))));
+        let mut lists = lists.collect::<Option<Vec<(u32, Positions<'_>)>>>()?;
+        lists.sort_by_key(|(_, list)| list.gaps.len());
         let ((first, rarest), others) = lists.split_first_mut()?;
-        // No token has the last position of a row, so a match cannot continue in the next row.
-        let is_match = |occurrence: &&u32| {
-            others.iter_mut().all(|(at, list)| {
-                let wanted = i64::from(**occurrence) + *at - *first;
-                *list = &list[list.iter().take_while(|other| i64::from(**other) < wanted).count()..];
-                list.first().is_some_and(|other| i64::from(*other) == wanted)
-            })
-        };
-        Some(rarest.iter().filter(is_match).map(|occurrence| offset_of(*occurrence)).collect())
+        let starts = rarest.filter_map(|position| position.checked_sub(*first).filter(|start| *start > 0));
+        let found = starts.filter(|start| others.iter_mut().all(|(at, list)| list.seek(start + *at)));
+        Some(self.offsets(found).collect())
     }
 }

@@ -22,6 +22,7 @@ impl NumberRows {
             found.repeated.extend((frequency > 1).then_some((offset, frequency)));
             found.impacts.insert(Impact { length: length(offset), frequency });
         }
+        found.repeated.shrink_to_fit();
         found
     }
 
