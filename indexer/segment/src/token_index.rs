@@ -21,14 +21,14 @@ pub(crate) const INDEXED_BYTES_MAX: usize = (2 << 20) - 1;
 /// The rows of a number with more occurrences are precomputed.
 const RARE_OCCURRENCES_MAX: usize = 32;
 
-/// The start of every so many lists of positions is recorded. A lookup skips the lists in between.
+/// The number of position lists per recorded start. A lookup skips the earlier lists of its group.
 const GROUP_LISTS: usize = 16;
 
 /// Tokens of one length, which are all numbers or all words.
 struct TokenClass {
     is_number: bool,
     length: usize,
-    /// The rank of the first among all tokens.
+    /// The rank of the class's first token.
     first: usize,
     /// The tokens, in ascending order.
     text: Box<[u8]>,
@@ -55,7 +55,7 @@ struct Positions<'b> {
 }
 
 impl Positions<'_> {
-    /// Advances to the first position from `wanted` on, and returns whether it is `wanted`.
+    /// Advances to the first position at or after `wanted`, and returns whether it is `wanted`.
     fn seek(&mut self, wanted: u32) -> bool {
         while self.last < wanted && self.next().is_some() {}
         self.last == wanted
@@ -235,5 +235,32 @@ impl TokenIndex {
         let starts = rarest.filter_map(|position| position.checked_sub(*first).filter(|start| *start > 0));
         let found = starts.filter(|start| others.iter_mut().all(|(at, list)| list.seek(start + *at)));
         Some(self.offsets(found).collect())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_query::Matcher;
+
+    #[test]
+    fn a_match_never_spans_adjacent_tokens_or_rows() {
+        let mut builder = TokenIndexBuilder::default();
+        for (offset, body) in [(0, "at 14"), (1, "21 at"), (2, ""), (7, "42 at at 421")] {
+            assert!(builder.push(offset, body.as_bytes()));
+        }
+        let index = builder.finish();
+        let matching = |pattern| {
+            let word = SpanWord::Matching(Matcher::wildcard(pattern).unwrap());
+            Vec::from_iter(index.rows_with_number(&word).iter())
+        };
+        assert_eq!([matching("*42*"), matching("*21"), matching("*14*")], [vec![7], vec![1, 7], vec![0]]);
+        let phrase = |words: [&str; 2]| {
+            Vec::from_iter(index.rows_with_phrase(&words.map(String::from)).unwrap().iter())
+        };
+        assert_eq!(
+            [phrase(["14", "21"]), phrase(["at", "42"]), phrase(["at", "at"])],
+            [vec![], vec![], vec![7]]
+        );
     }
 }
