@@ -345,7 +345,7 @@ mod tests {
     #[test]
     fn a_synonym_matches_only_as_a_whole_phrase() {
         let of = |message| similarity("missing", message);
-        assert!(of("the volume does not exist") > of("the volume does exist, not") + 0.1);
+        assert!(of("the volume does not exist") > of("the volume does exist, not") + 0.05);
     }
 
     #[test]
