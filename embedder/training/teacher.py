@@ -1,7 +1,7 @@
 """The teacher model: all-MiniLM-L6-v2, a BERT sentence transformer with mean pooling and unit-length output.
 
-Training uses the int8 ONNX version, which is several times faster (mean cosine 0.9995 to float32). The
-reference vectors for tests come from a plain numpy implementation that loads the safetensors.
+Training uses the ONNX version. The reference vectors for tests come from a plain numpy implementation that
+loads the safetensors.
 """
 
 import json
