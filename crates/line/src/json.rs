@@ -1,5 +1,6 @@
 //! Finds and parses the JSON object in a line.
 
+use crate::tokenizer::{JsonError, JsonToken, JsonTokenizer};
 use crate::value_syntax::ValueSyntax;
 use siltstone_core::Value;
 use siltstone_core::bytes::ByteClass;
@@ -70,13 +71,12 @@ fn push_elements(array: &[u8], path: &str, level: usize, found: &mut Vec<(String
             found.push((path, value));
         }
     };
-    let mut walker = JsonWalker { text: array, keys: Vec::new(), each: &mut push };
-    let mut at = 0;
-    while at == 0 || array.get(at) == Some(&b',') {
-        let end = walker.value(walker.skip_space(at + 1))?;
-        at = walker.skip_space(end);
+    let mut walker = JsonWalker { tokens: JsonTokenizer::new(array), keys: Vec::new(), each: &mut push };
+    walker.tokens.token();
+    while walker.tokens.has_element().ok()? {
+        walker.value().ok()?;
     }
-    (is_valid && at + 1 == array.len()).then_some(())
+    (walker.tokens.position() == array.len() && is_valid).then_some(())
 }
 
 fn is_digits(text: &str) -> bool {
@@ -103,72 +103,47 @@ fn object_range(line: &[u8]) -> Option<Range<usize>> {
 /// Calls `each` with every field of the object at `place`. Returns whether it is valid; if not, `each` may
 /// already have been called.
 pub(crate) fn for_each_place(line: &[u8], place: Range<usize>, each: &mut FieldCallback<'_>) -> bool {
-    let text = &line[..place.end];
-    text.get(place.start) == Some(&b'{')
-        && JsonWalker { text, keys: Vec::new(), each }.object(place.start) == Some(place.end)
+    let mut tokens = JsonTokenizer::starting_at(&line[..place.end], place.start);
+    let is_object = tokens.token() == (JsonToken::Object, place.start);
+    let mut walker = JsonWalker { tokens, keys: Vec::new(), each };
+    is_object && walker.members().is_ok() && walker.tokens.position() == place.end
 }
 
 /// A parser that navigates only by quotes, brackets, colons, commas and spaces, never by letters or digits.
 struct JsonWalker<'t, 'e, 'f> {
-    text: &'t [u8],
+    tokens: JsonTokenizer<'t, [u8]>,
     keys: Vec<Range<usize>>,
     each: &'e mut FieldCallback<'f>,
 }
 
 impl JsonWalker<'_, '_, '_> {
-    /// Parses the object that starts at `at` and returns its end, or `None` if it is invalid.
-    fn object(&mut self, at: usize) -> Option<usize> {
-        let mut at = self.skip_space(at + 1);
-        if self.text.get(at) == Some(&b'}') {
-            return Some(at + 1);
-        }
-        loop {
-            let end = text_end(self.text, at)?;
-            self.keys.push(at + 1..end - 1);
-            at = self.skip_space(end);
-            if self.text.get(at) != Some(&b':') {
-                return None;
-            }
-            at = self.value(self.skip_space(at + 1))?;
+    fn members(&mut self) -> Result<(), JsonError> {
+        while let Some(key) = self.tokens.next_key(|key| key.skip(key.position(), ValueSyntax::JsonText))? {
+            self.keys.push(key);
+            self.value()?;
             self.keys.pop();
-            at = self.skip_space(at);
-            match self.text.get(at)? {
-                b',' => at = self.skip_space(at + 1),
-                b'}' => return Some(at + 1),
-                _ => return None,
-            }
         }
+        Ok(())
     }
 
-    fn value(&mut self, at: usize) -> Option<usize> {
-        let (end, value, form) = match self.text.get(at)? {
-            b'"' => {
-                let end = text_end(self.text, at)?;
-                (end, at + 1..end - 1, ValueSyntax::JsonText)
-            }
-            b'{' if self.keys.len() <= FLATTENED_LEVELS_MAX => return self.object(at),
-            b'{' | b'[' => {
-                let end = nested_end(self.text, at)?;
-                (end, at..end, ValueSyntax::JsonNested)
-            }
-            _ => {
-                let end = value_end(self.text, at, ValueSyntax::JsonBare)?;
-                (end, at..end, ValueSyntax::JsonBare)
-            }
+    #[inline]
+    fn value(&mut self) -> Result<(), JsonError> {
+        let (start, syntax) = match self.tokens.token() {
+            (JsonToken::Object, _) if self.keys.len() <= FLATTENED_LEVELS_MAX => return self.members(),
+            (JsonToken::Object | JsonToken::Array, start) => (start, ValueSyntax::JsonNested),
+            (JsonToken::Text, quote) => (quote + 1, ValueSyntax::JsonText),
+            (JsonToken::Bare, start) => (start, ValueSyntax::JsonBare),
         };
-        (self.each)(&self.keys, value, form);
-        Some(end)
-    }
-
-    fn skip_space(&self, at: usize) -> usize {
-        at + self.text[at..].iter().take_while(|byte| byte.is_ascii_whitespace()).count()
+        (self.each)(&self.keys, self.tokens.skip(start, syntax)?, syntax);
+        Ok(())
     }
 }
 
 /// Returns the end of the quoted string that starts at `at`, including the quotes, or `None` if there is none
 /// or it is unterminated.
 #[inline]
-pub(crate) fn text_end(text: &[u8], at: usize) -> Option<usize> {
+#[must_use]
+pub fn text_end(text: &[u8], at: usize) -> Option<usize> {
     text.get(at).filter(|byte| **byte == b'"')?;
     Some(closing_quote(text, at + 1)? + 1)
 }
@@ -184,12 +159,12 @@ fn closing_quote(text: &[u8], mut at: usize) -> Option<usize> {
     }
 }
 
-/// Returns the end of a string's content, an array or an unquoted value, if one starts at `at`.
+/// Returns the end of a string's content, an array, an object or an unquoted value, if one starts at `at`.
 #[inline(always)]
 pub(crate) fn value_end(text: &[u8], at: usize, syntax: ValueSyntax) -> Option<usize> {
     match syntax {
         ValueSyntax::JsonText => closing_quote(text, at),
-        ValueSyntax::JsonNested => text[at..].starts_with(b"[").then(|| nested_end(text, at))?,
+        ValueSyntax::JsonNested => matches!(text[at..], [b'[' | b'{', ..]).then(|| nested_end(text, at))?,
         _ => Some(BARE_BYTES.skip(text, at..text.len())).filter(|end| (at + 1..text.len()).contains(end)),
     }
 }

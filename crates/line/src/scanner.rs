@@ -180,6 +180,8 @@ impl FieldScanner {
         while let Some((child, field)) = self.find_child(node, |texts, child| {
             let start = has_at(text, at, texts, child.text.clone()).then_some(at + child.text.len())?;
             match child.syntax {
+                // An object in the place of an array has fields.
+                Some(ValueSyntax::JsonNested) if text.get(start) != Some(&b'[') => None,
                 Some(syntax) => Some(Some((start..json::value_end(text, start, syntax)?, syntax))),
                 None => (start == text.len()).then_some(None),
             }

@@ -107,7 +107,7 @@ pub(crate) fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
         let escape = &rest[at + 1..];
         let is_undone =
             |(character, length): &(char, usize)| !(is_name && *length > 1 && is_plain(*character));
-        let (character, length) = escaped(escape).filter(is_undone).unwrap_or(('\\', 0));
+        let (character, length) = json_escape(escape).filter(is_undone).unwrap_or(('\\', 0));
         out.push(character);
         rest = &escape[length..];
     }
@@ -115,8 +115,10 @@ pub(crate) fn unescaped(text: &str, is_name: bool) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// Returns the character and length of an escape. `escape` starts after the backslash.
-fn escaped(escape: &str) -> Option<(char, usize)> {
+/// Returns the character and length of a JSON escape. `escape` starts after the backslash.
+#[inline]
+#[must_use]
+pub fn json_escape(escape: &str) -> Option<(char, usize)> {
     let unit = |at: usize| {
         let digits =
             escape.get(at..at + 4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;

@@ -1,16 +1,19 @@
 //! Parses one NDJSON line into the keys and values of an entry.
 //!
-//! Every value is first taken as a `RawValue` and parsed only as far as needed: strings without escapes are
-//! borrowed, numbers keep their digits, arrays are not parsed, and no tree is built.
+//! The syntax is strict. Strings without escapes are borrowed, numbers keep their digits, and arrays stay text.
 
 use crate::batch::LineRejectionReason;
 use crate::entry::{
     EntryFactory, EntryResult, FLATTENED_LEVELS_MAX, RecordBuilder, RecordRejection, RecordText, SourceValue,
 };
-use serde::de::{DeserializeSeed, Deserializer as _, Error as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
+use siltstone_core::bytes::ByteClass;
+use siltstone_line::{JsonError, JsonToken, JsonTokenizer, json_escape, text_end};
 use std::borrow::Cow;
-use std::fmt;
+
+type Tokenizer<'a> = JsonTokenizer<'a, str>;
+
+const CONTROL_BYTES: ByteClass<1> = ByteClass([[0, 0x1f]]);
 
 /// Builds an entry from a line. `written_ns` is its write time, if known.
 pub(crate) fn entry_from_json(line: &[u8], maker: &EntryFactory, written_ns: Option<i64>) -> EntryResult {
@@ -31,11 +34,10 @@ pub(super) fn entry_with_fields(
     })?;
     let read = |object_text: &str| {
         let mut object = Object {
-            line: object_text,
+            tokens: Tokenizer::new(object_text),
             gather: maker.gather(written_ns),
             path: String::new(),
             levels: 0,
-            rejection: None,
         };
         for (key, value) in fields {
             if let Some(slot) = object.gather.slot(key) {
@@ -44,10 +46,12 @@ pub(super) fn entry_with_fields(
         }
         match object.read(object_text) {
             Ok(()) => object.gather.finish(RecordText::Object(text)),
-            Err(error) => Err(object.rejection.unwrap_or_else(|| RecordRejection {
-                reason: LineRejectionReason::InvalidJson,
-                detail: error.to_string(),
-            })),
+            Err(ObjectError::Rejected(rejection)) => Err(rejection),
+            Err(ObjectError::Syntax(error)) => {
+                let column = object_text.len().min(object.tokens.position() + 1).max(1);
+                let detail = format!("{error} at column {column}");
+                Err(RecordRejection { reason: LineRejectionReason::InvalidJson, detail })
+            }
         }
     };
     let outcome = read(text);
@@ -72,25 +76,13 @@ fn quote_floats(text: &str) -> Option<String> {
                 rest = &rest[float.len()..];
                 continue;
             }
-            None if first == '"' => string_length(rest)?,
+            None if first == '"' => text_end(rest.as_bytes(), 0)?,
             None => first.len_utf8(),
         };
         quoted.push_str(&rest[..length]);
         rest = &rest[length..];
     }
     Some(quoted)
-}
-
-/// Returns the length of the string at the start of `text`, including quotes.
-fn string_length(text: &str) -> Option<usize> {
-    let mut at = 1;
-    loop {
-        at += memchr::memchr2(b'"', b'\\', text.as_bytes().get(at..)?)?;
-        if text.as_bytes()[at] == b'"' {
-            return Some(at + 1);
-        }
-        at += 2;
-    }
 }
 
 /// Splits a line that is a JSON array of objects, or concatenated objects as Amazon Firehose writes them.
@@ -126,195 +118,152 @@ impl LineContinuation {
     }
 }
 
+enum ObjectError {
+    Syntax(JsonError),
+    Rejected(RecordRejection),
+}
+
+impl From<JsonError> for ObjectError {
+    fn from(error: JsonError) -> Self {
+        Self::Syntax(error)
+    }
+}
+
 /// Reads an object, including nested objects, into a record builder.
 struct Object<'a> {
-    line: &'a str,
+    tokens: Tokenizer<'a>,
     gather: RecordBuilder<'a>,
     /// The keys of the enclosing objects, each followed by a dot.
     path: String,
     levels: usize,
-    /// Why the line is rejected, if not for its syntax.
-    rejection: Option<RecordRejection>,
 }
 
 impl<'a> Object<'a> {
-    fn read(&mut self, text: &'a str) -> Result<(), serde_json::Error> {
-        let mut reader = serde_json::Deserializer::from_str(text);
-        let result = reader.deserialize_map(ObjectVisitor(self)).and_then(|()| reader.end());
-        result.map_err(|error| self.reject(text, error))
-    }
-
-    /// Records an error in a part of the line, unless a nested part already recorded one.
-    fn reject(&mut self, part: &str, error: serde_json::Error) -> serde_json::Error {
-        self.rejection.get_or_insert_with(|| {
-            // The part is a subslice of the line, so the address difference is its offset.
-            let begin = (part.as_ptr() as usize).saturating_sub(self.line.as_ptr() as usize);
-            let text = error.to_string();
-            let message = text.rfind(" at line ").map_or(text.as_str(), |at| &text[..at]);
-            RecordRejection {
-                reason: LineRejectionReason::InvalidJson,
-                detail: format!("{message} at column {}", begin + error.column().max(1)),
-            }
-        });
-        error
-    }
-
-    fn value(&mut self, key: &str, raw: &'a str) -> Result<(), serde_json::Error> {
-        if self.levels == 0 {
-            return self.named_value(key, raw);
+    fn read(&mut self, line: &str) -> Result<(), ObjectError> {
+        if self.tokens.peek() != Some(b'{') {
+            return Err(JsonError::NotObject.into());
         }
-        let len = self.path.len();
-        self.path.push_str(key);
-        let path = std::mem::take(&mut self.path);
-        let result = self.named_value(&path, raw);
-        self.path = path;
-        self.path.truncate(len);
-        result
+        self.members()?;
+        match self.tokens.peek() {
+            Some(_) => Err(JsonError::Trailing.into()),
+            // The tokenizer skips a form feed as whitespace.
+            None if line.contains('\x0c') => Err(JsonError::Control.into()),
+            None => Ok(()),
+        }
     }
 
-    fn named_value(&mut self, name: &str, raw: &'a str) -> Result<(), serde_json::Error> {
+    fn members(&mut self) -> Result<(), ObjectError> {
+        self.tokens.token();
+        while let Some(key) = self.tokens.next_key(|tokens| string(tokens, paired_escape))? {
+            if self.levels == 0 {
+                self.value(&key)?;
+                continue;
+            }
+            let mut path = std::mem::take(&mut self.path);
+            path.push_str(&key);
+            self.value(&path)?;
+            path.truncate(path.len() - key.len());
+            self.path = path;
+        }
+        Ok(())
+    }
+
+    fn value(&mut self, name: &str) -> Result<(), ObjectError> {
         let slot = self.gather.slot(name);
-        let value = match raw.as_bytes().first() {
-            None | Some(b'n') => return Ok(()),
-            Some(b't') => SourceValue::Bool(true),
-            Some(b'f') => SourceValue::Bool(false),
+        let value = match self.tokens.peek() {
             Some(b'"') => {
+                self.tokens.token();
                 // Most values are strings. Pass them on directly, because a value of unknown variant is
                 // copied piecewise.
-                let text = SourceValue::Text(string(raw).map_err(|error| self.reject(raw, error))?);
+                let text = SourceValue::Text(string(&mut self.tokens, paired_escape)?);
                 let Some(slot) = slot else { return self.attribute(name, &text) };
                 self.gather.fill(slot, name, text);
                 return Ok(());
             }
-            Some(b'[') => SourceValue::Json(Cow::Borrowed(raw)),
-            Some(b'{') => {
-                if self.levels < FLATTENED_LEVELS_MAX && !(slot.is_some() && self.gather.takes_whole(name)) {
-                    return self.nested(name, raw);
-                }
-                SourceValue::Json(Cow::Borrowed(raw))
+            Some(b'{')
+                if self.levels < FLATTENED_LEVELS_MAX
+                    && !(slot.is_some() && self.gather.takes_whole(name)) =>
+            {
+                return self.nested(name);
             }
-            Some(_) => SourceValue::Number(raw),
+            Some(b'{' | b'[') => SourceValue::Json(Cow::Borrowed(skip_value(&mut self.tokens)?)),
+            _ => match literal(&mut self.tokens)? {
+                "null" => return Ok(()),
+                "true" => SourceValue::Bool(true),
+                "false" => SourceValue::Bool(false),
+                number => SourceValue::Number(number),
+            },
         };
         let Some(slot) = slot else { return self.attribute(name, &value) };
         self.gather.fill(slot, name, value);
         Ok(())
     }
 
-    fn attribute(&mut self, name: &str, value: &SourceValue<'_>) -> Result<(), serde_json::Error> {
-        self.gather.attribute(name, value).map_err(|rejection| {
-            self.rejection = Some(rejection);
-            serde_json::Error::custom("rejected")
-        })
+    fn attribute(&mut self, name: &str, value: &SourceValue<'_>) -> Result<(), ObjectError> {
+        self.gather.attribute(name, value).map_err(ObjectError::Rejected)
     }
 
-    fn nested(&mut self, name: &str, raw: &'a str) -> Result<(), serde_json::Error> {
+    fn nested(&mut self, name: &str) -> Result<(), ObjectError> {
         let outer = std::mem::replace(&mut self.path, format!("{name}."));
         self.levels += 1;
-        let result = self.read(raw);
+        self.members()?;
         self.levels -= 1;
         self.path = outer;
-        result
-    }
-}
-
-/// Decodes a quoted JSON string.
-#[inline]
-fn string(raw: &str) -> Result<Cow<'_, str>, serde_json::Error> {
-    let inner = raw.get(1..raw.len().saturating_sub(1)).unwrap_or_default();
-    match memchr::memchr(b'\\', inner.as_bytes()) {
-        None => Ok(Cow::Borrowed(inner)),
-        Some(first) => unescaped(inner, first).map_or_else(|| serde_json::from_str(raw), Ok).map(Cow::Owned),
-    }
-}
-
-/// Unescapes a JSON string whose first escape is at `first`, in one pass and one buffer, unlike `serde_json`.
-/// Returns `None` for surrogate pairs and invalid escapes, which are left to `serde_json`.
-fn unescaped(text: &str, first: usize) -> Option<String> {
-    let mut plain = String::with_capacity(text.len());
-    let (mut rest, mut at) = (text, first);
-    loop {
-        plain.push_str(&rest[..at]);
-        let (letter, len) = match rest.as_bytes().get(at + 1)? {
-            byte @ (b'"' | b'\\' | b'/') => (char::from(*byte), 2),
-            b'n' => ('\n', 2),
-            b't' => ('\t', 2),
-            b'r' => ('\r', 2),
-            b'b' => ('\u{8}', 2),
-            b'f' => ('\u{c}', 2),
-            b'u' => {
-                let digits = rest
-                    .get(at + 2..at + 6)
-                    .filter(|digits| digits.bytes().all(|byte| byte.is_ascii_hexdigit()))?;
-                (char::from_u32(u32::from_str_radix(digits, 16).ok()?)?, 6)
-            }
-            _ => return None,
-        };
-        plain.push(letter);
-        rest = &rest[at + len..];
-        match memchr::memchr(b'\\', rest.as_bytes()) {
-            Some(next) => at = next,
-            None => {
-                plain.push_str(rest);
-                // Entries are held for a while, so release the capacity that the escapes used.
-                plain.shrink_to_fit();
-                return Some(plain);
-            }
-        }
-    }
-}
-
-struct ObjectVisitor<'o, 'a>(&'o mut Object<'a>);
-
-impl<'t, 'a> Visitor<'t> for ObjectVisitor<'_, 'a>
-where
-    't: 'a,
-{
-    type Value = ();
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
-    }
-
-    fn visit_map<M>(self, mut map: M) -> Result<(), M::Error>
-    where
-        M: MapAccess<'t>,
-    {
-        while let Some(key) = map.next_key_seed(KeySeed)? {
-            let raw: &'t RawValue = map.next_value()?;
-            self.0.value(&key, raw.get()).map_err(M::Error::custom)?;
-        }
         Ok(())
     }
 }
 
-/// Deserializes a key, borrowing it if it has no escapes.
-struct KeySeed;
-
-impl<'t> DeserializeSeed<'t> for KeySeed {
-    type Value = Cow<'t, str>;
-
-    fn deserialize<D>(self, reader: D) -> Result<Self::Value, D::Error>
-    where
-        D: serde::Deserializer<'t>,
-    {
-        reader.deserialize_str(self)
+/// Validates a value of any depth, and returns its text.
+fn skip_value<'a>(tokens: &mut Tokenizer<'a>) -> Result<&'a str, JsonError> {
+    let (start, mut open) = (tokens.position(), Vec::new());
+    loop {
+        match tokens.token().0 {
+            JsonToken::Text => drop(string(tokens, json_escape)?),
+            JsonToken::Bare => drop(literal(tokens)?),
+            container => open.push(container),
+        }
+        while !match open.last() {
+            None => return Ok(tokens.text_from(start)),
+            Some(JsonToken::Object) => tokens.next_key(|tokens| string(tokens, json_escape))?.is_some(),
+            Some(_) => tokens.has_element()?,
+        } {
+            open.pop();
+        }
     }
 }
 
-impl<'t> Visitor<'t> for KeySeed {
-    type Value = Cow<'t, str>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a key")
+/// Reads a number, a boolean or null.
+#[inline]
+fn literal<'a>(tokens: &mut Tokenizer<'a>) -> Result<&'a str, JsonError> {
+    let word = tokens.word();
+    let is_integer =
+        matches!(word.as_bytes(), [b'1'..=b'9', ..]) && word.bytes().all(|byte| byte.is_ascii_digit());
+    if is_integer || serde_json::from_str::<&RawValue>(word).is_ok() {
+        Ok(word)
+    } else {
+        Err(JsonError::Value)
     }
+}
 
-    fn visit_borrowed_str<E>(self, key: &'t str) -> Result<Self::Value, E> {
-        Ok(Cow::Borrowed(key))
+#[inline]
+fn string<'a>(
+    tokens: &mut Tokenizer<'a>,
+    decode: impl Fn(&str) -> Option<(char, usize)>,
+) -> Result<Cow<'a, str>, JsonError> {
+    let start = tokens.position();
+    let mut text = tokens.string(decode)?;
+    if let Cow::Owned(text) = &mut text {
+        // Entries are held for a while.
+        text.shrink_to_fit();
     }
+    let raw = tokens.text_from(start).as_bytes();
+    CONTROL_BYTES.find(raw, 0..raw.len()).map_or(Ok(text), |_| Err(JsonError::Control))
+}
 
-    fn visit_str<E>(self, key: &str) -> Result<Self::Value, E> {
-        Ok(Cow::Owned(key.to_owned()))
-    }
+/// Like [`json_escape`], but rejects an unpaired surrogate.
+fn paired_escape(escape: &str) -> Option<(char, usize)> {
+    let is_surrogate = matches!(escape.as_bytes(), [b'u', b'd' | b'D', ..]);
+    json_escape(escape).filter(|(character, _)| !(is_surrogate && *character == char::REPLACEMENT_CHARACTER))
 }
 
 #[cfg(test)]

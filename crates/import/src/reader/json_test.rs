@@ -208,9 +208,12 @@ fn non_object_lines_are_rejected_with_column() {
         ("plain text", 1),
         (r#"{"body":"x""#, 11),
         (r#"{"body":"x"} {}"#, 14),
-        (r#"{"body":"\ud800"}"#, 16),
-        (r#"{"a":{"b":"\ud800"},"body":"x"}"#, 18),
-        (r#"{"body":01}"#, 10),
+        (r#"{"body":"\ud800"}"#, 12),
+        (r#"{"a":{"b":"\ud800"},"body":"x"}"#, 14),
+        (r#"{"body":01}"#, 11),
+        ("{\"body\":\"\t\",\"a\":1}", 12),
+        ("{\"body\":\x0c1}", 11),
+        (r#"{"body":[[1],{"a":2,}]}"#, 21),
     ] {
         let rejection = read(line).unwrap_err();
         assert_eq!(rejection.reason, LineRejectionReason::InvalidJson, "{line}");
@@ -278,7 +281,7 @@ proptest! {
     ) {
         let raw = format!("\"{}\"", pieces.concat());
         prop_assert_eq!(
-            string(&raw).ok().map(Cow::into_owned),
+            string(&mut Tokenizer::new(&raw[1..]), paired_escape).ok().map(Cow::into_owned),
             serde_json::from_str::<String>(&raw).ok(),
             "{}",
             raw

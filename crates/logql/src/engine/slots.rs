@@ -8,7 +8,7 @@
 
 use crate::ERROR_LABEL;
 use crate::entry::Entry;
-use crate::line::{Json, JsonPath, Line, SlottedText, is_label_of, quoted};
+use crate::line::{JsonPath, Line, SlottedText, is_label_of, quoted, walk_object};
 use crate::parse::parse;
 use crate::query::{Parser, Query, Stage};
 use siltstone_core::pattern::{Alphabet, ESCAPE_BYTE, PatternPiece, SLOT_BYTE, pieces};
@@ -119,9 +119,7 @@ impl SlotTemplate {
         let text =
             str::from_utf8(buffer).ok().filter(|text| !(cell.is_unquoted_pair && text.contains('=')))?;
         Some(match &cell.element {
-            Some(path) => {
-                path.find(&Json::parse(text).0).and_then(Json::text).map(|text| text.to_owned().into())
-            }
+            Some(path) => path.find(text),
             None if !cell.is_capture && text.contains('\\') && cell.is_one_slot() => {
                 Some(quoted(&format!("\"{text}\""))?.0.into_owned().into())
             }
@@ -275,12 +273,12 @@ impl SlotParser {
         arrays: &[u32],
         cells: &mut [Option<CellTemplate>],
     ) -> Option<()> {
-        let (json, None) = Json::parse_object(numbered) else { return None };
+        walk_object(numbered, |_, _| {}).ok()?;
         for (label, cell) in self.names.iter().zip(cells).filter(|(label, _)| *label != ERROR_LABEL) {
             let mut own = paths.iter().filter(|(name, _)| is_label_of(label, name));
             let (path, None) = (own.next(), own.next()) else { return None };
-            if let Some((array, rest)) = path.and_then(|(_, path)| path.split_at_array(&json)) {
-                let array = CellTemplate { element: Some(rest), ..CellTemplate::of(array) };
+            if let Some((array, rest)) = path.and_then(|(_, path)| path.split_at_array(numbered)) {
+                let array = CellTemplate { element: Some(rest), ..CellTemplate::of(&array) };
                 if array.slots.iter().any(|slot| arrays.binary_search(slot).is_ok()) {
                     *cell = Some(array);
                 }

@@ -1,6 +1,7 @@
 //! A parser for logfmt (`key=value`) lines.
 
 use super::json::quoted;
+use siltstone_line::text_end;
 use std::borrow::Cow;
 
 /// Visits each key and value. Keys without a value are skipped unless `keeps_empty` is set.
@@ -29,7 +30,7 @@ pub(crate) fn each_pair<'l>(
             _ if key.is_empty() || behind.starts_with('"') => (None, word_length(rest)),
             Some(value) if value.starts_with('"') => match quoted(value) {
                 Some((text, length)) => (Some(text), key.len() + 1 + length),
-                None => (None, key.len() + 1 + quoted_length(value)),
+                None => (None, key.len() + 1 + text_end(value.as_bytes(), 0).unwrap_or(value.len())),
             },
             Some(value) => {
                 let value = &value[..word_length(value)];
@@ -49,18 +50,6 @@ pub(crate) fn each_pair<'l>(
         }
         rest = &rest[length..];
     }
-}
-
-/// Returns the length of the quoted string at the start of a text, regardless of whether its escapes are
-/// valid.
-fn quoted_length(text: &str) -> usize {
-    let mut is_escaped = false;
-    let end = text.bytes().skip(1).position(|byte| {
-        let was_escaped = is_escaped;
-        is_escaped = byte == b'\\' && !was_escaped;
-        byte == b'"' && !was_escaped
-    });
-    end.map_or(text.len(), |end| end + 2)
 }
 
 /// Returns the length of the text before the next whitespace.

@@ -12,7 +12,7 @@ pub use json::{JsonPath, json_label_paths};
 pub use pattern::LinePattern;
 pub use siltstone_core::IpRange;
 
-pub(crate) use json::{Json, quoted};
+pub(crate) use json::{JsonStep, quoted, walk, walk_object};
 pub(crate) use slotted::SlottedText;
 pub(crate) use state::{Line, LineError, is_label_of};
 

@@ -1,7 +1,7 @@
 //! The implementation of each pipeline stage.
 
 use super::color::without_colors;
-use super::json::Json;
+use super::json::{JsonStep, for_each_field, walk_object};
 use super::logfmt::each_pair;
 use super::state::{Line, LineError};
 use super::{ERROR_DETAILS_LABEL, ERROR_LABEL, JsonPath};
@@ -11,6 +11,7 @@ use crate::query::{
     Pipeline, Stage,
 };
 use siltstone_core::units::{parse_bytes, parse_duration_ns};
+use siltstone_line::JsonToken;
 use std::borrow::Cow;
 
 /// The key under which senders pack the original line.
@@ -200,20 +201,22 @@ impl Parser {
 }
 
 fn read_json(fields: &[(String, JsonPath)], text: &str, line: &mut Line<'_>) {
-    let (json, wrong) = Json::parse_object(text);
-    let mut is_whole = !fields.is_empty();
-    for (name, path) in fields {
-        match path.find(&json) {
-            Some(value) => value.text().into_iter().for_each(|value| line.extract(name, value)),
-            None => is_whole = false,
+    let parsed = if fields.is_empty() {
+        for_each_field(text, |name, _, value| line.extract(name, value))
+    } else {
+        let mut searches = Vec::from_iter(fields.iter().map(|(_, path)| path.search()));
+        let parsed = walk_object(text, |path, value| {
+            searches.iter_mut().for_each(|search| search.visit(path, &value))
+        });
+        // Long lines are often truncated. That is not an error if all requested fields were found.
+        let is_complete = searches.iter().all(|search| search.found.is_some());
+        for ((name, _), search) in fields.iter().zip(searches) {
+            search.into_text().inspect(|value| line.extract(name, value));
         }
-    }
-    if fields.is_empty() {
-        json.for_each_field(&mut String::new(), &mut |name, value| line.extract(name, value));
-    }
-    // Long lines are often truncated. That is not an error if all requested fields were found.
-    if let Some(details) = wrong.filter(|_| !is_whole) {
-        line.fail(LineError::Json, details);
+        if is_complete { Ok(()) } else { parsed }
+    };
+    if let Err(error) = parsed {
+        line.fail(LineError::Json, error.to_string());
     }
 }
 
@@ -233,19 +236,19 @@ fn read_logfmt(options: &LogfmtOptions, text: &str, line: &mut Line<'_>) {
 }
 
 fn unpack(text: &str, line: &mut Line<'_>) -> Option<String> {
-    let (json, wrong) = Json::parse_object(text);
-    if let Some(details) = wrong {
-        line.fail(LineError::Json, details);
+    let mut members = Vec::new();
+    let parsed = walk_object(text, |path, value| {
+        if let ([JsonStep::Name(name)], JsonToken::Text) = (path, value.token) {
+            members.push((name.clone(), value.text));
+        }
+    });
+    if let Err(error) = parsed {
+        line.fail(LineError::Json, error.to_string());
         return None;
     }
-    let Json::Object(members, _) = json else { return None };
     let mut unpacked = None;
     for (name, value) in members {
-        match value {
-            Json::Text(value) if name == PACKED_LINE => unpacked = Some(value.into_owned()),
-            Json::Text(value) => line.extract(&name, &value),
-            _ => {}
-        }
+        if name == PACKED_LINE { unpacked = Some(value.into_owned()) } else { line.extract(&name, &value) }
     }
     unpacked
 }

@@ -1,7 +1,8 @@
 //! Template values, printed as in Go.
 
-use crate::line::Json;
+use crate::line::{JsonStep, walk};
 use jiff::Timestamp;
+use siltstone_line::{JsonError, JsonToken};
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -64,19 +65,26 @@ impl Value {
     }
 }
 
-impl From<&Json<'_>> for Value {
-    fn from(json: &Json<'_>) -> Self {
-        match json {
-            Json::Null => Self::Nil,
-            Json::Bool(value) => Self::Bool(*value),
-            // Go parses all JSON numbers as floats.
-            Json::Number(text) => Self::Float(text.parse().unwrap_or(0.0)),
-            Json::Text(text) => Self::Text(text.clone().into_owned()),
-            Json::List(items, _) => Self::List(items.iter().map(Self::from).collect()),
-            Json::Object(members, _) => Self::Map(
-                members.iter().map(|(name, value)| (name.clone().into_owned(), Self::from(value))).collect(),
-            ),
-        }
+impl Value {
+    pub(super) fn from_json(text: &str) -> Result<Self, JsonError> {
+        // The depth and the key of each value whose array or object has not ended.
+        let mut pending: Vec<(usize, String, Self)> = Vec::new();
+        walk(text, |path, json| {
+            let content = pending.drain(pending.partition_point(|(depth, ..)| *depth <= path.len())..);
+            let content = content.map(|(_, key, value)| (key, value)).collect::<Vec<_>>();
+            let value = match (json.token, &*json.text) {
+                (JsonToken::Object, _) => Self::Map(content.into_iter().collect()),
+                (JsonToken::Array, _) => Self::List(content.into_iter().map(|(_, value)| value).collect()),
+                (JsonToken::Text, _) => Self::Text(json.text.into_owned()),
+                (_, "null") => Self::Nil,
+                (_, word @ ("true" | "false")) => Self::Bool(word == "true"),
+                // Go parses all JSON numbers as floats.
+                (_, number) => Self::Float(number.parse().unwrap_or(0.0)),
+            };
+            let key = path.last().and_then(JsonStep::name).unwrap_or_default();
+            pending.push((path.len(), key.to_owned(), value));
+        })?;
+        Ok(pending.pop().map_or(Self::Nil, |(.., value)| value))
     }
 }
 

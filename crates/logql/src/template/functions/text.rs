@@ -1,7 +1,6 @@
 //! String functions.
 
 use super::{Arguments, Function, TEXT_BYTES_MAX, function, with_regex};
-use crate::line::Json;
 use crate::template::printf::printf;
 use crate::template::value::Value;
 
@@ -96,10 +95,7 @@ pub(super) const ALL: &[Function] = &[
         };
         text(given.text(0).chars().map(escaped).collect::<String>())
     }),
-    function("fromJson", 1, 1, |given| match Json::parse(&given.text(0)) {
-        (json, None) => Ok(Value::from(&json)),
-        (_, Some(wrong)) => Err(wrong.to_owned()),
-    }),
+    function("fromJson", 1, 1, |given| Value::from_json(&given.text(0)).map_err(|error| error.to_string())),
     function("print", 0, 32, |given| {
         let mut all = String::new();
         for (index, value) in given.values.iter().enumerate() {
