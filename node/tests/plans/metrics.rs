@@ -59,7 +59,23 @@ fn random_query(random: &mut Rng) -> String {
 /// Checks one random query on every target.
 pub(super) async fn check_random(scenario: &Scenario, random: &mut Rng) {
     let (text, start_ns) = (random_query(random), MONDAY_NS + random.pick(&[0, 60, 71]) * SECOND_NS);
-    let (query, scope, end_ns) = (parse(&text).expect(&text), admin(), MONDAY_NS + (SPAN_S + 60) * SECOND_NS);
+    check(scenario, &text, start_ns).await;
+}
+
+/// Advances the time range of some queries by one step, which reuses the states of large segments.
+pub(super) async fn check_refreshes(scenario: &Scenario) {
+    for text in [
+        r#"sum by (pod) (count_over_time({namespace=~".+"} |= "refused" [1m]))"#,
+        r#"max_over_time({namespace=~".+"} | json | unwrap ms | __error__="" [20s]) by (status)"#,
+    ] {
+        for start_s in [-120, -60, -49, 0] {
+            check(scenario, text, MONDAY_NS + start_s * SECOND_NS).await;
+        }
+    }
+}
+
+async fn check(scenario: &Scenario, text: &str, start_ns: i64) {
+    let (query, scope, end_ns) = (parse(text).expect(text), admin(), MONDAY_NS + (SPAN_S + 60) * SECOND_NS);
     let run = async |engine: LogQlEngine, context: &str| -> Vec<Series> {
         match engine
             .query_range(&scope, None, &query, start_ns, end_ns, 60 * SECOND_NS, 100, Direction::Forward)
@@ -69,7 +85,7 @@ pub(super) async fn check_random(scenario: &Scenario, random: &mut Rng) {
             other => panic!("{context}: {other:?}"),
         }
     };
-    let expected = run(LogQlEngine::plain(scenario.targets[0].engine.clone()), &text).await;
+    let expected = run(LogQlEngine::plain(scenario.targets[0].engine.clone()), text).await;
     for target in &scenario.targets {
         let context = format!("{}: {text} from {start_ns}", target.name);
         let found = run(LogQlEngine::new(target.engine.clone()), &context).await;

@@ -88,6 +88,13 @@ fn logql_metrics_equal_a_full_scan() {
 fn segments_of_several_chunks_give_the_same_results() {
     for_each_seed(true, async |scenario, random| {
         stats::check_sketches(scenario).await;
+        metrics::check_refreshes(scenario).await;
+        let engine = &scenario.targets[0].engine;
+        for is_repeat in [false, true] {
+            let query = request("refused | stats count(), max(ms) by pod");
+            let stages = engine.analyze(&admin(), query).await.unwrap().found.stages;
+            assert_eq!(stages.iter().any(|stage| stage.name == "state cache"), is_repeat);
+        }
         for _ in 0..4 {
             for _ in 0..3 {
                 stats::check_random(scenario, random).await;

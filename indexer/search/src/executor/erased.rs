@@ -2,7 +2,7 @@
 //! A dynamic call covers at least a part of a leaf, never a single row.
 
 use super::remote::PeerResponse;
-use crate::plan::{Collector, LeafInput, Plan, RowFilter, StateMemory};
+use crate::plan::{Collector, CollectorKey, LeafInput, Plan, RowFilter, StateMemory};
 use crate::view::PackReads;
 use bytes::Bytes;
 use siltstone_core::NamespaceId;
@@ -39,14 +39,16 @@ pub(super) trait ErasedPlan: Send + Sync {
     fn encode(&self, range: TimeRange) -> Option<Bytes>;
     /// Decodes a peer's response.
     fn decode_response(&self, body: &[u8]) -> Option<PeerResponse<State>>;
-    /// Encodes the collector, if its states are cached.
-    fn cache_key(&self) -> Option<Bytes>;
-    fn encode_state(&self, state: &State) -> Option<Bytes>;
-    fn decode_state(&self, bytes: &[u8]) -> Option<State>;
+    /// Encodes a state for the cache.
+    fn encode_state(&self, state: &State, first_bucket: i64) -> Option<Bytes>;
+    /// Decodes a cached state, and numbers its buckets for this plan.
+    fn decode_state(&self, bytes: &[u8], first_bucket: i64) -> Option<State>;
     /// The summary of no leaves.
     fn empty_state(&self) -> State;
     fn name(&self) -> &'static str;
     fn describes_leaves(&self) -> bool;
+    fn cache_key(&self, rows: u64, bounds_ns: (i64, i64)) -> Option<CollectorKey>;
+    fn is_cacheable(&self, state: &State, rows: u64) -> bool;
     fn collect(&self, input: &LeafInput<'_>, state: &mut State) -> Result<(), SegmentError>;
     fn merge(&self, state: &mut State, other: State, memory: &StateMemory);
     fn is_divisible(&self, expr: &Expr) -> bool;
@@ -73,16 +75,22 @@ impl<C: Collector> ErasedPlan for Plan<C> {
         Some(PeerResponse { segments, reads, state: State(Box::new(state)) })
     }
 
-    fn cache_key(&self) -> Option<Bytes> {
-        self.collector.is_cached().then(|| encode(&(C::NAME, &self.collector)).ok())?
+    fn cache_key(&self, rows: u64, bounds_ns: (i64, i64)) -> Option<CollectorKey> {
+        self.collector.cache_key(rows, bounds_ns)
     }
 
-    fn encode_state(&self, state: &State) -> Option<Bytes> {
-        encode(state.typed::<C>()).ok()
+    fn is_cacheable(&self, state: &State, rows: u64) -> bool {
+        self.collector.is_cacheable(state.typed::<C>(), rows)
     }
 
-    fn decode_state(&self, bytes: &[u8]) -> Option<State> {
-        Some(State(Box::new(decode::<C::State>(bytes).ok()?)))
+    fn encode_state(&self, state: &State, first_bucket: i64) -> Option<Bytes> {
+        encode(&(first_bucket, state.typed::<C>())).ok()
+    }
+
+    fn decode_state(&self, bytes: &[u8], first_bucket: i64) -> Option<State> {
+        let (cached_bucket, mut state) = decode::<(i64, C::State)>(bytes).ok()?;
+        C::shift_buckets(&mut state, first_bucket - cached_bucket);
+        Some(State(Box::new(state)))
     }
 
     fn empty_state(&self) -> State {

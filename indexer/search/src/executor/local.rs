@@ -2,7 +2,7 @@
 
 use super::erased::State;
 use super::{LeafTask, QueryError, Round};
-use crate::plan::LeafInput;
+use crate::plan::{CACHED_STATE_BYTES_MAX, CollectorKey, LeafInput};
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 use siltstone_query::{Expr, TimeRange};
@@ -12,6 +12,7 @@ use siltstone_runtime::usage::{self, StageTimer};
 use siltstone_segment::{LeafPart, TimeOrder};
 use std::cmp::Reverse;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 /// Large leaves are divided until each thread has about this many parts. Every part plans the filter again,
 /// so more would cost more than they save.
@@ -20,8 +21,16 @@ const PARTS_PER_THREAD: u64 = 3;
 /// The number of threads if segments must be read, because they then mostly wait for the object store.
 const COLD_THREADS: usize = 8;
 
-/// A larger state of a segment is not cached.
-const CACHED_STATE_BYTES_MAX: usize = 128 << 10;
+/// Work that seems small gets further threads only after this long, because starting one costs CPU time.
+const SINGLE_THREAD_TIME: Duration = Duration::from_millis(10);
+
+/// What the threads of a round share.
+struct Progress<'a> {
+    /// The times that no thread has excluded yet.
+    open: Mutex<TimeRange>,
+    is_caching: AtomicBool,
+    stop: &'a AtomicBool,
+}
 
 impl Round {
     /// Searches leaves and merges their states. The state is incomplete if `stop` was set.
@@ -39,24 +48,44 @@ impl Round {
         let cold =
             leaves.iter().filter(|(leaf, _)| context.has_disk_cache() && !context.is_open(leaf)).count();
         context.wait(context.prefetch(&leaves, self.plan.pack_reads(), stop))?;
-        let helpers = context
-            .views
-            .helper_threads(threads.max(cold.min(COLD_THREADS)).min(units.len()).saturating_sub(1));
         let (next, results) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
-        let open = Mutex::new(self.range);
-        usage::on_threads(1 + helpers.as_ref().map_or(0, |permit| permit.num_permits()), &|| {
+        let progress = Progress { open: Mutex::new(self.range), is_caching: AtomicBool::new(true), stop };
+        let search_until = |deadline: Option<Instant>| {
             let mut state = self.plan.empty_state();
-            let mut mine = std::iter::from_fn(|| units.get(next.fetch_add(1, Ordering::Relaxed)))
-                .take_while(|_| !stop.load(Ordering::Relaxed));
-            let outcome = mine.try_for_each(|(task, part)| self.search(task, *part, &mut state, &open, stop));
+            let is_running =
+                || !stop.load(Ordering::Relaxed) && deadline.is_none_or(|deadline| Instant::now() < deadline);
+            let mut mine = std::iter::from_fn(|| {
+                is_running().then(|| units.get(next.fetch_add(1, Ordering::Relaxed)))?
+            });
+            let outcome = mine.try_for_each(|(task, part)| self.search(task, *part, &mut state, &progress));
             stop.fetch_or(outcome.is_err(), Ordering::Relaxed);
             results.lock().push(outcome.map(|()| state));
-        });
+        };
+        if threads > 1 && cold == 0 && self.estimated_rows(&units) < config.split_rows {
+            search_until(Some(Instant::now() + SINGLE_THREAD_TIME));
+        }
+        let waiting = units.len().saturating_sub(next.load(Ordering::Relaxed));
+        if waiting > 0 && !stop.load(Ordering::Relaxed) {
+            let helpers = context.views.helper_threads(threads.max(cold.min(COLD_THREADS)).min(waiting) - 1);
+            let helper_count = helpers.as_ref().map_or(0, |permit| permit.num_permits());
+            usage::on_threads(1 + helper_count, &|| search_until(None));
+        }
         let mut states = results.into_inner().into_iter().collect::<Result<Vec<_>, _>>()?;
         usage::check()?;
         let mut merged = states.pop().unwrap_or_else(|| self.plan.empty_state());
         states.into_iter().chain(cached).for_each(|state| self.plan.merge(&mut merged, state, &self.memory));
         Ok(merged)
+    }
+
+    /// Returns the rows in the time range, if those of each leaf are spread evenly.
+    fn estimated_rows(&self, units: &[(&LeafTask, LeafPart)]) -> u64 {
+        let rows = |(LeafTask { namespace, leaf }, part): &(&LeafTask, LeafPart)| {
+            let (range, (first_ns, last_ns)) = (namespace.range.intersect(&self.range), leaf.bounds_ns);
+            let within_ns = range.end_ns.min(last_ns).saturating_sub(range.start_ns.max(first_ns)).max(0);
+            let share = (within_ns as f64 + 1.0) / (last_ns.abs_diff(first_ns) as f64 + 1.0);
+            (leaf.rows as f64 * share) as u64 / part.count as u64
+        };
+        if self.plan.describes_leaves() { 0 } else { units.iter().map(rows).sum() }
     }
 
     /// Returns the units of work in the order in which threads take them.
@@ -80,14 +109,12 @@ impl Round {
         units
     }
 
-    /// `open` has the times that no thread has excluded yet.
     fn search(
         &self,
         task @ LeafTask { namespace, leaf }: &LeafTask,
         part: LeafPart,
         state: &mut State,
-        open: &Mutex<TimeRange>,
-        stop: &AtomicBool,
+        Progress { open, is_caching, stop }: &Progress<'_>,
     ) -> Result<(), QueryError> {
         usage::check()?;
         let Some(remaining) = self.plan.remaining(state) else {
@@ -103,7 +130,7 @@ impl Round {
             return Ok(());
         }
         if range.covers(leaf.bounds_ns) {
-            return self.collect_and_cache(task, part, state);
+            return self.collect_and_cache(task, part, state, is_caching);
         }
         self.collect(
             task,
@@ -113,25 +140,30 @@ impl Round {
         )
     }
 
-    /// Returns the key of a unit's state, if that may be cached.
-    fn cache_key(&self, LeafTask { namespace, leaf }: &LeafTask, part: LeafPart) -> Option<PlanStateKey> {
-        let collector = self.plan.cache_key()?;
+    /// Returns the key of a unit's state and its first bucket, if it may be cached.
+    fn cache_key(
+        &self,
+        LeafTask { namespace, leaf }: &LeafTask,
+        part: LeafPart,
+    ) -> Option<(PlanStateKey, i64)> {
         let is_covered = namespace.range.intersect(&self.range).covers(leaf.bounds_ns);
         let segment = leaf.segment().filter(|_| is_covered && leaf.index().is_none())?;
+        let CollectorKey { parameters, first_bucket } = self.plan.cache_key(leaf.rows, leaf.bounds_ns)?;
         let input = (&*namespace.name, &namespace.expr, leaf.deleted.version(), part.index, part.count);
-        Some(PlanStateKey::new(segment.id, &encode(&(&*collector, input)).ok()?))
+        let key = encode(&(self.plan.name(), &*parameters, input)).ok()?;
+        Some((PlanStateKey::new(segment.id, &key), first_bucket))
     }
 
     /// Removes the units whose state is cached, and returns their merged state.
     fn take_cached(&self, units: &mut Vec<(&LeafTask, LeafPart)>) -> Option<State> {
-        self.plan.cache_key()?;
         let (timer, before) = (StageTimer::start("state cache"), units.len());
         let mut state = self.plan.empty_state();
+        let cached = |task: &LeafTask, part: LeafPart| {
+            let (key, first_bucket) = self.cache_key(task, part)?;
+            self.plan.decode_state(&self.context.segments().plan_state(key)?, first_bucket)
+        };
         units.retain(|(task, part)| {
-            let bytes = self.cache_key(task, *part).and_then(|key| self.context.segments().plan_state(key));
-            let Some(found) = bytes.and_then(|bytes| self.plan.decode_state(&bytes)) else { return true };
-            self.plan.merge(&mut state, found, &self.memory);
-            false
+            cached(task, *part).map(|found| self.plan.merge(&mut state, found, &self.memory)).is_none()
         });
         (units.len() < before).then(|| {
             timer.finish((before - units.len()) as u64);
@@ -142,19 +174,23 @@ impl Round {
     /// Adds the matches of a leaf that is entirely within the time range.
     fn collect_and_cache(
         &self,
-        task @ LeafTask { namespace, .. }: &LeafTask,
+        task @ LeafTask { namespace, leaf }: &LeafTask,
         part: LeafPart,
         state: &mut State,
+        is_caching: &AtomicBool,
     ) -> Result<(), QueryError> {
-        let Some(key) = self.cache_key(task, part) else {
+        let key = is_caching.load(Ordering::Relaxed).then(|| self.cache_key(task, part));
+        let Some((key, first_bucket)) = key.flatten() else {
             return self.collect(task, &namespace.expr, part, state);
         };
         let mut found = self.plan.empty_state();
         self.collect(task, &namespace.expr, part, &mut found)?;
         // The state of a stopped query is incomplete.
         usage::check()?;
-        if let Some(bytes) =
-            self.plan.encode_state(&found).filter(|bytes| bytes.len() <= CACHED_STATE_BYTES_MAX)
+        if !self.plan.is_cacheable(&found, leaf.rows / part.count as u64) {
+            is_caching.store(false, Ordering::Relaxed);
+        } else if let Some(bytes) = self.plan.encode_state(&found, first_bucket)
+            && bytes.len() <= CACHED_STATE_BYTES_MAX
         {
             self.context.segments().keep_plan_state(key, &bytes);
         }

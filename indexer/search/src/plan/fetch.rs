@@ -4,7 +4,7 @@ use super::cell::Cell;
 use super::computed::FieldReader;
 use super::fields::cell_in;
 use super::staged::rows_at;
-use super::{Collector, LeafInput, StateMemory};
+use super::{Collector, CollectorKey, LeafInput, StateMemory};
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::{BLOCK_WORDS, Block};
 use siltstone_core::{ChunkId, RowAddress};
@@ -47,8 +47,8 @@ impl Collector for Bitmaps {
         state.extend(other);
     }
 
-    fn is_cached(&self) -> bool {
-        true
+    fn cache_key(&self, _: u64, _: (i64, i64)) -> Option<CollectorKey> {
+        Some(CollectorKey::default())
     }
 }
 

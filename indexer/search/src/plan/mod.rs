@@ -24,12 +24,16 @@ pub(crate) mod values;
 pub(crate) use fetch::{Bitmaps, ChunkBitmap, Fetch};
 
 use crate::view::{PackReads, StateReservation};
+use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::NamespaceId;
 use siltstone_query::{Expr, Field, TimeRange};
 use siltstone_runtime::usage;
 use siltstone_segment::{Batch, BatchVisitor, Leaf, LeafPart, ScanRequest, SegmentError, TimeOrder};
+
+/// A larger state of a segment is not cached.
+pub(crate) const CACHED_STATE_BYTES_MAX: usize = 128 << 10;
 
 /// The filter applied to every namespace of a view.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -109,6 +113,14 @@ pub(crate) struct StateMemory {
     pub(crate) bytes_max: u64,
 }
 
+/// The parameters of a collector that affect one segment.
+#[derive(Default)]
+pub(crate) struct CollectorKey {
+    pub(crate) parameters: Bytes,
+    /// The number of the segment's first time bucket, if that depends on the query's time range.
+    pub(crate) first_bucket: i64,
+}
+
 /// Summarizes the matches of a plan.
 pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
     /// Identifies the collector in peer requests and in profiles. A change to its parameters or its state
@@ -127,11 +139,19 @@ pub(crate) trait Collector: Clone + Serialize + DeserializeOwned + Send + Sync +
     /// Adds the summary of other leaves. The result must not depend on the order of merges.
     fn merge(&self, state: &mut Self::State, other: Self::State, memory: &StateMemory);
 
-    /// Whether the state of a segment that is entirely within the time range may be cached. It must then
-    /// depend only on the collector and its [`LeafInput`].
-    fn is_cached(&self) -> bool {
-        false
+    /// Returns the key under which the state of a segment that is entirely within the time range may be
+    /// cached. The state must depend only on that and the [`LeafInput`].
+    fn cache_key(&self, _rows: u64, _bounds_ns: (i64, i64)) -> Option<CollectorKey> {
+        None
     }
+
+    /// Whether the state of about this many rows is worth caching. If not, the round caches no further ones.
+    fn is_cacheable(&self, _state: &Self::State, _rows: u64) -> bool {
+        true
+    }
+
+    /// Adds to the bucket numbers of a decoded state.
+    fn shift_buckets(_state: &mut Self::State, _by: i64) {}
 
     /// Whether threads should share the chunks of a large leaf for this filter.
     fn is_divisible(&self, _expr: &Expr) -> bool {

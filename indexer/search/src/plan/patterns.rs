@@ -1,7 +1,7 @@
 //! Collectors of the patterns of matches. All patterns are counted in one round, and the details of the
 //! chosen ones are read in another.
 
-use super::{Collector, LeafInput, StateMemory};
+use super::{Collector, CollectorKey, LeafInput, StateMemory};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use siltstone_core::pattern::{PatternHash, PatternPiece, pieces};
@@ -118,8 +118,8 @@ impl Collector for PatternSizes {
         other.into_iter().for_each(|(hash, bytes)| Self::add(state, hash, bytes));
     }
 
-    fn is_cached(&self) -> bool {
-        true
+    fn cache_key(&self, _: u64, _: (i64, i64)) -> Option<CollectorKey> {
+        Some(CollectorKey::default())
     }
 
     fn is_divisible(&self, _: &Expr) -> bool {

@@ -57,6 +57,21 @@ impl Buckets {
         }
     }
 
+    /// Returns buckets that divide the times within some bounds in the same way, and the amount by which
+    /// their numbers are lower. A dashboard's refresh moves its cuts, but not those around a segment.
+    pub(super) fn within(&self, (first_ns, last_ns): (i64, i64)) -> (Self, i64) {
+        let (Self::Cuts(cuts_ns) | Self::CutsWithGaps(cuts_ns, _)) = self else { return (self.clone(), 0) };
+        let first = cuts_ns.partition_point(|cut_ns| *cut_ns <= first_ns).saturating_sub(1);
+        let end = cuts_ns.len().min(cuts_ns.partition_point(|cut_ns| *cut_ns <= last_ns) + 1);
+        let gaps = (first..end.saturating_sub(1)).map(|bucket| self.is_gap(bucket as i64)).collect();
+        let near = cuts_ns[first..end].iter().map(|cut_ns| match *cut_ns {
+            cut_ns if cut_ns <= first_ns => i64::MIN,
+            cut_ns if cut_ns > last_ns => i64::MAX,
+            cut_ns => cut_ns,
+        });
+        (Self::CutsWithGaps(near.collect(), gaps), first as i64)
+    }
+
     fn is_gap(&self, bucket: i64) -> bool {
         matches!(self, Self::CutsWithGaps(_, gaps) if gaps.get(bucket as usize) == Some(&true))
     }
@@ -96,5 +111,39 @@ impl Buckets {
 impl BatchBuckets {
     pub(super) fn of(&self, row: u16) -> i64 {
         self.buckets[self.codes.get(usize::from(row)).map_or(0, |code| usize::from(*code))]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use siltstone_testkit::Rng;
+
+    #[test]
+    fn buckets_within_bounds_divide_those_times_in_the_same_way() {
+        let mut random = Rng::new(1);
+        let bucket = |buckets: &Buckets, time_ns| {
+            buckets.find(time_ns).map(|(bucket, _)| bucket).filter(|bucket| !buckets.is_gap(*bucket))
+        };
+        for _ in 0..2_000 {
+            let cuts_ns = Vec::from_iter((0..12).chain([i64::MAX]).filter(|_| random.index(3) == 0));
+            let gaps = cuts_ns.iter().map(|_| random.index(3) == 0).collect();
+            let all = Buckets::CutsWithGaps(cuts_ns, gaps);
+            let first_ns = random.index(14) as i64 - 1;
+            let last_ns = first_ns + random.index(6) as i64;
+            let (near, first) = all.within((first_ns, last_ns));
+            for time_ns in first_ns..=last_ns {
+                assert_eq!(bucket(&near, time_ns).map(|bucket| bucket + first), bucket(&all, time_ns));
+            }
+        }
+    }
+
+    #[test]
+    fn cuts_outside_the_bounds_change_only_the_first_bucket() {
+        let within = |cuts_ns: &[i64]| {
+            let (near, first) = Buckets::Cuts(cuts_ns.to_vec()).within((25, 35));
+            (siltstone_runtime::cluster::encode(&near).unwrap(), first)
+        };
+        assert_eq!(within(&[0, 10, 20, 30, 40]), (within(&[21, 30, 41, 50]).0, 2));
     }
 }

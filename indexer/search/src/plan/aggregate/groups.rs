@@ -43,6 +43,9 @@ pub(crate) struct Groups {
     /// Whether there are more series than the input allows. The groups are then incomplete.
     #[serde(skip)]
     pub(crate) has_excess_series: bool,
+    /// Whether a lack of memory may have replaced exact values with sketches.
+    #[serde(skip)]
+    pub(super) is_compacted: bool,
     /// The number of groups when the series were last counted.
     #[serde(skip)]
     counted_groups: usize,
@@ -221,8 +224,7 @@ impl Groups {
         memory: &StateMemory,
     ) {
         self.rejected = self.rejected.into_iter().chain(other.rejected).min();
-        // A peer does not send whether it has stopped, so the series must be counted again.
-        self.counted_groups = 0;
+        self.has_excess_series |= other.has_excess_series;
         if self.is_overflow || other.is_overflow {
             memory.reservation.release(other.reserved_bytes);
             return self.overflow(memory);
@@ -246,8 +248,7 @@ impl Groups {
             .for_each(|(function, other)| function.merge(other, &groups));
     }
 
-    /// Checks a limit on the series. To save time, they are counted only after a merge or after the groups
-    /// have doubled.
+    /// Checks a limit on the series. To save time, they are counted only after the groups have doubled.
     pub(super) fn check_series(&mut self, series_max: usize) {
         if self.len() > series_max.max(2 * self.counted_groups) {
             self.counted_groups = self.len();
@@ -263,6 +264,7 @@ impl Groups {
         if self.reserve(memory) {
             return;
         }
+        self.is_compacted = true;
         self.functions.iter_mut().for_each(|function| function.get_mut().compact());
         if !self.reserve(memory)
             && (1..self.len() as u32).any(|group| splits_buckets || !self.is_same_series(0, group))
@@ -271,11 +273,22 @@ impl Groups {
         }
     }
 
-    pub(super) fn reserve(&mut self, memory: &StateMemory) -> bool {
+    /// Adds to the bucket of each group. The state must be decoded, so that it has no hash table.
+    pub(super) fn shift_buckets(&mut self, by: i64) {
+        for start in std::iter::once(&0).chain(&self.ends).take(self.ends.len()) {
+            if let Some(bucket) = self.keys[*start as usize..].first_chunk_mut::<BUCKET_BYTES>() {
+                *bucket = (i64::from_le_bytes(*bucket) + by).to_le_bytes();
+            }
+        }
+    }
+
+    pub(super) fn memory_bytes(&self) -> u64 {
         let functions: usize = self.functions.iter().map(|function| function.get().memory_bytes()).sum();
-        let bytes =
-            (self.keys.capacity() + self.ends.capacity() * 12 + self.table.capacity() * 10 + functions)
-                as u64;
+        (self.keys.capacity() + self.ends.capacity() * 12 + self.table.capacity() * 10 + functions) as u64
+    }
+
+    pub(super) fn reserve(&mut self, memory: &StateMemory) -> bool {
+        let bytes = self.memory_bytes();
         if self.reserved_bytes > bytes {
             memory.reservation.release(std::mem::replace(&mut self.reserved_bytes, bytes) - bytes);
         }

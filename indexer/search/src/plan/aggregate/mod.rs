@@ -26,13 +26,14 @@ pub(crate) use largest::CountLargest;
 pub(crate) use pattern_series::CountPatternSeries;
 
 use super::computed::FieldReader;
-use super::{Collector, LeafInput, StateMemory};
+use super::{CACHED_STATE_BYTES_MAX, Collector, CollectorKey, LeafInput, StateMemory};
 use buckets::BatchBuckets;
 use elements::parents_of;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use siltstone_core::bitmap::Block;
 use siltstone_query::{EntryField, Expr, Function, TimeBuckets, TimeRange};
+use siltstone_runtime::cluster::encode;
 use siltstone_segment::{Batch, Column, RowPosition, SegmentError, StoredColumn};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -44,6 +45,12 @@ const PARTITION_BITS_MAX: u32 = 16;
 /// The most bytes of keys that `each` adds for one batch. Every element repeats the other keys of its row,
 /// and the state's memory is checked only between batches.
 const ELEMENT_KEY_BYTES_MAX: usize = 32 << 20;
+
+/// A smaller segment is aggregated about as fast as its state is looked up.
+const CACHED_ROWS_MIN: u64 = 4096;
+
+/// Merging a larger state costs too large a share of computing it.
+const CACHED_BYTES_PER_ROW_MAX: u64 = 4;
 
 /// Groups rows by time bucket and by the keys of an input, counts them, and applies functions to the input's
 /// values.
@@ -329,10 +336,29 @@ impl<I: AggregateInput> Collector for Aggregate<I> {
         })
     }
 
-    fn merge(&self, state: &mut Groups, other: Groups, memory: &StateMemory) {
+    fn merge(&self, state: &mut Groups, mut other: Groups, memory: &StateMemory) {
+        // A peer does not send whether it has stopped.
+        other.check_series(self.input.series_max());
         state.merge(other, self.functions.iter().copied(), memory);
         state.check_series(self.input.series_max());
         state.fit(memory, self.splits_buckets());
+    }
+
+    fn cache_key(&self, rows: u64, bounds_ns: (i64, i64)) -> Option<CollectorKey> {
+        let (buckets, first_bucket) = (rows >= CACHED_ROWS_MIN).then(|| self.buckets.within(bounds_ns))?;
+        let parameters = encode(&(&self.input, buckets, &self.functions, self.partition)).ok()?;
+        Some(CollectorKey { parameters, first_bucket })
+    }
+
+    fn is_cacheable(&self, state: &Groups, rows: u64) -> bool {
+        let bytes_max = CACHED_BYTES_PER_ROW_MAX * rows.max(CACHED_ROWS_MIN);
+        self.remaining(state) == Some(TimeRange::ALL)
+            && !state.is_compacted
+            && state.memory_bytes() <= bytes_max.min(CACHED_STATE_BYTES_MAX as u64)
+    }
+
+    fn shift_buckets(state: &mut Groups, by: i64) {
+        state.shift_buckets(by);
     }
 
     fn is_divisible(&self, _: &Expr) -> bool {
