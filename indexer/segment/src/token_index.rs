@@ -24,6 +24,9 @@ const RARE_OCCURRENCES_MAX: usize = 32;
 /// The number of position lists per recorded start. A lookup skips the earlier lists of its group.
 const GROUP_LISTS: usize = 16;
 
+/// The number of positions per recorded row, which is about the length of a line.
+const STRIDE_POSITIONS: usize = 32;
+
 /// Tokens of one length, which are all numbers or all words.
 struct TokenClass {
     is_number: bool,
@@ -38,13 +41,14 @@ impl TokenClass {
     /// Returns the tokens that start with a prefix, as ranks among all tokens.
     fn starting_with(&self, prefix: &[u8]) -> impl Iterator<Item = usize> {
         let count = if prefix.len() <= self.length { self.text.len() / self.length } else { 0 };
-        let start = move |at: usize| &self.text[at * self.length..][..prefix.len()];
+        // Tokens differ early, so a loop is faster than a call of `memcmp`.
+        let order = move |at: usize| self.text[at * self.length..][..prefix.len()].iter().cmp(prefix);
         let (mut low, mut high) = (0, count);
         while low < high {
             let middle = low.midpoint(high);
-            (low, high) = if start(middle) < prefix { (middle + 1, high) } else { (low, middle) };
+            (low, high) = if order(middle).is_lt() { (middle + 1, high) } else { (low, middle) };
         }
-        (low..count).take_while(move |at| start(*at) == prefix).map(|at| self.first + at)
+        (low..count).take_while(move |at| order(*at).is_eq()).map(|at| self.first + at)
     }
 }
 
@@ -107,7 +111,11 @@ impl TokenIndexBuilder {
         let class_of = |id: &u32| (is_number(self.tokens.get(*id)), self.tokens.get(*id).len());
         let mut sorted = self.tokens.sorted();
         sorted.sort_by_cached_key(class_of);
-        let mut index = TokenIndex { row_ends: self.row_ends, ..TokenIndex::default() };
+        let mut strides = Vec::with_capacity(self.ids.len() / STRIDE_POSITIONS + 1);
+        for (offset, end) in (0..).zip(&self.row_ends) {
+            strides.resize(*end as usize / STRIDE_POSITIONS + 1, offset);
+        }
+        let mut index = TokenIndex { row_ends: self.row_ends, strides, ..TokenIndex::default() };
         let (mut rank, mut gaps) = (0, Vec::new());
         for class in sorted.chunk_by(|left, right| class_of(left) == class_of(right)) {
             let (is_number, length) = class_of(&class[0]);
@@ -143,6 +151,8 @@ pub(crate) struct TokenIndex {
     groups: Vec<u32>,
     /// The unused position after each row, by offset.
     row_ends: Vec<u32>,
+    /// The offset of the row at the start of each stride.
+    strides: Vec<u16>,
     common: FxHashMap<Box<[u8]>, Arc<NumberRows>>,
 }
 
@@ -150,6 +160,7 @@ impl TokenIndex {
     pub(crate) fn memory_bytes(&self) -> usize {
         self.classes.iter().map(|class| size_of::<TokenClass>() + class.text.len()).sum::<usize>()
             + self.lists.len()
+            + 2 * self.strides.capacity()
             + 4 * (self.groups.capacity() + self.row_ends.capacity())
             + size_of::<(Box<[u8]>, Arc<NumberRows>)>() * self.common.capacity()
             + self.common.iter().map(|(number, rows)| number.len() + rows.memory_bytes()).sum::<usize>()
@@ -171,15 +182,17 @@ impl TokenIndex {
         Positions { gaps: lists.nth(rank % GROUP_LISTS).unwrap_or_default(), last: 0 }
     }
 
-    /// Returns the offset of the row of each position. They must ascend.
+    /// Returns the offset of the row of each position.
     fn offsets(&self, positions: impl Iterator<Item = u32>) -> impl Iterator<Item = u16> {
-        let mut offset = 0;
-        positions.map(move |position| {
-            // The next position of a common token is within a few rows.
-            let rest = &self.row_ends[offset..];
-            let near = rest.get(..8).filter(|near| near[7] > position).unwrap_or(rest);
-            offset += near.partition_point(|end| *end < position);
-            offset as u16
+        positions.map(|position| {
+            let first = self.strides[position as usize / STRIDE_POSITIONS];
+            let rest = &self.row_ends[usize::from(first)..];
+            // Without branches, the cache misses of consecutive positions overlap.
+            let skipped = match rest.first_chunk::<4>().filter(|near| near[3] > position) {
+                Some(near) => near.iter().filter(|end| **end < position).count(),
+                None => rest.partition_point(|end| *end < position),
+            };
+            first + skipped as u16
         })
     }
 
