@@ -72,6 +72,8 @@ pub struct Rows {
     pub masks: DerivedValue<PatternMasks>,
     /// See [`words`](Self::words()).
     pub words: DerivedValue<Box<RowWords>>,
+    /// See [`has_prose`](Self::has_prose()).
+    pub has_prose: DerivedValue<bool>,
     /// See [`cached`](Self::cached).
     pub recent: DerivedValue<derived::RecentColumns>,
 }
@@ -204,6 +206,14 @@ impl Rows {
     /// The variables of a row, slot by slot.
     pub fn variables(&self, row: usize) -> impl Iterator<Item = &[u8]> {
         self.variable_ranges(row).map(|range| &self.variable_bytes[range])
+    }
+
+    /// The variables of a row, back to back.
+    #[must_use]
+    pub fn all_variables(&self, row: usize) -> &[u8] {
+        let first = self.variable_starts[row] as usize;
+        let start = |variable: usize| self.variable_ends[..variable].last().map_or(0, |end| *end as usize);
+        &self.variable_bytes[start(first)..start(first + self.pattern(row).slots as usize)]
     }
 
     /// Their ranges of `variable_bytes`.

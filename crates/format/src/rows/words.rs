@@ -1,9 +1,9 @@
 //! An index of the words in a block's patterns. Live rows have no segment, and would otherwise be tokenized
 //! again by every query.
 
-use super::Rows;
-use rustc_hash::FxHashMap;
-use siltstone_core::analyze::{PatternToken, SlotContexts, tokens_of_pattern};
+use super::{AttributeValues, Rows};
+use siltstone_core::analyze::{AttributeTextPolicy, PatternToken, SlotContexts, tokens_of_pattern};
+use siltstone_core::bytes::Interner;
 use std::ops::Range;
 
 /// The words of the patterns, and the lengths of the rows.
@@ -29,7 +29,18 @@ impl Rows {
         self.words.0.get_or_init(|| Box::new(RowWords::of(self)))
     }
 
-    /// Estimates the memory of that index and of cached columns, without building them.
+    /// Whether any attribute has words that count as words of its entry.
+    pub fn has_prose(&self) -> bool {
+        *self.has_prose.0.get_or_init(|| {
+            self.attributes.iter().any(|column| {
+                let AttributeValues::Str(tags) = &column.values else { return false };
+                let policy = AttributeTextPolicy::of(&column.name);
+                tags.values.iter().any(|value| policy.has(value))
+            })
+        })
+    }
+
+    /// Estimates the memory of the index and of cached columns, without building them.
     #[must_use]
     pub fn words_bytes(&self) -> usize {
         let irregular = if self.variable_bytes.is_ascii() { 0 } else { self.variable_bytes.len() };
@@ -43,27 +54,32 @@ impl Rows {
 impl RowWords {
     fn of(rows: &Rows) -> Self {
         let (mut index, mut scratch) = (Self::default(), String::new());
-        let mut patterns_of: FxHashMap<Box<str>, Vec<u32>> = FxHashMap::default();
+        let (mut distinct, mut ids) = (Interner::default(), Vec::new());
         let mut of_pattern = Vec::with_capacity(rows.patterns.len());
-        for (number, pattern) in (0..).zip(&rows.patterns) {
-            let mut words = 0_u32;
+        for pattern in &rows.patterns {
+            let before = ids.len();
             tokens_of_pattern(&pattern.bytes, &mut scratch, |token| {
-                let PatternToken::Word(word) = token else { return };
-                words += 1;
-                match patterns_of.get_mut(word) {
-                    Some(patterns) => patterns.push(number),
-                    None => drop(patterns_of.insert(word.into(), vec![number])),
+                if let PatternToken::Word(word) = token {
+                    ids.push(distinct.intern(word.as_bytes()));
                 }
             });
-            of_pattern.push((words, SlotContexts::of(&pattern.bytes)));
+            of_pattern.push(((ids.len() - before) as u32, SlotContexts::of(&pattern.bytes)));
         }
-        let mut sorted = Vec::from_iter(patterns_of);
-        sorted.sort_unstable();
-        for (word, patterns) in sorted {
-            let (text, first) = (index.text.len() as u32, index.patterns.len() as u32);
-            index.text.push_str(&word);
-            index.patterns.extend(patterns);
-            index.words.push((text..index.text.len() as u32, first..index.patterns.len() as u32));
+        // Each word's number of occurrences, and then the place of its next one in `patterns`.
+        let (mut next, mut end) = (vec![0_u32; distinct.len()], 0);
+        ids.iter().for_each(|id| next[*id as usize] += 1);
+        index.text = String::from_utf8_lossy(distinct.bytes()).into_owned();
+        index.words = Vec::from_iter(distinct.sorted().into_iter().map(|id| {
+            let (text, start) = (distinct.range(id), end);
+            end += std::mem::replace(&mut next[id as usize], start);
+            (text.start as u32..text.end as u32, start..end)
+        }));
+        index.patterns = vec![0; ids.len()];
+        let numbers =
+            (0..).zip(&of_pattern).flat_map(|(number, (words, _))| (0..*words).map(move |_| number));
+        for (id, number) in ids.into_iter().zip(numbers) {
+            index.patterns[next[id as usize] as usize] = number;
+            next[id as usize] += 1;
         }
         let is_ascii = rows.variable_bytes.is_ascii();
         for (row, pattern) in rows.pattern_ids.iter().enumerate() {

@@ -10,6 +10,7 @@ use crate::error::SegmentError;
 use crate::rank::{Bm25, TopKHeap};
 use crate::scan::{NAMES_MAX, RowText, add_field_names, count_bodies, count_tokens, scan_among};
 use siltstone_core::bitmap::Block;
+use siltstone_core::bytes::prefetch;
 use siltstone_core::pattern::PatternHash;
 use siltstone_core::{CHUNK_ROWS_MAX, ChunkId, NamespaceId, RowAddress};
 use siltstone_format::Rows;
@@ -50,7 +51,12 @@ impl ScanLeaf {
     /// If a slice belongs to another namespace or extends past the end of its chunk.
     #[must_use]
     pub fn new(namespace: NamespaceId, mut slices: Vec<ScanSlice>) -> Self {
+        // Slices are small, so most of a scan's time would go to waiting for one cache miss after another.
+        slices.iter().for_each(|slice| prefetch(std::slice::from_ref(&*slice.rows)));
         for slice in &slices {
+            prefetch(&slice.rows.timestamps_ns);
+            prefetch(&slice.rows.attributes);
+            prefetch(&slice.rows.container.values);
             assert_eq!(
                 slice.rows.namespace, namespace,
                 "NS-1: a slice of chunk {} belongs to another namespace",

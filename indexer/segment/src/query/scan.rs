@@ -47,6 +47,9 @@ impl Evaluator<'_> {
         // Time is applied per chunk, which keeps whole patterns in the matches instead of expanding them to
         // rows.
         let (mut ordinals, (expr, range)) = (self.chunks_to_scan(request), request.expr.split_time());
+        if ordinals.is_empty() && request.part.count > 1 {
+            return Ok(());
+        }
         let node = self.plan(&expr)?;
         // Conditions on body fields are applied per chunk too, so that one read serves them and the visitor.
         let (bodies, parts) = node.split_bodies();

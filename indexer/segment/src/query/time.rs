@@ -96,10 +96,7 @@ impl Evaluator<'_> {
     }
 
     pub(super) fn block_in(&self, chunk: u32, range: &TimeRange) -> Result<Block, SegmentError> {
-        let mut block = Block::EMPTY;
-        for (word, times) in block.0.iter_mut().zip(self.timestamps(chunk)?.chunks(64)) {
-            *word = times.iter().rfold(0, |word, time_ns| word << 1 | u64::from(range.contains(*time_ns)));
-        }
+        let block = Block::matching(&self.timestamps(chunk)?, |time_ns| range.contains(time_ns));
         Ok(self.offsets_of(chunk, &block))
     }
 

@@ -10,6 +10,9 @@ use siltstone_line::{FieldName, PatternField};
 /// Builds a column with the values of the rows in `among`.
 pub(crate) fn column_of_rows(rows: &Rows, among: &Block, column: &StoredColumn) -> Column {
     let tag = |tags: &TagColumn| {
+        if let [value] = tags.values.as_slice() {
+            return Column::constant(Some(value.as_str()).filter(|value| !value.is_empty()));
+        }
         by_id(
             rows,
             among,

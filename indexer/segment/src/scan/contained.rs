@@ -1,7 +1,7 @@
 //! Exact substring and regular expression search in the bodies of scanned rows.
 
 use super::id_filter::is_in_variables;
-use crate::needle::{NeedleFinder, NeedleParts, has_special};
+use crate::needle::{NeedleFinder, NeedlePart, NeedleParts, has_special};
 use siltstone_core::bitmap::Block;
 use siltstone_format::Rows;
 use siltstone_query::{LineRegex, Needle};
@@ -10,13 +10,16 @@ use siltstone_query::{LineRegex, Needle};
 /// reconstructed only if variables may contain part of the needle.
 pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
     let (mut finder, is_readable) = (NeedleFinder::new(needle), !has_special(needle));
-    let has_part = |part: &crate::needle::NeedlePart| is_in_variables(rows, part.text.as_bytes());
-    let may_vary = !is_readable
-        || (!needle.text.is_ascii() && !rows.variable_bytes.is_ascii())
-        || match NeedleParts::of(needle) {
-            NeedleParts::All(parts) => parts.iter().all(has_part),
-            NeedleParts::Any(parts) => parts.iter().any(has_part),
-        };
+    let has_part = |part: &NeedlePart| is_in_variables(rows, part.text.as_bytes());
+    let parts = (is_readable && (needle.text.is_ascii() || rows.variable_bytes.is_ascii()))
+        .then(|| NeedleParts::of(needle));
+    let (may_vary, required) = match &parts {
+        None => (true, None),
+        Some(NeedleParts::All(parts)) => {
+            (parts.iter().all(has_part), parts.iter().max_by_key(|part| part.text.len()))
+        }
+        Some(NeedleParts::Any(parts)) => (parts.iter().any(has_part), None),
+    };
     // Patterns have no digits.
     let is_readable = is_readable && !crate::pattern_tokens::is_slot_token(&needle.text);
     if !is_readable && !may_vary {
@@ -24,11 +27,14 @@ pub(super) fn matching(rows: &Rows, needle: &Needle, among: &Block) -> Block {
     }
     let is_whole: Vec<bool> =
         rows.patterns.iter().map(|pattern| is_readable && finder.is_in(&pattern.bytes)).collect();
-    let mut body = Vec::new();
+    let (mut body, mut required) = (Vec::new(), required.map(NeedlePart::finder));
     let has_text = |row: &u16| {
         let row = usize::from(*row);
         if is_whole[rows.pattern_ids[row] as usize] || !may_vary {
             return is_whole[rows.pattern_ids[row] as usize];
+        }
+        if required.as_mut().is_some_and(|part| !part.is_in(rows.all_variables(row))) {
+            return false;
         }
         body.clear();
         rows.body(row, &mut body);

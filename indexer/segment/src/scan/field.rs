@@ -1,5 +1,6 @@
 //! Predicates on tags, attributes and body fields.
 
+use crate::column::intersection;
 use crate::pattern_tokens::is_slot_token;
 use memchr::memmem;
 use siltstone_core::Value;
@@ -61,7 +62,11 @@ impl ValueTest<'_> {
 fn tag(column: &TagColumn, predicate: &Predicate, among: &Block) -> Block {
     let is_matching: Vec<bool> =
         column.values.iter().map(|value| !value.is_empty() && predicate.matches_text(value)).collect();
-    among.iter().filter(|row| is_matching[column.ids[usize::from(*row)] as usize]).collect()
+    match (is_matching.contains(&true), is_matching.contains(&false)) {
+        (false, _) => Block::EMPTY,
+        (true, false) => *among,
+        (true, true) => intersection(among, &Block::matching(&column.ids, |id| is_matching[id as usize])),
+    }
 }
 
 fn attribute(column: &AttributeColumn, test: ValueTest<'_>, among: &Block, found: &mut Block) {

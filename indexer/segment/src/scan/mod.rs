@@ -114,16 +114,13 @@ impl<'a> Scanner<'a> {
                     _ => found,
                 }
             }
-            Expr::Severity(first, last) => among
-                .iter()
-                .filter(|row| {
-                    (first.number()..=last.number()).contains(&self.rows.severities[usize::from(*row)])
-                })
-                .collect(),
-            Expr::Time(range) => among
-                .iter()
-                .filter(|row| range.contains(self.rows.timestamps_ns[usize::from(*row)]))
-                .collect(),
+            Expr::Severity(first, last) => {
+                let range = first.number()..=last.number();
+                intersection(among, &Block::matching(&self.rows.severities, |number| range.contains(&number)))
+            }
+            Expr::Time(range) => {
+                intersection(among, &Block::matching(&self.rows.timestamps_ns, |time| range.contains(time)))
+            }
             Expr::Patterns(hashes) | Expr::MaskedPatterns(hashes) => {
                 let is_listed = |row: &u16| {
                     let pattern = self.rows.pattern_ids[usize::from(*row)] as usize;

@@ -10,6 +10,9 @@ use siltstone_query::Text;
 /// Returns the rows of `among` that contain the text in any attribute, or in the named one.
 pub(crate) fn matching(rows: &Rows, text: &Text, name: Option<&str>, among: &Block) -> Block {
     let mut found = Block::EMPTY;
+    if among.is_empty() || !rows.has_prose() {
+        return found;
+    }
     let (mut scratch, mut numbers) = (String::new(), Vec::new());
     for column in rows.attributes.iter().filter(|column| name.is_none_or(|name| name == column.name)) {
         let AttributeValues::Str(tags) = &column.values else { continue };

@@ -34,6 +34,9 @@ fn rows_of_patterns<'a>(rows: &Rows, patterns: impl Iterator<Item = &'a u32>, am
 
 /// Returns the rows of `among` whose variables must be tokenized to be searched.
 fn irregular_rows(rows: &Rows, among: &Block) -> Block {
+    if among.is_empty() {
+        return Block::EMPTY;
+    }
     rows.words().irregular.iter().map(|row| *row as u16).filter(|row| among.contains(*row)).collect()
 }
 
